@@ -1,4 +1,5 @@
 import { confirmCycle, type Wait } from "../actors/messaging/ask-cycles.ts";
+import { takesCalls } from "../actors/sending/call-targets.ts";
 import { DeadLetterCode } from "../actors/sending/dead-letter-code.ts";
 import { chargeProducer } from "../actors/sending/producer-pacing.ts";
 import type { NamedRow } from "../actors/thread/control-requests.ts";
@@ -283,7 +284,7 @@ export class Directory {
   /** See `NamedRouter.takeWaiting`. */
   takeWaiting(target: number, matches: (entry: number) => boolean, withCopies: boolean): number[] {
     const { topology } = this.#thread.view;
-    if (target < topology.coordinatorBase || target >= topology.orchestrator) return [];
+    if (!takesCalls(topology, target)) return [];
     const rows = this.#sectors.get(sectorOf(topology, target));
     if (rows === undefined) return [];
     for (const [name, entries] of rows.waiting) {

@@ -23,6 +23,7 @@ import type { WorkerReport } from "./kind-activity.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
 import { checkKeys } from "./queries/key-checks.ts";
 import { needsNewerIndex } from "./queries/newer-index.ts";
+import { openRunOf } from "./runs/interrupts.ts";
 import type { Run } from "./runs/run.ts";
 import { StateCodec } from "./state/state-codec.ts";
 import { namedThread, pause, type ThreadParts } from "./thread.ts";
@@ -140,6 +141,12 @@ export class NamedHost implements NamedRouter {
     const activation = this.#directory.at(row);
     if (activation === undefined) return false;
     return interrupts.hasHit(activation, thread.view.overflow.rankOf(slot));
+  }
+
+  onSpared(row: number): void {
+    const activation = this.#directory.at(row);
+    // The run's outcome is then stored even if it changes nothing. Otherwise the parent's replay would repeat the run.
+    if (activation !== undefined) openRunOf(activation)?.amend({ wasSuspended: true });
   }
 
   onAborted(row: number, slot: number): void {

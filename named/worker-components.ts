@@ -168,7 +168,6 @@ export function buildComponents(
     memory,
     hasStreams: (activation) => streams.has(activation),
   });
-  const rowStalls: RowStalls = new RowStalls({ ...base, suspensions });
   const subscriptions = new SubscriptionActions({ ...base, committer }, events);
   const reads = new ConcurrentReads({ ...base, committer, earlyCalls, results, subscriptions });
   const errors = new StoredErrors(codec, options.kinds, (className) =>
@@ -190,6 +189,7 @@ export function buildComponents(
     leases.has(activation) ||
     devices?.isOnline(activation) === true ||
     thread.sectorCoordinator.isAddressed(activation.row);
+  const rowStalls: RowStalls = new RowStalls({ ...base, suspensions, isNeeded });
   const unloader = new Unloader({ ...base, writeBehind, wakeups, memory, isNeeded });
   const devices =
     remoteKinds.length > 0 ? deviceHost({ ...base, unloader, shared: options.table }) : undefined;

@@ -92,14 +92,15 @@ export class Aborts {
   /** False if the agent does not have the ask, or must keep it. */
   #abortAt(agent: number, isIt: (slot: number) => boolean, sparesTurn: boolean): boolean {
     const { mailboxes } = this.#parts.thread;
+    const { named } = this.#parts.hooks;
     const cell = this.#parts.cells.cellOf(agent);
     if (cell !== undefined && cell.slot !== 0 && isIt(cell.slot)) {
-      if (!sparesTurn) abortTurn(cell);
+      if (sparesTurn) named?.onSpared(agent);
+      else abortTurn(cell);
       return true;
     }
     const stash = cell?.extras?.stash ?? [];
     const stashed = stash.findIndex(isIt);
-    const { named } = this.#parts.hooks;
     const isDropped = (each: number): boolean => isIt(each) && !named?.hasActed(agent, each);
     const slot = stashed >= 0 ? stash.splice(stashed, 1)[0] : mailboxes.remove(agent, isDropped);
     if (slot === EMPTY) return false;

@@ -173,6 +173,22 @@ export abstract class WaitEdges {
     return Atomics.compareExchange(this.#words, this.#wordOf(edge) + TARGET, from, to) === from;
   }
 
+  /** The actors that `asker` awaits, directly or through others. Waits that change meanwhile may be missed. */
+  awaitedBy(asker: number): Set<number> {
+    const awaited = new Set<number>();
+    const addTargetsOf = (actor: number): void => {
+      const seen = new Set<number>();
+      for (let edge = this.first(actor); edge !== NO_EDGE && !seen.has(edge); edge = this.next) {
+        if (!this.read(actor, edge)) return;
+        seen.add(edge);
+        if (this.version & 1) awaited.add(this.target);
+      }
+    };
+    addTargetsOf(asker);
+    for (const actor of awaited) addTargetsOf(actor);
+    return awaited;
+  }
+
   /** First edge of an actor's list, or NO_EDGE. */
   protected first(actor: number): number {
     return this.#checked(Atomics.load(this.#words, actor) - 1);

@@ -72,7 +72,7 @@ export interface RunRecord {
   readonly expiresMs?: number | undefined;
   /** Set while the run is suspended: when it must be replayed, ms since the epoch. */
   readonly wakeMs?: number | undefined;
-  /** Whether the run has ever been suspended. If so, its parent run may have been told to ask again later. */
+  /** Whether the run has ever been suspended, or its parent for lack of rows. If so, the parent may ask again later. */
   readonly wasSuspended?: boolean | undefined;
   /** Whether the turn of the message that started the run has ended, so that this message cannot be delivered again. */
   readonly isMessageTaken?: boolean | undefined;

@@ -204,16 +204,16 @@ export class Run {
   }
 
   /**
-   * Like {@link idleUntilMs}, for a run that also awaits calls, if one of their agents has no row. It asks for the calls
-   * again at `retryMs`.
+   * Like {@link idleUntilMs}, for a run that also awaits calls, if `blocks` is true for one of their agents. It asks for
+   * the calls again at `retryMs`.
    */
-  blockedUntilMs(retryMs: number): number | undefined {
+  blockedUntilMs(retryMs: number, blocks: (agent: string) => boolean): number | undefined {
     const children = this.#children;
     if (children?.openAsks !== this.transaction.openWaits) return undefined;
     let isBlocked = false;
     const untilMs = this.history.idleUntilMs(({ entry }) => {
       if (entry?.type !== "call" || entry.child === undefined) return undefined;
-      isBlocked ||= this.#parts.table.rowOf(entry.child.agent) < 0;
+      isBlocked ||= blocks(entry.child.agent);
       return entry.isStopping ? retryMs : Math.min(retryMs, entry.dueMs ?? retryMs);
     });
     return isBlocked ? this.#wakeMsFor(untilMs) : undefined;

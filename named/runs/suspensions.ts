@@ -112,20 +112,30 @@ export class Suspensions {
     for (const run of this.#waiting.keys()) this.#trySoon(run);
   }
 
+  /** Whether a run awaits an agent for which `blocks` is true, and could be suspended meanwhile. */
+  isBlocked(run: Run, blocks: (agent: string) => boolean): boolean {
+    const { thread, table } = this.#parts;
+    const { activation, cell } = run.transaction;
+    if (this.#retryMsOf(run, blocks) === undefined || !run.log?.isNearlyWritten) return false;
+    if (!cell.alive || !table.peersWithdrawAsks || this.#parts.hasStreams(activation)) return false;
+    return this.#callerUntilMs(run) <= thread.ports.clock.nowMs();
+  }
+
   /**
-   * Suspends a run that waits for a child without a row, so that its own row can be given to another agent. The calls
-   * behind the run then wait for a row too, because they would replay it at once.
+   * Suspends a run that {@link isBlocked}, so that its row can be given to another agent. The calls behind the run then
+   * wait for a row too, because they would replay it at once. Returns false if the run has to stay.
    */
-  suspendIfBlocked(run: Run): void {
-    const { thread, directory, table } = this.#parts;
-    const { activation, cell, deadline } = run.transaction;
-    const wakeMs = run.blockedUntilMs(run.wallMs() + BLOCKED_RETRY_MS);
-    if (wakeMs === undefined || run.log?.isNearlyWritten !== true || !cell.alive) return;
-    if (this.#parts.hasStreams(activation)) return;
-    if (this.#callerUntilMs(run) > thread.ports.clock.nowMs()) return;
-    if (!table.peersWithdrawAsks || !directory.requeue(activation)) return;
+  suspendBlocked(run: Run): boolean {
+    const { activation, deadline } = run.transaction;
+    const wakeMs = this.#retryMsOf(run, () => true);
+    if (wakeMs === undefined || !this.#parts.directory.requeue(activation)) return false;
     deadline?.endTurn(new RunSuspension(wakeMs));
     run.children.withdraw();
+    return true;
+  }
+
+  #retryMsOf(run: Run, blocks: (agent: string) => boolean): number | undefined {
+    return run.blockedUntilMs(run.wallMs() + BLOCKED_RETRY_MS, blocks);
   }
 
   /**

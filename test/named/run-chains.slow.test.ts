@@ -228,3 +228,64 @@ test.each(DEATHS)(
     expect(log).toEqual(LOGS[end]);
   },
 );
+
+/** Opens `streams` streams, whose agents keep their rows, and begins `chains` one-way chains of `depth` agents at once. */
+async function beginBurst({ maxActive, streams, chains, depth }) {
+  const seen = { begun: 0, leaves: 0, outcomes: new Map() };
+  const feed = defineKind({
+    state: () => ({}),
+    actions: {
+      async *lines() {
+        for (;;) yield "line";
+      },
+    },
+  });
+  const link = defineKind({
+    state: () => ({}),
+    actions: {
+      async go(ctx, left) {
+        seen.begun++;
+        if (left === 1) {
+          seen.leaves++;
+          return "ended";
+        }
+        const outcome = await ctx
+          .get("link", `${ctx.key}/`)
+          .go(left - 1)
+          .catch((error) => error.code);
+        if (left === depth) seen.outcomes.set(ctx.key, outcome);
+        return outcome;
+      },
+    },
+  });
+  const mesh = await testMesh({ kinds: { feed, link }, maxActive, log: "silent", realWaitMs: 1 });
+  onTestFinished(() => mesh.stop());
+  for (let i = 0; i < streams; i++) {
+    const lines = mesh.get("feed", `f${i}`, { streamIdleMs: HOUR_MS }).lines();
+    await lines[Symbol.asyncIterator]().next();
+  }
+  const begin = (_, i) => mesh.get("link", `c${i}`, { oneWay: true }).go(depth);
+  await Promise.all(Array.from({ length: chains }, begin));
+  for (let s = 0; s < 90 && seen.outcomes.size < chains; s++) await mesh.advance(1000);
+  return { mesh, ...seen, outcomes: [...seen.outcomes.values()] };
+}
+
+test.each([
+  { maxActive: 12, streams: 0, chains: 100, depth: 4 },
+  { maxActive: 8, streams: 4, chains: 50, depth: 2 },
+  // A chain is longer than the rows that are left.
+  { maxActive: 8, streams: 4, chains: 10, depth: 6 },
+  // One of the four sectors has three rows left.
+  { maxActive: 32, streams: 64, chains: 200, depth: 4 },
+])("a burst of chains ends with few replays: %o", async (burst) => {
+  const { mesh, begun, leaves, outcomes } = await beginBurst(burst);
+  expect(outcomes).toEqual(Array(burst.chains).fill("ended"));
+  expect(leaves).toBe(burst.chains);
+  expect(begun).toBeLessThan(3 * burst.chains * burst.depth);
+  expect(await mesh.deadLetters.list()).toEqual([]);
+});
+
+test("a call times out if its agent could only have the row of its caller", async () => {
+  const { outcomes } = await beginBurst({ maxActive: 8, streams: 7, chains: 1, depth: 2 });
+  expect(outcomes).toEqual(["MESH_TIMEOUT"]);
+});
