@@ -293,11 +293,25 @@ export class Run {
   }
 
   /** Cancels the calls of other agents that were made inside a step, and resolves when they have ended. */
-  async stopChildrenIn({ position }: Entry): Promise<void> {
-    const parents = new Set([position]);
-    for (const parent of parents)
-      for (const entry of this.#inner.get(parent) ?? []) parents.add(entry.position);
-    await this.#children?.stopWhere(({ parent }) => parents.has(parent));
+  async stopChildrenIn(step: Entry): Promise<void> {
+    const inside = this.#allIn(step);
+    await this.#children?.stopWhere((entry) => inside.has(entry));
+  }
+
+  /** Whether an earlier attempt was cut off while it cancelled a call inside a step, before that call's own timeout. */
+  wasStoppingChildIn(step: Entry): boolean {
+    if (this.stored === undefined) return false;
+    return [...this.#allIn(step)].some(
+      ({ isStopping, dueMs = Number.POSITIVE_INFINITY }) => isStopping && dueMs > this.wallMs(),
+    );
+  }
+
+  /** The entries inside a step, at any depth. */
+  #allIn({ position }: Entry): Set<Entry> {
+    const inside = new Set(this.#inner.get(position));
+    for (const entry of inside)
+      for (const each of this.#inner.get(entry.position) ?? []) inside.add(each);
+    return inside;
   }
 
   /**

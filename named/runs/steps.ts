@@ -99,6 +99,7 @@ async function attempts(
           entry.attempts++;
         }
       }
+      const hadTimedOut = timeoutMs !== undefined && run.wasStoppingChildIn(entry);
       let result: unknown;
       try {
         ctx.waitsFor(`step ${JSON.stringify(name)}`);
@@ -109,7 +110,10 @@ async function attempts(
         result = await inStepSpan(ctx.address, shown, () =>
           attempt(run, wait, shown, { outer, timeoutMs, onEnd }, work),
         );
-      } catch (error) {
+      } catch (cause) {
+        // A replay finishes the cancellation that the step's timeout began, and the call then fails with MESH_TIMEOUT.
+        const isOwnTimeout = hadTimedOut && Object(cause).code === "MESH_TIMEOUT";
+        const error = isOwnTimeout ? timeoutError(run, name, timeoutMs) : cause;
         if (wait.deliver !== undefined || transaction.isOver || !transaction.cell.alive)
           throw error;
         if (shown.attempt >= attempts || retryIf?.(error) === false) {
@@ -155,7 +159,7 @@ function attempt(
   work: (step: StepContext) => unknown,
 ): Promise<unknown> {
   const { transaction } = run;
-  const { cell, activation } = transaction;
+  const { cell } = transaction;
   let history: RunHistory | undefined;
   let own: LinkedSignal | undefined;
   let end: { readonly isError: boolean; readonly reason: unknown } | undefined;
@@ -222,9 +226,13 @@ function attempt(
       signal.addEventListener("abort", () => fail(signal.reason), { once: true });
     }
     if (timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY) return;
-    const text = `the step ${JSON.stringify(name)} of ${activation.name} took more than ${timeoutMs} ms (timeoutMs)`;
-    cancelTimer = run.later(timeoutMs, () => fail(new MeshError("MESH_STEP_TIMEOUT", text)));
+    cancelTimer = run.later(timeoutMs, () => fail(timeoutError(run, name, timeoutMs)));
   });
+}
+
+function timeoutError({ transaction }: Run, name: string, timeoutMs: number): MeshError {
+  const text = `the step ${JSON.stringify(name)} of ${transaction.activation.name} took more than ${timeoutMs} ms (timeoutMs)`;
+  return new MeshError("MESH_STEP_TIMEOUT", text);
 }
 
 /** Runs a model's tool. One that changes the transaction runs in every replay, because a crash loses those changes. */

@@ -166,9 +166,12 @@ const LOGS = {
   timeout: ["MESH_TIMEOUT"],
   cancellation: ["MESH_CANCELLED"],
   refusal: ["charged", "DECLINED"],
+  "step timeout": ["MESH_STEP_TIMEOUT"],
 };
 // The parent calls at 2,000 ms, and is suspended at least 250 ms later.
 const DEATHS = Object.keys(LOGS).flatMap((end) => [2010, 5000].map((deathMs) => [end, deathMs]));
+// Room returns at 40,100 ms, before the replayed step times out again.
+DEATHS.push(["step timeout", 39_500]);
 
 test.each(DEATHS)(
   "a call stays withdrawn: %s, and a worker's death at %i ms",
@@ -203,10 +206,11 @@ test.each(DEATHS)(
       actions: {
         async pay(ctx) {
           await ctx.step("wait", () => ctx.sleep(2000));
-          await ctx
-            .get("account", "a", end === "timeout" ? { timeoutMs: 4000 } : {})
-            .charge()
-            .catch((error) => log.push(error.code));
+          const charge = () =>
+            ctx.get("account", "a", end === "timeout" ? { timeoutMs: 4000 } : {}).charge();
+          const charged =
+            end === "step timeout" ? ctx.step("charge", charge, { timeoutMs: 1500 }) : charge();
+          await charged.catch((error) => log.push(error.code));
         },
         cancel: { interrupts: true, run: () => {} },
       },
