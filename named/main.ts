@@ -1,8 +1,8 @@
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
-import type { TaskTime } from "../actors/operations/tasks/chosen-tasks.ts";
 import type { TaskOptions } from "../actors/operations/tasks/delegations.ts";
+import type { TaskTime } from "../actors/operations/tasks/task-times.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { NameTable } from "../actors/thread/name-table.ts";

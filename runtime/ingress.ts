@@ -1,9 +1,9 @@
 import type { OperationRequest } from "../actors/operations/orchestrator/operation-attempt.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Selection } from "../actors/operations/orchestrator/selection.ts";
-import type { TaskTime } from "../actors/operations/tasks/chosen-tasks.ts";
 import { DELEGATE_MS, type TaskOptions } from "../actors/operations/tasks/delegations.ts";
 import { SAMPLE } from "../actors/operations/tasks/outside-asks.ts";
+import type { TaskTime } from "../actors/operations/tasks/task-times.ts";
 import type { Spans } from "../actors/sending/spans.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { OnCounting } from "../../actors/operations/orchestrator/progress-reports.ts";
-import type { TaskTime } from "../../actors/operations/tasks/chosen-tasks.ts";
+import type { TaskTime } from "../../actors/operations/tasks/task-times.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { GroupOrigin } from "../../api/named/client-port.ts";
 import { AnonymousHandle, displayAs } from "../../api/named/handle-display.ts";

@@ -4,7 +4,7 @@ import {
   type ScatterOptions,
 } from "../../actors/operations/orchestrator/operation-plan.ts";
 import { RowSelection } from "../../actors/operations/orchestrator/selection.ts";
-import type { TaskTime } from "../../actors/operations/tasks/chosen-tasks.ts";
+import type { TaskTime } from "../../actors/operations/tasks/task-times.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";

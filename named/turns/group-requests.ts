@@ -1,4 +1,5 @@
 /** `ctx.all` and `ctx.delegate`, which main carries out. In a run they take effect once at each agent. */
+import type { TaskTime } from "../../actors/operations/tasks/task-times.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
@@ -77,20 +78,22 @@ function delegation(parts: Parts, run: Run, call: GroupCall, plain: Operation): 
   }
 
   async function callChild(wait: Wait, mayBeSent: boolean): Promise<unknown> {
-    let isFinished = false;
+    const entry = wait.entry as Entry;
     try {
       const reply = await new ChildCall(run, wait, options, mayBeSent).reply();
-      isFinished = true;
+      reportTime(entry, "finished");
       return reply;
-    } finally {
-      reportTime(wait.entry as Entry, isFinished);
+    } catch (error) {
+      const isAbandoned = entry.isStopping || Object(error).code === "MESH_TIMEOUT";
+      reportTime(entry, isAbandoned ? "abandoned" : "failed");
+      throw error;
     }
   }
 
   /** Main does not see the child's call, and needs its time for later choices. */
-  function reportTime({ child, startedMs }: Entry, isFinished: boolean): void {
+  function reportTime({ child, startedMs }: Entry, outcome: TaskTime["outcome"]): void {
     const tookMs = Math.max(0, run.wallMs() - startedMs);
-    const onlyReports = { agent: (child as ChildRef).agent, tookMs, isFinished };
+    const onlyReports = { agent: (child as ChildRef).agent, tookMs, outcome };
     const report = { ...call, args: [], options: {}, onlyReports };
     // A report that is lost costs only accuracy.
     callMain(parts.callMain, parts.newId(), report).catch(() => {});

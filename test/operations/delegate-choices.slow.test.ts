@@ -5,6 +5,7 @@ import { testMesh } from "../../dist/testing/index.js";
 import { Deferred } from "../../platform/promises.ts";
 
 const TIMED_OUT = "timed out";
+const FAILS = "fails";
 const OPTIONS = { timeoutMs: 2000 };
 
 async function repeat(times, step) {
@@ -63,6 +64,7 @@ async function workers(takesMs, isRun) {
     actions: {
       spawn() {},
       async work(ctx) {
+        if (takesMs[ctx.key] === FAILS) throw new Error(FAILS);
         await ctx.sleep(takesMs[ctx.key]);
         return ctx.key;
       },
@@ -76,6 +78,7 @@ async function workers(takesMs, isRun) {
         try {
           return await ctx.delegate(worker, options).work();
         } catch (error) {
+          if (error.message === FAILS) return FAILS;
           if (error.code !== "MESH_TIMEOUT") throw error;
           return TIMED_OUT;
         }
@@ -102,19 +105,61 @@ describe.each([
     await mesh.advance(330_000);
     expect(countOf((await repeat(100, next)).slice(-20), fast)).toBeGreaterThanOrEqual(17);
   });
+
+  test("a worker that fails at once gets few tasks, until it has recovered", async () => {
+    const takesMs = { a: 300, b: 300, c: FAILS };
+    const { mesh, next } = await workers(takesMs, isRun);
+    await using _ = mesh;
+    const failed = countOf(await repeat(60, next), FAILS);
+    expect(failed).toBeGreaterThan(0);
+    expect(failed).toBeLessThanOrEqual(6);
+    takesMs.c = 10;
+    expect(countOf((await repeat(80, next)).slice(-20), "c")).toBeGreaterThanOrEqual(17);
+  });
+
+  test("a new worker gets its share of a burst, and not all of it", async () => {
+    const takesMs = { a: 1000, b: 1000 };
+    const { mesh, next } = await workers(takesMs, isRun);
+    await using _ = mesh;
+    await repeat(6, next);
+    takesMs.c = 1000;
+    await mesh.get("worker", "c").spawn();
+    const burst = await Promise.all(
+      Array.from({ length: 12 }, (_, i) => mesh.get("planner", `p${i}`).plan({})),
+    );
+    for (const key of "abc") expect(countOf(burst, key)).toBeGreaterThanOrEqual(3);
+  });
 });
 
-test("a new worker gets its share of a burst of runs, and not all of it", async () => {
-  const takesMs = { a: 1000, b: 1000 };
-  const { mesh, next } = await workers(takesMs, true);
-  await using _ = mesh;
-  await repeat(6, next);
-  takesMs.c = 1000;
-  await mesh.get("worker", "c").spawn();
-  const burst = await Promise.all(
-    Array.from({ length: 12 }, (_, i) => mesh.get("planner", `p${i}`).plan({})),
-  );
-  for (const key of "abc") expect(countOf(burst, key)).toBeGreaterThanOrEqual(3);
+test("runs that are queued at a stop delegate their tasks while the mesh drains", async () => {
+  const done = [];
+  const worker = defineKind({
+    idleMs: Number.POSITIVE_INFINITY,
+    state: () => ({}),
+    actions: {
+      spawn() {},
+      async work(ctx, task) {
+        await ctx.sleep(150);
+        done.push(task);
+      },
+    },
+  });
+  const planner = defineKind({
+    state: () => ({}),
+    actions: {
+      async plan(ctx, task) {
+        await ctx.step("think", () => 1);
+        await ctx.delegate(worker).work(task);
+      },
+    },
+  });
+  const mesh = await testMesh({ kinds: { worker, planner }, log: "silent" });
+  await mesh.get("worker", "a").spawn();
+  const tasks = [1, 2, 3, 4, 5];
+  for (const task of tasks) await mesh.get("planner", "p", { oneWay: true }).plan(task);
+  expect(done).toEqual([]);
+  await mesh.stop();
+  expect(done).toEqual(tasks);
 });
 
 test("in the simulator, no task goes to a person while services could finish it in time", async () => {

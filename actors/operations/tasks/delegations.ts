@@ -15,15 +15,16 @@ import {
   NoCapableAgentError,
 } from "../../../coordination/routing/routing.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
+import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import type { AskSender } from "../../messaging/ask-sender.ts";
 import type { PendingAsks } from "../../messaging/pending-asks.ts";
 import { checkSendOptions } from "../../sending/send-options.ts";
 import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
 import type { Selection } from "../orchestrator/selection.ts";
-import { ChosenTasks, type TaskTime } from "./chosen-tasks.ts";
 import { Retrials } from "./retrials.ts";
 import { firstOf, heard, Inconclusive, type Won } from "./task-race.ts";
 import { type Attempt, type Entry, TaskTable } from "./task-table.ts";
+import { type TaskTime, TaskTimes } from "./task-times.ts";
 
 /** Agents tried one after the other before a delegation gives up. */
 const MAX_TRIED = 3;
@@ -53,7 +54,7 @@ interface Candidates {
   readonly needs: readonly number[];
   /** The selected agents that have those capabilities. */
   readonly able: ArrayLike<number>;
-  /** The remaining agent with the lowest `predictMs` that `suits` accepts, without taking it; −1 if there is none. */
+  /** Like {@link take}, but by `predictMs` and the costs of earlier tasks, and without taking the agent. */
   best(predictMs: (agent: number) => number, suits?: (agent: number) => boolean): number;
   /** Takes the best remaining agent that `suits` accepts; −1 if there is none. */
   take(suits?: (agent: number) => boolean): number;
@@ -76,7 +77,7 @@ export class Delegations {
   /** Open tasks per agent: its registry row does not include those still in transit. */
   readonly #openTaskCounts: Int32Array;
   readonly #retrials: Retrials;
-  readonly #chosenTasks: ChosenTasks;
+  readonly #taskTimes: TaskTimes;
   /** Open tasks, and statistics of finished ones. */
   readonly taskTable: TaskTable = new TaskTable();
 
@@ -84,7 +85,7 @@ export class Delegations {
     const { registry, topology } = ports.thread.view;
     this.#ports = ports;
     this.#openTaskCounts = new Int32Array(topology.rows);
-    this.#chosenTasks = new ChosenTasks(registry, topology.rows, (row) => this.openTasksOf(row));
+    this.#taskTimes = new TaskTimes(registry, topology.rows, (row) => this.openTasksOf(row));
     this.#retrials = new Retrials(ports.thread, ports.forecasts);
   }
 
@@ -105,14 +106,19 @@ export class Delegations {
     );
   }
 
-  /** The agent that is predicted to finish a task first, for a caller that sends it. Throws NoCapableAgentError. */
+  /**
+   * The agent that is predicted to finish a task first, for a caller that sends it and then calls {@link reportTime}.
+   * It starts nothing, so it also works while the mesh stops. Throws NoCapableAgentError.
+   */
   choose(task: unknown, options: TaskOptions): number {
     checkSendOptions(options);
-    nowOf(this.#ports);
+    this.#ports.thread.refreshClock();
     const { able, best, error } = this.#candidates(task, options);
-    const agent = best(this.#chosenTasks.ranking(able, (row) => this.#finishMs(row, task)));
+    const { ownMs } = this.#taskTimes.costsAmong(able);
+    // The predictor never sees such a task end, so only the reported times tell a slow agent from a fast one.
+    const agent = best((row) => Math.max(this.#finishMs(row, task), ownMs(row)));
     if (agent < 0) throw error();
-    this.#chosenTasks.chose(agent, able);
+    this.#taskTimes.chose(agent, able);
     this.#openTaskCounts[agent]++;
     this.#ports.later(CHOSEN_MS, () => void this.#openTaskCounts[agent]--);
     return agent;
@@ -120,7 +126,7 @@ export class Delegations {
 
   /** Learns how long a task took that `agent` was chosen for with {@link choose}. */
   reportTime(agent: number, time: TaskTime): void {
-    this.#chosenTasks.ended(agent, time);
+    this.#taskTimes.ended(agent, time);
   }
 
   async #delegate<V>(
@@ -240,11 +246,13 @@ export class Delegations {
       !tried.has(agent) && selector.isRoutable(agent, bits);
     const { registry } = thread.view;
     const isIdle = (agent: number): boolean => this.openTasksOf(agent) === 0 && isFree(agent);
-    const best: Candidates["best"] = (predictMs, suits = () => true) =>
-      earliestToFinish(registry, able, {
+    const best: Candidates["best"] = (predictMs, suits = () => true) => {
+      const { correctMs } = this.#taskTimes.costsAmong(able);
+      return earliestToFinish(registry, able, {
         isRoutable: (row) => isFree(row) && suits(row),
-        predictMs,
+        predictMs: (row) => correctMs(row, predictMs(row)),
       });
+    };
     const quantile = (q: number) => (row: number) =>
       this.#finishMs(row, task, q) * this.#retrials.factor(row);
     return {
@@ -257,7 +265,9 @@ export class Delegations {
         if (agent >= 0 && quantile(IN_TIME_AT)(agent) > timeoutMs)
           agent = best(quantile(IN_TIME_AT), suits);
         if (agent >= 0 && tried.size === 0) agent = this.#retrials.choose(agent, able, isIdle);
-        if (agent >= 0) tried.add(agent);
+        if (agent < 0) return agent;
+        tried.add(agent);
+        this.#taskTimes.chose(agent, able);
         return agent;
       },
       error: () =>
@@ -297,20 +307,32 @@ export class Delegations {
     };
     const predictedMs = this.#finishMs(agent, task);
     const startedMs = thread.nowMs;
-    let tookMs = Number.POSITIVE_INFINITY;
-    this.#openTaskCounts[agent]++;
+    let outcome: TaskTime["outcome"] = "failed";
+    const ahead = this.#openTaskCounts[agent]++;
     try {
       nowOf(this.#ports);
       const sent = askSender.open(orchestrator, agent, task, asked, undefined, undefined, onOpen);
       const answer = (await sent) as Answer<V>;
       if (answer.state === -1 && answer.conflict.type === "CAPABILITY_MISMATCH")
         throw new Inconclusive({ agent, answer });
-      if (answer.state === 1) tookMs = thread.ports.clock.nowMs() - startedMs;
+      outcome = this.#outcomeOf(agent, answer);
       return { agent, answer };
+    } catch (error) {
+      if (race.aborted || signal?.aborted) outcome = "abandoned";
+      throw error;
     } finally {
+      const tookMs = thread.ports.clock.nowMs() - startedMs;
       this.#openTaskCounts[agent]--;
-      this.#retrials.finished(agent, tookMs, predictedMs);
+      this.#taskTimes.ended(agent, { tookMs: tookMs / (1 + ahead), outcome });
+      this.#retrials.finished(agent, outcome === "finished" ? tookMs : Infinity, predictedMs);
     }
+  }
+
+  #outcomeOf(agent: number, answer: Answer<unknown>): TaskTime["outcome"] {
+    if (answer.state !== 1) return answer.state === 0 ? "abandoned" : "failed";
+    // A named agent sends its action's error as a value.
+    const isNamed = isNamedRow(this.#ports.thread.view.topology, agent);
+    return isNamed && Object(answer.value).error !== undefined ? "failed" : "finished";
   }
 
   /**

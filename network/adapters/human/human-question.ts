@@ -13,6 +13,10 @@ export type NamedQuestion = Question & { readonly itemId: string };
 
 const MAX_ID = 200;
 
+function kindOf(value: unknown): string {
+  return typeof value === "string" ? `a string of ${value.length} characters` : typeof value;
+}
+
 /** Parses text or a {@link HumanQuestion}. Throws a TypeError that names the invalid field. */
 export function readQuestion(
   message: unknown,
@@ -23,9 +27,9 @@ export function readQuestion(
   const said = (typeof message === "string" ? { text: message } : Object(message)) as HumanQuestion;
   const { text, id, about, replyTo } = said;
   if (typeof text !== "string" || text === "")
-    throw new TypeError(`text: expected the question as a string, got ${typeof text}`);
+    throw new TypeError(`text: expected the question as a string, got ${kindOf(text)}`);
   if (id !== undefined && !(typeof id === "string" && id !== "" && id.length <= MAX_ID))
-    throw new TypeError(`id: expected text of at most ${MAX_ID} characters, got ${typeof id}`);
+    throw new TypeError(`id: expected text of 1 to ${MAX_ID} characters, got ${kindOf(id)}`);
   const leftMs = ctx.envelope.deadlineMs - ctx.clock.nowMs();
   const timeMs = said.withinMs ?? withinMs ?? (Number.isFinite(leftMs) ? leftMs : undefined);
   if (timeMs !== undefined && (typeof timeMs === "bigint" || !(timeMs > 0)))
