@@ -6,7 +6,7 @@ import type { Answer } from "../actor/result.ts";
  * Options of `mesh.delegate`.
  *
  * Up to three agents are tried. The next one gets the task when an agent cannot take it, fails, or answers
- * CAPABILITY_MISMATCH.
+ * CAPABILITY_MISMATCH. A refusal, or an error that a named agent's action throws, ends the task instead.
  *
  * With `idempotent`, the task is also sent to a second agent once the first has exceeded its predicted 95th percentile,
  * if another agent has fewer tasks. That counts as one of the three tries. The slower attempt is not aborted.
