@@ -34,5 +34,9 @@ test("an invalid prompt is reported", () => {
     /^messages: expected a non-empty list/,
   );
   assert.throws(() => chatRequest({ prompt: "x", maxTokens: 0 }, DEFAULTS), /^maxTokens: expected/);
+  assert.throws(
+    () => chatRequest({ prompt: "x", max_tokens: "x" }, DEFAULTS),
+    /^max_tokens: expected/,
+  );
   assert.throws(() => chatRequest(undefined, DEFAULTS), /^prompt: expected text, got undefined/);
 });

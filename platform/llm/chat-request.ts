@@ -78,8 +78,14 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
   const { model = defaults.model, stream = true, stream_options: streaming, ...fields } = all;
   if (typeof model !== "string") throw new TypeError(`model: expected text, got ${typeof model}`);
   const conversation = conversationOf(system, prompt, messages);
-  const limit = ownLimit ?? newLimit ?? oldLimit ?? outputLimit ?? defaults.maxTokens;
-  const maxTokens = limit === undefined ? undefined : count("maxTokens", limit, MAX_TOKENS);
+  const limits = {
+    maxTokens: ownLimit,
+    max_completion_tokens: newLimit,
+    max_tokens: oldLimit,
+    max_output_tokens: outputLimit,
+  };
+  const limit = Object.entries(limits).find(([, value]) => value !== undefined && value !== null);
+  const maxTokens = limit ? count(limit[0], limit[1], MAX_TOKENS) : defaults.maxTokens;
   const limitField = newLimit ? "max_completion_tokens" : defaults.maxTokensField;
   const expected = Math.min(
     maxTokens ?? MAX_TOKENS,

@@ -153,6 +153,7 @@ describe("a question to a person", () => {
   });
 
   test.each([
+    ["", /text: expected the question as a string, got a string of 0 characters/],
     [{ txt: "?" }, /text: expected the question as a string, got undefined/],
     [{ text: "?", replyTo: "sector-9" }, /replyTo: expected the address of an agent, got sector-9/],
   ])("that is invalid is refused with its reason: %j", async (message, why) => {
