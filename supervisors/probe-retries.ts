@@ -10,16 +10,26 @@ interface Silence {
   readonly sinceMs: number;
   /** Heartbeats that found it silent, and probes that failed. */
   missed: number;
-  /** The last probe has failed, and the next one is still to come. */
-  hasFailed: boolean;
+  /** When the oldest probe that may still be answered went out. Undefined between a failure and its retry. */
+  sentMs: number | undefined;
+  sentBy: ProbeSender;
 }
+
+/** What sent a probe: the agent's heartbeat, or something between two heartbeats, such as a retry or a measurement. */
+export type ProbeSender = "heartbeat" | "extra";
+
+/**
+ * Heartbeat periods after which an unanswered probe is a miss. A heartbeat's own probe has until the next heartbeat,
+ * which may come early after a late one. An extra probe may go out just before a heartbeat, and gets a whole period.
+ */
+const PERIODS_TO_ANSWER: Record<ProbeSender, number> = { heartbeat: 0.5, extra: 1 };
 
 /** Characters of a failed probe's error that are kept. */
 const MAX_REASON = 200;
 const ESCALATE_AT = failureClass("TRANSIENT_NETWORK").escalateAt;
 
 /**
- * Tracks failed and unanswered probes of remote agents. Each failure, and each heartbeat that finds a probe unanswered,
+ * Tracks failed and unanswered probes of remote agents. Each failure, and each heartbeat that finds a probe overdue,
  * counts as a miss and schedules a retry with exponential back-off. After 30 s without an answer the agent counts as
  * crashed.
  */
@@ -44,11 +54,14 @@ export class ProbeRetries implements TimerTarget {
   }
 
   /** A probe has gone out. */
-  sent(agent: number, sentMs: number): void {
+  sent(agent: number, sentMs: number, sentBy: ProbeSender): void {
     const silence = this.#silent.get(agent);
-    if (silence === undefined)
-      this.#silent.set(agent, { sinceMs: sentMs, missed: 0, hasFailed: false });
-    else silence.hasFailed = false;
+    if (silence === undefined) {
+      this.#silent.set(agent, { sinceMs: sentMs, missed: 0, sentMs, sentBy });
+    } else if (silence.sentMs === undefined) {
+      silence.sentMs = sentMs;
+      silence.sentBy = sentBy;
+    }
   }
 
   /** Clears the agent's record: a probe was answered, or the agent has ended. */
@@ -60,32 +73,38 @@ export class ProbeRetries implements TimerTarget {
   isMissed(agent: number): boolean {
     const silence = this.#silent.get(agent);
     if (silence === undefined) return false;
-    const { nowMs, view, plan } = this.#parts.thread;
     const cell = this.#parts.cells.cellOf(agent);
     if (cell?.alive !== true) {
       this.clear(agent);
       return false;
     }
-    const { sinceMs } = silence;
-    // An answer may have arrived that a stalled thread has not read yet.
-    const threads = [view.threadDoubles[0], view.controlDoubles];
-    const stallMs = longestStallMs(threads, sinceMs, nowMs);
-    const silentMs = nowMs - sinceMs - stallMs;
-    const isOverdue = stallMs === 0 || silentMs >= plan.heartbeatMs / 2;
+    const silentMs = this.#waitedMs(silence.sinceMs);
     if (silentMs >= CRASHED_AFTER_MS) {
       this.clear(agent);
       const error = new Error(`no heartbeat for ${Math.round(silentMs / 1000)} s`);
       this.#parts.supervisionTree.fail(cell, error);
-    } else if (isOverdue && !silence.hasFailed) this.#miss(agent, silence);
+    } else if (this.#isOverdue(silence)) this.#miss(agent, silence);
     return true;
+  }
+
+  #isOverdue({ sentMs, sentBy }: Silence): boolean {
+    const allowedMs = this.#parts.thread.plan.heartbeatMs * PERIODS_TO_ANSWER[sentBy];
+    return sentMs !== undefined && this.#waitedMs(sentMs) >= allowedMs;
+  }
+
+  /** The time since `fromMs` without stalls: an answer may have arrived that a stalled thread has not read yet. */
+  #waitedMs(fromMs: number): number {
+    const { nowMs, view } = this.#parts.thread;
+    const threads = [view.threadDoubles[0], view.controlDoubles];
+    return nowMs - fromMs - longestStallMs(threads, fromMs, nowMs);
   }
 
   /** A probe failed, which counts as a missed heartbeat immediately. */
   failed(agent: number, error: unknown): void {
     const silence = this.#silent.get(agent);
     // Ignore the failure of a superseded probe.
-    if (silence === undefined || silence.hasFailed) return;
-    silence.hasFailed = true;
+    if (silence?.sentMs === undefined) return;
+    silence.sentMs = undefined;
     this.#miss(agent, silence, String((error as Error)?.message ?? error));
   }
 

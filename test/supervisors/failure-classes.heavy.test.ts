@@ -47,6 +47,73 @@ describe("TRANSIENT_NETWORK", () => {
     expect(mesh.story(ONE)).toEqual(["TRANSIENT_NETWORK retry", "TRANSIENT_NETWORK retry"]);
   });
 
+  test.each([1, 80, 4_000])(
+    "an extra probe, sent %i ms before a heartbeat, is missed only at the next one",
+    async (aheadMs) => {
+      const { mesh, probes } = await remote();
+      const { heartbeats, thread } = mesh.threads.shard;
+      const periodMs = thread.plan.heartbeatMs;
+      // The first of the four clusters has its heartbeat a quarter into each period.
+      for (const waitMs of [0, periodMs / 4]) {
+        await mesh.pass(waitMs);
+        probes.at(-1)?.({});
+        await mesh.pass(0);
+      }
+      const passInSteps = async (ms: number): Promise<void> => {
+        for (let left = ms; left > 0; left -= 40) await mesh.pass(Math.min(left, 40));
+      };
+      await passInSteps(periodMs - aheadMs);
+      heartbeats.probe(0);
+      await passInSteps(aheadMs + periodMs / 2);
+      expect(probes).toHaveLength(3);
+      expect(mesh.story(ONE)).toEqual([]);
+      await passInSteps(periodMs);
+      expect(mesh.story(ONE)).toEqual(["TRANSIENT_NETWORK retry"]);
+    },
+  );
+
+  test("agents that answer every probe miss no heartbeat while they are measured after a start", async () => {
+    const waiting: ((probe: Probe) => void)[] = [];
+    const mesh = await Guarded.of(
+      { probe: () => new Promise<Probe>((answer) => waiting.push(answer)) },
+      PATIENT,
+    );
+    let answered = 0;
+    for (let ms = 0; ms < 15_000; ms += 50) {
+      for (const answer of waiting.splice(0)) {
+        answer({ rttMs: 50 });
+        answered++;
+      }
+      await Promise.resolve();
+      await mesh.pass(50);
+    }
+    expect(answered).toBeGreaterThan(8 * 10);
+    expect(mesh.incidents).toEqual([]);
+  });
+
+  test("a heartbeat does not count a retry that has just gone out", async () => {
+    const refusals: (() => void)[] = [];
+    const mesh = await Guarded.of(
+      {
+        probe: (_state, ctx) =>
+          ctx.self === 0
+            ? new Promise<Probe>((_answer, refuse) => refusals.push(() => refuse(new Error("no"))))
+            : undefined,
+      },
+      PATIENT,
+    );
+    for (const waitMs of [300, 500]) {
+      refusals.at(-1)?.();
+      await mesh.pass(0);
+      await mesh.pass(waitMs);
+    }
+    expect(refusals).toHaveLength(3);
+    await mesh.pass(4_200);
+    expect(mesh.story(ONE)).toEqual(["TRANSIENT_NETWORK retry"]);
+    await mesh.pass(5_000);
+    expect(mesh.story(ONE)).toEqual(["TRANSIENT_NETWORK retry", "TRANSIENT_NETWORK escalate!"]);
+  });
+
   test("a failed probe is an immediate missed heartbeat, not a crash; a successful probe clears it", async () => {
     let isThere = false;
     let probes = 0;
