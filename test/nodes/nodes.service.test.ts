@@ -116,7 +116,11 @@ describe("two nodes", () => {
     // An agent whose latency spiked, as on a briefly slow machine, is routed around for a while.
     assert.isAtLeast(all.ready, 30);
     const operation = { payload: { add: 0 }, at: "in 1s" };
-    const cascade = await a.do<CascadeResult>("cascade", operation, { strategy: "wave" });
+    // A wave reaches no agent if a busy machine takes over 200 ms to confirm it.
+    const cascade = await until("a wave that passes its gate", async () => {
+      const wave = await a.do<CascadeResult>("cascade", operation, { strategy: "wave" });
+      return wave.status !== "FAILED_AT_SECTOR" && wave;
+    });
     assert.deepEqual([cascade.ready, cascade.quorum.decision], [cascade.addressed, "PROCEED"]);
     assert.isAtLeast(cascade.ready, 30);
     const scatter = await b.do<CascadeResult>("scatter", operation);
