@@ -1,3 +1,4 @@
+import { RefusalError } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
 import type { Signal } from "../../api/actor/signal.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
@@ -470,7 +471,7 @@ export class TurnRunner implements TurnHooks {
     // A probe's duration says nothing about the agent's processing time.
     cell.more.measured ??= UNMEASURED;
     const probe = cell.behavior.probe?.(cell.state, cell.context);
-    return isThenable(probe) ? probe.then(nothing) : undefined;
+    return isThenable(probe) ? probe.then(nothing, unreachable) : undefined;
   }
 
   #signal(cell: AgentCell, signal: Signal): unknown {
@@ -499,4 +500,9 @@ export class TurnRunner implements TurnHooks {
 
 function nothing(): undefined {
   return undefined;
+}
+
+/** A probe that rejects is a fault of the remote system, so it is a refusal and does not restart the agent. */
+function unreachable(): RefusalError {
+  return new RefusalError("MESH_REMOTE_UNAVAILABLE", "the agent's probe failed");
 }
