@@ -11,7 +11,7 @@ import { foldCluster, foldSector } from "../coordination/registry/aggregate.ts";
 import { MODES } from "../coordination/safeguards/operating-mode.ts";
 import { Count } from "../mailbox/layout.ts";
 import { initialProbes, type StartProbes } from "./initial-probes.ts";
-import { ProbeRetries, type ProbeSender } from "./probe-retries.ts";
+import { ProbeRetries } from "./probe-retries.ts";
 import type { SupervisionTree } from "./supervision-tree.ts";
 
 /**
@@ -151,7 +151,7 @@ export class Heartbeats implements Probes, TimerTarget {
       if (cell.behavior.context !== undefined && view.registry.state[agent] === ACTIVE)
         this.#parts.contextIntegrity.isWhole(cell);
       if (cell.behavior.probe !== undefined && !this.#unanswered.isMissed(agent) && isDue)
-        this.#ask(cell, "heartbeat");
+        this.#ask(cell);
     }
   }
 
@@ -162,10 +162,10 @@ export class Heartbeats implements Probes, TimerTarget {
 
   #probeAgain(agent: number): void {
     const cell = this.#parts.cells.cellOf(agent);
-    if (cell?.alive === true) this.#ask(cell, "extra");
+    if (cell?.alive === true) this.#ask(cell);
   }
 
-  #ask(cell: AgentCell, sentBy: ProbeSender): void {
+  #ask(cell: AgentCell): void {
     const { view, ports } = this.#thread;
     if (cell.behavior.probe === undefined || view.registry.state[cell.self] !== ACTIVE) return;
     this.#hasProbes = true;
@@ -173,16 +173,15 @@ export class Heartbeats implements Probes, TimerTarget {
     try {
       const probe = cell.behavior.probe(cell.state, cell.context);
       if (probe === undefined) return;
-      if (probe instanceof Promise) {
-        this.#unanswered.sent(cell.self, sentMs, sentBy);
-        this.#await(cell, probe, sentMs);
-      } else this.#observe(cell.self, probe, sentMs);
+      if (probe instanceof Promise) this.#await(cell, probe, sentMs);
+      else this.#observe(cell.self, probe, sentMs);
     } catch (error) {
       this.#parts.supervisionTree.fail(cell, error);
     }
   }
 
   #await(cell: AgentCell, probe: Promise<Probe | undefined>, sentMs: number): void {
+    this.#unanswered.sent(cell.self, sentMs);
     probe.then(
       (value) => {
         if (!cell.alive) return;

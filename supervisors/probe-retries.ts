@@ -12,18 +12,13 @@ interface Silence {
   missed: number;
   /** When the oldest probe that may still be answered went out. Undefined between a failure and its retry. */
   sentMs: number | undefined;
-  sentBy: ProbeSender;
 }
 
-/** What sent a probe: the agent's heartbeat, or something between two heartbeats, such as a retry or a measurement. */
-export type ProbeSender = "heartbeat" | "extra";
-
 /**
- * Heartbeat periods after which an unanswered probe is a miss. A heartbeat's own probe has until the next heartbeat,
- * which may come early after a late one. An extra probe may go out just before a heartbeat, and gets a whole period.
+ * Heartbeat periods after which an unanswered probe is a miss. Probes also go out between heartbeats, so being open at
+ * one is not enough. It is under 1 because two heartbeats can be slightly less than a period apart.
  */
-const PERIODS_TO_ANSWER: Record<ProbeSender, number> = { heartbeat: 0.5, extra: 1 };
-
+const PERIODS_TO_ANSWER = 0.9;
 /** Characters of a failed probe's error that are kept. */
 const MAX_REASON = 200;
 const ESCALATE_AT = failureClass("TRANSIENT_NETWORK").escalateAt;
@@ -54,14 +49,10 @@ export class ProbeRetries implements TimerTarget {
   }
 
   /** A probe has gone out. */
-  sent(agent: number, sentMs: number, sentBy: ProbeSender): void {
+  sent(agent: number, sentMs: number): void {
     const silence = this.#silent.get(agent);
-    if (silence === undefined) {
-      this.#silent.set(agent, { sinceMs: sentMs, missed: 0, sentMs, sentBy });
-    } else if (silence.sentMs === undefined) {
-      silence.sentMs = sentMs;
-      silence.sentBy = sentBy;
-    }
+    if (silence === undefined) this.#silent.set(agent, { sinceMs: sentMs, missed: 0, sentMs });
+    else silence.sentMs ??= sentMs;
   }
 
   /** Clears the agent's record: a probe was answered, or the agent has ended. */
@@ -87,8 +78,8 @@ export class ProbeRetries implements TimerTarget {
     return true;
   }
 
-  #isOverdue({ sentMs, sentBy }: Silence): boolean {
-    const allowedMs = this.#parts.thread.plan.heartbeatMs * PERIODS_TO_ANSWER[sentBy];
+  #isOverdue({ sentMs }: Silence): boolean {
+    const allowedMs = this.#parts.thread.plan.heartbeatMs * PERIODS_TO_ANSWER;
     return sentMs !== undefined && this.#waitedMs(sentMs) >= allowedMs;
   }
 

@@ -47,27 +47,28 @@ describe("TRANSIENT_NETWORK", () => {
     expect(mesh.story(ONE)).toEqual(["TRANSIENT_NETWORK retry", "TRANSIENT_NETWORK retry"]);
   });
 
-  test.each([1, 80, 4_000])(
+  test.each([80, 1_000, 4_000])(
     "an extra probe, sent %i ms before a heartbeat, is missed only at the next one",
     async (aheadMs) => {
       const { mesh, probes } = await remote();
-      const { heartbeats, thread } = mesh.threads.shard;
-      const periodMs = thread.plan.heartbeatMs;
-      // The first of the four clusters has its heartbeat a quarter into each period.
-      for (const waitMs of [0, periodMs / 4]) {
-        await mesh.pass(waitMs);
-        probes.at(-1)?.({});
-        await mesh.pass(0);
-      }
-      const passInSteps = async (ms: number): Promise<void> => {
-        for (let left = ms; left > 0; left -= 40) await mesh.pass(Math.min(left, 40));
+      const { clock, shard } = mesh.threads;
+      const passUntil = async (untilMs: number): Promise<void> => {
+        while (clock.nowMs < untilMs) await mesh.pass(Math.min(untilMs - clock.nowMs, 40));
       };
-      await passInSteps(periodMs - aheadMs);
-      heartbeats.probe(0);
-      await passInSteps(aheadMs + periodMs / 2);
+      // Answers without a measurement, so that no initial probes follow.
+      const answer = (): void => probes.at(-1)?.(undefined as never);
+      answer();
+      while (probes.length < 2) await mesh.pass(40);
+      answer();
+      const periodMs = shard.thread.plan.heartbeatMs;
+      const heartbeatAtMs = clock.nowMs + periodMs;
+      await passUntil(heartbeatAtMs - aheadMs);
+      expect(probes).toHaveLength(2);
+      shard.heartbeats.probe(0);
+      await passUntil(heartbeatAtMs + periodMs / 2);
       expect(probes).toHaveLength(3);
       expect(mesh.story(ONE)).toEqual([]);
-      await passInSteps(periodMs);
+      await passUntil(heartbeatAtMs + 1.5 * periodMs);
       expect(mesh.story(ONE)).toEqual(["TRANSIENT_NETWORK retry"]);
     },
   );
@@ -89,6 +90,42 @@ describe("TRANSIENT_NETWORK", () => {
     }
     expect(answered).toBeGreaterThan(8 * 10);
     expect(mesh.incidents).toEqual([]);
+  });
+
+  test("probes that take 4 s are not missed, whenever in the period their cluster's first heartbeat is", async () => {
+    let nowMs = 0;
+    const waiting: { dueMs: number; answer: (probe: Probe) => void }[] = [];
+    const mesh = await Guarded.of(
+      {
+        probe: () => new Promise<Probe>((answer) => waiting.push({ dueMs: nowMs + 4_000, answer })),
+      },
+      PATIENT,
+    );
+    expect(waiting).toHaveLength(8);
+    while (nowMs < 15_000) {
+      while (waiting[0]?.dueMs <= nowMs) waiting.shift()?.answer({});
+      await Promise.resolve();
+      nowMs += 50;
+      await mesh.pass(50);
+    }
+    expect(mesh.incidents).toEqual([]);
+  });
+
+  test("a breaker's probe that rejects keeps the breaker open, and crashes no agent", async () => {
+    let isThere = true;
+    const mesh = await Guarded.of(
+      { probe: () => (isThere ? Promise.resolve({}) : Promise.reject(new Error("gone"))) },
+      PATIENT,
+    );
+    await mesh.guards.circuits.trip("sector-1/cluster-1");
+    for (let i = 0; i < 29; i++) await mesh.pass(1_000);
+    isThere = false;
+    for (let i = 0; i < 8; i++) await mesh.pass(1_000);
+    expect(mesh.guards.circuits.state("sector-1/cluster-1").state).toBe("OPEN");
+    expect(mesh.incidents.filter((each) => each.class === "AGENT_CRASH")).toEqual([]);
+    isThere = true;
+    for (let i = 0; i < 65; i++) await mesh.pass(1_000);
+    expect(mesh.circuits.map(({ action }) => action)).toContain("HALF_OPEN");
   });
 
   test("a heartbeat does not count a retry that has just gone out", async () => {
