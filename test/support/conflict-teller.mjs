@@ -1,7 +1,7 @@
 // A process for tests to kill. It causes conflicts endlessly, and prints each id once the conflict is acknowledged as
-// recorded. It bypasses streams, because a kill would lose their buffered lines.
-import { writeSync } from "node:fs";
+// recorded.
 import { createMesh } from "../../dist/index.js";
+import { printNow } from "./print-now.mjs";
 
 const mesh = await createMesh({
   agent: new URL("../agents/conflict-reporting-agent.mjs", import.meta.url),
@@ -10,21 +10,9 @@ const mesh = await createMesh({
   log: "silent",
   dataDir: process.argv[2],
 });
-mesh.conflicts.on("recorded", ({ conflictId }) => say(`${conflictId}\n`));
+mesh.conflicts.on("recorded", ({ conflictId }) => printNow(`${conflictId}\n`));
 const detail = { type: "DATA_CONTRADICTION", expected: 1, received: 2 };
 for (;;) {
   for (let i = 0; i < 20; i++) mesh.tell("sector-1/cluster-1/agent-1", { do: "conflict", detail });
   await new Promise((resolve) => setTimeout(resolve, 1));
-}
-
-/** Retries until the pipe has capacity: its reader may be slower than the log. */
-function say(line) {
-  for (;;) {
-    try {
-      writeSync(1, line);
-      return;
-    } catch (error) {
-      if (error.code !== "EAGAIN") throw error;
-    }
-  }
 }

@@ -1,7 +1,7 @@
 // Run with --inspect: holds an agent at a breakpoint for longer than the watchdog and its ask allow, then lets it hang.
-import { writeSync } from "node:fs";
 import { Session } from "node:inspector";
 import { createMesh } from "../../dist/index.js";
+import { printNow } from "./print-now.mjs";
 
 const session = new Session();
 session.connect();
@@ -38,6 +38,6 @@ const answers = await Promise.all([
 const { restarts } = mesh.status();
 const lost = new Promise((resolve) => mesh.on("workerLost", ({ reason }) => resolve(reason)));
 mesh.tell(one, { do: "spin" });
-writeSync(1, JSON.stringify({ answers, restarts, hang: await lost }));
+printNow(JSON.stringify({ answers, restarts, hang: await lost }));
 // An orderly exit would wait for the debugger to disconnect.
 process.kill(process.pid, "SIGKILL");

@@ -1,11 +1,11 @@
 // A process that runs a mesh on a data directory under a load of durable messages until it is killed. It prints one
 // JSON value a line: first all agents' records, once the recovered work is done, then each message acknowledged as
 // durable. In quiet mode it prints only the latter.
-import { writeSync } from "node:fs";
 import { createMesh } from "../../dist/index.js";
+import { printNow } from "./print-now.mjs";
 
 const { dataDir, seed, agents, streams, isQuiet } = JSON.parse(process.argv[2]);
-const say = (value) => writeSync(1, `${JSON.stringify(value)}\n`);
+const say = (value) => printNow(`${JSON.stringify(value)}\n`);
 
 const mesh = await createMesh({
   agent: new URL("../agents/durable-agent.mjs", import.meta.url),

@@ -1,9 +1,9 @@
 // Repeatedly freezes a mesh into one file and thaws it, and prints the time of each acknowledged freeze.
 //
 //   node test/support/freeze-run.mjs FOLDER
-import { writeSync } from "node:fs";
 import { join } from "node:path";
 import { createMesh } from "../../dist/index.js";
+import { printNow } from "./print-now.mjs";
 
 const mesh = await createMesh({
   agent: new URL("../agents/forward-and-die-agent.mjs", import.meta.url),
@@ -21,6 +21,6 @@ for (let number = 1; ; number++) {
     pad: String(number).repeat(1 + (number % 40)),
   });
   const { sinceMs } = await mesh.freeze("all", { file });
-  writeSync(1, `${sinceMs}\n`);
+  printNow(`${sinceMs}\n`);
   await mesh.thaw();
 }

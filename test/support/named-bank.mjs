@@ -1,6 +1,6 @@
 // Transfers money among named agents until it is killed, and prints the sender of each acknowledged transfer.
-import { writeSync } from "node:fs";
 import { createMesh } from "../../dist/index.js";
+import { printNow } from "./print-now.mjs";
 
 const options = JSON.parse(process.argv[2]);
 const mesh = await createMesh(options);
@@ -11,7 +11,7 @@ await Promise.all(
       const action = n % 2 === 0 ? "transfer" : "slowTransfer";
       const to = String((from + n) % 20);
       const sent = await mesh.get("account", String(from))[action](to, 1);
-      writeSync(1, `${from} ${sent}\n`);
+      printNow(`${from} ${sent}\n`);
     }
   }),
 );
