@@ -1,8 +1,11 @@
 // Backing up a running mesh, and starting a mesh from the backup. Uses the commands of the built package.
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Backup } from "../../console/cli/data/backups.ts";
 import type { Mesh } from "../../index.ts";
@@ -128,6 +131,38 @@ test("a restore deletes the copy that a killed restore left, and nothing else", 
   expect(code).toBe(0);
   expect((await readdir(parent)).sort()).toEqual(["data", ...others]);
 });
+
+test("a restore whose directory fills up meanwhile is refused, and leaves no copy", async () => {
+  const parent = join(root, "raced");
+  const folder = join(parent, "data");
+  const { restoreBackup } = await built("console/cli/data/backups.js");
+  // The keys are read after the files are copied.
+  const env = new Proxy(
+    {},
+    { get: () => void mkdirSync(join(folder, "other"), { recursive: true }) },
+  );
+  await expect(restoreBackup(made.backup.path, folder, { env })).rejects.toMatchObject({
+    code: "CONSOLE_DATA_USED",
+  });
+  expect(await readdir(parent)).toEqual(["data"]);
+});
+
+test.skipIf(process.platform === "win32").each(["SIGINT", "SIGTERM"])(
+  "a restore that %s ends leaves no copy",
+  async (signal) => {
+    const parent = join(root, signal);
+    const holdCopies = new URL("../support/hold-copies.mjs", import.meta.url).href;
+    const command = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));
+    const argv = ["restore", made.backup.path, "--data", join(parent, "data")];
+    const child = spawn(process.execPath, ["--import", holdCopies, command, ...argv]);
+    const ended = once(child, "exit");
+    await Promise.race([once(child.stdout, "data"), ended]);
+    const during = await readdir(parent);
+    child.kill(signal);
+    expect(await ended).toEqual([null, signal]);
+    expect([during, await readdir(parent)]).toEqual([[`data.${child.pid}.part`], []]);
+  },
+);
 
 test("a restore over a file is refused, also in a dry run", async () => {
   const file = join(root, "a-file");

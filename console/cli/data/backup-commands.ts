@@ -1,5 +1,6 @@
 /** `backup` and `restore`: save and restore a mesh snapshot with its conflict log. */
 
+import { rmSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { backupsOf } from "../../../platform/files/data-paths.ts";
@@ -12,6 +13,7 @@ import {
 } from "../../command/command.ts";
 import { dataFolder } from "../../command/front-end.ts";
 import { argument, choiceArgument, directoryOption, flagOption } from "../../command/parameters.ts";
+import { beforeProcessEnds } from "../../command/stop-signals.ts";
 import { text } from "../../command/values.ts";
 import { requestStop } from "../../process/stop-requests.ts";
 import { ConsoleError, usageError } from "../../terminal/exit.ts";
@@ -24,7 +26,14 @@ import {
 } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { tableOf } from "../../terminal/table.ts";
-import { type Backup, listBackups, type Restored, restoreBackup, writeBackup } from "./backups.ts";
+import {
+  type Backup,
+  listBackups,
+  type Restored,
+  restoreBackup,
+  restorePartOf,
+  writeBackup,
+} from "./backups.ts";
 
 const ACTIONS = ["now", "list"] as const;
 
@@ -197,6 +206,10 @@ export const restoreCommand: FrontEndCommand = frontEndCommand({
     { from, data, dryRun = false },
   ): Promise<Restored & { dryRun: boolean }> => {
     const folder = dataFolder(frontEnd, data ?? frontEnd.data);
+    // A copy that is under way may still add a file, which takes a retry.
+    using _ = beforeProcessEnds(frontEnd, () =>
+      rmSync(restorePartOf(folder), { recursive: true, force: true, maxRetries: 3 }),
+    );
     return {
       ...(await restoreBackup(resolve(frontEnd.cwd, from), folder, { dryRun, env: frontEnd.env })),
       dryRun,

@@ -172,6 +172,11 @@ export interface Restored {
   readonly state: string;
 }
 
+/** The temporary directory in which this process restores `data`. */
+export function restorePartOf(data: string): string {
+  return `${data}.${process.pid}.part`;
+}
+
 /**
  * Verifies a backup and restores it into an empty or new data directory, through a temporary directory that is synced
  * and renamed. Rejects with CONSOLE_DATA_USED if the directory is not empty. `dryRun` only reports the plan.
@@ -185,7 +190,7 @@ export async function restoreBackup(
   await checkUnused(data);
   const restored = { backup, data, state: frozenFile(data, backup.takenMs) };
   if (dryRun) return restored;
-  const part = `${data}.${process.pid}.part`;
+  const part = restorePartOf(data);
   await makeFolder(dirname(data));
   // Only a clean-up, so a parent that cannot be listed does not stop the restore.
   await removeAbandonedParts(dirname(data), basename(data), { recursive: true }).catch(() => {});
@@ -200,7 +205,10 @@ export async function restoreBackup(
     adoptLog(part, env);
     await flushDirectory(part);
     // `rename` replaces an empty directory and fails on any other.
-    await rename(part, data);
+    await rename(part, data).catch(async (error: unknown) => {
+      await checkUnused(data);
+      throw error;
+    });
     await flushDirectory(dirname(data));
   } catch (error) {
     await rm(part, { recursive: true, force: true });
