@@ -6,6 +6,8 @@ export interface CircuitFailure {
   readonly reason: string;
   /** For an agent: the turns that it had completed when it failed. Defaults to its current count. */
   readonly handled?: number;
+  /** For an agent: it missed a heartbeat's probe. */
+  readonly missedProbe?: boolean;
   /** Set when a message went unanswered. The node that runs the agents checks whether they were at fault. */
   readonly unanswered?: Unanswered;
 }

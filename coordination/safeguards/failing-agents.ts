@@ -21,6 +21,7 @@ export class FailingAgents {
   readonly #seenHandled: Uint32Array;
   readonly #usedMs: Float64Array;
   readonly #failedMs: Float64Array;
+  readonly #missedProbeMs: Float64Array;
   readonly #handledAtFailure: Uint32Array;
 
   constructor(registry: Pick<Registry, "handled" | "state">, agents: number) {
@@ -28,6 +29,7 @@ export class FailingAgents {
     this.#seenHandled = registry.handled.slice(0, agents);
     this.#usedMs = new Float64Array(agents).fill(Number.NEGATIVE_INFINITY);
     this.#failedMs = new Float64Array(agents).fill(Number.NEGATIVE_INFINITY);
+    this.#missedProbeMs = new Float64Array(agents).fill(Number.NEGATIVE_INFINITY);
     this.#handledAtFailure = new Uint32Array(agents);
   }
 
@@ -49,18 +51,29 @@ export class FailingAgents {
     this.#handledAtFailure[agent] = handled;
   }
 
-  /** Counts the agents of the rows [from, to): all, those used since `sinceMs`, and those of them that are failing. */
+  /** Records that the agent's failure was a missed probe. */
+  missedProbe(agent: number, nowMs: number): void {
+    if (agent < this.#missedProbeMs.length) this.#missedProbeMs[agent] = nowMs;
+  }
+
+  /**
+   * Counts the agents of the rows [from, to): all, those used since `sinceMs`, and those of them that are failing.
+   * Probes reach idle agents too, so all count as used where one has missed a probe.
+   */
   count(from: number, to: number, sinceMs: number): { failing: number; used: number; all: number } {
     const { handled, state } = this.#registry;
     const counts = { failing: 0, used: 0, all: 0 };
+    let isProbed = false;
     for (let agent = from; agent < to; agent++) {
       if (state[agent] === VACANT_SLOT) continue;
       counts.all++;
+      isProbed ||= this.#missedProbeMs[agent] >= sinceMs;
       const hasFailed = this.#failedMs[agent] >= sinceMs;
       const hadTurn = this.#usedMs[agent] >= sinceMs || handled[agent] !== this.#seenHandled[agent];
       if (hasFailed || hadTurn) counts.used++;
       if (hasFailed && handled[agent] === this.#handledAtFailure[agent]) counts.failing++;
     }
+    if (isProbed) counts.used = counts.all;
     return counts;
   }
 }

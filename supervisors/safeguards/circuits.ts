@@ -81,11 +81,12 @@ export class MeshCircuits implements Circuits {
    */
   take(failure: CircuitFailure): boolean {
     if (!this.#isHere(failure)) return false;
-    const { of, index, reason, handled, unanswered } = failure;
+    const { of, index, reason, handled, missedProbe, unanswered } = failure;
     const nowMs = this.#ports.nowMs();
     if (unanswered !== undefined && !this.#blame(unanswered, nowMs)) return false;
     if (of === "agent") {
       this.#agents.failed(index, nowMs, handled);
+      if (missedProbe) this.#agents.missedProbe(index, nowMs);
       this.#tree.fail(index, nowMs, reason);
     } else if (of === "cluster") this.#tree.failCluster(index, nowMs, reason);
     else {

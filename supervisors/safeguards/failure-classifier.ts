@@ -1,6 +1,7 @@
 import type { Gather } from "../../actors/operations/orchestrator/gather.ts";
 import { ProgressMap } from "../../actors/operations/sector/sector-progress.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
+import type { CircuitFailure } from "../../api/services/circuit-failure.ts";
 import type { FailureClass, FailureCount, FailureReport } from "../../api/services/failure-api.ts";
 import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
 import { getOrCreate, setNewest } from "../../coordination/primitives/bounded-map.ts";
@@ -77,7 +78,10 @@ export class FailureClassifier implements FailureReport {
       incident.escalated ??
       (!isAgent || this.#consecutiveFailures(subject, atMs) >= failureClass(failure).escalateAt);
     this.#count(failure, escalated, atMs);
-    if (isAgent) this.#failed(subject, `${failure}: ${error}`, atMs, handled);
+    // Of the agents' network failures, only a probe is retried.
+    const missedProbe = failure === "TRANSIENT_NETWORK" && decision === "retry";
+    if (isAgent)
+      this.#failed(subject, `${failure}: ${error}`, atMs, { ...defined({ handled }), missedProbe });
     return { ...whole, class: failure, ...(escalated && { escalated }) };
   }
 
@@ -209,10 +213,15 @@ export class FailureClassifier implements FailureReport {
   }
 
   /** Reports an agent's failure to the breakers, and checks whether failures are spreading. */
-  #failed(agent: number, reason: string, nowMs: number, handled?: number): void {
+  #failed(
+    agent: number,
+    reason: string,
+    nowMs: number,
+    details: Pick<CircuitFailure, "handled" | "missedProbe"> = {},
+  ): void {
     const { thread } = this.#ports;
     const sector = sectorOf(thread.view.topology, agent);
-    this.#circuits.report({ of: "agent", index: agent, reason, ...defined({ handled }) });
+    this.#circuits.report({ of: "agent", index: agent, reason, ...details });
     if (sector < 0) return;
     this.#recent.push(sector);
     if (this.#recent.length > RECENT) this.#recent.shift();
