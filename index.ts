@@ -5,6 +5,7 @@ export {
   defineAgent,
   type Probe,
   type Received,
+  type UntimedWait,
 } from "./api/actor/behavior.ts";
 export type {
   ActorContext,

@@ -5,7 +5,7 @@ import type { Hooks, Probes } from "../actors/hooks.ts";
 import type { ArrivalPlanner } from "../actors/operations/sector/arrival-planner.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { TimerTarget } from "../actors/thread/timer-wheel.ts";
-import type { Probe } from "../api/actor/behavior.ts";
+import type { Probe, UntimedWait } from "../api/actor/behavior.ts";
 import { ACTIVE } from "../coordination/registry/agent-state.ts";
 import { foldCluster, foldSector } from "../coordination/registry/aggregate.ts";
 import { MODES } from "../coordination/safeguards/operating-mode.ts";
@@ -169,24 +169,35 @@ export class Heartbeats implements Probes, TimerTarget {
     const { view, ports } = this.#thread;
     if (cell.behavior.probe === undefined || view.registry.state[cell.self] !== ACTIVE) return;
     this.#hasProbes = true;
-    const sentMs = ports.clock.nowMs();
+    let sentMs = ports.clock.nowMs();
+    const untimed: UntimedWait = (ready) =>
+      this.#unanswered.whileQueued(cell.self, ready).finally(() => {
+        sentMs = ports.clock.nowMs();
+      });
+    const onAnswer = (probe: Probe | undefined): void => {
+      this.#unanswered.clear(cell.self);
+      this.#observe(cell.self, probe, sentMs);
+    };
     try {
-      const probe = cell.behavior.probe(cell.state, cell.context);
+      const probe = cell.behavior.probe(cell.state, cell.context, untimed);
       if (probe === undefined) return;
-      if (probe instanceof Promise) this.#await(cell, probe, sentMs);
-      else this.#observe(cell.self, probe, sentMs);
+      if (probe instanceof Promise) {
+        this.#unanswered.sent(cell.self, sentMs);
+        this.#await(cell, probe, onAnswer);
+      } else onAnswer(probe);
     } catch (error) {
       this.#parts.supervisionTree.fail(cell, error);
     }
   }
 
-  #await(cell: AgentCell, probe: Promise<Probe | undefined>, sentMs: number): void {
-    this.#unanswered.sent(cell.self, sentMs);
+  #await(
+    cell: AgentCell,
+    probe: Promise<Probe | undefined>,
+    onAnswer: (probe: Probe | undefined) => void,
+  ): void {
     probe.then(
       (value) => {
-        if (!cell.alive) return;
-        this.#unanswered.clear(cell.self);
-        this.#observe(cell.self, value, sentMs);
+        if (cell.alive) onAnswer(value);
       },
       (error) =>
         this.#parts.hooks.freezeGate.whenRunning(() => {

@@ -7,7 +7,7 @@ import { retryWaitMs } from "./failure-detector.ts";
 import type { HeartbeatsParts } from "./heartbeats.ts";
 
 interface Silence {
-  readonly sinceMs: number;
+  sinceMs: number;
   /** Heartbeats that found it silent, and probes that failed. */
   missed: number;
   /** When the oldest probe that may still be answered went out. Undefined between a failure and its retry. */
@@ -32,6 +32,8 @@ export class ProbeRetries implements TimerTarget {
   readonly #parts: HeartbeatsParts;
   readonly #probe: (agent: number) => void;
   readonly #silent = new Map<number, Silence>();
+  /** Agents whose probe waits to be sent. A restart does not take a probe out of its queue, so `clear` leaves them. */
+  readonly #queued = new Set<number>();
 
   constructor(parts: HeartbeatsParts, probe: (agent: number) => void) {
     this.#parts = parts;
@@ -45,7 +47,7 @@ export class ProbeRetries implements TimerTarget {
 
   /** Whether the agent is one of them. */
   has(agent: number): boolean {
-    return this.#silent.has(agent);
+    return this.#silent.has(agent) || this.#queued.has(agent);
   }
 
   /** A probe has gone out. */
@@ -55,6 +57,24 @@ export class ProbeRetries implements TimerTarget {
     else silence.sentMs ??= sentMs;
   }
 
+  /** Stops the agent's time until `ready` settles, and settles as it does. */
+  async whileQueued<T>(agent: number, ready: Promise<T>): Promise<T> {
+    const { clock } = this.#parts.thread.ports;
+    const fromMs = clock.nowMs();
+    this.#queued.add(agent);
+    try {
+      return await ready;
+    } finally {
+      this.#queued.delete(agent);
+      const silence = this.#silent.get(agent);
+      if (silence !== undefined) {
+        const nowMs = clock.nowMs();
+        silence.sinceMs += nowMs - fromMs;
+        silence.sentMs = silence.sentMs === undefined ? nowMs : silence.sentMs + nowMs - fromMs;
+      }
+    }
+  }
+
   /** Clears the agent's record: a probe was answered, or the agent has ended. */
   clear(agent: number): void {
     this.#silent.delete(agent);
@@ -62,6 +82,7 @@ export class ProbeRetries implements TimerTarget {
 
   /** At a heartbeat: true if a probe is still unanswered, in which case no new one is sent now. */
   isMissed(agent: number): boolean {
+    if (this.#queued.has(agent)) return true;
     const silence = this.#silent.get(agent);
     if (silence === undefined) return false;
     const cell = this.#parts.cells.cellOf(agent);
@@ -117,6 +138,6 @@ export class ProbeRetries implements TimerTarget {
   }
 
   onTimer(agent: number): void {
-    if (this.#silent.has(agent)) this.#probe(agent);
+    if (this.#silent.has(agent) && !this.#queued.has(agent)) this.#probe(agent);
   }
 }

@@ -151,11 +151,13 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
   /**
    * For agents that proxy an external system: called at each heartbeat to measure its latency and processing time.
    * In-process agents need no probe, because the runtime measures them. A promise that rejects or never settles is a
-   * missed heartbeat (TRANSIENT_NETWORK). A synchronous throw is a failure of the agent.
+   * missed heartbeat (TRANSIENT_NETWORK). A synchronous throw is a failure of the agent. Heartbeats pass `untimed`; a
+   * circuit breaker, which needs its answer at once, does not.
    */
   probe?(
     state: State,
     ctx: ActorContext<Message, NoInfer<State>>,
+    untimed?: UntimedWait,
   ): Probe | undefined | Promise<Probe | undefined>;
 }
 
@@ -185,6 +187,12 @@ export function proportionOf(behavior: Weighing | undefined, weight: number): nu
 
 /** The same limit as for `payloadWeight`. */
 const MAX_WEIGHT = 1e6;
+
+/**
+ * For a probe that must wait before it can be sent, such as for a connection. Settles as `ready` does. Until then the
+ * agent misses no heartbeat and gets no further probe from them. Call it at most once, before the probe's first `await`.
+ */
+export type UntimedWait = <T>(ready: Promise<T>) => Promise<T>;
 
 /** A measurement of an external system. */
 export interface Probe {

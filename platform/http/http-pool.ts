@@ -118,7 +118,7 @@ export class HttpPool {
   }
 
   /** Resolves with a release function when a connection is available. */
-  async enter(url: string, signal: AbortSignal): Promise<() => void> {
+  async enter(url: string, signal?: AbortSignal): Promise<() => void> {
     const origin = originOf(url);
     const line = getOrCreate(this.#lines, origin, () => new Semaphore(this.#bounds.connections));
     await line.enter(signal);

@@ -1,4 +1,5 @@
 // HTTP agents that are separate devices, each with its own clock and presence.
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { HttpAgentOptions } from "../../index.ts";
 import { createMesh, until } from "../support/mesh.ts";
@@ -57,4 +58,47 @@ test("a device that does not answer its probe is offline until it does", async (
   expect(mesh.agents().map((row) => row.operationalState === "offline")).toEqual([true, false]);
   isDown = false;
   await until("it is back", () => mesh.status().agents.active === 2);
+});
+
+function startCluster(agentsPerCluster: number, http: HttpAgentOptions, heartbeatMs: number) {
+  const topology = { sectors: 1, clustersPerSector: 1, agentsPerCluster };
+  return createMesh({ agent: { http }, topology, heartbeatMs, log: "silent" });
+}
+
+test("slow probes take turns on half of the connections, miss nothing and let messages pass", async () => {
+  const probed = new Set<string>();
+  let open = 0;
+  let mostOpen = 0;
+  await using other = await startOtherSide(async ({ method, path }, response) => {
+    if (method === "GET") {
+      mostOpen = Math.max(mostOpen, ++open);
+      await sleep(300);
+      probed.add(path);
+      open--;
+    }
+    say(response, 200, { state: 1 });
+  });
+  // The last probe waits for more than two heartbeats.
+  const http = { url: other.url, probeUrl: `${other.url}/{agent}`, connections: 4 };
+  await using mesh = await startCluster(40, http, 2_500);
+  await mesh.ask("sector-1/cluster-1/agent-1", "work");
+  expect(probed.size).toBeLessThan(30);
+  await until("all are probed", () => probed.size === 40, 30_000);
+  expect(mostOpen).toBe(2);
+  expect(mesh.incidents().filter((each) => each.class === "TRANSIENT_NETWORK")).toEqual([]);
+});
+
+test.each([
+  { failing: 8, state: "CLOSED" },
+  { failing: 12, state: "OPEN" },
+])("$failing of 20 idle agents that miss probes leave it $state", async ({ failing, state }) => {
+  await using other = await startOtherSide(({ path }, response) =>
+    say(response, Number(/\d+$/.exec(path)?.[0]) <= failing ? 503 : 200, {}),
+  );
+  const http = { url: other.url, probeUrl: `${other.url}/{agent}` };
+  await using mesh = await startCluster(20, http, 2_500);
+  const escalated = () =>
+    mesh.incidents().filter((each) => each.escalated && each.subject.includes("agent-"));
+  await until("their misses escalate", () => escalated().length >= failing, 30_000);
+  expect(mesh.circuits.state("sector-1/cluster-1").state).toBe(state);
 });

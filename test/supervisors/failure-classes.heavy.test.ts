@@ -128,6 +128,49 @@ describe("TRANSIENT_NETWORK", () => {
     expect(mesh.circuits.map(({ action }) => action)).toContain("HALF_OPEN");
   });
 
+  test("a probe's time begins when it leaves its queue", async () => {
+    const turns: (() => void)[] = [];
+    const mesh = await Guarded.of(
+      {
+        probe: (_state, ctx, untimed) =>
+          ctx.self === 0
+            ? untimed(new Promise<void>((go) => turns.push(go))).then(() => new Promise(() => {}))
+            : undefined,
+      },
+      PATIENT,
+    );
+    const pass = async (seconds: number): Promise<void> => {
+      for (let i = 0; i < 10 * seconds; i++) await mesh.pass(100);
+    };
+    await pass(40);
+    expect(turns).toHaveLength(1);
+    turns[0]();
+    await pass(4);
+    expect(mesh.story(ONE)).toEqual([]);
+    await pass(7);
+    expect(mesh.story(ONE)).toEqual(["TRANSIENT_NETWORK retry"]);
+    // The retry waits too.
+    await pass(40);
+    expect(turns).toHaveLength(2);
+    expect(mesh.story(ONE)).toEqual(["TRANSIENT_NETWORK retry"]);
+    turns[1]();
+    await pass(11);
+    expect(turns).toHaveLength(3);
+  });
+
+  test("a retry that answers without a promise ends the silence", async () => {
+    let probes = 0;
+    const mesh = await Guarded.of(
+      {
+        probe: (_state, ctx) =>
+          ctx.self === 0 && probes++ === 0 ? Promise.reject(new Error("gone")) : {},
+      },
+      PATIENT,
+    );
+    for (let i = 0; i < 40; i++) await mesh.pass(1_000);
+    expect(mesh.story(ONE)).toEqual(["TRANSIENT_NETWORK retry"]);
+  });
+
   test("a heartbeat does not count a retry that has just gone out", async () => {
     const refusals: (() => void)[] = [];
     const mesh = await Guarded.of(

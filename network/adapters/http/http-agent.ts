@@ -15,6 +15,7 @@ import { remoteTurns } from "../shared/remote-turns.ts";
 import { readWebhookTarget, webhookHeaders } from "../shared/request-signature.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
 import { httpProbe } from "./http-probes.ts";
+import { probeQueue } from "./probe-queue.ts";
 
 const MEMBERS: readonly (keyof HttpAgentOptions)[] = [
   "url",
@@ -37,8 +38,9 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
   const { timeoutMs, attempts, backOff } = read.retries(10_000);
   const probeUrl = read.url("probeUrl");
   read.oneLogin("probeUrl", "authorization" in target.headers);
+  const connections = read.number("connections", 64, 1, 10_000);
   const pool = new HttpPool({
-    connections: read.number("connections", 64, 1, 10_000),
+    connections,
     maxResponseBytes: read.number("maxResponseBytes", 65_536, 1, 67_108_864),
   });
   const agents = new RemoteAgents(systemsOf(target.url, probeUrl));
@@ -85,7 +87,10 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
   };
   const get = (url: string) =>
     pool.send({ method: "GET", url, headers: target.headers, timeoutMs });
-  const probe = probeUrl === undefined ? undefined : httpProbe(probeUrl, agents, get);
+  const probe =
+    probeUrl === undefined
+      ? undefined
+      : httpProbe(probeUrl, agents, get, probeQueue(pool, connections));
   return defineAgent<null, unknown, unknown>({
     capabilities: read.names("capabilities", ["http"]),
     init(ctx) {
@@ -93,7 +98,7 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
       return null;
     },
     ...remoteTurns(transport, agents),
-    ...(probe && { probe: (_state, ctx) => probe(ctx) }),
+    ...(probe && { probe: (_state, ctx, untimed) => probe(ctx, untimed) }),
   }) as Behavior;
 }
 

@@ -1,10 +1,11 @@
-import type { Probe } from "../../../api/actor/behavior.ts";
+import type { Probe, UntimedWait } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import type { HttpReply } from "../../../platform/http/http-pool.ts";
 import type { Exchange, RemoteAgents } from "../shared/remote-agents.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
+import type { ProbeQueue } from "./probe-queue.ts";
 
 /** How long the agents of a thread share one probe result, ms. */
 const SHARED_MS = 1000;
@@ -14,9 +15,11 @@ export function httpProbe(
   url: string,
   agents: RemoteAgents,
   get: (url: string) => Promise<HttpReply>,
-): (ctx: ActorContext) => Promise<Probe | undefined> {
+  enter: ProbeQueue,
+): (ctx: ActorContext, untimed?: UntimedWait) => Promise<Probe | undefined> {
   /** By agent: when the first of its consecutive unanswered probes was sent, ms. */
   const silentSinceMs = new Map<number, number>();
+  const isOwn = isTemplate(url);
   let shared: Attempt | undefined;
 
   function attempt({ address, clock }: ActorContext, isShared: boolean): Attempt {
@@ -40,8 +43,7 @@ export function httpProbe(
   }
 
   /** Rejects if the probe gets no answer, or no result. */
-  return async function probe(ctx: ActorContext): Promise<Probe | undefined> {
-    const isOwn = isTemplate(url);
+  async function send(ctx: ActorContext): Promise<Probe | undefined> {
     const nowMs = ctx.clock.nowMs();
     if (!isOwn && nowMs - (shared?.sentMs ?? Number.NEGATIVE_INFINITY) > SHARED_MS)
       shared = attempt(ctx, true);
@@ -54,6 +56,13 @@ export function httpProbe(
     if (typeof exchange === "number")
       throw new MeshError("MESH_REMOTE_UNAVAILABLE", `probe: status ${exchange}`);
     return isOwn ? agents.probed(ctx, exchange) : agents.probedShared(ctx, exchange);
+  }
+
+  return async function probe(ctx, untimed): Promise<Probe | undefined> {
+    // A shared request and the few probes of a circuit breaker skip the queue.
+    if (!isOwn || untimed === undefined) return send(ctx);
+    const leave = await untimed(enter(addressed(url, ctx.address)));
+    return send(ctx).finally(leave);
   };
 }
 
