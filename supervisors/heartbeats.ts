@@ -170,10 +170,14 @@ export class Heartbeats implements Probes, TimerTarget {
     if (cell.behavior.probe === undefined || view.registry.state[cell.self] !== ACTIVE) return;
     this.#hasProbes = true;
     let sentMs = ports.clock.nowMs();
-    const untimed: UntimedWait = (ready) =>
-      this.#unanswered.whileQueued(cell.self, ready).finally(() => {
+    let queued: Promise<unknown> | undefined;
+    const untimed: UntimedWait = (ready) => {
+      const left = Promise.resolve(ready).finally(() => {
         sentMs = ports.clock.nowMs();
       });
+      queued = left;
+      return left;
+    };
     const onAnswer = (probe: Probe | undefined): void => {
       this.#unanswered.clear(cell.self);
       this.#observe(cell.self, probe, sentMs);
@@ -182,7 +186,8 @@ export class Heartbeats implements Probes, TimerTarget {
       const probe = cell.behavior.probe(cell.state, cell.context, untimed);
       if (probe === undefined) return;
       if (probe instanceof Promise) {
-        this.#unanswered.sent(cell.self, sentMs);
+        // A probe that ends first no longer waits.
+        this.#unanswered.sent(cell, sentMs, queued && Promise.race([queued, probe]));
         this.#await(cell, probe, onAnswer);
       } else onAnswer(probe);
     } catch (error) {

@@ -1,3 +1,4 @@
+import type { AgentCell } from "../actors/cell.ts";
 import { CRASHED_AFTER_MS } from "../actors/messaging/silent-agents.ts";
 import { longestStallMs } from "../actors/thread/stalls.ts";
 import type { TimerTarget } from "../actors/thread/timer-wheel.ts";
@@ -7,11 +8,17 @@ import { retryWaitMs } from "./failure-detector.ts";
 import type { HeartbeatsParts } from "./heartbeats.ts";
 
 interface Silence {
+  /** The incarnation that was probed. A later one starts afresh. */
+  readonly cell: AgentCell;
   sinceMs: number;
   /** Heartbeats that found it silent, and probes that failed. */
   missed: number;
   /** When the oldest probe that may still be answered went out. Undefined between a failure and its retry. */
   sentMs: number | undefined;
+  /** Its newest probe waits to be sent, and its time stands still. */
+  isQueued: boolean;
+  /** Until then, a probe that has left its queue may answer before the agent counts as crashed. */
+  graceUntilMs: number;
 }
 
 /**
@@ -32,8 +39,6 @@ export class ProbeRetries implements TimerTarget {
   readonly #parts: HeartbeatsParts;
   readonly #probe: (agent: number) => void;
   readonly #silent = new Map<number, Silence>();
-  /** Agents whose probe waits to be sent. A restart does not take a probe out of its queue, so `clear` leaves them. */
-  readonly #queued = new Set<number>();
 
   constructor(parts: HeartbeatsParts, probe: (agent: number) => void) {
     this.#parts = parts;
@@ -47,32 +52,35 @@ export class ProbeRetries implements TimerTarget {
 
   /** Whether the agent is one of them. */
   has(agent: number): boolean {
-    return this.#silent.has(agent) || this.#queued.has(agent);
+    return this.#silenceOf(agent) !== undefined;
   }
 
-  /** A probe has gone out. */
-  sent(agent: number, sentMs: number): void {
+  #silenceOf(agent: number): Silence | undefined {
     const silence = this.#silent.get(agent);
-    if (silence === undefined) this.#silent.set(agent, { sinceMs: sentMs, missed: 0, sentMs });
-    else silence.sentMs ??= sentMs;
+    if (silence === undefined || silence.cell.alive) return silence;
+    this.clear(agent);
+    return undefined;
   }
 
-  /** Stops the agent's time until `ready` settles, and settles as it does. */
-  async whileQueued<T>(agent: number, ready: Promise<T>): Promise<T> {
-    const { clock } = this.#parts.thread.ports;
-    const fromMs = clock.nowMs();
-    this.#queued.add(agent);
-    try {
-      return await ready;
-    } finally {
-      this.#queued.delete(agent);
-      const silence = this.#silent.get(agent);
-      if (silence !== undefined) {
-        const nowMs = clock.nowMs();
-        silence.sinceMs += nowMs - fromMs;
-        silence.sentMs = silence.sentMs === undefined ? nowMs : silence.sentMs + nowMs - fromMs;
-      }
-    }
+  /** A probe has begun. If it is `queued`, the agent's time stands still until that promise settles. */
+  sent(cell: AgentCell, sentMs: number, queued?: Promise<unknown>): void {
+    const fresh = { cell, sinceMs: sentMs, missed: 0, sentMs, isQueued: false, graceUntilMs: 0 };
+    const silence = this.#silenceOf(cell.self) ?? fresh;
+    this.#silent.set(cell.self, silence);
+    silence.sentMs ??= sentMs;
+    if (queued === undefined) return;
+    silence.isQueued = true;
+    const resume = (): void => this.#resume(silence, sentMs);
+    queued.then(resume, resume);
+  }
+
+  #resume(silence: Silence, queuedAtMs: number): void {
+    const nowMs = this.#parts.thread.ports.clock.nowMs();
+    const queuedMs = nowMs - queuedAtMs;
+    silence.isQueued = false;
+    silence.sinceMs += queuedMs;
+    silence.sentMs = silence.sentMs === undefined ? nowMs : silence.sentMs + queuedMs;
+    silence.graceUntilMs = nowMs + Math.min(queuedMs, this.#allowedMs);
   }
 
   /** Clears the agent's record: a probe was answered, or the agent has ended. */
@@ -82,26 +90,24 @@ export class ProbeRetries implements TimerTarget {
 
   /** At a heartbeat: true if a probe is still unanswered, in which case no new one is sent now. */
   isMissed(agent: number): boolean {
-    if (this.#queued.has(agent)) return true;
-    const silence = this.#silent.get(agent);
+    const silence = this.#silenceOf(agent);
     if (silence === undefined) return false;
-    const cell = this.#parts.cells.cellOf(agent);
-    if (cell?.alive !== true) {
-      this.clear(agent);
-      return false;
-    }
+    if (silence.isQueued) return true;
     const silentMs = this.#waitedMs(silence.sinceMs);
-    if (silentMs >= CRASHED_AFTER_MS) {
+    if (silentMs >= CRASHED_AFTER_MS && this.#parts.thread.nowMs >= silence.graceUntilMs) {
       this.clear(agent);
       const error = new Error(`no heartbeat for ${Math.round(silentMs / 1000)} s`);
-      this.#parts.supervisionTree.fail(cell, error);
+      this.#parts.supervisionTree.fail(silence.cell, error);
     } else if (this.#isOverdue(silence)) this.#miss(agent, silence);
     return true;
   }
 
+  get #allowedMs(): number {
+    return this.#parts.thread.plan.heartbeatMs * PERIODS_TO_ANSWER;
+  }
+
   #isOverdue({ sentMs }: Silence): boolean {
-    const allowedMs = this.#parts.thread.plan.heartbeatMs * PERIODS_TO_ANSWER;
-    return sentMs !== undefined && this.#waitedMs(sentMs) >= allowedMs;
+    return sentMs !== undefined && this.#waitedMs(sentMs) >= this.#allowedMs;
   }
 
   /** The time since `fromMs` without stalls: an answer may have arrived that a stalled thread has not read yet. */
@@ -117,6 +123,7 @@ export class ProbeRetries implements TimerTarget {
     // Ignore the failure of a superseded probe.
     if (silence?.sentMs === undefined) return;
     silence.sentMs = undefined;
+    silence.graceUntilMs = 0;
     this.#miss(agent, silence, String((error as Error)?.message ?? error));
   }
 
@@ -138,6 +145,6 @@ export class ProbeRetries implements TimerTarget {
   }
 
   onTimer(agent: number): void {
-    if (this.#silent.has(agent) && !this.#queued.has(agent)) this.#probe(agent);
+    if (this.#silenceOf(agent)?.isQueued === false) this.#probe(agent);
   }
 }

@@ -190,7 +190,7 @@ const MAX_WEIGHT = 1e6;
 
 /**
  * For a probe that must wait before it can be sent, such as for a connection. Settles as `ready` does. Until then the
- * agent misses no heartbeat and gets no further probe from them. Call it at most once, before the probe's first `await`.
+ * agent misses no heartbeat and gets no further probe from them. Only a call before the probe's first `await` counts.
  */
 export type UntimedWait = <T>(ready: Promise<T>) => Promise<T>;
 

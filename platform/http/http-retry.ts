@@ -14,6 +14,8 @@ const PERMANENT_5XX: ReadonlySet<number> = new Set([501, 505]);
 /** Errors of name resolution, connecting, tunneling and certificate checks. */
 const UNSENT =
   /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|UND_ERR_PRX_\w+|MESH_PROXY_\w+)$|CERT|^UNABLE_TO_VERIFY/;
+/** Errors of a connection that the other side has closed. */
+const CLOSED: ReadonlySet<string> = new Set(["ECONNRESET", "EPIPE", "UND_ERR_SOCKET"]);
 /** Limits the walk along `cause`, which may be circular. */
 const MAX_CAUSES = 8;
 
@@ -35,6 +37,11 @@ export function isTooLong(error: unknown): boolean {
 /** Whether a request failed before any of it could reach the server. */
 export function wasNeverSent(error: unknown): boolean {
   return codesOf(error).some((code) => UNSENT.test(code));
+}
+
+/** Whether a request failed because the other side closed its connection. */
+export function wasConnectionClosed(error: unknown): boolean {
+  return codesOf(error).some((code) => CLOSED.has(code));
 }
 
 /** The codes of an error and its causes. Client libraries wrap the errors of their `fetch`. */

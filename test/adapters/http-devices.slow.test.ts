@@ -102,3 +102,16 @@ test.each([
   await until("their misses escalate", () => escalated().length >= failing, 30_000);
   expect(mesh.circuits.state("sector-1/cluster-1").state).toBe(state);
 });
+
+test.each(["/health", "/{agent}"])(
+  "a probe of %s misses nothing if the answer is plain text, or a kept connection is closed",
+  async (path) => {
+    await using other = await startOtherSide((_, response) => {
+      if (other.heard.length === 2) response.destroy();
+      else response.end("OK");
+    });
+    await using mesh = await startCluster(1, { url: other.url, probeUrl: other.url + path }, 2_500);
+    await until("it is probed again", () => other.heard.length >= 4, 30_000);
+    expect(mesh.incidents().filter((each) => each.class === "TRANSIENT_NETWORK")).toEqual([]);
+  },
+);

@@ -158,6 +158,42 @@ describe("TRANSIENT_NETWORK", () => {
     expect(turns).toHaveLength(3);
   });
 
+  test.each([true, false])("a restart forgets an open probe (queued: %s)", async (isQueued) => {
+    const never = new Promise<never>(() => {});
+    let probes = 0;
+    const mesh = await Guarded.of(
+      {
+        probe(_state, ctx, untimed) {
+          if (ctx.self !== 0 || probes++ > 0) return Promise.resolve(undefined);
+          return isQueued ? untimed(never) : never;
+        },
+      },
+      PATIENT,
+    );
+    const { shard } = mesh.threads;
+    shard.supervisionTree.fail(shard.cells.cellOf(0), new Error("crash"));
+    for (let i = 0; i < 150; i++) await mesh.pass(100);
+    expect(mesh.story(ONE)).toEqual(["AGENT_CRASH restart"]);
+    expect(probes).toBeGreaterThan(1);
+  });
+
+  test("a probe that rejects while it waits is retried", async () => {
+    let probes = 0;
+    const mesh = await Guarded.of(
+      {
+        async probe(_state, ctx, untimed) {
+          if (ctx.self !== 0 || probes++ > 0) return undefined;
+          void untimed(new Promise(() => {}));
+          throw new Error("gone");
+        },
+      },
+      PATIENT,
+    );
+    for (let i = 0; i < 150; i++) await mesh.pass(100);
+    expect(mesh.story(ONE)).toEqual(["TRANSIENT_NETWORK retry"]);
+    expect(probes).toBeGreaterThan(2);
+  });
+
   test("a retry that answers without a promise ends the silence", async () => {
     let probes = 0;
     const mesh = await Guarded.of(

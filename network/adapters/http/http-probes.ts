@@ -1,8 +1,13 @@
 import type { Probe, UntimedWait } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
-import { classifyResponse } from "../../../platform/http/http-answer.ts";
+import {
+  carriesResult,
+  classifyResponse,
+  type ResponseOutcome,
+} from "../../../platform/http/http-answer.ts";
 import type { HttpReply } from "../../../platform/http/http-pool.ts";
+import { wasConnectionClosed } from "../../../platform/http/http-retry.ts";
 import type { Exchange, RemoteAgents } from "../shared/remote-agents.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
 import type { ProbeQueue } from "./probe-queue.ts";
@@ -22,14 +27,22 @@ export function httpProbe(
   const isOwn = isTemplate(url);
   let shared: Attempt | undefined;
 
-  function attempt({ address, clock }: ActorContext, isShared: boolean): Attempt {
+  async function request({ address, clock }: ActorContext): Promise<Exchange | number> {
     const sentMs = clock.nowMs();
-    const outcome = get(addressed(url, address)).then((reply) => {
-      const outcome = classifyResponse(reply);
-      if (outcome.kind !== "result") return reply.status;
-      const exchange = { ...outcome, sentMs, heardMs: clock.nowMs() };
-      if (isShared) agents.recordShared(exchange);
-      return exchange;
+    const reply = await get(addressed(url, address));
+    const outcome = classifyProbe(reply);
+    if (outcome.kind !== "result") return reply.status;
+    const exchange = { ...outcome, sentMs, heardMs: clock.nowMs() };
+    if (!isOwn) agents.recordShared(exchange);
+    return exchange;
+  }
+
+  function attempt(ctx: ActorContext): Attempt {
+    const sentMs = ctx.clock.nowMs();
+    // A healthy server may close a kept connection just as it is used again.
+    const outcome = request(ctx).catch((error: unknown) => {
+      if (!wasConnectionClosed(error)) throw error;
+      return request(ctx);
     });
     return { sentMs, outcome };
   }
@@ -46,8 +59,8 @@ export function httpProbe(
   async function send(ctx: ActorContext): Promise<Probe | undefined> {
     const nowMs = ctx.clock.nowMs();
     if (!isOwn && nowMs - (shared?.sentMs ?? Number.NEGATIVE_INFINITY) > SHARED_MS)
-      shared = attempt(ctx, true);
-    const { sentMs, outcome } = shared ?? attempt(ctx, false);
+      shared = attempt(ctx);
+    const { sentMs, outcome } = shared ?? attempt(ctx);
     const exchange = await outcome.catch((error) => {
       missed(ctx, sentMs);
       throw error;
@@ -62,8 +75,20 @@ export function httpProbe(
     // A shared request and the few probes of a circuit breaker skip the queue.
     if (!isOwn || untimed === undefined) return send(ctx);
     const leave = await untimed(enter(addressed(url, ctx.address)));
-    return send(ctx).finally(leave);
+    try {
+      // Its next incarnation has a probe of its own in the queue.
+      return agents.isCurrent(ctx) ? await send(ctx) : undefined;
+    } finally {
+      leave();
+    }
   };
+}
+
+/** Any 2xx is an answer, also with a body such as `OK`. Only a result has stamps and a report. */
+function classifyProbe(reply: HttpReply): ResponseOutcome {
+  const outcome = classifyResponse(reply);
+  if (outcome.kind === "result" || !carriesResult(reply.status)) return outcome;
+  return classifyResponse({ ...reply, status: 200, body: "" });
 }
 
 /** One request. Its outcome is the status if the response has no result. */

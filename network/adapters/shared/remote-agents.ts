@@ -70,6 +70,11 @@ export class RemoteAgents {
     ctx.remote.setQueueDepth(0);
   }
 
+  /** False once the agent has a later incarnation than that of `ctx`. */
+  isCurrent(ctx: ActorContext): boolean {
+    return this.#agentOf(ctx).ctx === ctx;
+  }
+
   presenceOf(ctx: ActorContext): Presence {
     return this.#agentOf(ctx).presence;
   }
