@@ -2,7 +2,17 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync } from "node:fs";
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from "node:fs/promises";
+import {
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  rm,
+  stat,
+  symlink,
+  utimes,
+  writeFile,
+} from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -163,6 +173,34 @@ test.skipIf(process.platform === "win32").each(["SIGINT", "SIGTERM"])(
     expect([during, await readdir(parent)]).toEqual([[`data.${child.pid}.part`], []]);
   },
 );
+
+test.skipIf(process.platform === "win32")("a restore follows a link", async () => {
+  const [link, folder] = [join(root, "link"), join(root, "linked")];
+  await mkdir(folder);
+  await symlink(folder, link);
+  const { code, talk } = await restore(made.backup.path, "--data", link);
+  expect(code, talk).toBe(0);
+  expect(await readdir(folder)).toContain("conflicts.sqlite");
+  expect(await readdir(link)).toEqual(await readdir(folder));
+});
+
+test("a restore fills a volume's directory without replacing it or writing beside it", async () => {
+  const parent = join(root, "mounts");
+  const volume = join(parent, "data");
+  const { pid: ended } = spawnSync(process.execPath, ["--version"]);
+  for (const name of ["lost+found", `restore.${ended}.part`])
+    await mkdir(join(volume, name), { recursive: true });
+  const identity = async () => [(await stat(volume)).ino, (await stat(parent)).mtimeMs];
+  const before = await identity();
+  const { code, talk, out } = await restore(made.backup.path, "--data", volume, "--json");
+  expect(code, talk).toBe(0);
+  expect(await identity()).toEqual(before);
+  expect((await readdir(volume)).filter((name) => name.endsWith(".part"))).toEqual([]);
+  const from = await readCut(JSON.parse(out).state);
+  await using other = await createMesh({ ...SMALL, agent, dataDir: volume, from, workers: 1 });
+  expect(await call(other, LEDGER, { do: "books" })).toMatchObject({ total: 5 });
+  expect(await other.conflicts.verify()).toMatchObject({ ok: true });
+});
 
 test("a restore over a file is refused, also in a dry run", async () => {
   const file = join(root, "a-file");

@@ -26,14 +26,8 @@ import {
 } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { tableOf } from "../../terminal/table.ts";
-import {
-  type Backup,
-  listBackups,
-  type Restored,
-  restoreBackup,
-  restorePartOf,
-  writeBackup,
-} from "./backups.ts";
+import { type Backup, listBackups, type Restored, restoreBackup, writeBackup } from "./backups.ts";
+import { restorePartOf } from "./restore-directory.ts";
 
 const ACTIONS = ["now", "list"] as const;
 

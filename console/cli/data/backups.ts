@@ -10,7 +10,17 @@
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { copyFile, mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import {
+  chmod,
+  copyFile,
+  mkdir,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  writeFile,
+} from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import {
   type Cut,
@@ -21,7 +31,6 @@ import {
 import { VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
 import { createTopology, isNamedRow } from "../../../coordination/topology/topology.ts";
 import { countNamedInSteps } from "../../../named/stores/cut-counts.ts";
-import { removeAbandonedParts } from "../../../platform/files/abandoned-parts.ts";
 import { flushDirectory, flushFile } from "../../../platform/files/atomic-write.ts";
 import { closeChunks } from "../../../platform/files/file-chunks.ts";
 import { makeFolder } from "../../../platform/files/make-directory.ts";
@@ -33,6 +42,7 @@ import { copyLog } from "../../../supervisors/conflicts/store/log-copier.ts";
 import { adoptLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
 import { ConsoleError, errorMessageOf } from "../../terminal/exit.ts";
 import { formatBytes } from "../../terminal/format.ts";
+import { checkUnused, fillDirectory, restorePartOf } from "./restore-directory.ts";
 
 const STATE = "state.mesh";
 const MANIFEST = "manifest.json";
@@ -172,11 +182,6 @@ export interface Restored {
   readonly state: string;
 }
 
-/** The temporary directory in which this process restores `data`. */
-export function restorePartOf(data: string): string {
-  return `${data}.${process.pid}.part`;
-}
-
 /**
  * Verifies a backup and restores it into an empty or new data directory, through a temporary directory that is synced
  * and renamed. Rejects with CONSOLE_DATA_USED if the directory is not empty. `dryRun` only reports the plan.
@@ -191,45 +196,20 @@ export async function restoreBackup(
   const restored = { backup, data, state: frozenFile(data, backup.takenMs) };
   if (dryRun) return restored;
   const part = restorePartOf(data);
-  await makeFolder(dirname(data));
-  // Only a clean-up, so a parent that cannot be listed does not stop the restore.
-  await removeAbandonedParts(dirname(data), basename(data), { recursive: true }).catch(() => {});
-  await mkdir(part, { mode: 0o700 });
-  try {
+  const state = frozenFile(part, backup.takenMs);
+  await fillDirectory({ data, part, last: basename(dirname(state)) }, async () => {
     for (const { name } of backup.files) {
-      const place = name === STATE ? frozenFile(part, backup.takenMs) : join(part, name);
+      const place = name === STATE ? state : join(part, name);
       await makeFolder(dirname(place), 0o700);
       await copyFile(join(from, name), place);
+      // A data directory that exists keeps its mode, which may let others in.
+      await chmod(place, 0o600);
       await flushFile(place);
     }
+    await flushDirectory(dirname(state));
     adoptLog(part, env);
-    await flushDirectory(part);
-    // `rename` replaces an empty directory and fails on any other.
-    await rename(part, data).catch(async (error: unknown) => {
-      await checkUnused(data);
-      throw error;
-    });
-    await flushDirectory(dirname(data));
-  } catch (error) {
-    await rm(part, { recursive: true, force: true });
-    throw error;
-  }
+  });
   return restored;
-}
-
-/** Rejects with CONSOLE_DATA_USED unless `data` is absent or an empty directory. */
-async function checkUnused(data: string): Promise<void> {
-  let problem: string;
-  try {
-    const [first] = await readdir(data);
-    if (first === undefined) return;
-    problem = `is in use (it has ${first})`;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
-    problem = `cannot be listed (${errorMessageOf(error)})`;
-  }
-  const message = `restore: ${data} ${problem}: expected an empty or a new directory (--data)`;
-  throw new ConsoleError("CONSOLE_DATA_USED", message);
 }
 
 async function readManifest(path: string): Promise<Manifest> {
