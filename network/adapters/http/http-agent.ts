@@ -14,7 +14,7 @@ import type { Heard, RemoteRequest, RemoteTransport } from "../shared/remote-tur
 import { remoteTurns } from "../shared/remote-turns.ts";
 import { readWebhookTarget, webhookHeaders } from "../shared/request-signature.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
-import { httpProbe } from "./http-probes.ts";
+import { httpProbe, type ProbeGet } from "./http-probes.ts";
 import { probeQueue } from "./probe-queue.ts";
 
 const MEMBERS: readonly (keyof HttpAgentOptions)[] = [
@@ -39,10 +39,10 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
   const probeUrl = read.url("probeUrl");
   read.oneLogin("probeUrl", "authorization" in target.headers);
   const connections = read.number("connections", 64, 1, 10_000);
-  const pool = new HttpPool({
-    connections,
-    maxResponseBytes: read.number("maxResponseBytes", 65_536, 1, 67_108_864),
-  });
+  const maxResponseBytes = read.number("maxResponseBytes", 65_536, 1, 67_108_864);
+  const pool = new HttpPool({ connections, maxResponseBytes });
+  /** For repeated probes. It keeps no connection, so each of its requests has a new one. */
+  const singleUse = new HttpPool({ connections, maxResponseBytes });
   const agents = new RemoteAgents(systemsOf(target.url, probeUrl));
 
   /** Makes one POST. Rejects if the turn has ended. */
@@ -85,8 +85,10 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
     isSpent: (failed, polls) => failed >= attempts || failed + polls >= MAX_POLLS,
     nameOf: ({ address }) => originOf(addressed(target.url, address)),
   };
-  const get = (url: string) =>
-    pool.send({ method: "GET", url, headers: target.headers, timeoutMs });
+  const get: ProbeGet = (url, { onNewConnection }) => {
+    const headers = onNewConnection ? { ...target.headers, connection: "close" } : target.headers;
+    return (onNewConnection ? singleUse : pool).send({ method: "GET", url, headers, timeoutMs });
+  };
   const probe =
     probeUrl === undefined
       ? undefined

@@ -15,11 +15,17 @@ import type { ProbeQueue } from "./probe-queue.ts";
 /** How long the agents of a thread share one probe result, ms. */
 const SHARED_MS = 1000;
 
+/** Sends one probe's request. Rejects if it gets no response. */
+export type ProbeGet = (
+  url: string,
+  how: { readonly onNewConnection: boolean },
+) => Promise<HttpReply>;
+
 /** Probes a thread's HTTP agents: each at its own URL if that is a template, and otherwise all with one request. */
 export function httpProbe(
   url: string,
   agents: RemoteAgents,
-  get: (url: string) => Promise<HttpReply>,
+  get: ProbeGet,
   enter: ProbeQueue,
 ): (ctx: ActorContext, untimed?: UntimedWait) => Promise<Probe | undefined> {
   /** By agent: when the first of its consecutive unanswered probes was sent, ms. */
@@ -27,9 +33,12 @@ export function httpProbe(
   const isOwn = isTemplate(url);
   let shared: Attempt | undefined;
 
-  async function request({ address, clock }: ActorContext): Promise<Exchange | number> {
+  async function request(
+    { address, clock }: ActorContext,
+    onNewConnection: boolean,
+  ): Promise<Exchange | number> {
     const sentMs = clock.nowMs();
-    const reply = await get(addressed(url, address));
+    const reply = await get(addressed(url, address), { onNewConnection });
     const outcome = classifyProbe(reply);
     if (outcome.kind !== "result") return reply.status;
     const exchange = { ...outcome, sentMs, heardMs: clock.nowMs() };
@@ -39,10 +48,10 @@ export function httpProbe(
 
   function attempt(ctx: ActorContext): Attempt {
     const sentMs = ctx.clock.nowMs();
-    // A healthy server may close a kept connection just as it is used again.
-    const outcome = request(ctx).catch((error: unknown) => {
+    // A healthy server may close a kept connection just as it is used again, and the other kept ones with it.
+    const outcome = request(ctx, false).catch((error: unknown) => {
       if (!wasConnectionClosed(error)) throw error;
-      return request(ctx);
+      return request(ctx, true);
     });
     return { sentMs, outcome };
   }
