@@ -15,7 +15,7 @@ interface Silence {
   missed: number;
   /** When the oldest probe that may still be answered went out. Undefined between a failure and its retry. */
   sentMs: number | undefined;
-  /** Its newest probe waits to be sent, and its time stands still. */
+  /** Its newest probe waits to be sent, and that time is not counted. */
   isQueued: boolean;
   /** Until then, a probe that has left its queue may answer before the agent counts as crashed. */
   graceUntilMs: number;
@@ -62,7 +62,7 @@ export class ProbeRetries implements TimerTarget {
     return undefined;
   }
 
-  /** A probe has begun. If it is `queued`, the agent's time stands still until that promise settles. */
+  /** A probe has begun. If it is `queued`, the time until that promise settles is not counted. */
   sent(cell: AgentCell, sentMs: number, queued?: Promise<unknown>): void {
     const fresh = { cell, sinceMs: sentMs, missed: 0, sentMs, isQueued: false, graceUntilMs: 0 };
     const silence = this.#silenceOf(cell.self) ?? fresh;

@@ -118,14 +118,13 @@ test.each(["/health", "/{agent}"])(
 
 test("probes miss nothing if all kept connections have gone stale", async () => {
   const used = new WeakSet<object>();
-  await using other = await startOtherSide(async (_, response) => {
-    if (used.has(response.socket)) return response.destroy();
+  await using other = await startOtherSide((_, response) => {
+    if (used.has(response.socket)) return response.socket.resetAndDestroy();
     used.add(response.socket);
-    await sleep(20);
     say(response, 200, {});
   });
   const http = { url: other.url, probeUrl: `${other.url}/{agent}` };
-  await using mesh = await startCluster(10, http, 2_500);
-  await until("they are probed again and again", () => other.heard.length >= 100, 30_000);
+  await using mesh = await startCluster(40, http, 2_500);
+  await until("they are probed again and again", () => other.heard.length >= 400, 30_000);
   expect(mesh.incidents().filter((each) => each.class === "TRANSIENT_NETWORK")).toEqual([]);
 });
