@@ -14,15 +14,11 @@ export async function removeAbandonedParts(
   file?: string,
   { recursive = false }: { readonly recursive?: boolean } = {},
 ): Promise<void> {
-  for (const name of await readdir(directory))
-    if (isAbandonedPart(name, file)) await rm(join(directory, name), { recursive }).catch(() => {});
-}
-
-/** Whether `name` is a temporary file whose process has ended; with `file`, one of that file name. */
-export function isAbandonedPart(name: string, file?: string): boolean {
-  const [, target, pid] = PART.exec(name) ?? [];
-  if (pid === undefined || (file !== undefined && target !== file)) return false;
-  return !isAlive(Number(pid));
+  for (const name of await readdir(directory)) {
+    const [, target, pid] = PART.exec(name) ?? [];
+    if (pid === undefined || (file !== undefined && target !== file)) continue;
+    if (!isAlive(Number(pid))) await rm(join(directory, name), { recursive }).catch(() => {});
+  }
 }
 
 function isAlive(pid: number): boolean {

@@ -16,3 +16,9 @@ export function neverLogged(dataDir: string): boolean {
 export function backupsOf(dataDir: string): string {
   return join(dataDir, "backups");
 }
+
+/** The temporary directory of a restore, inside a data directory. It remains only if the restore did not finish. */
+export const RESTORE_PART = "restore.part";
+
+/** The lock of a data directory. */
+export const JOURNAL_LOCK = "journal.lock";

@@ -31,6 +31,7 @@ import {
   JournalState,
 } from "../../mailbox/layout.ts";
 import { systemClock } from "../../platform/clock.ts";
+import { JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
 import { type FolderLock, lockFolder } from "../../platform/files/directory-lock.ts";
 import { createScratchFile } from "../../platform/files/scratch-file.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
@@ -55,8 +56,6 @@ import { entriesOfLetter } from "./letter-entries.ts";
 import { inheritedEntries } from "./seed-entries.ts";
 import type { ThreadJournal } from "./thread-journal.ts";
 
-/** The lock of a data directory. */
-export const JOURNAL_LOCK = "journal.lock";
 /** Has this name only for a moment: see `createScratchFile`. */
 const OVERFLOW_FILE = "overflow.tmp";
 /** Bytes after which a segment is full. */

@@ -16,7 +16,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Backup } from "../../console/cli/data/backups.ts";
 import type { Mesh } from "../../index.ts";
 import { readCut } from "../../storage/freeze/cut-file.ts";
@@ -157,20 +157,68 @@ test("a restore whose directory fills up meanwhile is refused, and leaves no cop
   expect(await readdir(parent)).toEqual(["data"]);
 });
 
-test.skipIf(process.platform === "win32").each(["SIGINT", "SIGTERM"])(
-  "a restore that %s ends leaves no copy",
-  async (signal) => {
+/** Starts a restore in another process, and resolves while it is copying. */
+async function startRestore(folder: string) {
+  const holdCopies = new URL("../support/hold-copies.mjs", import.meta.url).href;
+  const command = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));
+  const argv = ["restore", made.backup.path, "--data", folder];
+  const child = spawn(process.execPath, ["--import", holdCopies, command, ...argv]);
+  const ended = once(child, "exit");
+  await Promise.race([once(child.stdout, "data"), ended]);
+  return { child, ended, [Symbol.dispose]: () => child.kill("SIGKILL") };
+}
+
+describe.skipIf(process.platform === "win32")("an interrupted restore", () => {
+  test.each(["SIGINT", "SIGTERM"])("leaves nothing after %s", async (signal) => {
     const parent = join(root, signal);
-    const holdCopies = new URL("../support/hold-copies.mjs", import.meta.url).href;
-    const command = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));
-    const argv = ["restore", made.backup.path, "--data", join(parent, "data")];
-    const child = spawn(process.execPath, ["--import", holdCopies, command, ...argv]);
-    const ended = once(child, "exit");
-    await Promise.race([once(child.stdout, "data"), ended]);
-    const during = await readdir(parent);
-    child.kill(signal);
-    expect(await ended).toEqual([null, signal]);
-    expect([during, await readdir(parent)]).toEqual([[`data.${child.pid}.part`], []]);
+    await mkdir(parent);
+    for (const folder of [join(parent, "new"), parent]) {
+      using running = await startRestore(folder);
+      expect((await readdir(parent)).filter((name) => name.endsWith(".part"))).toHaveLength(1);
+      running.child.kill(signal);
+      expect(await running.ended).toEqual([null, signal]);
+      expect(await readdir(parent)).toEqual([]);
+    }
+  });
+
+  test("keeps others out until it is killed, and can then be repeated", async () => {
+    const folder = join(root, "locked");
+    await mkdir(folder);
+    using running = await startRestore(folder);
+    expect((await restore(made.backup.path, "--data", folder)).talk).toMatch(/in use by process/);
+    running.child.kill("SIGKILL");
+    await running.ended;
+    expect((await restore(made.backup.path, "--data", folder)).code).toBe(0);
+    expect(await readdir(folder)).not.toContain("restore.part");
+  });
+
+  test("keeps a mesh out, and is named by one that starts after it was killed", async () => {
+    const dataDir = join(root, "unfinished");
+    await mkdir(dataDir);
+    using running = await startRestore(dataDir);
+    const options = { ...SMALL, agent, dataDir, workers: 1 };
+    await expect(createMesh({ ...options, log: "silent" })).rejects.toMatchObject({
+      code: "MESH_DATA_IN_USE",
+    });
+    running.child.kill("SIGKILL");
+    await running.ended;
+    const warned = once(process, "warning");
+    await using _ = await createMesh({ ...options, log: "error" });
+    expect(await warned).toMatchObject([{ code: "MESH_BACKUP_NOT_LOADED" }]);
+    expect((await restore(made.backup.path, "--data", dataDir)).talk).toMatch(/has not finished/);
+  });
+});
+
+test.skipIf(process.platform === "win32")(
+  "a broken link is refused, also in a dry run",
+  async () => {
+    const link = join(root, "broken");
+    await symlink(join(root, "missing"), link);
+    for (const folder of [link, join(link, "data")])
+      for (const flags of [[], ["--dry-run"]])
+        expect((await restore(made.backup.path, "--data", folder, ...flags)).talk).toMatch(
+          /is a broken link/,
+        );
   },
 );
 
@@ -187,8 +235,7 @@ test.skipIf(process.platform === "win32")("a restore follows a link", async () =
 test("a restore fills a volume's directory without replacing it or writing beside it", async () => {
   const parent = join(root, "mounts");
   const volume = join(parent, "data");
-  const { pid: ended } = spawnSync(process.execPath, ["--version"]);
-  for (const name of ["lost+found", `restore.${ended}.part`])
+  for (const name of ["lost+found", "restore.part/frozen"])
     await mkdir(join(volume, name), { recursive: true });
   const identity = async () => [(await stat(volume)).ino, (await stat(parent)).mtimeMs];
   const before = await identity();

@@ -1,6 +1,5 @@
 /** `backup` and `restore`: save and restore a mesh snapshot with its conflict log. */
 
-import { rmSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { backupsOf } from "../../../platform/files/data-paths.ts";
@@ -27,7 +26,6 @@ import {
 import type { Style } from "../../terminal/style.ts";
 import { tableOf } from "../../terminal/table.ts";
 import { type Backup, listBackups, type Restored, restoreBackup, writeBackup } from "./backups.ts";
-import { restorePartOf } from "./restore-directory.ts";
 
 const ACTIONS = ["now", "list"] as const;
 
@@ -200,14 +198,12 @@ export const restoreCommand: FrontEndCommand = frontEndCommand({
     { from, data, dryRun = false },
   ): Promise<Restored & { dryRun: boolean }> => {
     const folder = dataFolder(frontEnd, data ?? frontEnd.data);
-    // A copy that is under way may still add a file, which takes a retry.
-    using _ = beforeProcessEnds(frontEnd, () =>
-      rmSync(restorePartOf(folder), { recursive: true, force: true, maxRetries: 3 }),
-    );
-    return {
-      ...(await restoreBackup(resolve(frontEnd.cwd, from), folder, { dryRun, env: frontEnd.env })),
+    const restored = await restoreBackup(resolve(frontEnd.cwd, from), folder, {
       dryRun,
-    };
+      env: frontEnd.env,
+      beforeEnd: (cleanUp) => beforeProcessEnds(frontEnd, cleanUp),
+    });
+    return { ...restored, dryRun };
   },
   render: ({ backup, data, state, dryRun }, style) =>
     [

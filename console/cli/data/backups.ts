@@ -42,7 +42,7 @@ import { copyLog } from "../../../supervisors/conflicts/store/log-copier.ts";
 import { adoptLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
 import { ConsoleError, errorMessageOf } from "../../terminal/exit.ts";
 import { formatBytes } from "../../terminal/format.ts";
-import { checkUnused, fillDirectory, restorePartOf } from "./restore-directory.ts";
+import { checkTarget, type Filling, fillDirectory } from "./restore-directory.ts";
 
 const STATE = "state.mesh";
 const MANIFEST = "manifest.json";
@@ -182,22 +182,28 @@ export interface Restored {
   readonly state: string;
 }
 
+/** Options of {@link restoreBackup}. */
+export interface RestoreOptions extends Pick<Filling, "beforeEnd"> {
+  /** Only reports the plan. */
+  readonly dryRun: boolean;
+  readonly env: KeyEnvironment;
+}
+
 /**
- * Verifies a backup and restores it into an empty or new data directory, through a temporary directory that is synced
- * and renamed. Rejects with CONSOLE_DATA_USED if the directory is not empty. `dryRun` only reports the plan.
+ * Verifies a backup and restores it into an empty or new data directory. Rejects with CONSOLE_DATA_USED if the directory
+ * is not empty or cannot be written, and MESH_DATA_IN_USE if another process has locked it.
  */
 export async function restoreBackup(
   from: string,
   data: string,
-  { dryRun, env }: { readonly dryRun: boolean; readonly env: KeyEnvironment },
+  { dryRun, env, beforeEnd }: RestoreOptions,
 ): Promise<Restored> {
   const backup = await verifyBackup(from);
-  await checkUnused(data);
+  await checkTarget(data);
   const restored = { backup, data, state: frozenFile(data, backup.takenMs) };
   if (dryRun) return restored;
-  const part = restorePartOf(data);
-  const state = frozenFile(part, backup.takenMs);
-  await fillDirectory({ data, part, last: basename(dirname(state)) }, async () => {
+  async function write(part: string): Promise<void> {
+    const state = frozenFile(part, backup.takenMs);
     for (const { name } of backup.files) {
       const place = name === STATE ? state : join(part, name);
       await makeFolder(dirname(place), 0o700);
@@ -208,7 +214,8 @@ export async function restoreBackup(
     }
     await flushDirectory(dirname(state));
     adoptLog(part, env);
-  });
+  }
+  await fillDirectory(data, { write, last: basename(dirname(restored.state)), beforeEnd });
   return restored;
 }
 

@@ -1,84 +1,120 @@
-/** Fills a new or empty data directory through a temporary one, so that it never has a state without its other files. */
-import { existsSync } from "node:fs";
-import { mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
+/**
+ * Fills a new or empty data directory through a temporary one, so that it never has a state without its other files.
+ * A new directory appears by a rename. One that exists is filled from inside, because it may be a volume or a link.
+ */
+import {
+  constants,
+  existsSync,
+  lstatSync,
+  readdirSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+} from "node:fs";
+import { access, mkdir, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { isAbandonedPart, removeAbandonedParts } from "../../../platform/files/abandoned-parts.ts";
-import { flushDirectory } from "../../../platform/files/atomic-write.ts";
+import { removeAbandonedParts } from "../../../platform/files/abandoned-parts.ts";
+import { flushDirectory, syncDirectory } from "../../../platform/files/atomic-write.ts";
+import { JOURNAL_LOCK, RESTORE_PART } from "../../../platform/files/data-paths.ts";
+import { lockFolder } from "../../../platform/files/directory-lock.ts";
 import { makeFolder } from "../../../platform/files/make-directory.ts";
 import { ConsoleError, errorMessageOf } from "../../terminal/exit.ts";
 
-/** The name of the temporary directory inside a data directory, before its `.PID.part`. */
-const INSIDE = "restore";
-/** A new ext4 volume has this. */
-const LOST_AND_FOUND = "lost+found";
+/** Entries that are no data. A new ext4 volume has `lost+found`. */
+const IGNORED: ReadonlySet<string> = new Set(["lost+found", JOURNAL_LOCK, RESTORE_PART]);
+/** A copy that is under way may still add a file, which takes a retry. */
+const REMOVE_ALL = { recursive: true, force: true, maxRetries: 3 } as const;
 
-/**
- * The temporary directory in which this process would restore `data` now. It is inside a directory that exists, because
- * that may be a volume or a link, which a rename cannot replace.
- */
-export function restorePartOf(data: string): string {
-  return `${existsSync(data) ? join(data, INSIDE) : data}.${process.pid}.part`;
+/** What {@link fillDirectory} puts into a data directory. */
+export interface Filling {
+  /** Writes synced files into the temporary directory. */
+  write(part: string): Promise<void>;
+  /** The entry that arrives after all others. */
+  readonly last: string;
+  /** Until disposal, calls `cleanUp` before the process ends. */
+  readonly beforeEnd?: ((cleanUp: () => void) => Disposable) | undefined;
 }
 
-/** Rejects with CONSOLE_DATA_USED unless `data` is absent, or has only `part` and what killed restores have left. */
-export async function checkUnused(data: string, part?: string): Promise<void> {
-  let problem: string;
+/** Rejects with CONSOLE_DATA_USED unless `data` is absent or empty, and can be written. */
+export async function checkTarget(data: string): Promise<void> {
+  await checkUnused(data);
+  let nearest = data;
+  while (lstatSync(nearest, { throwIfNoEntry: false }) === undefined) nearest = dirname(nearest);
+  if (!existsSync(nearest)) throw unusable(data, `leads nowhere (${nearest} is a broken link)`);
+  await access(nearest, constants.W_OK).catch((error: unknown) => {
+    throw unusable(data, `cannot be written (${errorMessageOf(error)})`);
+  });
+}
+
+/** Rejects with CONSOLE_DATA_USED if something else fills `data` meanwhile, and MESH_DATA_IN_USE if it is locked. */
+export function fillDirectory(data: string, filling: Filling): Promise<void> {
+  return existsSync(data) ? fillFromInside(data, filling) : createByRename(data, filling);
+}
+
+async function fillFromInside(data: string, { write, last, beforeEnd }: Filling): Promise<void> {
+  const part = join(data, RESTORE_PART);
+  // Keeps out a mesh and other restores, so a temporary directory that is there has been abandoned.
+  const lock = lockFolder(join(data, JOURNAL_LOCK));
+  using _ = beforeEnd?.(() => {
+    rmSync(part, REMOVE_ALL);
+    lock.release();
+  });
   try {
-    const names = await readdir(data);
-    const first = names.find(
-      (name) =>
-        name !== LOST_AND_FOUND && join(data, name) !== part && !isAbandonedPart(name, INSIDE),
-    );
-    if (first === undefined) return;
-    problem = `is in use (it has ${first})`;
+    await rm(part, REMOVE_ALL);
+    await mkdir(part, { mode: 0o700 });
+    await write(part);
+    await checkUnused(data);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
-    problem = `cannot be listed (${errorMessageOf(error)})`;
+    await rm(part, REMOVE_ALL).finally(lock.release);
+    throw error;
   }
-  const message = `restore: ${data} ${problem}: expected an empty or a new directory (--data)`;
-  throw new ConsoleError("CONSOLE_DATA_USED", message);
+  // Synchronous, so that no signal is handled halfway. After a failure, `part` stays to mark the directory as unfinished.
+  try {
+    for (const name of readdirSync(part))
+      if (name !== last) renameSync(join(part, name), join(data, name));
+    syncDirectory(data);
+    renameSync(join(part, last), join(data, last));
+    rmdirSync(part);
+    syncDirectory(data);
+  } finally {
+    lock.release();
+  }
 }
 
-/**
- * Has `write` fill the temporary directory `part` with synced files, and moves them to `data`; the entry named `last`
- * arrives after all others. Rejects with CONSOLE_DATA_USED if something else fills `data` meanwhile.
- */
-export async function fillDirectory(
-  { data, part, last }: { readonly data: string; readonly part: string; readonly last: string },
-  write: () => Promise<void>,
-): Promise<void> {
-  await makeFolder(dirname(part));
-  // Only a clean-up, so a directory that cannot be listed does not stop the restore.
-  for (const path of [data, join(data, INSIDE)])
-    await removeAbandonedParts(dirname(path), basename(path), { recursive: true }).catch(() => {});
+async function createByRename(data: string, { write, beforeEnd }: Filling): Promise<void> {
+  const part = `${data}.${process.pid}.part`;
+  using _ = beforeEnd?.(() => rmSync(part, REMOVE_ALL));
+  await makeFolder(dirname(data));
+  // Only a clean-up, so a parent that cannot be listed does not stop the restore.
+  await removeAbandonedParts(dirname(data), basename(data), { recursive: true }).catch(() => {});
   await mkdir(part, { mode: 0o700 });
   try {
-    await write();
+    await write(part);
     await flushDirectory(part);
-    await checkUnused(data, part);
-    if (dirname(part) === data) await moveUp(part, last);
-    else await moveBeside(part, data);
+    // `rename` replaces an empty directory and fails on any other.
+    await rename(part, data).catch(async (error: unknown) => {
+      await checkUnused(data);
+      throw error;
+    });
+    await flushDirectory(dirname(data));
   } catch (error) {
-    await rm(part, { recursive: true, force: true });
+    await rm(part, REMOVE_ALL);
     throw error;
   }
 }
 
-async function moveUp(part: string, last: string): Promise<void> {
-  const data = dirname(part);
-  for (const name of await readdir(part))
-    if (name !== last) await rename(join(part, name), join(data, name));
-  await flushDirectory(data);
-  await rename(join(part, last), join(data, last));
-  await rmdir(part);
-  await flushDirectory(data);
+async function checkUnused(data: string): Promise<void> {
+  const names = await readdir(data).catch((error: NodeJS.ErrnoException): string[] => {
+    if (error.code === "ENOENT") return [];
+    throw unusable(data, `cannot be listed (${errorMessageOf(error)})`);
+  });
+  const first = names.find((name) => !IGNORED.has(name));
+  if (first === undefined) return;
+  const unfinished = names.includes(RESTORE_PART) ? ", and a restore there has not finished" : "";
+  throw unusable(data, `is in use (it has ${first}${unfinished})`);
 }
 
-async function moveBeside(part: string, data: string): Promise<void> {
-  // `rename` replaces an empty directory and fails on any other.
-  await rename(part, data).catch(async (error: unknown) => {
-    await checkUnused(data);
-    throw error;
-  });
-  await flushDirectory(dirname(data));
+function unusable(data: string, problem: string): ConsoleError {
+  const message = `restore: ${data} ${problem}: expected an empty or a new directory (--data)`;
+  return new ConsoleError("CONSOLE_DATA_USED", message);
 }
