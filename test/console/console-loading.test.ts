@@ -45,6 +45,7 @@ test("no entry point or thread loads the console until it is used", () => {
     "meshMetrics",
     "serveControl",
     "serveMesh",
+    "unloadedIn",
     "warnOfUnloadedBackup",
   ]);
   for (const name of ["serveConnection", "ControlClient", "tableOf"])
