@@ -40,8 +40,11 @@ export async function approvalFrom(inbox: HumanInbox, request: ApprovalRequest):
 }
 
 /** Closes the approval requests of an earlier process, since no caller waits for them. */
-export async function withdrawConsents(inbox: HumanInbox): Promise<void> {
-  for (const { itemId } of await inbox.list())
+export async function withdrawConsents(
+  inbox: HumanInbox,
+  items?: readonly { readonly itemId: string }[],
+): Promise<void> {
+  for (const { itemId } of items ?? (await inbox.list()))
     if (itemId.startsWith(CONSENT)) withdraw(inbox, itemId);
 }
 

@@ -2,7 +2,7 @@ import type { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
 import { whenFree } from "../platform/deploys.ts";
 import { isReadyMade } from "./config/agent-modules.ts";
-import { withNamedRows } from "./config/named-topology.ts";
+import { withNamedRows, withRowsOf } from "./config/named-topology.ts";
 import { readOptions, type Settings } from "./config/options.ts";
 import { hasKinds } from "./config/remote-kinds.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
@@ -15,7 +15,8 @@ export async function bootMesh(options: MeshOptions): Promise<Mesh> {
   for (const text of unknownOptions(options))
     process.emitWarning(text, { code: "MESH_UNKNOWN_OPTION" });
   try {
-    return await boot(options);
+    if (options?.nodes === undefined || options.store === undefined) return await boot(options);
+    return await (await import("./boot-node.ts")).bootNode(options, boot);
   } catch (error) {
     const earlier =
       (error as MeshError)?.code === "MESH_JOURNAL_MISMATCH" && (await withStoredRows(options));
@@ -32,14 +33,11 @@ export async function bootMesh(options: MeshOptions): Promise<Mesh> {
 /** The options with the named rows of the mesh that wrote the journal, whose entries refer to them. */
 async function withStoredRows(options: MeshOptions): Promise<MeshOptions | undefined> {
   const { sizeOfJournal } = await import("../storage/journal/journal-size.ts");
-  const { agent, dataDir, topology } = options;
+  const { agent, dataDir } = options;
   const stored = hasKinds(options) ? sizeOfJournal(dataDir as string) : undefined;
   if (stored?.named === undefined || (agent === undefined) !== (stored.clustersPerSector === 0))
     return undefined;
-  return {
-    ...options,
-    topology: agent === undefined ? stored : { ...topology, named: stored.named },
-  };
+  return withRowsOf(stored, options);
 }
 
 async function boot(given: MeshOptions): Promise<Mesh> {

@@ -26,6 +26,26 @@ export function withJoinTokens(
   return new Map(kinds.map((kind) => [kind.name, { ...kind, joinToken: tokenOf(kind) }]));
 }
 
+/**
+ * Makes the generated tokens those of all nodes: the database gets a token that it lacks, and so does the data directory.
+ * A file that differs stays, because devices may have joined this node with it.
+ */
+export async function shareJoinTokens(
+  kinds: readonly RemoteKindPlan[],
+  dataDir: string,
+  database: { addSecret(name: string, secret: string): Promise<string> },
+): Promise<void> {
+  for (const { name, joinToken, mqtt } of kinds) {
+    if (joinToken !== undefined || mqtt) continue;
+    const path = joinTokenFile(dataDir, name);
+    const token = await database.addSecret(
+      `join-token-${name}`,
+      existsSync(path) ? storedToken(path) : newToken(),
+    );
+    if (!existsSync(path)) makeFile(path, Buffer.from(`${token}\n`));
+  }
+}
+
 function newToken(): string {
   // Hexadecimal, because a leading dash would read as a flag.
   return randomBytes(TOKEN_BYTES).toString("hex");

@@ -5,6 +5,7 @@ import type { NamedClient } from "../named/client.ts";
 import type { LocalDevices } from "../network/devices/hub/hub.ts";
 import type { LocalServices } from "../network/nodes/node-layer.ts";
 import { readWhy } from "../supervisors/healing/why.ts";
+import { withdrawConsents } from "./approvals.ts";
 import type { MainServices } from "./main-services.ts";
 
 /** The services of this node alone. A single-node mesh uses them directly, and the node layer builds on them. */
@@ -27,6 +28,15 @@ export function localServices(
     conflicts: conflicts.conflicts,
     quarantine: conflicts.quarantine,
     inbox: conflicts.inbox,
+    storedInbox: {
+      storeNode: () => conflicts.storeStatus().node,
+      hasNotes: (node, openOnly) => conflicts.inbox.hasNotes(node, openOnly),
+      async serve(writers) {
+        const added = await conflicts.inbox.serve(writers);
+        await withdrawConsents(conflicts.inbox, added);
+        return added;
+      },
+    },
     circuits: guards.circuits,
     threats: guards.threats,
     roles: adminActions.roles,

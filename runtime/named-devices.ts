@@ -82,7 +82,7 @@ export async function prepareDevices(
         const text = `the generated join token is lost at a restart, which locks its devices out; set remoteKinds.${name}.joinToken or a dataDir`;
         log.warn({ kind: name }, text);
       }
-      if (options.nodes === undefined) return undefined;
+      if (options.nodes?.join === undefined) return undefined;
       const { listenOnNats } = await import("../network/devices/open-nats.ts");
       return listenOnNats(options.nodes, opened.endpoint, log);
     },

@@ -120,7 +120,7 @@ export class DeadLetterStore implements DeadLetters {
   }
 
   /** Deletes the stored letters of these messages. */
-  drop(messages: readonly CutMessage[]): void {
+  drop(messages: readonly Pick<CutMessage, "origin" | "sequence">[]): void {
     if (messages.length === 0) return;
     const names = new Set(messages.map(({ origin, sequence }) => `${origin} ${sequence}`));
     for (const { letter, record } of this.#stored.all()) {

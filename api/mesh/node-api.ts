@@ -9,17 +9,18 @@ import type { AvoidedRoute } from "./operation-api.ts";
 import type { ToldTasks } from "./task-api.ts";
 
 /**
- * Options for joining other nodes through a NATS server. The server needs JetStream unless PostgreSQL is the shared
- * store.
+ * Options for running as one of several nodes. With a PostgreSQL `store`, `{}` is enough. Without one, `join` must name
+ * a NATS server with JetStream.
  */
 export interface NodeOptions {
   /**
-   * URL of a server, `nats://host:4222` or `tls://…`, or of several servers in one NATS cluster. In a cluster of three
+   * URL of a NATS server, `nats://host:4222` or `tls://…`, or of several servers in one NATS cluster. In a cluster of three
    * or more, each JetStream stream has three replicas. The URL may include a login:
-   * `nats://user:password@host`.
+   * `nats://user:password@host`. Default: the `store` carries the messages, with LISTEN and NOTIFY. Stop all nodes to
+   * switch between the two.
    */
-  readonly join: string | readonly string[];
-  /** Unique name of this node: letters, digits, `-` and `_`. Default: derived from the host and the process. */
+  readonly join?: string | readonly string[];
+  /** Unique name of this node: letters, digits, `-` and `_`. Default: the host, the process id and random digits. */
   readonly name?: string;
   /** Name of the mesh; nodes with the same value run one mesh. Default "mesh". */
   readonly mesh?: string;
@@ -39,6 +40,12 @@ export interface NodeOptions {
   /** How long agents may drain their mailboxes before their sector moves to another node, ms. Default 2,000. */
   readonly drainMs?: number;
   /**
+   * How long this node runs before it gets its share of sectors from nodes with a lower `version` of a kind, ms. A
+   * release that fails sooner has migrated no agent. It gets a sector earlier if a call needs its code, or if the
+   * sector's node stops. Default 30,000.
+   */
+  readonly upgradeDelayMs?: number;
+  /**
    * The transport for this node's messages and acknowledgements; both deliver at least once. "core" uses core NATS,
    * with up to 1,024 messages per frame. "jetstream" uses an in-memory stream on the server, with up to 256 per frame,
    * and buffers them for a node that is briefly disconnected. Default "core", which is faster.
@@ -46,7 +53,7 @@ export interface NodeOptions {
   readonly frames?: FrameTransport;
   /**
    * The shared secret with which nodes authenticate each other, at least 32 characters (`openssl rand -hex 32`).
-   * Default: MESH_JOIN_SECRET, else ~/.mesh-30k/join.secret, which the first node creates. Not used if the data
+   * Default: MESH_JOIN_SECRET, else a generated one, in the `store` or in ~/.mesh-30k/join.secret. Not used if the data
    * directory has keys or if trust is off.
    */
   readonly secret?: string;
@@ -73,6 +80,9 @@ export const FRAME_TRANSPORTS: readonly FrameTransport[] = ["core", "jetstream"]
 
 /** The server that keeps what nodes share. */
 export type SharedStoreKind = "postgres" | "jetstream";
+
+/** The server that carries the messages between nodes. */
+export type MessagingKind = "nats" | "postgres";
 
 /** The values of `NodeOptions.sharedStore`. */
 export const SHARED_STORES: readonly SharedStoreKind[] = ["postgres", "jetstream"];
@@ -120,8 +130,10 @@ export interface NodeStatus {
 export interface NodesStatus {
   /** Name of this node. */
   readonly name: string;
-  /** Whether the NATS server is reachable. If no node reaches it, each keeps running its own sectors. */
+  /** Whether the server that carries the messages is reachable. If no node reaches NATS, each keeps its sectors. */
   readonly connected: boolean;
+  /** The server that carries the messages. */
+  readonly messaging?: MessagingKind;
   readonly sharedStore?: SharedStoreKind;
   /** The live nodes, sorted by name. */
   readonly nodes: readonly NodeStatus[];
@@ -235,6 +247,10 @@ export interface SharedConfig {
   readonly code?: Readonly<Record<string, NodeCode>>;
   /** The node that is responsible for each journal copy on the server, by the copy's name; absent before the first. */
   readonly journals?: Readonly<Record<string, JournalKeeper>>;
+  /** The latest journal copies whose dead letters went to a successor node. A successor of version 0.4.0 takes none. */
+  readonly movedLetters?: readonly string[];
+  /** By `store.node`, oldest first: the key of the node that serves the inbox items that were opened under that name. */
+  readonly inboxes?: readonly (readonly [storeNode: string, key: string])[];
 }
 
 /** The kinds of one node. */

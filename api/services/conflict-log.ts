@@ -122,8 +122,8 @@ export interface ConflictLog {
   list(filter: ConflictFilter): Promise<readonly Conflict[]>;
   /** The conflict with this id, and its history. */
   get(conflictId: string): Promise<ConflictHistory | undefined>;
-  /** Notes of inbox items, in order: of open items only, or of all. */
-  inbox(openOnly: boolean): Promise<readonly InboxNote[]>;
+  /** Notes of inbox items, in order: of open items only, or of all. By default, those that this node wrote. */
+  inbox(openOnly: boolean, writers?: InboxWriters): Promise<readonly InboxNote[]>;
   /** Quarantined data, newest first, without the data itself. */
   held(limit: number): Promise<readonly Omit<Held, "data">[]>;
   heldOf(conflictId: string): Promise<Held | undefined>;
@@ -231,4 +231,10 @@ export function forwardingLog(
   return Object.fromEntries(
     LOG_VERBS.map((verb) => [verb, async (...args: unknown[]) => call(verb, args)]),
   ) as never;
+}
+
+/** In a shared store: the nodes whose inbox items are read, and the further nodes whose comments and decisions count. */
+export interface InboxWriters {
+  readonly openedBy: readonly string[];
+  readonly changedBy: readonly string[];
 }

@@ -39,7 +39,10 @@ export interface StoreOptions {
    * is stored in the `dataDir`, or a new one at each start without a `dataDir`.
    */
   readonly node?: string;
-  /** Read connections, 1 to 100; one more is used for writing, and behind a pooler one for the node's lock. Default 4. */
+  /**
+   * Connections for named agents, and as many for reading the conflict log, 1 to 100. They are opened on demand. Default:
+   * 1, and up to 4 while statements take over a second. docs/hosting.md lists a node's other connections.
+   */
   readonly connections?: number;
 }
 

@@ -54,6 +54,7 @@ import { backupCommand, restoreCommand } from "./data/backup-commands.ts";
 import { certsCommand } from "./data/certs-command.ts";
 import { diffCommand } from "./data/diff-command.ts";
 import { keysCommand } from "./data/keys-command.ts";
+import { setSecretCommand } from "./data/secret-command.ts";
 import {
   compactCommand,
   destroyCommand,
@@ -140,6 +141,7 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
     auditCommand,
     threatsCommand,
     keysCommand,
+    setSecretCommand,
     devicesCommand,
     tokensCommand,
     certsCommand,

@@ -330,12 +330,12 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   predictor: oneOf("kind", PREDICTOR_KINDS, "how lead times are predicted", "arrival"),
   trust: oneOf("level", TRUST_LEVELS, "what is signed and verified", "nodes"),
   join: setting(
-    "join other nodes through this NATS server (several: a,b); each node needs its own --data",
+    "join other nodes through this NATS server (several: a,b), or with `store` through the PostgreSQL of --store; each node needs its own --data",
     "nats://host:4222",
     text("the URL of a NATS server"),
   ),
   node: setting(
-    "unique name of this node (default: derived from the host and process)",
+    "unique name of this node (default: the host, the process id and random digits)",
     "name",
     text("the name of a node"),
   ),
@@ -345,7 +345,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "expected number of nodes; until all have joined, each takes only its share (default: 1)",
   ),
   meshName: setting(
-    "name that distinguishes this mesh from others on the NATS server (default: mesh)",
+    "name that distinguishes this mesh from others in the database or on the NATS server (default: mesh)",
     "name",
     text("the name of a mesh"),
   ),
@@ -366,7 +366,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     choice(SHARED_STORES),
   ),
   joinSecret: setting(
-    "shared secret that authenticates nodes; prefer MESH_JOIN_SECRET (default: read from ~/.mesh-30k/join.secret)",
+    "shared secret that authenticates nodes; prefer MESH_JOIN_SECRET (default: generated, in --store or ~/.mesh-30k/join.secret)",
     "words",
     text("a secret shared by all nodes"),
   ),

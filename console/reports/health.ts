@@ -154,7 +154,10 @@ function nodeLines(mesh: Mesh): readonly HealthLine[] {
     ...lost.map(({ name }) => `${name} lost`),
     unhosted > 0 &&
       `no node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`,
-    !connected && "no NATS server answers",
+    !connected &&
+      (seen.messaging === "postgres"
+        ? "the database carries no messages"
+        : "no NATS server answers"),
     outage && describeOutage(outage),
   ]).join("; ");
   const isCut = silent.length > 0 || unhosted > 0 || !connected || outage !== undefined;

@@ -76,7 +76,10 @@ function nodeFamilies({ outage, connected, nodes, copied, unhosted }: NodesStatu
   const silent = nodes.filter(({ silentMs }) => silentMs !== undefined).length;
   return {
     mesh_node_serving: ["1 while this node can serve.", !outage],
-    mesh_nats_connected: ["1 while this node reaches NATS.", connected],
+    mesh_nats_connected: [
+      "1 while this node reaches NATS, or listens on PostgreSQL instead.",
+      connected,
+    ],
     mesh_nodes_silent: ["Live nodes that this node does not hear.", silent],
     mesh_sectors_unhosted: ["Sectors that no node runs.", unhosted],
     mesh_journal_copied: ["1 while the shared store has this node's journal.", copied && !outage],

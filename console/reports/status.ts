@@ -128,7 +128,12 @@ function nodeLines({ nodes, sectors }: StatusDocument, style: Style): string[] {
       style.red(`No node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`),
     );
   if (outage) lines.push(style.red(`Outage: ${describeOutage(outage)}`));
-  else if (!connected) lines.push(style.red("No NATS server answers: this node is alone"));
+  else if (!connected)
+    lines.push(
+      style.red(
+        `No ${nodes.messaging === "postgres" ? "database" : "NATS server"} answers: this node is alone`,
+      ),
+    );
   else if (copied === false)
     lines.push(style.yellow("Its journal is not replicated to the server yet"));
   return lines;

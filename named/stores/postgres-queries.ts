@@ -65,7 +65,7 @@ type Statement =
       | "swap"
       | "saveBody"
     )
-  | ("fence" | "moveFence" | "lockSpace" | "space" | "newSpace" | "setAside" | "leaveCut")
+  | ("fences" | "moveFences" | "lockSpace" | "space" | "newSpace" | "setAside" | "leaveCut")
   | ("dumpAgents" | "dumpBody");
 
 /** The statements by name. `save` and `saveBody` return the sectors that no fence refused. */
@@ -189,11 +189,12 @@ export const SQL: Readonly<Record<Statement, string>> = {
       INSERT INTO ${AGENTS}.bodies SELECT ${SPACE}, $4::bytea, $5::bigint, $6::bytea FROM owned
       ON CONFLICT (space, name, revision) DO UPDATE SET body = excluded.body)
     SELECT sector FROM owned`,
-  fence: `SELECT token FROM ${AGENTS}.fences WHERE space = ${SPACE} AND sector = $2`,
-  /** Sets the fence token of sector `$2` to `$3`, if the sector has the token `$4` or has none. */
-  moveFence: `
-    INSERT INTO ${AGENTS}.fences AS f VALUES (${SPACE}, $2, $3)
-    ON CONFLICT (space, sector) DO UPDATE SET token = excluded.token WHERE f.token = $4
+  fences: `SELECT sector, token FROM ${AGENTS}.fences WHERE space = ${SPACE} AND sector = ANY($2::int[])`,
+  /** Sets the fence token of the sectors `$2` to `$3`, for each that has its token in `$4` or has none. */
+  moveFences: `
+    INSERT INTO ${AGENTS}.fences AS f SELECT ${SPACE}, sector, $3 FROM unnest($2::int[]) AS sector ORDER BY sector
+    ON CONFLICT (space, sector) DO UPDATE SET token = excluded.token
+    WHERE f.token = ($4::text[])[array_position($2::int[], f.sector)]
     RETURNING sector`,
   lockSpace: "SELECT pg_advisory_xact_lock(hashtextextended('mesh-30k agents/' || $1, 30))",
   /**

@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { sectorOfHash, sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
+import { batched } from "../../platform/batch-queue.ts";
 import type { PgClient, PgRow, PgValue } from "../../platform/databases/postgres.ts";
 import { PgPool } from "../../platform/databases/postgres-pool.ts";
 import { SerialTasks, withinMs } from "../../platform/promises.ts";
@@ -56,6 +57,11 @@ const SETTINGS = { jit: "off", extra_float_digits: 3 };
 
 type Query = (text: string, ...values: PgValue[]) => Promise<readonly PgRow[]>;
 
+interface SectorClaim {
+  readonly sector: number;
+  readonly isLeased: () => boolean;
+}
+
 /** The database, and the mesh whose agents it has. Meshes of different names can share a database. */
 export interface PostgresStoreOptions {
   readonly plan: StorePlan;
@@ -82,12 +88,17 @@ export class PostgresStore implements AgentStore, SharedStore {
   /** Runs writes one at a time. Reads wait for it too, so that all calls take effect in order. */
   readonly #writes = new SerialTasks();
   #hasWritten = false;
+  readonly #acquire = batched((claims: readonly SectorClaim[]) => this.#acquireAll(claims));
 
   private constructor(options: PostgresStoreOptions) {
     const { plan, mesh } = options;
     const config = connectionConfig(plan, `${mesh} agents`, STATEMENT_MS);
     this.#options = options;
-    this.#pool = new PgPool({ ...config, settings: SETTINGS, isDurable: true }, plan.connections);
+    this.#pool = new PgPool(
+      { ...config, settings: SETTINGS, isDurable: true },
+      plan.connections,
+      plan.steadyConnections,
+    );
   }
 
   /** Connects, and creates or migrates the tables. */
@@ -257,8 +268,9 @@ export class PostgresStore implements AgentStore, SharedStore {
   async #fill(query: Query, dump: Dump): Promise<void> {
     const { sectors } = this.#options;
     const all = Array.from({ length: sectors }, (_, sector) => sector);
-    const tokens = all.map(() => randomUUID());
-    for (const sector of all) await query(SQL.moveFence, sector, tokens[sector], null);
+    const token = randomUUID();
+    const tokens = all.map(() => token);
+    await query(SQL.moveFences, all, token, []);
     for (const { agents, bodies, pages } of readDump(dump)) {
       for (const batch of [agents, pages])
         await query(SQL.save, all, tokens, ...saveColumnsOf(batch, sectors));
@@ -270,15 +282,31 @@ export class PostgresStore implements AgentStore, SharedStore {
   }
 
   acquire(sector: number, isLeased: () => boolean): Promise<boolean> {
+    return this.#acquire({ sector, isLeased });
+  }
+
+  /** A takeover acquires many sectors at once, and has only one connection for that. */
+  #acquireAll(claims: readonly SectorClaim[]): Promise<boolean[]> {
     const token = randomUUID();
     return this.#session(async (query) => {
-      const [fence] = await query(SQL.fence, sector);
+      const fences = await query(
+        SQL.fences,
+        claims.map(({ sector }) => sector),
+      );
+      const tokens = new Map(fences.map((fence) => [fence.sector, fence.token as string]));
       // Check the lease after reading the token and before replacing it, so that a later holder's token is never the
       // one replaced.
-      if (!isLeased()) return false;
-      const moved = await query(SQL.moveFence, sector, token, (fence?.token as string) ?? null);
-      if (moved.length > 0) this.#tokens.set(sector, token);
-      return moved.length > 0;
+      const leased = [
+        ...new Set(claims.filter(({ isLeased }) => isLeased()).map(({ sector }) => sector)),
+      ];
+      const moved = await query(
+        SQL.moveFences,
+        leased,
+        token,
+        leased.map((sector) => tokens.get(sector) ?? null),
+      );
+      for (const { sector } of moved) this.#tokens.set(sector as number, token);
+      return claims.map(({ sector }) => this.#tokens.get(sector) === token);
     });
   }
 

@@ -23,7 +23,7 @@ export async function listenOnNats(
   endpoint: DeviceEndpoint,
   log: Log,
 ): Promise<() => Promise<void>> {
-  const { join, mesh = "mesh", name = "", tls } = options;
+  const { join = [], mesh = "mesh", name = "", tls } = options;
   const servers = typeof join === "string" ? join.split(",") : join;
   try {
     const nats = await connectNats("nodes", "@nats-io/transport-node", servers, options, {

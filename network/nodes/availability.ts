@@ -52,7 +52,7 @@ export class Availability {
     const refusal = bus.refusal?.() ?? endpoint.store?.refusal;
     this.#refusedSinceMs = refusal === undefined ? undefined : (this.#refusedSinceMs ?? nowMs);
     const outage =
-      (hasDatabase ? this.#checkNats(nowMs) : undefined) ??
+      (hasDatabase ? this.#checkMessaging(nowMs) : undefined) ??
       this.#checkStore(nowMs) ??
       this.#checkRefusal(nowMs);
     if (outage?.of === this.outage?.of && outage?.isLocal === this.outage?.isLocal) return;
@@ -62,9 +62,9 @@ export class Availability {
     onOutage?.(outage);
   }
 
-  #checkNats(nowMs: number): NodeOutage | undefined {
+  #checkMessaging(nowMs: number): NodeOutage | undefined {
     const leases = this.#leases;
-    const { connected } = this.#ports.bus;
+    const { connected, messaging } = this.#ports.bus;
     leases.setConnected(connected);
     if (connected) {
       this.#connected.clear();
@@ -79,7 +79,7 @@ export class Availability {
     }
     if (!leases.hasResigned) return undefined;
     this.#lapse = undefined;
-    return { of: "nats", isLocal: true };
+    return { of: messaging === "postgres" ? "store" : "nats", isLocal: true };
   }
 
   /**
@@ -94,10 +94,10 @@ export class Availability {
   }
 
   #checkStore(nowMs: number): NodeOutage | undefined {
-    const { connected, writesHeard } = this.#ports.bus;
-    // Without NATS, this node cannot tell whether others serve. Assume that they do: it is more likely that this node
-    // is cut off than that NATS and the database are both down.
-    const othersMayServe = !connected || writesHeard !== this.#writesHeard;
+    const { connected, messaging, writesHeard } = this.#ports.bus;
+    // Without messages, this node cannot tell whether others serve. Assume that they do, so that its clients try them.
+    const isOnlyNode = messaging === "postgres" && !this.#leases.hasSuccessor;
+    const othersMayServe = (!connected && !isOnlyNode) || writesHeard !== this.#writesHeard;
     this.#writesHeard = writesHeard;
     if (nowMs < this.#leases.validUntilMs) {
       this.#lapse = undefined;

@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import {
@@ -12,7 +13,7 @@ import { KindOptions } from "../../platform/kind-options.ts";
 import type { NodeTrust } from "../../platform/trust/authority/node-trust.ts";
 import type { StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
 import { type MembershipPorts, membership } from "./membership.ts";
-import { openBus } from "./open-bus.ts";
+import { openBus, openPostgresBus } from "./open-bus.ts";
 import type { NodeBus } from "./transport/node-bus.ts";
 import { rejectionLog } from "./transport/rejection-log.ts";
 import { signedBus } from "./transport/signed-bus.ts";
@@ -25,6 +26,7 @@ const NAMES = [
   "expected",
   "patienceMs",
   "drainMs",
+  "upgradeDelayMs",
   "frames",
   "sharedStore",
   "secret",
@@ -54,10 +56,18 @@ export interface JoinPorts
   readonly trust: NodeTrust | undefined;
 }
 
-/** Connects to the other nodes. Rejects with InvalidOptionError for a bad option, or MeshError if connecting fails. */
-export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<JoinedNode> {
+/** The options of a node, checked and with their defaults. */
+export interface NodeSettings {
+  readonly name: string;
+  readonly mesh: string;
+  readonly limits: MembershipPorts["options"];
+}
+
+/** Checks the options, or throws InvalidOptionError. */
+export function readNodeOptions(nodes: NodeOptions, hasStore: boolean): NodeSettings {
   const options = new KindOptions("nodes", nodes, NAMES);
-  if (typeof nodes.join === "string") options.text("join");
+  if (nodes.join === undefined) checkWithoutNats(nodes, hasStore);
+  else if (typeof nodes.join === "string") options.text("join");
   else if (!Array.isArray(nodes.join) || nodes.join.length === 0)
     throw new InvalidOptionError("nodes.join", nodes.join, "the URL of a NATS server, or several");
   const name = nameOf("name", options.text("name") ?? defaultName());
@@ -67,18 +77,41 @@ export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Jo
     expected: options.number("expected", 1, 1, 1_000),
     patienceMs: options.number("patienceMs", 30_000, 0, 3_600_000),
     drainMs: options.number("drainMs", 2_000, 0, 3_600_000),
+    upgradeDelayMs: options.number("upgradeDelayMs", 30_000, 0, 3_600_000),
     frames: options.oneOf("frames", FRAME_TRANSPORTS),
   };
   if (nodes.sharedStore !== undefined) options.oneOf("sharedStore", SHARED_STORES);
+  return { name, mesh, limits };
+}
+
+function checkWithoutNats(nodes: NodeOptions, hasStore: boolean): void {
+  const ofNats =
+    (["frames", "sharedStore"] as const).find((name) => nodes[name] === "jetstream") ??
+    (["credentials", "user", "password", "token", "tls"] as const).find(
+      (name) => nodes[name] !== undefined,
+    );
+  if (hasStore && ofNats === undefined) return;
+  const reason = hasStore
+    ? `which nodes.${ofNats} needs`
+    : "or else a PostgreSQL database in store";
+  throw new InvalidOptionError("nodes.join", undefined, `the URL of a NATS server, ${reason}`);
+}
+
+/** Connects to the other nodes. Rejects with InvalidOptionError for a bad option, or MeshError if connecting fails. */
+export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<JoinedNode> {
+  const { trust, log } = ports;
+  const { name, mesh, limits } = readNodeOptions(nodes, ports.store !== undefined);
   const database = ports.store && {
     plan: ports.store,
-    owner: Buffer.from(ports.trust?.meshId ?? []).toString("hex"),
+    signer: trust && { meshId: trust.meshId, key: trust.lastingKey() },
     files: ports.tail?.files,
     hasAgents: ports.endpoint.store !== undefined,
   };
-  const bus = await openBus({ ...nodes, name }, mesh, ports.log, database);
-  const { maxBytes } = bus;
   const neededBytes = 2 * (ports.maxPayloadBytes + FRAME_OVERHEAD);
+  const bus = await (nodes.join === undefined && database !== undefined
+    ? openPostgresBus(database, mesh, neededBytes, log)
+    : openBus({ ...nodes, name }, mesh, log, database));
+  const { maxBytes } = bus;
   if (maxBytes < neededBytes) {
     await bus.close();
     const accepts = `the NATS server accepts ${maxBytes} bytes (max_payload)`;
@@ -101,8 +134,12 @@ function signed(bus: NodeBus, { trust, clock, onLoss }: JoinPorts): NodeBus {
   return signedBus({ bus, trust, clock, onRefused });
 }
 
+/** Ends in random digits, because containers may share their host name and their process id. */
 function defaultName(): string {
-  return `${hostname().replaceAll(/[^A-Za-z0-9_-]/g, "-")}-${process.pid}`;
+  const host = hostname()
+    .replaceAll(/[^A-Za-z0-9_-]/g, "-")
+    .slice(0, 44);
+  return `${host}-${process.pid}-${randomBytes(4).toString("hex")}`;
 }
 
 function nameOf(field: string, name: string): string {

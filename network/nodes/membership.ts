@@ -12,6 +12,7 @@ import type {
   SharedConfig,
 } from "../../api/mesh/node-api.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
+import { isSameSize } from "../../coordination/topology/spawn-capacity.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { NEWER_RUNTIME } from "../../named/calls/code-features.ts";
 import { pauseOn } from "../../platform/promises.ts";
@@ -61,7 +62,8 @@ export interface MembershipPorts
     Pick<MeshStartPorts, "cut" | "isFresh" | "onLoss"> {
   readonly options: Required<
     Pick<NodeOptions, "leaseMs" | "expected" | "patienceMs" | "drainMs" | "frames">
-  >;
+  > &
+    Pick<NodeOptions, "upgradeDelayMs">;
   /** Different at each start. */
   readonly incarnation: string;
   /** This node's journal; undefined without a data directory. */
@@ -102,6 +104,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
   let rowsAtMs = 0;
   let gossipAtMs = 0;
   let hasBegun = false;
+  let wasObsolete = false;
   let stopped = false;
   /** The workers are stopping, so no sector can arrive or leave any more. */
   let areMovesAbandoned = false;
@@ -116,6 +119,9 @@ export function membership(ports: MembershipPorts): JoinedNode {
   let cancel = (): void => {};
   const { name, bus, endpoint, clock, later, log, options, tail, onLoss } = ports;
   const { sectors } = endpoint.topology;
+  const size = shapeOf(endpoint.topology);
+  /** By lease key, until the start: where the states are. Includes the sectors that only an earlier shape had. */
+  const storedStates = new Map<string, LeaseRecord["states"]>();
   const wait = (ms: number): Promise<void> => pauseOn(later, ms);
   const config = new SharedConfigStore(bus, wait, ports.onConfig);
   const leases = new SectorLeases({
@@ -123,6 +129,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     name,
     incarnation: ports.incarnation,
     sectors,
+    messaging: bus.messaging,
     code: ports.kinds && codeView(name, ports.kinds, () => config.current),
   });
   const parts = { ...ports, config, leases, store: endpoint.store, wait, write: writeLease };
@@ -154,11 +161,30 @@ export function membership(ports: MembershipPorts): JoinedNode {
     if (config.current.frozen !== null) return true;
     // Wait for replication, so that other nodes can recover everything this node acknowledges.
     if (moves.size > 0 || sectorStates.journal?.copy.isCaughtUp === false) return false;
+    // After a full stop, the earlier nodes' waiting calls and dead letters come before this node's first call.
+    if (tail !== undefined && leases.held === sectors && orphanedJournals().length > 0)
+      return false;
     for (let sector = 0; sector < sectors; sector++) {
       if (leases.holds(sector)) continue;
       if (leases.hostOf(sector) === undefined || !endpoint.rows.isKnown(sector)) return false;
     }
     return true;
+  }
+
+  function orphanedJournals(): string[] {
+    return Object.entries(config.current.journals ?? {}).flatMap(
+      ([log, { node, incarnation, isHeir }]) =>
+        isHeir || !leases.isUp(node, incarnation) ? log : [],
+    );
+  }
+
+  /** Whether the mesh has changed its shape while this node was paused or cut off. The node must then claim nothing. */
+  function isObsolete(): boolean {
+    const isOther = !isSameSize(config.current.size ?? size, size);
+    if (isOther && !wasObsolete)
+      log.error({}, "the mesh now has another maxActive or topology: restart this node");
+    wasObsolete = isOther;
+    return isOther;
   }
 
   function run(): void {
@@ -172,6 +198,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     const nowMs = clock.nowMs();
     handovers.retryDue(nowMs);
     availability.poll(nowMs);
+    if (isObsolete()) return;
     for (const write of leases.tick(nowMs)) writeLease(write);
     handovers.writeReleases();
     changed();
@@ -294,6 +321,11 @@ export function membership(ports: MembershipPorts): JoinedNode {
   }
 
   async function takeOver(leaseId: number, epoch: number, holds: () => boolean): Promise<void> {
+    const collected = endpoint.collectWaiting(
+      leaseId,
+      epoch,
+      peers.all.map(({ key }) => key),
+    );
     const { states, past } = await sectorStates.fetch(leaseId, holds);
     if (holds() && hasNewerRecords(endpoint.topology, states)) {
       report(
@@ -305,7 +337,10 @@ export function membership(ports: MembershipPorts): JoinedNode {
     }
     await acquireSector(parts, leaseId, holds);
     if (!holds()) return;
-    const settle = (): Promise<boolean> => sectorStates.settle(leaseId, holds);
+    const settle = async (): Promise<boolean> => {
+      await collected;
+      return sectorStates.settle(leaseId, holds);
+    };
     await endpoint.takeOver(leaseId, epoch, states, { holds, settle }, past);
   }
 
@@ -388,6 +423,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
           const record = value as NodeRecord | LeaseRecord;
           if ("state" in record && record.state === "draining") leaving.add(key);
           if ("state" in record && record.state === "alive") leaving.delete(key);
+          if (!hasBegun && "epoch" in record) storedStates.set(key, record.states);
           leases.onEntry(key, record, revision, clock.nowMs());
           changed();
         },
@@ -407,7 +443,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
         },
       });
       await discoverNodes(leases, clock, wait);
-      await beginMesh({ ...parts, size: shapeOf(endpoint.topology) });
+      await beginMesh({ ...parts, size, storedStates });
       await ports.publishKinds?.();
       await sectorStates.restoreFromDisk();
       // Before sending anything, find out which journal entries other nodes have taken over.
@@ -415,6 +451,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
       hasBegun = true;
       changed();
       run();
+      sectorStates.trimIdleLogs();
       const endMs = clock.nowMs() + Math.max(JOIN_MS, options.patienceMs + options.leaseMs * 4);
       while (clock.nowMs() < endMs) {
         signal?.throwIfAborted();
@@ -497,7 +534,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
       cancel();
       // A node that was refused at join must not mark itself dead: the record under its name belongs to another node.
       const hasJoined = Number.isFinite(leases.validUntilMs);
-      const isCopied = await sectorStates.close();
+      const isCopied = await sectorStates.close(hasBegun);
       if (bus.isStoreUp && hasJoined) await bus.write(leases.leaveWrite());
       await bus.close();
       const hasJournal = tail !== undefined;
@@ -514,10 +551,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     },
 
     get orphanedJournals(): readonly string[] {
-      return Object.entries(config.current.journals ?? {}).flatMap(
-        ([log, { node, incarnation, isHeir }]) =>
-          isHeir || !leases.isUp(node, incarnation) ? log : [],
-      );
+      return orphanedJournals();
     },
 
     get isLeader(): boolean {

@@ -1,11 +1,12 @@
-/** Node startup: joins the mesh found on the server if the shape matches, and otherwise starts a new one. */
+/** Node startup: joins the mesh found on the server if the shape matches, and changes the shape if that loses nothing. */
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { MeshError } from "../../api/actor/errors.ts";
 import { INITIAL_CONFIG, type MeshShape, type SharedConfig } from "../../api/mesh/node-api.ts";
 import { isSameSize } from "../../coordination/topology/spawn-capacity.ts";
 import { sizeInWords, type Topology, topologySize } from "../../coordination/topology/topology.ts";
-import { MARGIN } from "./leases/lease-records.ts";
+import { type LeaseRecord, leaseKey, MARGIN } from "./leases/lease-records.ts";
+import type { NodeParts } from "./node-parts.ts";
 import {
   beginFromCut,
   type CutStart,
@@ -13,12 +14,16 @@ import {
   refuseWithoutCut,
   type StartPorts,
 } from "./replication/cut-start.ts";
+import { readLog } from "./replication/orphaned-journals.ts";
+import { hasSameAgents } from "./replication/other-shape.ts";
 import { resetStore, type StoreFencePorts } from "./replication/store-fences.ts";
 
 /** Polling interval, ms. */
 const POLL_MS = 25;
 
-export interface MeshStartPorts extends StartPorts, StoreFencePorts {
+export interface MeshStartPorts extends StartPorts, StoreFencePorts, NodeParts<"bus"> {
+  /** By lease key: where the sector's states are, also for sectors that this node's shape lacks. */
+  readonly storedStates: ReadonlyMap<string, LeaseRecord["states"]>;
   /** The cut that the mesh starts from. */
   readonly cut: CutStart | undefined;
   /** Start fresh, ignoring the state of any earlier run. */
@@ -35,7 +40,7 @@ export function shapeOf(topology: Topology): MeshShape {
 
 /**
  * Resolves when the mesh on the server has this node's shape. Rejects with MESH_OTHER_SIZE if a mesh of another shape
- * is running there, because agents are identified by index and the nodes would confuse them.
+ * runs there or has left data, because agents are identified by index and the nodes would confuse them.
  */
 export async function beginMesh(ports: MeshStartPorts): Promise<void> {
   const { cut, leases, config, size, isFresh } = ports;
@@ -60,21 +65,68 @@ async function untilConfigRestored({ leases, config, clock, wait }: StartPorts):
   while (!config.current.size && hasOthers() && clock.nowMs() < endMs) await wait(POLL_MS);
 }
 
-/** Discards the records left by a mesh of another shape. */
+/** Gives a stopped mesh this node's shape. */
 async function replace(theirs: MeshShape, ports: MeshStartPorts): Promise<void> {
-  const { config, size } = ports;
-  // The node that wrote the other shape may be about to start, so wait a full lease to see whether it is alive.
-  const hosts = await initializeAll(undefined, ports, false);
+  const { config, size, isFresh } = ports;
   const isStill = ({ size: stored }: SharedConfig): boolean => isDeepStrictEqual(stored, theirs);
+  const isResize = !isFresh && hasSameAgents(theirs, size) && theirs.named !== size.named;
   const [expected, local] = [theirs, size].map(sizeInWords);
   const got = local === expected ? "other classes of agents" : local;
+  let hosts = await liveNodes(ports);
+  const hasData = hosts.length === 0 && !isFresh && (await wouldLoseData(theirs, isResize, ports));
+  if (!isStill(config.current)) return;
+  if (hasData)
+    throw new MeshError(
+      "MESH_OTHER_SIZE",
+      `topology: expected ${expected}, whose states or messages are in the shared store, got ${got}; start this node with ` +
+        "the earlier settings, use another mesh name (nodes.mesh), or start empty (start --fresh, or fresh: true)",
+    );
+  if (hosts.length === 0) hosts = await initializeAll(undefined, ports);
   if (hosts.length > 0 && isStill(config.current))
     throw new MeshError(
       "MESH_OTHER_SIZE",
       `topology: expected ${expected}, like the mesh running on ${hosts.join(", ")}, got ${got}; ` +
         "start this node with the same topology, or use another mesh name (nodes.mesh)",
     );
-  await config.begin((stored) => (isStill(stored) ? resetConfig(stored, size) : undefined));
+  await config.begin((stored) => {
+    if (!isStill(stored)) return undefined;
+    return isResize ? { size } : resetConfig(stored, size);
+  });
+}
+
+/** The nodes that renew their leases. Waits a full lease, because the node that wrote the shape may be about to start. */
+async function liveNodes({ leases, clock, wait }: StartPorts): Promise<readonly string[]> {
+  const beganMs = clock.nowMs();
+  while (clock.nowMs() - beganMs <= leases.longestMs * MARGIN) {
+    const live = leases.nodes.filter(({ changedMs }) => changedMs > beganMs);
+    if (live.length > 0) return live.map(({ name }) => name);
+    await wait(POLL_MS);
+  }
+  return [];
+}
+
+/** Whether the shared store has anything that only a mesh of the shape `theirs` can read. */
+async function wouldLoseData(
+  theirs: MeshShape,
+  isResize: boolean,
+  { bus, config, storedStates }: MeshStartPorts,
+): Promise<boolean> {
+  const { journals = {}, seats = [], paused, isolated, avoided } = config.current;
+  if (isResize && [seats, paused, isolated, avoided].some(({ length }) => length > 0)) return true;
+  const logs = new Set(Object.keys(journals));
+  for (let sector = 0; sector < theirs.sectors; sector++) {
+    const states = storedStates.get(leaseKey(sector, theirs.sectors));
+    if (typeof states === "number") return true;
+    if (states !== undefined) logs.add(states);
+  }
+  for (const log of logs) {
+    const journal = await readLog(bus, log);
+    if (journal.hasStates || journal.operations.length > 0) return true;
+    // A resize readdresses messages. With several journals, one may have finished what another still lists.
+    const keepsMessages = isResize && logs.size === 1 && log in journals;
+    if (!keepsMessages && journal.messages.length + journal.letters.length > 0) return true;
+  }
+  return false;
 }
 
 async function beginAgain(ports: MeshStartPorts): Promise<void> {

@@ -16,6 +16,7 @@ import { type JoinPorts, openNode } from "./join-nodes.ts";
 import type { CutStart } from "./replication/cut-start.ts";
 import { rollingUpgrade } from "./rolling-upgrade.ts";
 import { type DistributedServices, distributedServices } from "./services/distributed-services.ts";
+import { inboxTakeover } from "./services/inbox-takeover.ts";
 import type { LocalServices } from "./services/local-services.ts";
 import type { NodeClient } from "./services/node-client.ts";
 import { distributedPeers } from "./services/peers.ts";
@@ -69,6 +70,7 @@ export class NodeLayer implements Nodes {
   readonly #ports: NodeLayerPorts;
   readonly #nodes: NodeClient;
   #publishKinds: (() => Promise<void>) | undefined;
+  #takeOverInboxes: (() => Promise<void>) | undefined;
   /** Listeners for broadcasts from other nodes, by broadcast name. */
   readonly #listeners = new Map<string, (message: unknown) => void>();
 
@@ -118,6 +120,15 @@ export class NodeLayer implements Nodes {
     });
     this.#nodes.connect(member);
     this.#publishKinds = named && rollingUpgrade(member, named, clock);
+    const takeOverInboxes = inboxTakeover(member, local.storedInbox);
+    this.#takeOverInboxes = () =>
+      takeOverInboxes().catch(
+        logFailure(
+          this.#ports.log,
+          "warn",
+          "could not take over the inbox items of former nodes yet",
+        ),
+      );
     if (trust !== undefined) trust.revoked.onChange = () => this.#publishKeyOrders();
   }
 
@@ -125,6 +136,7 @@ export class NodeLayer implements Nodes {
   async join(signal: AbortSignal | undefined): Promise<void> {
     await this.#nodes.member?.join(signal);
     await this.#publishKinds?.();
+    await this.#takeOverInboxes?.();
   }
 
   /** Called just after this node starts. If the mesh is frozen, resolves when this node is frozen too. */
@@ -160,6 +172,7 @@ export class NodeLayer implements Nodes {
     this.services.operations.tick();
     this.devices?.tick();
     void this.#publishKinds?.();
+    void this.#takeOverInboxes?.();
     this.#publishKeyOrders();
     void this.services.publishHandover();
     this.services.inbox

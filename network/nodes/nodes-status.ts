@@ -28,6 +28,7 @@ export function nodesStatus(parts: StatusParts): NodesStatus {
   return {
     name: leases.name,
     connected: bus.connected,
+    messaging: bus.messaging ?? "nats",
     sharedStore: bus.sharedStore,
     nodes: leases.nodes.map((node) => statusOf(node, parts)),
     lost: [...lost].map(([name, sinceMs]) => ({ name, sinceMs })),

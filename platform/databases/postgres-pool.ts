@@ -4,6 +4,8 @@ import { PgRefusal } from "./postgres-refusal.ts";
 
 /** An unused connection is closed after this time, ms. */
 const IDLE_MS = 10_000;
+/** Work that takes longer than this lets the work behind it open another connection, ms. */
+const SLOW_MS = 1_000;
 
 /**
  * A bounded pool of connections, opened on demand. The `pg` package's own pool makes one attempt for each connection,
@@ -17,11 +19,15 @@ export class PgPool {
   /** Failed connections that the server still works for. They count toward the maximum. */
   readonly #discarded = new Set<PgClient>();
   readonly #permits: Semaphore;
+  /** Held by work that is not slow yet. */
+  readonly #steadyPermits: Semaphore;
   /** How often work has succeeded. */
   #successes = 0;
   #isClosed = false;
 
-  constructor(config: PgConfig, connections: number) {
+  /** Uses `steadyConnections`, and up to `connections` while some work is slow. */
+  constructor(config: PgConfig, connections: number, steadyConnections: number = connections) {
+    this.#steadyPermits = new Semaphore(steadyConnections);
     this.#refusal = new PgRefusal(config);
     this.#permits = new Semaphore(connections);
   }
@@ -47,7 +53,7 @@ export class PgPool {
       clearInterval(timer);
       late.abort(new Error("timeout while all connections were busy"));
     }, CONNECT_MS);
-    const result = this.#permits.enter(late.signal).then(() => {
+    const result = this.#inTurn(late.signal, () => {
       clearInterval(timer);
       return this.#withClient(work);
     });
@@ -55,6 +61,23 @@ export class PgPool {
     this.#running.add(result);
     result.then(settled, settled);
     return result;
+  }
+
+  /** Calls `run` with a permit of each kind, and returns the steady one when `run` has ended or become slow. */
+  async #inTurn<T>(late: AbortSignal, run: () => Promise<T>): Promise<T> {
+    await this.#steadyPermits.enter(late);
+    let isSlow = false;
+    const timer = setTimeout(() => {
+      isSlow = true;
+      this.#steadyPermits.leave();
+    }, SLOW_MS);
+    try {
+      await this.#permits.enter(late);
+      return await run();
+    } finally {
+      clearTimeout(timer);
+      if (!isSlow) this.#steadyPermits.leave();
+    }
   }
 
   /** Waits for the running work and closes the connections. */

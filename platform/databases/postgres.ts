@@ -105,6 +105,10 @@ interface Driver {
   query(text: string, values?: readonly PgValue[]): Promise<PgResult>;
   end(): Promise<void>;
   on(event: "error" | "end", listener: () => void): unknown;
+  on(
+    event: "notification",
+    listener: (message: { channel: string; payload: string }) => void,
+  ): unknown;
 }
 
 /**
@@ -240,6 +244,11 @@ export class PgClient {
   /** Whether it has no statement or transaction under way. */
   get isIdle(): boolean {
     return this.#unanswered === 0 && !this.#isInTransaction;
+  }
+
+  /** Adds a listener for the notifications on the channels that this connection listens to. */
+  onNotification(listener: (channel: string, payload: string) => void): void {
+    this.#driver.on("notification", ({ channel, payload }) => listener(channel, payload));
   }
 
   /** Runs one statement. Unless it fails with an error {@link isOfServer}, the connection must not be used again. */

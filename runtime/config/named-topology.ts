@@ -1,6 +1,10 @@
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import { createTopology, type TopologyOptions } from "../../coordination/topology/topology.ts";
+import {
+  createTopology,
+  type TopologyOptions,
+  type TopologySize,
+} from "../../coordination/topology/topology.ts";
 import { hasKinds } from "./remote-kinds.ts";
 
 /** Default of `maxActive`, and its upper limit. */
@@ -33,6 +37,15 @@ export function withNamedRows(options: MeshOptions): MeshOptions {
     );
   const fixed = agent === undefined ? undefined : (given ?? {});
   return { ...options, topology: namedTopology(maxActive, fixed) };
+}
+
+/** The options with the named rows of a `stored` size, whatever their `maxActive`. */
+export function withRowsOf(stored: TopologySize, options: MeshOptions): MeshOptions {
+  const { agent, topology } = options;
+  return {
+    ...options,
+    topology: agent === undefined ? stored : { ...topology, named: stored.named ?? 0 },
+  };
 }
 
 /** A sector's next node finds its unloaded agents in the store, and their latest changes in the journal's copy. */

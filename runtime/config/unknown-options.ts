@@ -65,6 +65,7 @@ const NAMES: Names<MeshOptions> = {
     expected: true,
     patienceMs: true,
     drainMs: true,
+    upgradeDelayMs: true,
     frames: true,
     sharedStore: true,
     secret: true,

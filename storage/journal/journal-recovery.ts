@@ -194,8 +194,8 @@ export function messagesOf(live: LiveEntries<Kept>): CutMessage[] {
   );
 }
 
-/** Oldest first. */
-function deadLettersOf({ letters }: LiveEntries<Kept>): CutDeadLetter[] {
+/** The dead letters, oldest first. */
+export function deadLettersOf({ letters }: LiveEntries<Kept>): CutDeadLetter[] {
   return [...letters.values()]
     .flatMap((ofOrigin) => [...ofOrigin.values()])
     .map(({ message, mark: { origin, sequence, code, atMs } }) => {

@@ -410,6 +410,17 @@ function moduleName(url: string): string {
   return basename(new URL(url).pathname);
 }
 
+/** Sets the journal of a stopped mesh aside, as `fresh` does. Throws MESH_DATA_IN_USE. */
+export function setJournalAside(dataDir: string): void {
+  const lock = lockFolder(join(dataDir, JOURNAL_LOCK));
+  try {
+    new ExtentFile(dataDir).remove();
+    archiveDirectory(join(dataDir, JOURNAL_DIRECTORY));
+  } finally {
+    lock.release();
+  }
+}
+
 /** Renames an existing journal directory, so that it is kept but not used. */
 function archiveDirectory(folder: string): void {
   if (!existsSync(folder)) return;

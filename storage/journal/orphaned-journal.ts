@@ -1,5 +1,6 @@
 import type { SavedState } from "../../actors/thread/control-requests.ts";
-import type { CutMessage } from "../../api/mesh/cut.ts";
+import type { CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
+import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
 import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {
@@ -16,6 +17,7 @@ import type { MessageNames } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
 import type { LiveOperation } from "./journal-live.ts";
 import {
+  deadLettersOf,
   messageAt,
   messagesOf,
   type RecoveredJournal,
@@ -78,6 +80,27 @@ export class OrphanedJournal {
   /** Whether the journal has a message as a dead letter. */
   isDead(origin: number, sequence: number): boolean {
     return this.#journal.live.letters.get(origin)?.has(sequence) === true;
+  }
+
+  /** The topology to which the journal's rows refer; undefined if nothing was ever written. */
+  get topology(): Topology | undefined {
+    const { mesh } = this.#journal;
+    return mesh && createTopology(mesh.topology);
+  }
+
+  /** The dead letters, oldest first. */
+  get letters(): CutDeadLetter[] {
+    return deadLettersOf(this.#journal.live);
+  }
+
+  /** The message of one of {@link letters}. Throws if it cannot be decoded. */
+  decode(letter: CutDeadLetter): unknown {
+    return payloadOf(this.#codec, letter);
+  }
+
+  /** Whether the journal has the state of any agent. */
+  get hasStates(): boolean {
+    return this.#journal.live.states.size > 0;
   }
 
   /** The stored states of the agents from `from` up to `to`. */
@@ -209,7 +232,7 @@ function provisionalOf(type: number): LaterMessage["provisional"] {
   return (flags & FrameFlag.NAMED) === 0 ? "turn" : "node";
 }
 
-function payloadOf(codec: PayloadCodec, { payload }: CutMessage): unknown {
+function payloadOf(codec: PayloadCodec, { payload }: Pick<CutMessage, "payload">): unknown {
   if (payload === undefined) return undefined;
   return "number" in payload ? payload.number : codec.decodeBytes(payload.bytes);
 }

@@ -7,7 +7,7 @@ import type {
   InboxItem,
   Question,
 } from "../../api/services/conflict-api.ts";
-import type { ConflictLog } from "../../api/services/conflict-log.ts";
+import type { ConflictLog, InboxWriters } from "../../api/services/conflict-log.ts";
 import type { InboxNote } from "../../coordination/conflicts/conflict-entry.ts";
 import type { ConflictRecorder } from "./conflict-recorder.ts";
 
@@ -42,16 +42,37 @@ export class QuestionInbox implements HumanInbox {
   readonly #ports: InboxPorts;
   readonly #open = new Map<string, Open>();
   readonly #listeners = new Listeners<InboxEvents>();
+  #writers: InboxWriters | undefined;
+  /** The number of decisions so far. */
+  #decisions = 0;
 
   constructor(ports: InboxPorts) {
     this.#ports = ports;
   }
 
-  /** Loads the open items from the log. */
-  async begin(): Promise<void> {
-    for (const item of (await this.#load(true)).values())
-      if (item.state === "open")
-        this.#open.set(item.itemId, { item, waiters: [], reminded: item.overdue, deciding: false });
+  /** Loads the open items from the log, and resolves with those that are new here. */
+  async begin(): Promise<readonly InboxItem[]> {
+    const decisions = this.#decisions;
+    const items = await this.#load(true);
+    // One of the items may have been decided while the log was read.
+    if (decisions !== this.#decisions) return this.begin();
+    const added = [...items.values()].filter(
+      ({ itemId, state }) => state === "open" && !this.#open.has(itemId),
+    );
+    for (const item of added)
+      this.#open.set(item.itemId, { item, waiters: [], reminded: item.overdue, deciding: false });
+    return added;
+  }
+
+  /** In a shared store: also serves the items of other nodes, which are gone. Resolves like {@link begin}. */
+  async serve(writers: InboxWriters): Promise<readonly InboxItem[]> {
+    this.#writers = writers;
+    return writers.openedBy.length > 1 ? this.begin() : [];
+  }
+
+  /** In a shared store: whether a node has written notes on any items, or on open ones. */
+  async hasNotes(node: string, openOnly: boolean): Promise<boolean> {
+    return (await this.#ports.log.inbox(openOnly, { openedBy: [node], changedBy: [] })).length > 0;
   }
 
   on<E extends keyof InboxEvents>(event: E, listener: (item: InboxEvents[E]) => void): () => void {
@@ -71,7 +92,7 @@ export class QuestionInbox implements HumanInbox {
   }
 
   async #load(openOnly: boolean): Promise<Map<string, InboxItem>> {
-    return fold(await this.#ports.log.inbox(openOnly), this.#ports.nowMs());
+    return fold(await this.#ports.log.inbox(openOnly, this.#writers), this.#ports.nowMs());
   }
 
   async open(question: Question): Promise<InboxItem> {
@@ -181,6 +202,7 @@ export class QuestionInbox implements HumanInbox {
       throw error;
     }
     this.#open.delete(itemId);
+    this.#decisions++;
     open.item = decided(open.item, act, { by, atMs, text: comment });
     for (const wake of open.waiters) wake(open.item);
     this.#listeners.emit("decided", open.item);
@@ -212,7 +234,7 @@ export function fold(notes: readonly InboxNote[], nowMs: number): Map<string, In
     const { itemId, act } = note;
     const item = items.get(itemId);
     if (act === "opened") items.set(itemId, opened(note, nowMs));
-    else if (item === undefined) continue;
+    else if (item?.state !== "open") continue;
     else if (act === "commented") items.set(itemId, commented(item, note));
     else if (act === "approved" || act === "denied" || act === "closed")
       items.set(itemId, decided(item, act, note));

@@ -12,7 +12,7 @@ import { formatBytes, formatCount, formatNumber } from "../../terminal/format.ts
 import type { Style } from "../../terminal/style.ts";
 import { readConfig } from "./config.ts";
 import { DEFAULT_PORT, inspectMachine, type Machine } from "./machine.ts";
-import { nodeOptions } from "./mesh-options.ts";
+import { JOIN_STORE, nodeOptions } from "./mesh-options.ts";
 
 /** Grade of a check: `warn` costs speed or convenience, `fail` breaks a guarantee. */
 export type MachineGrade = "ok" | "warn" | "fail";
@@ -98,7 +98,9 @@ async function servers(
     : undefined;
   return [
     ...(plan ? [await checkPostgres(plan)] : []),
-    ...(join ? [await checkNats(nodeOptions(settings, join), plan !== undefined, monitor)] : []),
+    ...(join && join !== JOIN_STORE
+      ? [await checkNats(nodeOptions(settings, join), plan !== undefined, monitor)]
+      : []),
   ];
 }
 

@@ -82,12 +82,15 @@ function fixedAgents(settings: Settings, boot: Boot): MeshOptions {
   };
 }
 
+/** The value of `--join` for nodes whose PostgreSQL store carries their messages. */
+export const JOIN_STORE = "store";
+
 /** The `nodes` option for the server at `join`. */
 export function nodeOptions(settings: Settings, join: string): NodeOptions {
   const { joinCreds, joinUser, joinPassword, joinToken, joinCa, joinCert, joinKey } = settings;
   const tls = defined({ ca: joinCa, cert: joinCert, key: joinKey });
   return {
-    join,
+    ...(join !== JOIN_STORE && { join }),
     ...defined({
       name: settings.node,
       mesh: settings.meshName,

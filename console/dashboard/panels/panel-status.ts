@@ -64,7 +64,9 @@ function nodeFacts({ nodes }: Status): HTMLElement[] {
       .map(({ name, silentMs = 0 }) => `${name} has not answered for ${duration(silentMs)}`),
     ...nodes.lost.map(({ name }) => `${name} is lost`),
     ...(nodes.unhosted > 0 ? [`no node runs ${count(nodes.unhosted)} sectors`] : []),
-    ...(nodes.connected ? [] : ["no NATS server answers"]),
+    ...(nodes.connected
+      ? []
+      : [`no ${nodes.messaging === "postgres" ? "database" : "NATS server"} answers`]),
   ];
   const all = nodes.nodes.map(({ name }) => name).join(", ");
   return [fact("Nodes", [all, ...missed].join("; "), missed.length === 0 ? "" : "bad")];

@@ -173,6 +173,14 @@ export class Gossip {
   onNodeGone(node: string): void {
     this.#cursor.delete(node);
     this.counts.delete(node);
+    // The node that takes over the journal lists the durable dead letters from now on.
+    for (const [origin, remote] of this.#remoteProcesses) {
+      if (remote.name !== nameOf(node)) continue;
+      this.#remoteProcesses.set(origin, {
+        ...remote,
+        letters: remote.letters.filter(({ durable }) => !durable),
+      });
+    }
   }
 
   /** The other nodes' circuit breakers that are not CLOSED. */

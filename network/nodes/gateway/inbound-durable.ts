@@ -190,6 +190,12 @@ export class InboundDurable {
     });
   }
 
+  /** Like {@link written}, but also waits for the dead letters for which the journal had no room yet. */
+  lettersWritten(): Promise<boolean> {
+    this.#lanes.place(() => this.#journal.hasRoomForDead(0) || this.isFailing);
+    return this.written();
+  }
+
   /** Takes over an open message of a lost node, whose clock was `offsetMs` ahead. */
   adopt(message: UnfinishedMessage, offsetMs: number): void {
     const { target, sender, priority, createdMs, leftMs, value, origin, sequence } = message;

@@ -11,6 +11,7 @@ import * as Frame from "../../../mailbox/frame-fields.ts";
 import { emptyHeader, type Header } from "../../../mailbox/header.ts";
 import { MessageBlock } from "../transport/message-block.ts";
 import { nameOf } from "../transport/node-message.ts";
+import { EarlyMessages, type WaitingMessage } from "./early-messages.ts";
 import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
 import type { LaneQueue } from "./lane-queue.ts";
 import type { PendingAcks } from "./pending-acks.ts";
@@ -44,6 +45,7 @@ interface WaitingRun {
 
 /** Delivers messages from other nodes to their agents' threads. */
 export class InboundMessages {
+  readonly early: EarlyMessages = new EarlyMessages();
   readonly #ports: ArrivalPorts;
   readonly #frames: FrameRouter;
   readonly #header: Header = emptyHeader();
@@ -53,7 +55,8 @@ export class InboundMessages {
   /** Pooled because a block that has waited is in the old generation, and freeing it needs a full collection. */
   readonly #spare: MessageBlock[] = [];
   /**
-   * The most recently queued run of waiting messages. The next message joins it if it directly follows in the block.
+   * The most recently queued run of waiting messages. The next message joins it if it directly follows in the block
+   * that is being read. Early messages never do, because they come from several nodes.
    */
   #run: WaitingRun | undefined;
 
@@ -109,6 +112,12 @@ export class InboundMessages {
     // A higher epoch means that the sector has moved, and this node has not heard yet.
     const isOurs =
       sector >= 0 && map.isHere(sector) && block.epochAt(word) <= map.hostOf(sector).epoch;
+    if (
+      !isOurs &&
+      this.#isEarly(sector, block, word) &&
+      this.early.add(sector, { node, block, word, offsetMs })
+    )
+      return;
     const name = durableNameAt(block, word);
     const id = block.idAt(word);
     if (!isOurs || (name !== null && durable?.isFailing === true)) back(node, id);
@@ -116,6 +125,24 @@ export class InboundMessages {
       this.#acceptDurable(durable, owed.add(node, id, false), block, word, offsetMs);
     else if (!lanes.isEmpty || !this.#place(node, block, word, offsetMs))
       this.#placeLater(node, block, word, offsetMs);
+  }
+
+  /** Whether the message is for an agent that is about to start here, and its sender keeps it meanwhile. */
+  #isEarly(sector: number, block: MessageBlock, word: number): boolean {
+    const { map } = this.#ports;
+    const kind = Frame.kind(block.words, word);
+    const isKept =
+      kind === FrameKind.ASK ||
+      (kind === FrameKind.TELL && !Frame.has(block.words, word, FrameFlag.VOLATILE));
+    if (!isKept || sector < 0 || map.isHere(sector)) return false;
+    return this.early.arriving.has(sector) || block.epochAt(word) > map.hostOf(sector).epoch;
+  }
+
+  /** Removes the early messages of a sector. Delivering one handles it as if it had just arrived. */
+  takeEarly(sector: number): WaitingMessage[] {
+    return this.early.take(sector, ({ node, block, word, offsetMs }) =>
+      this.#take(node, block, word, offsetMs),
+    );
   }
 
   #acceptDurable(
@@ -132,7 +159,7 @@ export class InboundMessages {
   /** Queues a message until its lane has room. The queue is bounded: senders limit their unacknowledged messages. */
   #placeLater(node: string, block: MessageBlock, word: number, offsetMs: number): void {
     const last = this.#run;
-    if (last?.block === block && last.behind === word) {
+    if (last?.block === block && last.behind === word && block === this.#block) {
       last.behind = block.next(word);
       return;
     }

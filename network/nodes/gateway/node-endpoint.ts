@@ -5,7 +5,7 @@ import type { ScatterGather } from "../../../actors/operations/orchestrator/scat
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { SavedState } from "../../../actors/thread/control-requests.ts";
-import type { Cut, CutMessage } from "../../../api/mesh/cut.ts";
+import type { Cut, CutDeadLetter, CutMessage } from "../../../api/mesh/cut.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { sectorOf, type Topology } from "../../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
@@ -19,6 +19,7 @@ import type {
 import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
+import { arrivalBarrier, type CollectWaiting } from "./arrival-barrier.ts";
 import { type CompareDiverged, divergences } from "./divergences.ts";
 import type { Gossip } from "./gossip.ts";
 import { NodeGateway, type NodeGatewayParts } from "./node-gateway.ts";
@@ -55,7 +56,9 @@ export class NodeEndpoint {
   /** Whether the server's copy of the journal has everything that is on this node's disk. */
   isCopied: () => boolean = () => true;
   /** Deletes the dead letters of these messages, if they have any. */
-  dropLetters: (messages: readonly CutMessage[]) => void = () => {};
+  dropLetters: (messages: readonly Pick<CutMessage, "origin" | "sequence">[]) => void = () => {};
+  /** Lists and journals dead letters of another node. */
+  addLetters: (letters: readonly CutDeadLetter[]) => void = () => {};
   /** Whether named agents' answers to other nodes wait for {@link isCopied}. */
   confirmsAnswers = false;
   /** The status gossip. Set when the mesh is created. */
@@ -71,6 +74,7 @@ export class NodeEndpoint {
   /** Number of sectors that this node has lost, but whose agents still run here. */
   losing = 0;
   readonly rpc: NodeRpc;
+  readonly collectWaiting: CollectWaiting;
   /** Each other node's clock minus ours, in ms, by the key of that node's link. */
   readonly #offsets = new Map<string, number>();
   readonly topology: Topology;
@@ -114,6 +118,7 @@ export class NodeEndpoint {
     this.gateway = gateway;
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
     this.rpc = new NodeRpc({ later: ports.later, send });
+    this.collectWaiting = arrivalBarrier(this.rpc, gateway, map, ports.later);
     this.operations = new RelayedOperations(thread, gathers, gateway, map, {
       journal: () => hooks.journal,
       losses: () => this.losses,
@@ -191,6 +196,14 @@ export class NodeEndpoint {
     this.#now();
     for (const message of messages) durable.adopt(message, offsetMs);
     return durable.written();
+  }
+
+  /** Takes over the dead letters of a lost node. Resolves like {@link inherit}. */
+  async inheritLetters(letters: readonly CutDeadLetter[]): Promise<boolean> {
+    if (letters.length === 0) return true;
+    this.#now();
+    this.addLetters(letters);
+    return (await this.gateway.durable?.lettersWritten()) ?? false;
   }
 
   /** Sends this node's split-brain states of a sector to its current host. Returns false while no host is known. */

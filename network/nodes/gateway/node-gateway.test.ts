@@ -139,6 +139,7 @@ test("messages waiting for lane capacity arrive once and in order, except those 
   one.map.place(0, false);
   one.map.setHost(0, { node: "node.two 1", epoch: 1 });
   two.map.place(0, false);
+  two.map.setHost(0, { node: "node.three 1", epoch: 2 });
   const text = "x".repeat(8_000);
   const meant: number[] = [];
   const strayIds: number[] = [];
@@ -167,4 +168,28 @@ test("messages waiting for lane capacity arrive once and in order, except those 
     const back = two.next("node.one 1").filter(([kind]) => kind === NodeKind.BACK);
     expect(back.map(([, ids]) => ids)).toEqual(strayIds.splice(0).map((id) => [id]));
   }
+});
+
+test("the messages that waited for a sector on several nodes are handled oldest first", async () => {
+  const handled: unknown[] = [];
+  const one = await node({}, "node.two 1");
+  const two = await node({ receive: (_state, message) => void handled.push(message) });
+  two.map.place(SECTOR, false);
+  two.map.setHost(SECTOR, { node: undefined, epoch: 0 });
+  for (const [number, sender] of [one, two, one, two].entries()) {
+    for (const each of [one, two]) each.clock.nowMs++;
+    sender.main.thread.refreshClock();
+    sender.main.outbox.tell(0, AGENT, { number }, undefined, undefined);
+    sender.settle();
+  }
+  const areSent = one.gateway.watchUnsent(SECTOR);
+  expect(areSent()).toBe(false);
+  two.receive("node.one 1", one.next("node.two 1"));
+  expect(areSent()).toBe(true);
+  expect(two.next("node.one 1")).toEqual([]);
+  two.map.setHost(SECTOR, { node: undefined, epoch: 1 });
+  two.map.place(SECTOR, true);
+  two.gateway.moved(SECTOR);
+  two.receive("node.one 1", []);
+  expect(handled).toEqual([0, 1, 2, 3].map((number) => ({ number })));
 });

@@ -185,7 +185,8 @@ export class NodeGateway implements Gateway {
 
   /** Whether every held message is with its sector's node, and every inbound message has been passed to its thread. */
   get isSettled(): boolean {
-    if (!this.#lanes.isEmpty || this.departures.length > 0) return false;
+    if (!this.#lanes.isEmpty || this.departures.length > 0 || !this.inbound.early.isEmpty)
+      return false;
     return [...this.#held].every(
       ([, { node, sector, isReturned }]) =>
         node !== undefined && node === this.#map.hostOf(sector).node && !isReturned,
@@ -336,11 +337,12 @@ export class NodeGateway implements Gateway {
   }
 
   /**
-   * Reroutes the unfinished messages of a sector that has moved, in arrival order. A durable message or a call that
+   * Reroutes the unfinished messages of a sector that has moved, oldest first. A durable message or a call that
    * another node has or is about to get waits for that node's report, because it may have been handled there.
    */
   moved(sector: number): void {
-    const { words } = this.#thread.view.custody;
+    const { words, doubles } = this.#thread.view.custody;
+    const waiting = this.inbound.takeEarly(sector);
     for (const [, held] of this.#held) {
       if (held.sector !== sector) continue;
       const at = held.slot + SLOT_FRAME;
@@ -348,8 +350,27 @@ export class NodeGateway implements Gateway {
       if (this.#map.isHere(sector)) held.counted = false;
       else if (!held.counted) held.counted = this.#rows.count(held.row, Frame.length(words, at), 1);
       const isDurable = Frame.has(words, at, FrameFlag.DURABLE);
-      if (!(isDurable || this.#isCall(held)) || held.node === undefined) this.#route(held);
+      if ((isDurable || this.#isCall(held)) && held.node !== undefined && !held.isReturned)
+        continue;
+      const { id } = held;
+      // An early message may be a copy of this one, and replace it.
+      const deliver = (): unknown => this.#held.get(id) === held && this.#route(held);
+      waiting.push({ createdMs: Frame.createdMs(doubles, at), deliver });
     }
+    // Not in the order of arrival: what was left in the mailboxes reaches main after the messages that came later.
+    for (const { deliver } of waiting.sort((a, b) => a.createdMs - b.createdMs)) deliver();
+  }
+
+  /** Returns a test of whether the messages that are now held for a sector have all been sent to its host. */
+  watchUnsent(sector: number): () => boolean {
+    const ids: number[] = [];
+    for (const [id, held] of this.#held) if (held.sector === sector) ids.push(id);
+    const isSent = (held: Held | undefined): boolean =>
+      held === undefined ||
+      (held.node === this.#map.hostOf(sector).node &&
+        held.unsentTo === undefined &&
+        !held.isReturned);
+    return () => ids.every((id) => isSent(this.#held.get(id)));
   }
 
   /**
@@ -512,6 +533,7 @@ export class NodeGateway implements Gateway {
     this.#queued.delete(node);
     this.#pendingAcks.onNodeGone(node);
     this.#unsent.delete(node);
+    this.inbound.early.onNodeGone(node);
     for (const [, held] of [...this.#held]) {
       if (held.node !== node) continue;
       if (held.isSentCall) {
@@ -549,7 +571,7 @@ export class NodeGateway implements Gateway {
     const retry = (): void => {
       for (const id of again) {
         const held = this.#held.get(id);
-        if (held?.node === node) this.#route(held);
+        if (held?.node === node && held.isReturned) this.#route(held);
       }
     };
     wheel.schedule(nowMs + 50, { onTimer: retry }, 0);

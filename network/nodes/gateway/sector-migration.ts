@@ -135,6 +135,7 @@ export class SectorMigration {
     const { map, rows, gateway, thread } = this.#ports;
     map.setHost(sector, { node: undefined, epoch });
     map.placeLeads(sector, true);
+    gateway.inbound.early.arriving.add(sector);
     const learned = gateway.durable?.learn(sector, past.finished);
     if (states === "cut") await this.#journalDurableMessages(sector, tenure);
     else if (states !== "own" && !rows.populationKnown.has(sector))
@@ -145,6 +146,7 @@ export class SectorMigration {
       map.placeLeads(sector, false);
       return;
     }
+    gateway.inbound.early.arriving.delete(sector);
     rows.prepare(sector, states === "cut");
     this.listener?.onArrival(sector);
     map.place(sector, true);
@@ -177,6 +179,9 @@ export class SectorMigration {
     const before = map.hostOf(sector);
     map.setHost(sector, host);
     if (map.isHere(sector)) return;
+    // The sector has not come here after all, so its early messages go back to their senders.
+    gateway.inbound.early.arriving.delete(sector);
+    for (const { deliver } of gateway.inbound.takeEarly(sector)) deliver();
     // Same host, possibly under a new epoch: messages in flight must not be sent twice.
     if (host.node !== undefined && host.node === before.node) return;
     if (host.node === undefined) rows.vacate(sector);

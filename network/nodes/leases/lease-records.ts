@@ -7,7 +7,7 @@
  * - `orchestrator`: `{ node, incarnation, epoch }`. The holder of the orchestrator role.
  * - `config`: `{ number, mode, … }`. The shared configuration (`shared-config-store.ts`).
  */
-import type { SharedConfig } from "../../../api/mesh/node-api.ts";
+import type { MessagingKind, SharedConfig } from "../../../api/mesh/node-api.ts";
 
 /**
  * The version of the protocol between nodes, which says what a node can read. Version 2 adds the headers of calls, 3
@@ -24,8 +24,12 @@ export interface NodeRecord {
   readonly leaseMs: number;
   /** See {@link NODE_PROTOCOL}. Absent for a node of version 0.1.0. */
   readonly protocol?: number;
-  /** Whether the node is connected to NATS. Absent with JetStream, and for a node of version 0.2.0 or earlier. */
+  /** Whether the node can exchange messages. Absent with JetStream, and for a node of version 0.2.0 or earlier. */
   readonly connected?: boolean;
+  /** The server that carries the node's messages. Absent for version 0.4.0 or earlier, which uses NATS. */
+  readonly messaging?: MessagingKind;
+  /** The node has newer code than another, and gets no sectors for balance yet; see `NodeOptions.upgradeDelayMs`. */
+  readonly delaysUpgrade?: true;
 }
 
 /** The holder of a lease. There is one for each sector, and one for the orchestrator role. */

@@ -28,10 +28,12 @@ import {
   recordOf,
 } from "./lease-records.ts";
 import { LocalLease } from "./local-lease.ts";
-import { ableNodes, type CodeView, strictestFeature } from "./sector-needs.ts";
+import { ableNodes, type CodeView, isNewerThanAny, strictestFeature } from "./sector-needs.ts";
 
 /** A node's identity and lease settings. */
-export interface LeaseOptions extends Pick<NodeOptions, "expected" | "patienceMs"> {
+export interface LeaseOptions
+  extends Pick<NodeOptions, "expected" | "patienceMs" | "upgradeDelayMs"> {
+  readonly messaging?: NodeRecord["messaging"];
   readonly name: string;
   /** Different at each start. A suffix is added each time the node is declared dead. */
   readonly incarnation: string;
@@ -92,6 +94,7 @@ export class SectorLeases {
    */
   isReturning = false;
   #draining = false;
+  #delaysUpgrade = false;
   #connected: boolean | undefined;
   hasResigned = false;
   #left = false;
@@ -361,6 +364,8 @@ export class SectorLeases {
       leaseMs: this.#options.leaseMs,
       protocol: NODE_PROTOCOL,
       ...(this.#connected !== undefined && { connected: this.#connected }),
+      ...(this.#options.messaging && { messaging: this.#options.messaging }),
+      ...(this.#delaysUpgrade && { delaysUpgrade: true }),
     };
     const known = this.#nodes.get(this.name) ?? this.#untrusted.get(this.name);
     return { key: nodeKey(this.name), value, revision: known?.revision ?? 0 };
@@ -378,6 +383,9 @@ export class SectorLeases {
     if (this.hasResigned && this.#nodes.get(this.name)?.record.state === "dead") return [];
     const beat = this.#lease.renew(nowMs);
     if (beat === undefined) return [];
+    const { code, upgradeDelayMs = 0 } = this.#options;
+    this.#delaysUpgrade =
+      nowMs - this.#joinedMs < upgradeDelayMs && isNewerThanAny(code, this.nodes);
     const state = this.hasResigned ? "dead" : this.#draining ? "draining" : "alive";
     return [this.#ownWrite(beat, state)];
   }
@@ -446,7 +454,9 @@ export class SectorLeases {
     this.#releaseLeases(sectors, (leaseId) => !this.#candidates(leaseId, up).includes(up[rank]));
     // Hand over any sectors beyond this node's share, if another node has room.
     const hasRoom = (node: SeenNode): boolean =>
-      node.name !== this.name && node.sectors < Math.floor(sectors / up.length);
+      node.name !== this.name &&
+      !node.delaysUpgrade &&
+      node.sectors < Math.floor(sectors / up.length);
     this.#releaseLeases(this.held - share, (leaseId) =>
       this.#candidates(leaseId, up).some(hasRoom),
     );

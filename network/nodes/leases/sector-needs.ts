@@ -46,3 +46,14 @@ export function strictestFeature(
   }
   return strictest;
 }
+
+/** Whether one of the nodes could not read what this node may store. */
+export function isNewerThanAny(
+  code: CodeView | undefined,
+  nodes: readonly NodeIdentity[],
+): boolean {
+  if (code === undefined) return false;
+  return code
+    .storedFeatures()
+    .some((feature) => nodes.some((node) => !code.hasFeature(node, feature)));
+}

@@ -1,36 +1,33 @@
 /**
  * A database's row for a mesh: which mesh has the name, and where its shared store is. A node belongs to that mesh if
- * its data directory has the row's id, or else if it has the same secret and reaches the same NATS server.
+ * its data directory has the row's id, or else if it has the same secret and reaches its running nodes.
  */
 import { randomUUID } from "node:crypto";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Log } from "../../../api/actor/ports.ts";
 import type { SharedStoreKind } from "../../../api/mesh/node-api.ts";
 import { SQL as AGENTS_SQL } from "../../../named/stores/postgres-queries.ts";
-import { PgClient, type PgRow, type PgValue } from "../../../platform/databases/postgres.ts";
+import type { PgRow, PgValue } from "../../../platform/databases/postgres.ts";
 import type { JournalFolder } from "../../../storage/journal/journal-files.ts";
-import {
-  connectionConfig,
-  storeError,
-} from "../../../supervisors/conflicts/store/postgres-connections.ts";
 import { migrate, schemaVersion } from "../../../supervisors/conflicts/store/postgres-schema.ts";
 import type { StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { SECTORS_FILE } from "../replication/disk-sectors.ts";
 import type { NatsMessaging } from "../transport/nats-messaging.ts";
+import { MeshDatabase } from "./mesh-database.ts";
+import { isGenerated, ownerOf, replaceOwner, type StoreSigner } from "./mesh-secret.ts";
 import { WRITTEN } from "./postgres-records.ts";
 import { NODES_SCHEMA, SQL } from "./schema.ts";
 
 /** The file in the journal's directory that has the mesh's id. */
-const ID_FILE = "mesh-id";
-const STATEMENT_MS = 60_000;
+export const ID_FILE = "mesh-id";
 /** How long a joining node listens on NATS for the traffic of running nodes, ms. */
 const LISTEN_MS = 3_000;
 
 /** What a node that has a PostgreSQL database presents when it registers its mesh there. */
 export interface Applicant {
   readonly plan: StorePlan;
-  /** A public fingerprint of the join secret or the keys. */
-  readonly owner: string;
+  /** Undefined if trust is off. */
+  readonly signer: StoreSigner | undefined;
   /** The journal's directory; undefined without a data directory. */
   readonly files: JournalFolder | undefined;
   /** Whether this node stores its named agents in the database. */
@@ -41,28 +38,32 @@ export interface Applicant {
 export interface Application extends Applicant {
   readonly mesh: string;
   readonly wanted: SharedStoreKind | undefined;
-  readonly nats: NatsMessaging;
+  /** Undefined if the database carries the messages. */
+  readonly nats: NatsMessaging | undefined;
   readonly log: Log;
 }
 
 /** Creates or checks the row, and resolves with the mesh's shared store. Rejects with MESH_OTHER_MESH or MESH_STORE. */
-export async function registerMesh(node: Application): Promise<SharedStoreKind> {
-  let client: PgClient | undefined;
+export function registerMesh(node: Application): Promise<SharedStoreKind> {
+  return MeshDatabase.use(node.plan, node.mesh, (database) => register(node, database));
+}
+
+/** Creates or migrates the schema for nodes. Resolves with the error if it is absent and the role may not create it. */
+export async function migrateIfAllowed({ client }: MeshDatabase): Promise<MeshError | undefined> {
   try {
-    client = await PgClient.open({
-      ...connectionConfig(node.plan, node.mesh, STATEMENT_MS),
-      isDurable: true,
-    });
-    return await register(node, client);
+    await migrate(client, NODES_SCHEMA);
+    return undefined;
   } catch (error) {
-    throw storeError(node.plan, error);
-  } finally {
-    void client?.end();
+    if (error instanceof MeshError && (await schemaVersion(client, NODES_SCHEMA)) === 0)
+      return error;
+    throw error;
   }
 }
 
-async function register(node: Application, client: PgClient): Promise<SharedStoreKind> {
-  const { plan, owner, files, hasAgents, mesh, wanted, nats, log } = node;
+async function register(node: Application, database: MeshDatabase): Promise<SharedStoreKind> {
+  const { plan, signer, files, hasAgents, mesh, wanted, nats, log } = node;
+  const owner = ownerOf(signer);
+  const query = database.query.bind(database);
   /** The mesh id that is stored in this node's data directory, if any. */
   const ownId = files?.list().includes(ID_FILE)
     ? Buffer.from(files.read(ID_FILE)).toString()
@@ -73,20 +74,14 @@ async function register(node: Application, client: PgClient): Promise<SharedStor
    * the mesh continues with JetStream, as it did in version 0.1.0.
    */
   async function hasSchema(): Promise<boolean> {
-    try {
-      await migrate(client, NODES_SCHEMA);
-      return true;
-    } catch (error) {
-      const isAbsent =
-        error instanceof MeshError && (await schemaVersion(client, NODES_SCHEMA)) === 0;
-      if (!isAbsent || wanted === "postgres" || !(nats.hasJetStream || (await nats.hasBucket())))
-        throw error;
-      log.warn(
-        {},
-        `the database lacks ${NODES_SCHEMA.name} (deploy/${NODES_SCHEMA.file}): the shared store is in JetStream`,
-      );
-      return false;
-    }
+    const error = await migrateIfAllowed(database);
+    if (error === undefined) return true;
+    if (wanted === "postgres" || !(nats?.hasJetStream || (await nats?.hasBucket()))) throw error;
+    log.warn(
+      {},
+      `the database lacks ${NODES_SCHEMA.name} (deploy/${NODES_SCHEMA.file}): the shared store is in JetStream`,
+    );
+    return false;
   }
 
   /** Refuses to start if the database has agents of a mesh without a row, which version 0.1.0 did not write. */
@@ -99,15 +94,42 @@ async function register(node: Application, client: PgClient): Promise<SharedStor
 
   async function checkJoiningNode(row: PgRow, hasBucket: boolean): Promise<void> {
     if (ownId !== undefined) throw refusal("which is not the mesh of this data directory");
-    if (row.owner !== owner) throw refusal("with another join secret, keys or trust level");
+    const mayReplace = row.shared_store === "postgres" && signer !== undefined;
+    if (
+      row.owner !== owner &&
+      !(mayReplace && (await isGenerated(database, row.owner as string)))
+    ) {
+      // A node with this one's secret may have replaced the generated one just now.
+      if ((await query(SQL.mesh))[0].owner !== owner)
+        throw refusal(
+          "with another join secret, keys or trust level. If it is this node's mesh, set its MESH_JOIN_SECRET, or stop all nodes and run mesh-30k set-secret",
+        );
+    }
     if (row.shared_store === "jetstream") {
       if (hasBucket || wanted !== undefined || files?.list().includes(SECTORS_FILE)) return;
       throw refusal("whose leases are not on this NATS server");
     }
-    if (Number(row.revision) === 0 || (await seesLeaseRenewals("postgres"))) return;
+    if (nats === undefined || (await database.recordedNodes()).length === 0) return;
+    if (await seesLeaseRenewals("postgres")) return;
     const [later] = await query(SQL.mesh);
     if (later.revision !== row.revision && !(await seesLeaseRenewals("postgres")))
       throw refusal("whose running nodes are not on this NATS server");
+  }
+
+  /** Refuses a node that could share the leases of the others, but not their messages. */
+  async function checkMessaging(row: PgRow): Promise<void> {
+    if (nats === undefined && row.shared_store === "jetstream")
+      throw new MeshError(
+        "MESH_JOIN",
+        `nodes.join: expected the NATS server that has the leases of ${mesh}, got none; to run without NATS, first move them with nodes.sharedStore`,
+      );
+    const own = nats === undefined ? "postgres" : "nats";
+    const other = await database.runningNode(({ messaging = "nats" }) => messaging !== own);
+    if (other === undefined) return;
+    throw new MeshError(
+      "MESH_JOIN",
+      `nodes.join: node ${other.name} is running ${nats === undefined ? "with" : "without"} NATS; start this node in the same way, or stop all nodes to switch`,
+    );
   }
 
   /**
@@ -116,7 +138,7 @@ async function register(node: Application, client: PgClient): Promise<SharedStor
    */
   async function move(to: SharedStoreKind): Promise<void> {
     const isRunning = await seesLeaseRenewals(to === "postgres" ? "jetstream" : "postgres");
-    const hasOldLeases = to === "jetstream" && (await nats.hasBucket());
+    const hasOldLeases = to === "jetstream" && (await nats?.hasBucket());
     if ((await query(SQL.mesh))[0].shared_store === to) return;
     let fix: string | undefined;
     if (isRunning) fix = "stop all its nodes first";
@@ -134,21 +156,18 @@ async function register(node: Application, client: PgClient): Promise<SharedStor
    * it first.
    */
   function begin(text: string, ...values: PgValue[]): Promise<void> {
-    return client.transaction(async () => {
+    return database.transaction(async () => {
       if ((await query(text, ...values)).length > 0) await query(SQL.clear);
-    }, "ISOLATION LEVEL READ COMMITTED");
+    });
   }
 
   /** Whether nodes on this NATS server renew their leases in that store. */
-  function seesLeaseRenewals(store: SharedStoreKind): Promise<boolean> {
+  async function seesLeaseRenewals(store: SharedStoreKind): Promise<boolean> {
+    if (nats === undefined) return false;
     return nats.hasTraffic(
       store === "postgres" ? `mesh30k.${mesh}.${WRITTEN}` : `$KV.${mesh}.>`,
       LISTEN_MS,
     );
-  }
-
-  async function query(text: string, ...values: PgValue[]): Promise<readonly PgRow[]> {
-    return (await client.query(text, [mesh, ...values])).rows;
   }
 
   function refusal(which: string): MeshError {
@@ -159,7 +178,8 @@ async function register(node: Application, client: PgClient): Promise<SharedStor
   if (!(await hasSchema())) return "jetstream";
   let [row] = await query(SQL.mesh);
   const isOwn = row !== undefined && row.id === ownId;
-  const hasBucket = !(isOwn && row.shared_store === "postgres") && (await nats.hasBucket());
+  const hasBucket =
+    nats !== undefined && !(isOwn && row.shared_store === "postgres") && (await nats.hasBucket());
   const found = wanted ?? (hasBucket ? "jetstream" : "postgres");
   // A mesh with JetStream and no named agents needs no row. It keeps only conflict logs here, each under its node's
   // name.
@@ -169,8 +189,9 @@ async function register(node: Application, client: PgClient): Promise<SharedStor
     await begin(SQL.register, ownId ?? randomUUID(), owner, hasBucket ? "jetstream" : found);
     [row] = await query(SQL.mesh);
   }
+  await checkMessaging(row);
   if (row.id !== ownId) await checkJoiningNode(row, hasBucket);
-  else if (row.owner !== owner) await query(SQL.setOwner, owner);
+  if (row.owner !== owner) await replaceOwner(database, row.owner as string, signer);
   if (ownId === undefined) files?.replace(ID_FILE, Buffer.from(row.id as string));
   if (wanted !== undefined && wanted !== row.shared_store) await move(wanted);
   return wanted ?? (row.shared_store as SharedStoreKind);

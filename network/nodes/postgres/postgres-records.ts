@@ -15,7 +15,7 @@ import { postgresHandoffs } from "./postgres-handoffs.ts";
 import { SQL } from "./schema.ts";
 
 /**
- * The NATS subject on which a node announces that it has written records. The other nodes then read the records at
+ * The subject on which a node announces that it has written records. The other nodes then read the records at
  * once, and know that the database is up.
  */
 export const WRITTEN = "written";
@@ -46,6 +46,7 @@ interface QueuedWrite extends BucketWrite {
 export function postgresRecords(
   plan: StorePlan,
   mesh: string,
+  owner: string,
   messaging: Messaging,
   log: Log,
 ): SharedRecords {
@@ -68,6 +69,7 @@ export function postgresRecords(
     new PgPool(
       { ...connectionConfig(plan, `${mesh} ${name}`, queryMs), avoidsTransactions: true },
       size,
+      1,
     );
   /** Leases have a dedicated connection, so that they never wait behind a long read or write of a journal copy. */
   const records = openPool("leases", RECORD_MS, 1);
@@ -97,7 +99,7 @@ export function postgresRecords(
     const latest = new Map(writes.map((write) => [write.key, write]));
     const expected = [...latest.values()].map(({ revision }) => revision);
     const values = [...latest.values()].map(({ value }) => JSON.stringify(value));
-    const rows = await query(records, SQL.write, [[...latest.keys()], expected, values]);
+    const rows = await query(records, SQL.write, [[...latest.keys()], expected, values, owner]);
     for (const { key, revision } of rows)
       latest.get(key as string)?.resolve({ ok: true, revision: Number(revision) });
     for (const { resolve } of writes) resolve(CONFLICT);
@@ -235,6 +237,13 @@ export function postgresRecords(
         next = (page.at(-1)?.number ?? end) + 1;
       }
       return entries;
+    },
+
+    async idleLogs(idleMs: number): Promise<readonly string[]> {
+      const rows = await query(logs, SQL.logs, []);
+      return rows
+        .filter((row) => Number(row.entries) > 1 && Number(row.idle_ms) > idleMs)
+        .map((row) => row.log as string);
     },
 
     async forget(log: string, before: number): Promise<void> {

@@ -62,9 +62,17 @@ const DURABLY = `set_config('synchronous_commit',
   || set_config('lock_timeout', '2s', true) IS NOT NULL`;
 const LOG = `${NODES}.log_entries WHERE mesh = $1 AND log = $2`;
 const LAST = `coalesce((SELECT number FROM ${LOG} ORDER BY number DESC LIMIT 1), 0)`;
+/**
+ * Generated secrets are rows of `handoffs` whose names begin with `#`. A table for them would need a new version of the
+ * schema, which nodes of version 0.4.0 refuse.
+ */
+const SECRET = `${NODES}.handoffs WHERE mesh = $1 AND name = '#' || $2`;
+const HANDOFFS = `${NODES}.handoffs WHERE mesh = $1 AND name NOT LIKE '#%'`;
 
 type Statement =
   | ("mesh" | "register" | "setOwner" | "clear" | "move")
+  | ("secret" | "addSecret" | "deleteSecret")
+  | ("records" | "setRecord" | "handoffNames" | "logs" | "setEntries")
   | ("write" | "changes" | "keep" | "kept" | "append" | "last" | "entries" | "forget");
 
 /** Each write of a running node is one statement, so that a node that is cut off or paused never keeps a lock. */
@@ -77,14 +85,29 @@ export const SQL: Readonly<Record<Statement, string>> = {
     WHERE name = $1 AND shared_store <> $2 RETURNING id`,
   clear: `
     WITH records AS (DELETE FROM ${NODES}.records WHERE mesh = $1),
-    handoffs AS (DELETE FROM ${NODES}.handoffs WHERE mesh = $1)
+    handoffs AS (DELETE FROM ${HANDOFFS})
     DELETE FROM ${NODES}.log_entries WHERE mesh = $1`,
+  secret: `SELECT bytes FROM ${SECRET}`,
+  addSecret: `
+    INSERT INTO ${NODES}.handoffs AS h VALUES ($1, '#' || $2, $3)
+    ON CONFLICT (mesh, name) DO UPDATE SET bytes = h.bytes RETURNING bytes`,
+  deleteSecret: `DELETE FROM ${SECRET}`,
+  records: `SELECT key, revision, value FROM ${NODES}.records WHERE mesh = $1 AND key LIKE $2`,
+  setRecord: `UPDATE ${NODES}.records SET value = $3 WHERE mesh = $1 AND key = $2`,
+  handoffNames: `SELECT name FROM ${HANDOFFS}`,
+  logs: `
+    SELECT log, count(*) AS entries, ${NOW_MS} - max(written_ms) AS idle_ms
+    FROM ${NODES}.log_entries WHERE mesh = $1 GROUP BY log`,
+  setEntries: `
+    UPDATE ${NODES}.log_entries e SET bytes = g.bytes FROM unnest($3::bigint[], $4::bytea[]) AS g (number, bytes)
+    WHERE mesh = $1 AND log = $2 AND e.number = g.number`,
   /**
    * Writes records by compare-and-set. The lock on the mesh's row makes revisions commit in order, so a reader misses
-   * none.
+   * none. A node that was paused while the secret was replaced is no longer the owner `$5`, and writes nothing.
    */
   write: `
-    WITH next AS (UPDATE ${NODES}.meshes SET revision = revision + 1 WHERE name = $1 AND ${DURABLY} RETURNING revision),
+    WITH next AS (
+      UPDATE ${NODES}.meshes SET revision = revision + 1 WHERE name = $1 AND owner = $5 AND ${DURABLY} RETURNING revision),
     given AS (SELECT * FROM next, unnest($2::text[], $3::bigint[], $4::text[]) AS g (key, expected, value)),
     updated AS (
       UPDATE ${NODES}.records r SET revision = g.revision, value = g.value FROM given g

@@ -50,14 +50,10 @@ export async function beginFromCut(start: CutStart, ports: StartPorts): Promise<
 /**
  * Marks every sector as starting from the states named by `states`, or from none, overriding the bucket's old records.
  * Resolves with an empty list. If live nodes hold sectors, it instead stops and resolves with their names.
- *
- * With `isSudden`, it writes at once when no other node is recorded as a host. Otherwise it first waits a full lease
- * for live nodes to show up.
  */
 export async function initializeAll(
   states: LeaseRecord["states"],
   { leases, size, clock, wait, write }: StartPorts,
-  isSudden = true,
 ): Promise<readonly string[]> {
   const beganMs = clock.nowMs();
   const sectors = Array.from({ length: size.sectors }, (_, sector) => sector);
@@ -74,9 +70,9 @@ export async function initializeAll(
     if (hosts.some(({ changedMs }) => changedMs > beganMs)) return hosts.map(({ name }) => name);
     const isSure = nowMs - beganMs > leases.longestMs * MARGIN;
     const left = sectors.filter((sector) => leases.statesOf(sector) !== states);
-    if (left.length === 0 && (isSudden || isSure)) return [];
+    if (left.length === 0) return [];
     // A host's last record may be only a moment old, so wait a full lease before presuming it dead.
-    if ((isSudden && hosts.length === 0) || isSure)
+    if (hosts.length === 0 || isSure)
       for (const sector of left) {
         const record = leases.initialize(sector, states);
         if (record !== undefined) write(record);

@@ -7,6 +7,8 @@ import type { NodeParts } from "../node-parts.ts";
 const BACK_OFF = { firstMs: 500, mostMs: 60_000 };
 /** Polling interval while waiting for the lease, ms. */
 const POLL_MS = 10;
+/** Maximum logs in `SharedConfig.movedLetters`. */
+const MAX_MOVED_LOGS = 256;
 
 type Journals = NonNullable<SharedConfig["journals"]>;
 
@@ -15,7 +17,7 @@ export interface JournalRegisterPorts
   /** Whether a log belongs to this node's journal. */
   readonly owns: (log: string) => boolean;
   /**
-   * Closes a log to further entries, and moves its open messages into this node's journal. Resolves with false on
+   * Closes a log to further entries, and moves its open messages and dead letters into this node's journal. Resolves with false on
    * failure.
    */
   readonly inherit: (log: string) => Promise<boolean>;
@@ -115,9 +117,13 @@ export class JournalRegister {
 
   async #inherit(log: string): Promise<void> {
     const keeper = { ...this.#self, isHeir: true };
-    await this.#change((journals) =>
-      this.#shouldInherit(log) && !this.has(log) ? { ...journals, [log]: keeper } : undefined,
-    );
+    await this.#ports.config.change(({ journals, movedLetters = [] }) => {
+      if (!this.#shouldInherit(log) || this.has(log)) return undefined;
+      return {
+        journals: { ...journals, [log]: keeper },
+        movedLetters: [...new Set([...movedLetters, log])].slice(-MAX_MOVED_LOGS),
+      };
+    });
     if (!this.has(log)) return;
     const isTaken = await this.#ports.inherit(log);
     // On failure, mark the log as unowned again.

@@ -1,3 +1,4 @@
+import type { CutDeadLetter } from "../../../api/mesh/cut.ts";
 import { topologySize } from "../../../coordination/topology/topology.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
@@ -12,7 +13,9 @@ import { type Fence, FencedTurns, handledAgain, isSentAgain, lostAgents } from "
 import { JournalRegister } from "./journal-register.ts";
 import { isBefore, JournalReplicator, type JournalReplicatorPorts } from "./journal-replicator.ts";
 import { localProgress, type ProgressOfSector } from "./local-progress.ts";
+import { movedLetters } from "./moved-letters.ts";
 import type { OrphanedJournals } from "./orphaned-journals.ts";
+import { readdressed } from "./other-shape.ts";
 import { SplitBrainRepair, type SplitBrainRepairPorts } from "./split-brain-repair.ts";
 
 /** Polling interval and timeout for a sector that waits for replication, ms. */
@@ -28,7 +31,7 @@ export interface LocalJournalPorts
 
 /**
  * A node's journal in a multi-node mesh. Copies the journal to a log on the server, registers that log, and takes over
- * the open messages of lost nodes.
+ * the open messages and dead letters of lost nodes.
  *
  * A node that takes over from this one ends this node's log with a marker, the "seal", and continues from that
  * position, the "fence". This class then works out which sectors and messages still belong to this node.
@@ -62,6 +65,8 @@ export class LocalJournal {
   /** The copy has stopped to wait for the lease, and has to be restarted. */
   #isCopyPaused = false;
   #isClosed = false;
+  /** By sealed log of this journal: its dead letters, while a successor node may still take them. */
+  readonly #sealedLetters = new Map<string, readonly CutDeadLetter[]>();
 
   constructor(ports: LocalJournalPorts) {
     this.#ports = ports;
@@ -168,6 +173,7 @@ export class LocalJournal {
     const { leases, clock, endpoint, tail } = this.#ports;
     tail.retain(!this.isCopied);
     this.#fenced.poll(isSettled);
+    this.#dropMovedLetters();
     // Release the journal's writer, which may be waiting for a copy that is itself waiting for the lease.
     if (this.#awaitsLease) tail.copied(false);
     if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
@@ -207,15 +213,41 @@ export class LocalJournal {
   }
 
   /**
-   * Takes over a lost node's open messages. Resolves when they are in this journal and replicated; false on failure.
+   * Takes over a lost node's open messages and dead letters. Resolves when they are in this journal and replicated;
+   * false on failure.
    */
   async #inherit(log: string): Promise<boolean> {
     const { orphans, endpoint } = this.#ports;
-    const { orphan, offsetMs } = await orphans.open(log);
-    const isWritten = await endpoint.inherit(orphan.messages, offsetMs);
+    const opened = await orphans.open(log);
+    const { topology: from = endpoint.topology, messages } = opened.orphan;
+    const moved = messages.map((message) => {
+      const {
+        sender,
+        sequence,
+        createdMs,
+        firstName = [sender, sequence, createdMs] as const,
+      } = message;
+      return readdressed({ ...message, firstName }, message.value, from, endpoint.topology);
+    });
+    // First, because the log may be an earlier one of this journal.
+    this.#dropMovedLetters();
+    const isWritten =
+      (await endpoint.inherit(moved, opened.offsetMs)) &&
+      (await endpoint.inheritLetters(movedLetters(opened, endpoint.topology)));
     while (isWritten && !this.copy.isCaughtUp && !this.#isClosed)
       await pauseOn(this.#ports.later, POLL_MS);
     return isWritten && !this.#isClosed;
+  }
+
+  /** Deletes the dead letters that a successor node has, so that none can be replayed twice. */
+  #dropMovedLetters(): void {
+    const { config, endpoint } = this.#ports;
+    const { movedLetters: moved, journals, number } = config.current;
+    for (const [log, letters] of this.#sealedLetters) {
+      if (moved?.includes(log)) endpoint.dropLetters(letters);
+      else if (number === 0 || journals?.[log] !== undefined) continue;
+      this.#sealedLetters.delete(log);
+    }
   }
 
   /**
@@ -227,6 +259,8 @@ export class LocalJournal {
     this.#replaced = [];
     // The local journal still has what the server has deleted.
     const orphan = isGone ? new OrphanedJournal(tail.filesUpTo(at)) : copied;
+    this.#sealedLetters.set(log, orphan.letters);
+    this.#dropMovedLetters();
     // No lease record has named this log yet, so other nodes continue from the previous log's fence.
     if (this.#lastFence !== undefined) return this.#part(...this.#lastFence);
     const { wasEntered } = this.copy;
@@ -309,22 +343,29 @@ export class LocalJournal {
   }
 
   /**
-   * Deletes the log if this node has no sectors and no unfinished messages. Otherwise completes the copy, and resolves
-   * with false if that fails.
+   * Deletes the log if this node has no sectors, unfinished messages or dead letters. Otherwise completes the copy, and
+   * resolves with false if that fails.
    */
-  async close(): Promise<boolean> {
+  async close(hasJoined: boolean): Promise<boolean> {
     const { leases, endpoint } = this.#ports;
     this.#isClosed = true;
-    const isOver = leases.held === 0 && endpoint.gateway.held === 0 && !this.#mayHaveMessages();
+    // A node that was refused holds no lease, but the sectors of its last run may still be in the log.
+    const hasEarlierSectors = !hasJoined && this.#onDisk.length > 0;
+    const isOver =
+      !hasEarlierSectors &&
+      leases.held === 0 &&
+      endpoint.gateway.held === 0 &&
+      !this.#mayHaveMessages();
     // A failure is harmless: a successor node then takes over the log and finds no open messages.
     if (isOver) await this.#register.leave(this.copy.name).catch(() => {});
     return this.copy.close(isOver);
   }
 
-  /** Whether the journal has open messages. The gateway's count may miss those of a sector that has just left. */
+  /** Whether the journal has open messages or dead letters. The gateway's count may miss a sector that has just left. */
   #mayHaveMessages(): boolean {
     try {
-      return new OrphanedJournal(this.#ports.tail.files).messages.length > 0;
+      const { messages, letters } = new OrphanedJournal(this.#ports.tail.files);
+      return messages.length + letters.length > 0;
     } catch {
       // Keep the copy of a journal that cannot be read.
       return true;

@@ -6,7 +6,7 @@ import type { JournalPart } from "../../../storage/journal/journal-tail.ts";
 import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
 import { OrphanedJournal } from "../../../storage/journal/orphaned-journal.ts";
 import type { NodeParts } from "../node-parts.ts";
-import type { LogEntry } from "../transport/node-bus.ts";
+import type { LogEntry, NodeBus } from "../transport/node-bus.ts";
 import { behind, decodeRecord, encodeRecord, type LogRecord } from "./journal-replicator.ts";
 
 /** How long a log that was read stays cached for other sectors of the same node, ms. */
@@ -71,21 +71,25 @@ export class OrphanedJournals {
     if (this.#opened.has(log) || this.#prefetched.has(log)) return;
     this.#prefetched.set(
       log,
-      this.#readAhead(log).catch(() => ({ entries: [] })),
+      readUpToSeal(this.#ports.bus, log).catch(() => ({ entries: [] })),
     );
     this.#later(KEPT_MS, () => this.#prefetched.delete(log));
   }
 
-  async #readAhead(log: string): Promise<Foreseen> {
-    const entries = await this.#ports.bus.entries(log);
-    const parts: JournalPart[] = [];
-    for (const entry of entries) {
-      const record = decodeRecord(this.#codec, entry);
-      if (record.kind === "seal") break;
-      parts.push(record.part);
+  /**
+   * Deletes the sealed logs whose successor node stopped before it was time to delete them. Rejects if the store is
+   * unavailable.
+   */
+  async trimIdle(): Promise<void> {
+    const { bus, isNeeded } = this.#ports;
+    for (const log of (await bus.idleLogs?.(LEFT_MS)) ?? []) {
+      if (this.#isClosed || isNeeded(log)) continue;
+      const records = (await bus.entries(log)).map((entry) => decodeRecord(this.#codec, entry));
+      const index = records.findIndex(({ kind }) => kind === "seal");
+      const [last, seal] = [records[index - 1], records[index]];
+      if (seal?.kind !== "seal") continue;
+      await this.#forget(log, last?.kind === "part" ? { ...seal, at: behind(last.part) } : seal);
     }
-    const orphan = new OrphanedJournal(filesOf(parts));
-    return { entries: entries.slice(0, parts.length), orphan };
   }
 
   /** Clears the caches after the server has lost its logs, because a log name may now mean different contents. */
@@ -159,6 +163,23 @@ export class OrphanedJournals {
     const rest = await this.#ports.bus.entries(log, known.at(-1)?.number);
     return [...known.slice(0, -1), ...rest];
   }
+}
+
+/** Reads a log without sealing it. Rejects if it is currently unavailable. */
+export async function readLog(bus: NodeBus, log: string): Promise<OrphanedJournal> {
+  return (await readUpToSeal(bus, log)).orphan;
+}
+
+async function readUpToSeal(bus: NodeBus, log: string): Promise<Required<Foreseen>> {
+  const codec = new PayloadCodec();
+  const entries = await bus.entries(log);
+  const parts: JournalPart[] = [];
+  for (const entry of entries) {
+    const record = decodeRecord(codec, entry);
+    if (record.kind === "seal") break;
+    parts.push(record.part);
+  }
+  return { entries: entries.slice(0, parts.length), orphan: new OrphanedJournal(filesOf(parts)) };
 }
 
 /** Rebuilds a journal's segment files from the copied parts. */

@@ -120,6 +120,13 @@ export class SectorStates {
     leases.isReturning = this.#unknown.size > 0;
   }
 
+  /** Deletes, in the background, the journal copies that no node needs any more. */
+  trimIdleLogs(): void {
+    this.#orphans
+      .trimIdle()
+      .catch(logFailure(this.#ports.log, "warn", "old journal copies stay until the next start"));
+  }
+
   /** The server has lost all its data, or its last writes. */
   onServerDataLoss(): void {
     this.#orphans.forgetAll();
@@ -398,13 +405,13 @@ export class SectorStates {
   }
 
   /** Resolves with false if other nodes need this node's journal, and its copy is incomplete. */
-  async close(): Promise<boolean> {
+  async close(hasJoined: boolean): Promise<boolean> {
     this.#isClosed = true;
     this.#orphans.close();
     // Save handoffs that no node has taken over, or the server would have the only copy.
     for (const [sector, entry] of this.#left) this.#logSaveFailure(this.#disk?.set(sector, entry));
     await this.#logSaveFailure(this.#disk?.saved());
-    return (await this.journal?.close()) ?? true;
+    return (await this.journal?.close(hasJoined)) ?? true;
   }
 }
 

@@ -1,3 +1,4 @@
+import type { CutDeadLetter } from "../../../api/mesh/cut.ts";
 import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import { callConfirmer } from "../replication/confirmed-calls.ts";
@@ -61,6 +62,15 @@ export function distributedServices(ports: DistributedPorts): DistributedService
     confirm(Promise.resolve(true), CONFIRM_MS).catch(() => false);
   const publishHandover = openHandover(local, nodes, ports);
   endpoint.dropLetters = (messages) => local.deadLetters.drop(messages);
+  endpoint.addLetters = (letters) => {
+    // A takeover that was interrupted, here or on another node, may have brought some of them already.
+    const idOf = ({ origin, sequence }: CutDeadLetter): string => `${origin} ${sequence}`;
+    const known = new Set(local.deadLetters.records().map(idOf));
+    local.deadLetters.restore(
+      letters.filter((letter) => !known.has(idOf(letter))),
+      true,
+    );
+  };
   return {
     nodes,
     gossip,

@@ -18,6 +18,7 @@ import type { MeshCircuits } from "../../../supervisors/safeguards/circuits.ts";
 import type { MeshModes } from "../../../supervisors/safeguards/modes.ts";
 import type { ThreatResponder } from "../../../supervisors/safeguards/threat-responder.ts";
 import type { Scaling } from "../../../supervisors/scaling/scaling.ts";
+import type { LocalInbox } from "./inbox-takeover.ts";
 
 /** Module reloads on this node. */
 export interface LocalReloads {
@@ -57,6 +58,7 @@ export interface LocalServices extends MeshServices {
   readonly sharedCut: Cut | undefined;
   /** Whether all nodes keep their conflicts and operation history in one database. */
   hasSharedStore(): boolean;
+  readonly storedInbox: LocalInbox;
   state(): MeshStatus["state"];
   status(): MeshStatus;
 }

@@ -95,6 +95,18 @@ export class MessageBlock implements FrameMemory, FrameBody {
     this.bytes.set(trail, body * 4 + rest);
   }
 
+  /** Appends the message at `word` of another block, with its shapes. Returns the word offset of the copy. */
+  addCopy(source: MessageBlock, word: number): number {
+    const body = source.bodyAt(word);
+    const copy = this.add(source.idAt(word), source.epochAt(word), 0);
+    this.#grow(this.length + entryRoom(body.length));
+    this.words.set(source.words.subarray(word, Frame.data(word)), copy);
+    Frame.setHash(this.words, copy, 0);
+    this.bytes.set(body, this.length);
+    this.length += entryRoom(body.length);
+    return copy;
+  }
+
   /** The word offset of an earlier copy of these shapes; 0 if they are new and will be written at `body`. */
   #share(source: Int32Array, from: number, count: number, body: number): number {
     const { words } = this;

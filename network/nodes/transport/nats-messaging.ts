@@ -55,7 +55,8 @@ export async function openMessaging(
   name: string,
   log: Log,
 ): Promise<NatsMessaging> {
-  const servers = typeof options.join === "string" ? options.join.split(",") : [...options.join];
+  const servers =
+    typeof options.join === "string" ? options.join.split(",") : [...(options.join ?? [])];
   refuseWebSocket("nodes.join", servers);
   let connection: NatsConnection;
   try {

@@ -1,11 +1,14 @@
-import type { SharedStoreKind } from "../../../api/mesh/node-api.ts";
+import type { MessagingKind, SharedStoreKind } from "../../../api/mesh/node-api.ts";
 import type { BucketRecord, BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 
 /** Concatenates byte arrays. */
 export type Join = (parts: readonly Uint8Array[]) => Uint8Array;
 
 /** Everything that connects the nodes: messaging, and the shared store. */
-export interface NodeBus extends Messaging, SharedRecords {}
+export interface NodeBus extends Messaging, SharedRecords {
+  /** The server that carries the messages. Default "nats". */
+  readonly messaging?: MessagingKind | undefined;
+}
 
 /** Ordered, at-most-once messages between nodes. */
 export interface Messaging {
@@ -18,7 +21,7 @@ export interface Messaging {
    * before them, in front of the rest of the message.
    */
   publish(subject: string, bytes: Uint8Array, join?: Join): void;
-  /** `*` matches one token of a subject. */
+  /** The second token of `subject`, if it has one, must be `*`, which matches any token. */
   subscribe(subject: string, listener: (bytes: Uint8Array, subject: string) => void): void;
   close(): Promise<void>;
 }
@@ -53,6 +56,8 @@ export interface SharedRecords {
   last(log: string): Promise<LogEntry | undefined>;
   /** The current entries of a log, in order, from number `from`. Rejects if the log is unavailable. */
   entries(log: string, from?: number): Promise<readonly LogEntry[]>;
+  /** The logs with several entries, all older than `idleMs`. Rejects if the store is unavailable. */
+  idleLogs?(idleMs: number): Promise<readonly string[]>;
   /** Deletes the entries before number `before`. */
   forget(log: string, before: number): Promise<void>;
   close(): Promise<void>;

@@ -15,7 +15,7 @@ import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { Join, LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
 
 /** The predecessor number that is signed for an unconditional append, whose log entry may follow any other. */
-const ANYWHERE = Number.MAX_SAFE_INTEGER;
+export const ANYWHERE: number = Number.MAX_SAFE_INTEGER;
 
 /** Dependencies of {@link signedBus}. */
 export interface SignedBusPorts {
@@ -121,7 +121,9 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
     // Limit the certificate checks after failures. A legitimate node sends often enough to get through despite the
     // limit.
     if (budget.state(nowMs) !== "open") return "throttled";
-    const peerIdentity = trust.verifyChain(certificates, lasting, nowMs);
+    // The database may have the only copy of the states, also of a mesh that was stopped for longer than a key lasts.
+    const ignoresExpiry = lasting && bus.sharedStore === "postgres";
+    const peerIdentity = trust.verifyChain(certificates, lasting, nowMs, ignoresExpiry);
     if (typeof peerIdentity === "string") {
       budget.failed(nowMs);
       return peerIdentity;
@@ -141,6 +143,7 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
 
   return {
     entries,
+    messaging: bus.messaging,
     get connected(): boolean {
       return bus.connected;
     },
@@ -181,12 +184,9 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
     async write(write: BucketWrite): Promise<LeaseWritten> {
       const { key, value, revision } = write;
       const by = trust.lastingKey();
-      const bytes = bytesOf(value);
-      const message = sign(by, { about: recordName(key), number: revision, bytes });
-      const seal = Buffer.from(message.subarray(0, message.length - bytes.length)).toString(
-        "base64",
+      const signed = signedRecord(value, (bytes) =>
+        sign(by, { about: recordName(key), number: revision, bytes }),
       );
-      const signed = { ...value, seal };
       const written = await bus.write({ ...write, value: signed });
       if (written.ok) {
         const [certificate] = by.certificates;
@@ -255,6 +255,7 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
     },
 
     forget: (log, before) => bus.forget(log, before),
+    idleLogs: async (idleMs) => bus.idleLogs?.(idleMs) ?? [],
     stopWaiting: () => bus.stopWaiting?.(),
     close: () => bus.close(),
   };
@@ -264,19 +265,33 @@ function textOf({ buffer, byteOffset, length }: Uint8Array): string {
   return Buffer.from(buffer, byteOffset, length).toString("latin1");
 }
 
+/** The record with its `seal`: what `sign` puts in front of the record's JSON. */
+export function signedRecord<Value extends object>(
+  record: Value,
+  sign: (bytes: Uint8Array) => Uint8Array,
+): Value & { readonly seal: string } {
+  const bytes = bytesOf(record);
+  return {
+    ...record,
+    seal: Buffer.from(sign(bytes).subarray(0, -bytes.length)).toString("base64"),
+  };
+}
+
 function bytesOf(record: object): Uint8Array {
   return Buffer.from(JSON.stringify(record));
 }
 
 /** The signed name starts with its kind, so that a record cannot pass for a message on a subject of the same name. */
-function recordName(key: string): string {
+export function recordName(key: string): string {
   return `record ${key}`;
 }
 
-function logName(log: string): string {
+/** The signed name of a log's entries. */
+export function logName(log: string): string {
   return `log ${log}`;
 }
 
-function keptName(name: string): string {
+/** The signed name of a stored value. */
+export function keptName(name: string): string {
   return `kept ${name}`;
 }

@@ -78,6 +78,7 @@ export class NodeTrust {
     certificates: readonly Uint8Array[],
     lasting: boolean,
     nowMs: number,
+    ignoresExpiry = false,
   ): BelievedKey | Refusal {
     const last = readCertificate(certificates[certificates.length - 1] ?? new Uint8Array(0));
     if (typeof last === "string") return "certificate";
@@ -85,8 +86,12 @@ export class NodeTrust {
     // A worker's session comes from the same conductor, but is valid only on lanes.
     if (lasting ? kind !== "conductor" : kind !== "session" || thread !== 0) return "certificate";
     const atMs = Math.max(nowMs, Math.min(notBeforeMs, nowMs + CLOCKS_APART_MS));
-    const chain = checkUnderRoot(this.#plan, certificates, atMs);
-    if (typeof chain !== "string") return { verifier: chain.verifier, notAfterMs };
+    const chain = checkUnderRoot(this.#plan, certificates, atMs, ignoresExpiry);
+    if (typeof chain !== "string")
+      return {
+        verifier: chain.verifier,
+        notAfterMs: ignoresExpiry ? Number.POSITIVE_INFINITY : notAfterMs,
+      };
     return chain === "expired" || chain === "not-yet" ? "expired" : "certificate";
   }
 

@@ -49,6 +49,8 @@ export type ChainFault =
 
 /** What a chain is checked against. */
 export interface ChainPolicy {
+  /** Accepts expired certificates, for a value that was stored while they were valid. */
+  readonly ignoresExpiry?: boolean;
   readonly meshId: Uint8Array;
   /** The trust anchor: the root's public key. */
   readonly rootKey: Uint8Array;
@@ -94,9 +96,16 @@ export function checkUnderRoot(
   { meshId, root }: { readonly meshId: Uint8Array; readonly root: Uint8Array },
   certificates: readonly Uint8Array[],
   nowMs: number,
+  ignoresExpiry = false,
 ): TrustedChain | ChainFault {
   const rootKey = (readCertificate(root) as Certificate).publicKey;
-  return checkChain([root, ...certificates], { meshId, rootKey, nowMs, revoked: NOTHING_REVOKED });
+  return checkChain([root, ...certificates], {
+    meshId,
+    rootKey,
+    nowMs,
+    ignoresExpiry,
+    revoked: NOTHING_REVOKED,
+  });
 }
 
 function verifyChain(certificates: readonly Certificate[]): TrustedChain | ChainFault {
@@ -114,7 +123,7 @@ function relationFault(
   certificate: Certificate,
   issuer: Certificate,
   place: number,
-  { meshId, nowMs, revoked }: ChainPolicy,
+  { meshId, nowMs, ignoresExpiry, revoked }: ChainPolicy,
 ): ChainFault | undefined {
   const { kind, notBeforeMs, notAfterMs } = certificate;
   if (Buffer.compare(certificate.meshId, meshId) !== 0) return "mesh";
@@ -123,7 +132,7 @@ function relationFault(
   if (certificate.from < issuer.from || certificate.to > issuer.to) return "rows";
   if (notAfterMs - notBeforeMs > LIFETIME_MS[kind]) return "lifetime";
   if (nowMs < notBeforeMs) return "not-yet";
-  if (nowMs >= notAfterMs) return "expired";
+  if (nowMs >= notAfterMs && !ignoresExpiry) return "expired";
   // Session serials do not come from the key store. A revocation is detected at the delegating certificate.
   if (kind !== "session" && isRevoked(revoked, certificate)) return "revoked";
   return undefined;

@@ -48,7 +48,11 @@ export class PostgresConnections {
     this.#plan = plan;
     this.#node = node;
     this.#listener = listener;
-    this.#pool = new PgPool(connectionConfig(plan, node, READ_MS), plan.connections);
+    this.#pool = new PgPool(
+      connectionConfig(plan, node, READ_MS),
+      plan.connections,
+      plan.steadyConnections,
+    );
   }
 
   /** Runs a query on the pool. */

@@ -10,6 +10,7 @@ import {
   type Held,
   type HeldSums,
   historyOf,
+  type InboxWriters,
   type RecordedOperation,
   surplusOf,
 } from "../../../api/services/conflict-log.ts";
@@ -97,15 +98,20 @@ export abstract class SqlLog<IsAsync extends boolean> {
     });
   }
 
-  inbox(openOnly: boolean): Answer<IsAsync, readonly InboxNote[]> {
+  inbox(openOnly: boolean, writers?: InboxWriters): Answer<IsAsync, readonly InboxNote[]> {
     const { log, order, act } = this.#dialect;
     const isOpen = `NOT EXISTS (SELECT 1 FROM ${log} d WHERE d.kind = 'inbox' AND d.item_id = c.item_id
       AND ${act("d")} IN ('approved', 'denied', 'closed'))`;
+    const isBy = (nodes: readonly string[]): string =>
+      `c.node IN (${nodes.map(() => "?").join() || "NULL"})`;
+    const isWanted =
+      writers === undefined
+        ? this.#isOwn
+        : `(${isBy(writers.openedBy)} OR (${isBy(writers.changedBy)} AND ${act("c")} <> 'opened'))`;
+    const nodes = writers === undefined ? this.#own : [...writers.openedBy, ...writers.changedBy];
     const text = `SELECT c.body AS body FROM ${log} c
-      WHERE c.kind = 'inbox' AND ${this.#isOwn}${openOnly ? ` AND ${isOpen}` : ""} ORDER BY c.${order}`;
-    return this.query(text, this.#own, (rows) =>
-      rows.map((row) => entryOf<"inbox">(row.body).note),
-    );
+      WHERE c.kind = 'inbox' AND ${isWanted}${openOnly ? ` AND ${isOpen}` : ""} ORDER BY c.${order}`;
+    return this.query(text, nodes, (rows) => rows.map((row) => entryOf<"inbox">(row.body).note));
   }
 
   held(limit: number): Answer<IsAsync, readonly Omit<Held, "data">[]> {

@@ -33,7 +33,9 @@ export interface StorePlan {
   readonly hasPassword: boolean;
   /** When undefined, the name stored in the data directory is used. */
   readonly node: string | undefined;
+  /** The maximum size of a pool, and its size while no statement is slow. */
   readonly connections: number;
+  readonly steadyConnections: number;
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -68,6 +70,7 @@ export function readStore(
     hasPassword: isInUrl || Boolean(password || env.PGPASSWORD),
     node,
     connections,
+    steadyConnections: given.connections ?? 1,
   };
 }
 
