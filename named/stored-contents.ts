@@ -6,6 +6,7 @@ import { completed } from "./loading/whole-record.ts";
 import { encodeFields, type KindIndex, RUNS_FIELD, SIGNATURE } from "./queries/fields.ts";
 import type { ScheduleTable } from "./schedules/schedule-table.ts";
 import { hasSchedule, readHead, rowsIn, scheduleIn, withRows } from "./state/record.ts";
+import { DAMAGED, isDamaged, isDamageError } from "./stores/damage.ts";
 import { KEEP_ROWS } from "./stores/row-writes.ts";
 import type { StoredAgent } from "./stores/store.ts";
 import type { WorkerParts } from "./worker-parts.ts";
@@ -47,12 +48,16 @@ export function storedContents(parts: ContentsParts): ContentsOf {
 
   return async function contentsOf(agent, kind) {
     const bytes = agent.record as Uint8Array;
+    if (isDamaged(bytes)) return agent;
     const { isBodyInStore, name, revision } = readHead(bytes);
     const complete = await completed(parts, bytes);
     let whole: Buffer;
     try {
       whole = complete();
-    } catch {
+    } catch (error) {
+      // Patches to a damaged state are of no use, and would stay in the journal forever.
+      if (isDamageError(error) && !isBodyInStore)
+        return { ...agent, record: DAMAGED, rows: rowsIn(Buffer.from(bytes)) };
       // The record cannot be completed, so store it as it is. The agent's next load reports what is missing.
       return agent;
     }

@@ -17,6 +17,8 @@ export interface TransferCounts {
 export interface ExportProgress extends TransferCounts {
   /** Number of exported agents that have open or failed runs. Those runs are not exported. */
   readonly withRuns: number;
+  /** The damaged agents that were left out, if any. Without `onProgress`, each is a process warning. */
+  readonly damaged?: readonly string[];
 }
 
 /** Options of `mesh.named.export`. */
@@ -77,7 +79,7 @@ export interface AgentTransfer {
   /**
    * Exports the selected agents, by default all, as lines of JSON that end in a newline. Each agent is exported as of
    * one commit, no earlier than the start of the iteration. Rejects with MESH_UNKNOWN_KIND, MESH_NOT_FOUND,
-   * MESH_STATE_UNREADABLE, MESH_STOPPED or the store's error.
+   * MESH_STATE_UNREADABLE, MESH_STOPPED or the store's error, and with MESH_AGENT_DAMAGED if `kind:key` is damaged.
    */
   export(selection?: string, options?: ExportOptions): AsyncIterable<string>;
   /**

@@ -28,6 +28,7 @@ import { outlineIn } from "../calls/stubs.ts";
 import type { NamedClient } from "../client.ts";
 import { readHead, withBody } from "../state/record.ts";
 import { StateCodec } from "../state/state-codec.ts";
+import { agentDamaged, isDamaged } from "../stores/damage.ts";
 import { KEEP_ROWS } from "../stores/row-writes.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 import { MAX_RESETS } from "../turns/state-resets.ts";
@@ -170,8 +171,10 @@ export function namedAdmin(
     const { store } = client;
     const { record, fields } = (await store.load([name]))[0] ?? {};
     if (record === undefined) return undefined;
+    if (isDamaged(record)) throw agentDamaged(name);
     const { version, revision, dueMs, isBodyInStore, stateAt } = readHead(record);
     const body = isBodyInStore ? await store.loadBody(name, revision) : undefined;
+    if (isDamaged(body)) throw agentDamaged(name);
     const whole = body === undefined ? Buffer.from(record) : withBody(record, body);
     const bytes = whole.subarray(stateAt);
     const facts = { version, revision, stateBytes: bytes.length };

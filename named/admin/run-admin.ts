@@ -13,6 +13,7 @@ import { RUNS_FIELD } from "../queries/fields.ts";
 import { CANCEL, type Entry, RESUME, type RunRecord } from "../runs/records.ts";
 import { RunRows } from "../runs/run-rows.ts";
 import { StoredErrors } from "../runs/stored-errors.ts";
+import { warnOfDamage } from "../stores/damage.ts";
 import { rangeAfter } from "../stores/ordered-keys.ts";
 import { KEEP_ROWS } from "../stores/row-writes.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
@@ -122,9 +123,9 @@ export function runAdmin(parts: RunAdminParts): Runs {
         throw new InvalidOptionError("limit", limit, "a whole number from 1 up");
       const found: RunSummary[] = [];
       for await (const names of agentPages(agent)) {
-        const records = await Promise.all(names.map((name) => recordsOf(name)));
+        const records = await Promise.all(names.map((name) => recordsOf(name).catch(warnOfDamage)));
         for (const [i, name] of names.entries())
-          for (const record of records[i])
+          for (const record of records[i] ?? [])
             if ((status ?? record.status) === record.status) found.push(summaryOf(name, record));
         if (found.length >= limit) break;
       }

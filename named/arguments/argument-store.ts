@@ -8,6 +8,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { SerialTasks } from "../../platform/promises.ts";
 import type { MainParts } from "../main.ts";
+import { agentDamaged, isDamaged, warnOfDamage } from "../stores/damage.ts";
 import { RESERVED_PREFIX, type StoreAccess } from "../stores/store.ts";
 
 const KIND = `${RESERVED_PREFIX}calls.arguments`;
@@ -113,7 +114,9 @@ export class ArgumentStore implements ArgumentWriter {
       for (; names.length > 0; names = await store.names(KIND, names.at(-1), NAMES_PER_PAGE))
         for (const name of names) {
           const id = name.slice(KIND.length + 1);
-          const record = id.includes(".") ? undefined : await recordOf(store, name);
+          const record = id.includes(".")
+            ? undefined
+            : await recordOf(store, name).catch(warnOfDamage);
           if (record !== undefined && this.#hasExpired(describedBy(record))) await this.remove(id);
         }
     } catch (error) {
@@ -135,8 +138,8 @@ export class ArgumentStore implements ArgumentWriter {
     const description = await recordOf(store, `${KIND}:${id}`);
     if (description === undefined) return;
     for (let at = 0; at < describedBy(description).length; at += PART_BYTES) {
-      const part = await recordOf(store, partName(id, at));
-      if (part !== undefined) await this.#swap(partName(id, at), part, undefined);
+      const [part] = await store.load([partName(id, at)]);
+      if (part !== undefined) await this.#swap(part.name, part.record, undefined);
     }
     await this.#swap(`${KIND}:${id}`, description, undefined);
   }
@@ -172,6 +175,7 @@ function describedBy(record: Uint8Array): Description {
 
 async function recordOf(store: StoreAccess, name: string): Promise<Uint8Array | undefined> {
   const [stored] = await store.load([name]).catch(storeFailed);
+  if (isDamaged(stored?.record)) throw agentDamaged(name);
   return stored?.record;
 }
 

@@ -17,6 +17,7 @@ import {
   scheduleIn,
 } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
+import { agentDamaged, isDamaged, isDamageError } from "../stores/damage.ts";
 import { NameFilter } from "../stores/name-filter.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 import type { WorkerParts } from "../worker-parts.ts";
@@ -85,8 +86,8 @@ export class Loader {
   }
 
   /**
-   * Loads an agent. Rejects with MESH_STORE if the store fails, and with MESH_STATE_UNREADABLE if its record cannot be
-   * used. Nothing stored is changed, and the load can be repeated.
+   * Loads an agent. Rejects with MESH_STORE if the store fails, and with MESH_AGENT_DAMAGED or MESH_STATE_UNREADABLE if
+   * its record cannot be used. Nothing stored is changed, and the load can be repeated.
    */
   async load(activation: Activation, kind: KindEntry): Promise<void> {
     const { name } = activation;
@@ -100,6 +101,11 @@ export class Loader {
       const stored = await this.#records.fetch(name).catch(failed);
       activation.dueMs = Number.POSITIVE_INFINITY;
       if (stored === undefined && ++this.#misses === MISSES_FOR_FILTER) void this.#getFilter();
+      if (stored !== undefined && isDamaged(stored.record)) {
+        // Destroying the agent needs a higher revision than the store's.
+        activation.revision = stored.revision;
+        throw agentDamaged(name);
+      }
       if (stored?.record !== undefined) {
         readable(name, () => this.#adopt(activation, stored.record as Uint8Array));
         activation.fields = stored.fields;
@@ -221,6 +227,7 @@ function readable<T>(name: string, read: () => T): T {
   try {
     return read();
   } catch (cause) {
+    if (isDamageError(cause)) throw cause;
     const text = `the stored state of ${name} cannot be used, and is kept: ${thrownMessage(cause, 500)}`;
     throw new MeshError("MESH_STATE_UNREADABLE", text, { cause });
   }

@@ -11,6 +11,7 @@ import { currentState } from "../loading/loader.ts";
 import { completed } from "../loading/whole-record.ts";
 import type { ScheduleTable } from "../schedules/schedule-table.ts";
 import { hasSchedule, readHead, scheduleIn } from "../state/record.ts";
+import { isDamaged } from "../stores/damage.ts";
 import { pause } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
@@ -86,7 +87,7 @@ function mayHaveOpenRun({ codec }: Pick<WorkerParts, "codec">, record: Buffer): 
   return hasRuns === true && calls.length > 0;
 }
 
-/** The whole records of agents that are not loaded, by name. Agents that do not exist are left out. */
+/** The whole records of agents that are not loaded, by name. Agents that are damaged or do not exist are left out. */
 export async function recordsOf(
   parts: Pick<WorkerParts, "codec" | "store" | "directory">,
   names: readonly string[],
@@ -98,7 +99,7 @@ export async function recordsOf(
     for (const agent of await store.load(stored)) snapshots.push(agent?.record);
   const records = new Map<string, () => Buffer>();
   for (const snapshot of snapshots) {
-    if (snapshot === undefined) continue;
+    if (snapshot === undefined || isDamaged(snapshot)) continue;
     const { name, isDestroyed } = readHead(snapshot);
     if (!isDestroyed) records.set(name, await completed(parts, snapshot));
   }

@@ -161,7 +161,7 @@ export function hasRows(record: Uint8Array): boolean {
 
 /** Whether a record has patches in place of its state. */
 export function isPatched(record: Uint8Array): boolean {
-  return record[0] >= FORMAT + PATCHED;
+  return record[0] >= FORMAT + PATCHED && record[0] <= LAST_FORMAT;
 }
 
 /** A view of the row writes in a whole record; undefined unless it {@link hasRows}. */

@@ -4,7 +4,9 @@ import { createTopology, isNamedRow } from "../../coordination/topology/topology
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
 import { readHead } from "../state/record.ts";
 import { StateCodec } from "../state/state-codec.ts";
-import { readDump } from "./dump.ts";
+import { isDamaged } from "./damage.ts";
+import { type Dump, readDump } from "./dump.ts";
+import { readWrites } from "./row-writes.ts";
 import { RESERVED_PREFIX } from "./store.ts";
 
 type Counts = Record<string, number> | undefined;
@@ -23,6 +25,19 @@ export async function countNamedInSteps(cut: Cut): Promise<Counts> {
     const { done, value } = steps.next();
     if (done) return value;
   }
+}
+
+/** The sorted names of the agents that have a damaged state or row in a dump. Rejects with CutError. */
+export async function damagedIn(dump: Dump = []): Promise<string[]> {
+  const names = new Set<string>();
+  for (const { agents, bodies, pages } of readDump(dump)) {
+    for (const { name, record } of agents) if (isDamaged(record)) names.add(name);
+    for (const { name, body } of bodies) if (isDamaged(body)) names.add(name);
+    for (const { name, rows } of pages)
+      for (const [, value] of readWrites(rows)) if (isDamaged(value)) names.add(name);
+    await turnOfEventLoop();
+  }
+  return [...names].sort();
 }
 
 function* countSteps(cut: Cut): Generator<void, Counts> {

@@ -1,7 +1,10 @@
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
+import { StoreProgress } from "../../actors/thread/store-progress.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { attempt, errorText } from "../../coordination/primitives/values.ts";
+import { systemClock } from "../../platform/clock.ts";
 import {
-  cachedPrepare,
   openPrivateSqlite,
   openSqlite,
   type SqliteDatabase,
@@ -10,35 +13,23 @@ import {
 import { syncDirectory } from "../../platform/files/atomic-write.ts";
 import { memoryLimitBytes } from "../../platform/heap.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
+import { agentDamaged } from "./damage.ts";
 import { type DumpPart, DumpWriter } from "./dump.ts";
-import { changedEntries, type IndexHit } from "./index-entries.ts";
+import type { IndexHit } from "./index-entries.ts";
 import { NameFilter } from "./name-filter.ts";
-import { blobOf, type KeyRange } from "./ordered-keys.ts";
+import type { KeyRange } from "./ordered-keys.ts";
 import { type PackedAgents, unpackAgents } from "./packed-agents.ts";
 import { loadUpTo } from "./partial-loads.ts";
-import { KEEP_ROWS, readWrites, replacesRows } from "./row-writes.ts";
-import {
-  agentOfRow,
-  agentOfSwap,
-  bytesOf,
-  hasSameRecord,
-  hitOfRow,
-  kindRange,
-  matchSwaps,
-  sizeOfRow,
-  textOf,
-} from "./rows.ts";
-import { dumpSteps, selectRows } from "./sqlite-dump.ts";
-import { NO_STORE } from "./sqlite-errors.ts";
+import { agentOfSwap, hasSameRecord, matchSwaps } from "./rows.ts";
+import { readCommits } from "./sqlite-commits.ts";
+import { dumpSteps } from "./sqlite-dump.ts";
+import { isStructural, storeDamaged } from "./sqlite-errors.ts";
+import { damagedAgent, SqliteReader } from "./sqlite-reader.ts";
+import { rebuildStore } from "./sqlite-rebuild.ts";
+import { FORMAT, INCREMENTAL, migrate, readFormat } from "./sqlite-schema.ts";
+import { putAgents, putValue } from "./sqlite-writes.ts";
 import type { AgentSize, DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 
-/** The file's format, in `PRAGMA user_version`. */
-const FORMAT = 1;
-/**
- * The file's format once it has a table row or an index field. Until then it keeps format 1, which earlier releases can
- * read.
- */
-const FORMAT_WITH_TABLES = 2;
 /** SQLite's page cache, KiB: a thousandth of the memory, up to 4 MiB. It does not grow with the file. */
 const CACHE_KIB = Math.min(4 * 1024, Math.ceil(memoryLimitBytes() / 2 ** 20));
 /** The write-ahead log shrinks to this size after a large transaction, bytes. */
@@ -49,52 +40,9 @@ const WAL_BYTES = 16 * 1024 * 1024;
 const SPARE_BYTES = 32 * 1024 * 1024;
 /** Pages that one step returns to the file system. */
 const SHRINK_PAGES = 512;
-/** `PRAGMA auto_vacuum` of a file that can shrink without being rewritten. */
-const INCREMENTAL = 2;
-
-const KIND = (row: string): string => `substr(${row}.name, 1, instr(${row}.name, x'3a') - 1)`;
-/**
- * Names are UTF-8 in blobs, because a key may contain NUL. The table `kinds` counts the agents of each kind, so that
- * counting needs no scan.
- */
-const SCHEMA = `
-  CREATE TABLE agents (
-    name BLOB NOT NULL UNIQUE,
-    hash INTEGER NOT NULL,
-    revision INTEGER NOT NULL,
-    due_ms REAL,
-    profile BLOB,
-    record BLOB NOT NULL
-  );
-  CREATE INDEX agents_due ON agents (due_ms, name, hash) WHERE due_ms IS NOT NULL;
-  CREATE TABLE bodies (
-    name BLOB NOT NULL,
-    revision INTEGER NOT NULL,
-    body BLOB NOT NULL,
-    UNIQUE (name, revision)
-  );
-  CREATE TABLE kinds (kind BLOB PRIMARY KEY, agents INTEGER NOT NULL) WITHOUT ROWID;
-  CREATE TRIGGER agents_insert AFTER INSERT ON agents BEGIN
-    INSERT INTO kinds VALUES (${KIND("new")}, 1) ON CONFLICT (kind) DO UPDATE SET agents = agents + 1;
-  END;
-  CREATE TRIGGER agents_delete AFTER DELETE ON agents BEGIN
-    UPDATE kinds SET agents = agents - 1 WHERE kind = ${KIND("old")};
-  END;
-  PRAGMA user_version = ${FORMAT};
-`;
-
-const TABLES_SCHEMA = `
-  ALTER TABLE agents ADD COLUMN fields BLOB;
-  CREATE TABLE table_rows (name BLOB NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL, UNIQUE (name, key));
-  CREATE TABLE index_entries (entry BLOB PRIMARY KEY, name BLOB NOT NULL) WITHOUT ROWID;
-  PRAGMA user_version = ${FORMAT_WITH_TABLES};
-`;
-
-const UPSERT = `
-  INSERT INTO agents (name, hash, revision, due_ms, profile, record) VALUES (?, ?, ?, ?, ?, ?)
-  ON CONFLICT (name) DO UPDATE
-  SET revision = excluded.revision, due_ms = excluded.due_ms, profile = excluded.profile, record = excluded.record
-  WHERE excluded.revision >= revision`;
+/** After a failed rebuild, the next waits this many times as long as that one took, so that the store keeps serving. */
+const REBUILD_PAUSE_FACTOR = 50;
+const NO_STORE = "it is missing or empty, but the journal has used it";
 
 /** Where the file is, and whether it may be missing or empty. */
 export interface SqliteFile {
@@ -102,6 +50,8 @@ export interface SqliteFile {
   readonly mayCreate: boolean;
   /** The memory of a {@link NameFilter}, which gets each name before it is saved. */
   readonly filter: SharedArrayBuffer;
+  /** The memory of the journal's {@link StoreProgress}. */
+  readonly progress: SharedArrayBuffer;
 }
 
 /**
@@ -110,51 +60,74 @@ export interface SqliteFile {
  */
 export class SqliteAgents {
   readonly #path: string;
-  readonly #db: SqliteDatabase;
+  #db!: SqliteDatabase;
+  #file!: SqliteReader;
   /**
    * Idle connections for dumps; undefined while the file is locked exclusively. They are reused because libsql cannot
    * close a connection before its thread ends.
    */
   #readers: SqliteDatabase[] | undefined;
-  #sql: SqliteDatabase["prepare"];
   readonly #filter: NameFilter;
-  #hasTables: boolean;
+  readonly #progress: StoreProgress;
+  readonly #warn: (warning: MeshError) => void;
+  #commits: number;
   #isShrinking = false;
+  #failedRebuild: { readonly error: MeshError; readonly retryAtMs: number } | undefined;
 
-  /** Opens the file, or creates it. Throws if it is damaged, of a later format, or lost. */
-  constructor({ path, mayCreate, filter }: SqliteFile) {
+  /**
+   * Opens the file, or creates it. Throws MESH_JOURNAL_CORRUPT if it is lost, unreadable or behind the journal. `warn`
+   * gets the damage that fails no request.
+   */
+  constructor(
+    { path, mayCreate, filter, progress }: SqliteFile,
+    warn: (warning: MeshError) => void,
+  ) {
     this.#path = path;
     this.#filter = new NameFilter(filter);
-    // Check this before SQLite opens the file: for an empty file, SQLite would delete the write-ahead log.
-    if (!mayCreate && !statSync(path, { throwIfNoEntry: false })?.size) throw new Error(NO_STORE);
-    this.#db = openPrivateSqlite(path);
-    this.#sql = cachedPrepare(this.#db);
-    // This keeps the log's index in memory instead of a file, so the store also opens on a full disk.
-    this.#db.exec("PRAGMA locking_mode = EXCLUSIVE");
-    const format = this.#pragma("user_version");
-    if (format === 0 && !mayCreate) throw new Error(NO_STORE);
-    this.#hasTables = format === FORMAT_WITH_TABLES;
-    if (format !== 0 && format !== FORMAT && !this.#hasTables)
-      throw new Error(
-        `it has format ${format}, and this release reads up to ${FORMAT_WITH_TABLES}`,
-      );
-    if (format === 0) this.#db.exec(`PRAGMA auto_vacuum = ${INCREMENTAL}`);
-    this.#sql("PRAGMA journal_mode = WAL").get();
-    this.#sql(`PRAGMA journal_size_limit = ${WAL_BYTES}`).get();
-    this.#db.exec(`PRAGMA synchronous = FULL; PRAGMA cache_size = -${CACHE_KIB}`);
-    if (format === 0) transaction(this.#db, () => this.#db.exec(SCHEMA));
-    syncDirectory(dirname(path));
+    this.#progress = new StoreProgress(progress);
+    this.#warn = warn;
+    // Check these before SQLite opens the file, because it would delete the write-ahead log.
+    if (!mayCreate && !statSync(path, { throwIfNoEntry: false })?.size)
+      throw storeDamaged(path, NO_STORE);
+    const { commits, loss } = readCommits(path, this.#progress.storeCommits);
+    if (loss !== undefined) throw storeDamaged(path, loss);
+    this.#commits = commits;
+    try {
+      this.#open(mayCreate);
+    } catch (error) {
+      throw isStructural(error) ? storeDamaged(path, error.message) : error;
+    }
     this.#convertIfMostlyFree();
   }
 
-  load(names: readonly string[], maxBytes?: number): (StoredAgent | undefined)[] {
-    // The `LIMIT ?` only adds a second parameter: libsql mistakes a single Buffer for an object of named parameters.
-    const select = this.#sql(
-      `SELECT hash, revision, due_ms, profile, record${this.#hasTables ? ", fields" : ""} FROM agents WHERE name = ? LIMIT ?`,
+  #open(mayCreate: boolean): void {
+    const db = openPrivateSqlite(this.#path);
+    // This keeps the log's index in memory instead of a file, so the store also opens on a full disk.
+    db.exec("PRAGMA locking_mode = EXCLUSIVE");
+    const format = readFormat(db);
+    if (format === 0 && !mayCreate) throw storeDamaged(this.#path, NO_STORE);
+    if (format === 0) db.exec(`PRAGMA auto_vacuum = ${INCREMENTAL}`);
+    db.prepare("PRAGMA journal_mode = WAL").get();
+    db.prepare(`PRAGMA journal_size_limit = ${WAL_BYTES}`).get();
+    db.exec(
+      `PRAGMA synchronous = FULL; PRAGMA cache_size = -${CACHE_KIB}; PRAGMA cell_size_check = ON`,
     );
+    if (format === 0) transaction(db, () => migrate(db, 0));
+    syncDirectory(dirname(this.#path));
+    this.#db = db;
+    this.#file = new SqliteReader(db, format || FORMAT);
+    this.#readers = undefined;
+  }
+
+  load(names: readonly string[], maxBytes?: number): (StoredAgent | undefined)[] {
     return loadUpTo(names, maxBytes, (name) => {
-      const row = select.get(Buffer.from(name), 1);
-      return row && agentOfRow(name, row);
+      try {
+        return this.#use((file) => file.agent(name));
+      } catch (error) {
+        // A page that cannot be repaired must not fail the other agents of the request.
+        if (names.length === 1 || error !== this.#failedRebuild?.error) throw error;
+        return damagedAgent(name);
+      }
     });
   }
 
@@ -166,18 +139,7 @@ export class SqliteAgents {
   }
 
   #save(agents: readonly StoredAgent[]): void {
-    if (!this.#hasTables && agents.some(({ rows, fields }) => (rows ?? fields) !== undefined)) {
-      transaction(this.#db, () => this.#db.exec(TABLES_SCHEMA));
-      this.#sql = cachedPrepare(this.#db);
-      this.#hasTables = true;
-    }
-    transaction(this.#db, () => {
-      const hasBodies = this.#sql("SELECT 1 FROM bodies LIMIT 1").get() !== undefined;
-      for (const agent of agents) {
-        if (this.#hasTables) this.#putWithContents(agent, hasBodies);
-        else this.#put(agent, hasBodies);
-      }
-    });
+    if (agents.length > 0) this.#write((file) => putAgents(file, agents));
   }
 
   swap(swaps: readonly Swap[]): boolean[] {
@@ -186,51 +148,8 @@ export class SqliteAgents {
     return matches;
   }
 
-  #put({ name, hash, revision, dueMs, profile, record }: StoredAgent, hasBodies: boolean): void {
-    const key = Buffer.from(name);
-    if (record === undefined)
-      this.#sql("DELETE FROM agents WHERE name = ? AND revision <= ?").run(key, revision);
-    else this.#sql(UPSERT).run(key, hash, revision, dueMs ?? null, profile ?? null, record);
-    if (hasBodies)
-      this.#sql("DELETE FROM bodies WHERE name = ? AND revision < ?").run(key, revision);
-  }
-
-  #putWithContents(agent: StoredAgent, hasBodies: boolean): void {
-    const { record, rows, fields } = agent;
-    const name = Buffer.from(agent.name);
-    const old = this.#sql("SELECT revision, fields FROM agents WHERE name = ? LIMIT ?").get(
-      name,
-      1,
-    );
-    this.#put(agent, hasBodies);
-    if (old !== undefined && Number(old.revision) > agent.revision) return;
-    if (old !== undefined && (record === undefined || replacesRows(rows)))
-      this.#sql("DELETE FROM table_rows WHERE name = ? AND ?").run(name, 1);
-    for (const [key, value] of readWrites(rows)) {
-      if (value === undefined)
-        this.#sql("DELETE FROM table_rows WHERE name = ? AND key = ?").run(name, blobOf(key));
-      else
-        this.#sql("INSERT OR REPLACE INTO table_rows VALUES (?, ?, ?)").run(
-          name,
-          blobOf(key),
-          value,
-        );
-    }
-    const before = old?.fields ? textOf(old.fields) : undefined;
-    if (before === fields) return;
-    const { removed, added } = changedEntries(agent.name, before, fields);
-    this.#sql("UPDATE agents SET fields = ? WHERE name = ?").run(
-      fields ? Buffer.from(fields) : null,
-      name,
-    );
-    for (const entry of removed)
-      this.#sql("DELETE FROM index_entries WHERE entry = ? AND name = ?").run(blobOf(entry), name);
-    for (const entry of added)
-      this.#sql("INSERT INTO index_entries VALUES (?, ?)").run(blobOf(entry), name);
-  }
-
   rows(name: string, range: KeyRange): Uint8Array {
-    return this.#hasTables ? selectRows(this.#sql, name, range) : KEEP_ROWS;
+    return this.#use((file) => file.rows(name, range));
   }
 
   reindex(agents: readonly StoredAgent[]): void {
@@ -238,81 +157,170 @@ export class SqliteAgents {
     this.#save(agents.filter((agent, i) => hasSameRecord(agent, found[i])));
   }
 
-  countIndex({ from, to, limit }: KeyRange): number {
-    if (!this.#hasTables) return 0;
-    const select = this.#sql(
-      "SELECT count(*) AS n FROM (SELECT 1 FROM index_entries WHERE entry >= ? AND entry < ? LIMIT ?)",
-    );
-    return Number(select.get(blobOf(from), blobOf(to), limit)?.n);
+  countIndex(range: KeyRange): number {
+    return this.#use((file) => file.countIndex(range));
   }
 
-  scanIndex({ from, to, reverse, limit }: KeyRange): IndexHit[] {
-    if (!this.#hasTables) return [];
-    const select = this.#sql(`
-      SELECT entry, name, fields FROM index_entries CROSS JOIN agents USING (name)
-      WHERE entry >= ? AND entry < ? ORDER BY entry ${reverse ? "DESC" : ""} LIMIT ?`);
-    return select.all(blobOf(from), blobOf(to), limit).map(hitOfRow);
+  scanIndex(range: KeyRange): IndexHit[] {
+    return this.#use((file) => file.scanIndex(range, (name) => this.#warn(agentDamaged(name))));
   }
 
   saveBody(name: string, _hash: number, revision: number, body: Uint8Array): void {
-    this.#sql("INSERT OR REPLACE INTO bodies VALUES (?, ?, ?)").run(
-      Buffer.from(name),
-      revision,
-      body,
-    );
+    this.#write((file) => putValue(file, Buffer.from(name), revision, body));
   }
 
   loadBody(name: string, revision: number): Uint8Array | undefined {
-    const select = this.#sql("SELECT body FROM bodies WHERE name = ? AND revision = ?");
-    const row = select.get(Buffer.from(name), revision);
-    return row && bytesOf(row.body);
+    return this.#use((file) => file.body(name, revision));
   }
 
-  due({ fromHash, toHash, after, limit }: DueQuery): DueAgent[] {
-    const select = this.#sql(`
-      SELECT name, due_ms FROM agents
-      WHERE due_ms IS NOT NULL AND (due_ms, name) > (?, ?) AND hash >= ? AND hash < ?
-      ORDER BY due_ms, name LIMIT ?`);
-    const { dueMs, name } = after ?? { dueMs: -Number.MAX_VALUE, name: ":" };
-    return select
-      .all(dueMs, Buffer.from(name), fromHash, toHash, limit)
-      .map((row) => ({ name: textOf(row.name), dueMs: Number(row.due_ms) }));
+  due(query: DueQuery): DueAgent[] {
+    return this.#use((file) => file.due(query));
   }
 
   names(kind: string, after: string | undefined, limit: number): string[] {
-    return this.#sql("SELECT name FROM agents WHERE name >= ? AND name < ? ORDER BY name LIMIT ?")
-      .all(...kindRange(kind, after), limit)
-      .map((row) => textOf(row.name));
+    return this.#use((file) => file.names(kind, after, limit));
   }
 
   sizes(kind: string, after: string | undefined, limit: number): AgentSize[] {
-    const sumOf = (length: string, table: string): string =>
-      `coalesce((SELECT sum(${length}) FROM ${table} t WHERE t.name = a.name), 0)`;
-    const rows = this.#hasTables ? sumOf("length(key) + length(value)", "table_rows") : 0;
-    const select = this.#sql(`
-      SELECT name, length(record) + ${sumOf("length(body)", "bodies")} + ${rows} AS bytes
-      FROM agents a WHERE name >= ? AND name < ? ORDER BY name LIMIT ?`);
-    return select.all(...kindRange(kind, after), limit).map(sizeOfRow);
+    return this.#use((file) => file.sizes(kind, after, limit));
   }
 
   counts(): Record<string, number> {
-    const rows = this.#sql("SELECT kind, agents FROM kinds WHERE agents > 0").all();
-    return Object.fromEntries(rows.map((row) => [textOf(row.kind), Number(row.agents)]));
+    return this.#use((file) => file.counts());
   }
 
-  /** Dumps the file as it is now, while later calls continue. `fd` is the temporary file for {@link DumpWriter}. */
+  /** The batch that the journal had on disk at the latest write; 0 if that is not known. */
+  journalBatch(): number {
+    return this.#use((file) => file.journalBatch());
+  }
+
+  /** Makes {@link journalBatch} 0 until the next write. */
+  forgetJournalBatch(): void {
+    this.#write(() => {}, 0);
+  }
+
+  /**
+   * Runs `change` in a transaction that is counted, and records the journal's position. A file of an earlier format is
+   * migrated here and not when it opens, so that it can be read on a full disk.
+   */
+  #write(
+    change: (file: SqliteReader) => void,
+    journalBatch: number = this.#progress.journalBatch,
+  ): void {
+    const commits = (this.#commits + 1) | 0;
+    this.#use((before) => {
+      const file = before.format === FORMAT ? before : new SqliteReader(this.#db, FORMAT);
+      transaction(this.#db, () => {
+        if (file !== before) migrate(this.#db, before.format);
+        change(file);
+        file.sql("UPDATE meta SET journal_batch = ?, commits = ?").run(journalBatch, commits);
+        this.#db.exec(`PRAGMA application_id = ${commits}`);
+      });
+      this.#file = file;
+    });
+    this.#commits = commits;
+    this.#progress.storeCommits = commits;
+  }
+
+  /** Runs `work`. If that meets a damaged page or index, rebuilds the file and runs it again. */
+  #use<Result>(work: (file: SqliteReader) => Result): Result {
+    try {
+      return work(this.#file);
+    } catch (error) {
+      // In libsql, a statement that has failed keeps its old parameters.
+      this.#file = new SqliteReader(this.#db, this.#file.format);
+      if (!isStructural(error)) throw error;
+      this.rebuild(error.message);
+      return work(this.#file);
+    }
+  }
+
+  /** Replaces the file by a sound one, in which each lost value is `DAMAGED`. Throws MESH_STORE if it cannot. */
+  rebuild(damage: string): void {
+    const startMs = systemClock.nowMs();
+    if (this.#failedRebuild !== undefined && startMs < this.#failedRebuild.retryAtMs)
+      throw this.#failedRebuild.error;
+    const text = `the store of named agents, ${this.#path}, is damaged (${damage})`;
+    if (Number(this.#file.sql("PRAGMA wal_checkpoint(TRUNCATE)").get()?.busy) !== 0)
+      throw new MeshError(
+        "MESH_STORE",
+        `${text}, and is rebuilt when no backup or check reads it; retry`,
+      );
+    let isClosed = false;
+    try {
+      const kept = rebuildStore(this.#path, this.#commits, () => {
+        isClosed = true;
+        for (const db of [...(this.#readers ?? []), this.#db]) db.close();
+      });
+      const advice = `the damaged file is kept as ${kept}. List the damaged agents with mesh-30k check, and replace the disk`;
+      this.#warn(new MeshError("MESH_STORE_REBUILT", `${text}, and was rebuilt; ${advice}`));
+    } catch (cause) {
+      const advice = "stop the mesh, and run mesh-30k salvage --to DIR";
+      const error = new MeshError(
+        "MESH_STORE",
+        `${text}, and cannot be rebuilt: ${errorText(cause)}; ${advice}`,
+      );
+      this.#failedRebuild = {
+        error,
+        retryAtMs: startMs + REBUILD_PAUSE_FACTOR * (systemClock.nowMs() - startMs),
+      };
+      this.#warn(error);
+      throw error;
+    } finally {
+      if (isClosed) this.#open(false);
+    }
+  }
+
+  /**
+   * Dumps the file as it is now, while later calls continue. `fd` is the temporary file for {@link DumpWriter}. Rejects
+   * with MESH_STORE_REBUILT if the file had to be rebuilt after a later write; the next dump then succeeds.
+   */
   async dump(fd: number | undefined): Promise<readonly DumpPart[]> {
+    const commits = this.#commits;
+    try {
+      return await this.#dump(fd);
+    } catch (error) {
+      if (!isStructural(error)) throw error;
+      this.rebuild(error.message);
+      if (commits === this.#commits) return this.#dump(fd);
+      throw new MeshError(
+        "MESH_STORE_REBUILT",
+        `${this.#path} was damaged, and was rebuilt while it was copied; retry`,
+      );
+    }
+  }
+
+  async #dump(fd: number | undefined): Promise<readonly DumpPart[]> {
     const writer = new DumpWriter(fd);
     const reader = this.#beginReading();
+    const idle = this.#readers;
     try {
       // Yield between steps only with a second connection. Without one, another call could change the file during the
       // dump.
-      for (const _ of dumpSteps(cachedPrepare(reader ?? this.#db), writer, this.#hasTables))
+      for (const _ of dumpSteps(new SqliteReader(reader ?? this.#db, this.#file.format), writer))
         if (reader !== undefined) await turnOfEventLoop();
       return writer.flush();
     } finally {
-      reader?.exec("COMMIT");
-      if (reader !== undefined) this.#readers?.push(reader);
+      // After an error, SQLite may have ended the transaction already.
+      attempt(() => reader?.exec("ROLLBACK"));
+      if (idle !== this.#readers) reader?.close();
+      else if (reader !== undefined) idle?.push(reader);
+    }
+  }
+
+  /** Lets other connections read the file. Throws on a full disk. */
+  allowReaders(): void {
+    if (this.#readers === undefined) {
+      // The locking mode can change only while there is no log.
+      for (const pragma of [
+        "journal_mode = DELETE",
+        "locking_mode = NORMAL",
+        "user_version",
+        "journal_mode = WAL",
+      ])
+        this.#file.sql(`PRAGMA ${pragma}`).all();
+      this.#pragma("user_version");
+      this.#readers = [];
     }
   }
 
@@ -322,21 +330,10 @@ export class SqliteAgents {
    */
   #beginReading(): SqliteDatabase | undefined {
     try {
-      if (this.#readers === undefined) {
-        // The locking mode can change only while there is no log.
-        for (const pragma of [
-          "journal_mode = DELETE",
-          "locking_mode = NORMAL",
-          "user_version",
-          "journal_mode = WAL",
-        ])
-          this.#sql(`PRAGMA ${pragma}`).all();
-        this.#pragma("user_version");
-        this.#readers = [];
-      }
-      const reader = this.#readers.pop() ?? openSqlite(this.#path, { readOnly: true });
+      this.allowReaders();
+      const reader = this.#readers?.pop() ?? openSqlite(this.#path, { readOnly: true });
       reader.exec("BEGIN");
-      reader.prepare("SELECT count(*) FROM kinds").all();
+      reader.prepare("SELECT count(*) FROM sqlite_schema").all();
       return reader;
     } catch {
       return undefined;
@@ -353,9 +350,9 @@ export class SqliteAgents {
       if (!this.#isShrinking && free * this.#pragma("page_size") <= spareBytes) return false;
       if (this.#pragma("auto_vacuum") !== INCREMENTAL) return false;
       // Read all result rows, because the pragma frees only one page for each row that is read.
-      this.#sql(`PRAGMA incremental_vacuum(${SHRINK_PAGES})`).all();
+      this.#file.sql(`PRAGMA incremental_vacuum(${SHRINK_PAGES})`).all();
       this.#isShrinking = free > SHRINK_PAGES;
-      if (!this.#isShrinking) this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
+      if (!this.#isShrinking) this.#file.sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
       return this.#isShrinking;
     } catch {
       // The disk is full. Nothing is lost, and the next write tries again.
@@ -366,7 +363,7 @@ export class SqliteAgents {
   /** Rewrites the file and empties its log. Deleted values otherwise stay in the free parts of pages. */
   compact(): void {
     this.#db.exec(`PRAGMA auto_vacuum = ${INCREMENTAL}; VACUUM`);
-    if (Number(this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get()?.busy) !== 0)
+    if (Number(this.#file.sql("PRAGMA wal_checkpoint(TRUNCATE)").get()?.busy) !== 0)
       throw new Error("another process is reading it, so its log still has deleted values");
   }
 
@@ -379,20 +376,20 @@ export class SqliteAgents {
     if (this.#pragma("freelist_count") * 2 < this.#pragma("page_count")) return;
     try {
       this.#db.exec(`PRAGMA auto_vacuum = ${INCREMENTAL}; VACUUM`);
-      this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
+      this.#file.sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
     } catch {
       // The disk is full. The file is unchanged, and the next start tries again.
     }
   }
 
   #pragma(name: string): number {
-    return Number(this.#sql(`PRAGMA ${name}`).get()?.[name]);
+    return Number(this.#file.sql(`PRAGMA ${name}`).get()?.[name]);
   }
 
   close(): void {
     while (this.shrinkStep(0));
     try {
-      this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
+      this.#file.sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
     } catch {
       // The disk is full. The log stays, and the next start reads it.
     }

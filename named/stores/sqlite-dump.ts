@@ -1,74 +1,77 @@
-/** Reads the agents' SQLite file in pages, on any connection. */
-import type { SqliteDatabase } from "../../platform/databases/sqlite.ts";
+/** Reads the whole of the agents' SQLite file in short steps, on any connection. */
 import { hasRows } from "../state/record.ts";
+import { isDamaged } from "./damage.ts";
 import { type DumpWriter, FIRST_ROWS } from "./dump.ts";
-import { blobOf, type KeyRange } from "./ordered-keys.ts";
 import { pageLength } from "./row-writes.ts";
-import { agentOfRow, bytesOf, pageOfRows, textOf } from "./rows.ts";
-
-type Sql = SqliteDatabase["prepare"];
-type SqlRow = Record<string, unknown>;
+import { bytesOf, textOf } from "./rows.ts";
+import {
+  agentColumns,
+  indexesDiffer,
+  intactAgent,
+  type SqliteReader,
+  type SqlRow,
+} from "./sqlite-reader.ts";
+import { bySecondIndex, columns, type Table } from "./sqlite-schema.ts";
 
 /** The most agents, or rows of one agent, that a dump reads in one step. */
 const STEP_ROWS = 256;
 
-/** See `StoreAccess.rows`. */
-export function selectRows(
-  sql: Sql,
-  name: string,
-  { from, to, reverse, limit }: KeyRange,
-): Uint8Array {
-  const select = (columns: string, most: number): SqlRow[] =>
-    sql(`
-      SELECT ${columns} FROM table_rows WHERE name = ? AND key >= ? AND key < ?
-      ORDER BY key ${reverse ? "DESC" : ""} LIMIT ?`).all(
-      Buffer.from(name),
-      blobOf(from),
-      blobOf(to),
-      most,
-    );
-  return pageOfRows(
-    select("key, value", limit === 1 ? 1 : fitting(select("length(value) AS size", limit))),
-  );
-}
-
-/** Writes the whole contents of the file to `writer`, and yields after each short step. */
-export function* dumpSteps(sql: Sql, writer: DumpWriter, hasTables: boolean): Generator<void> {
-  for (const page of pagesOf(sql, "agents", "record")) {
+/** Writes the contents of the file to `writer`, and yields after each step. Throws as {@link SqliteReader} does. */
+export function* dumpSteps(
+  file: SqliteReader,
+  writer: Pick<DumpWriter, "addAgent" | "addRows" | "addBody">,
+): Generator<void> {
+  for (const page of pagesOf(file, "agents", "record", agentColumns(file.format))) {
     for (const row of page) {
-      const agent = agentOfRow(textOf(row.name), row);
+      const key = bytesOf(row.name);
+      const name = textOf(key);
+      const intact = intactAgent(name, key, row);
+      const agent = intact ?? file.agent(name);
+      // If the indexes have no such agent, or an intact one, the damage is in this row's name.
+      if (agent === undefined || !(intact || isDamaged(agent.record)))
+        throw indexesDiffer("agents");
       writer.addAgent(agent);
-      let range = hasTables && hasRows(agent.record as Uint8Array) ? FIRST_ROWS : undefined;
+      const record = agent.record as Uint8Array;
+      let range = hasRows(record) || isDamaged(record) ? FIRST_ROWS : undefined;
       while (range !== undefined) {
-        range = writer.addRows(selectRows(sql, agent.name, { ...range, limit: 4 * STEP_ROWS }));
+        range = writer.addRows(file.rows(name, { ...range, limit: 4 * STEP_ROWS }));
         if (range !== undefined) yield;
       }
     }
     yield;
   }
-  for (const page of pagesOf(sql, "bodies", "body")) {
-    for (const { name, revision, body } of page)
-      writer.addBody({ name: textOf(name), revision: Number(revision), body: bytesOf(body) });
+  for (const page of pagesOf(file, "bodies", "body", columns(file.format, "revision"))) {
+    for (const row of page) {
+      const [name, revision] = [textOf(bytesOf(row.name)), Number(row.revision)];
+      const body = file.body(name, revision);
+      if (body === undefined) throw indexesDiffer("bodies");
+      writer.addBody({ name, revision, body });
+    }
     yield;
   }
 }
 
-function* pagesOf(sql: Sql, table: string, blob: string): Iterable<SqlRow[]> {
-  const select = (columns: string, after: number, most: number): SqlRow[] =>
-    sql(`SELECT ${columns} FROM ${table} WHERE rowid > ? ORDER BY rowid LIMIT ?`).all(after, most);
-  for (let after = 0; ; ) {
-    const page = select(
-      "rowid, *",
-      after,
-      fitting(select(`length(${blob}) AS size`, after, STEP_ROWS)),
-    );
-    if (page.length === 0) return;
+function* pagesOf(
+  { sql, format }: SqliteReader,
+  table: Table,
+  blob: string,
+  wanted: string,
+): Iterable<SqlRow[]> {
+  let [after, count] = [0, 0];
+  const select = (list: string, most: number): SqlRow[] =>
+    sql(`SELECT ${list} FROM ${table} WHERE rowid > ? ORDER BY rowid LIMIT ?`).all(after, most);
+  for (;;) {
+    // SQLite knows the length of a blob without reading it.
+    const sizes = select(`length(${blob}) AS size`, STEP_ROWS).map(({ size }) => Number(size));
+    const page = select(`rowid, ${columns(format, "name")}, ${wanted}`, pageLength(sizes));
+    if (page.length === 0) break;
+    for (const { rowid } of page) {
+      if (Number(rowid) <= after) throw indexesDiffer(table);
+      after = Number(rowid);
+    }
+    count += page.length;
     yield page;
-    after = Number(page[page.length - 1].rowid);
   }
-}
-
-/** How many of these rows make a page. SQLite knows the length of a blob without reading it. */
-function fitting(sizes: readonly SqlRow[]): number {
-  return pageLength(sizes.map(({ size }) => Number(size)));
+  if (sql(`SELECT count(*) AS n FROM ${bySecondIndex(table, format)}`).get()?.n !== count)
+    throw indexesDiffer(table);
 }

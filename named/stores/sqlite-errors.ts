@@ -1,18 +1,31 @@
 import { MeshError } from "../../api/actor/errors.ts";
 
-/** The error text for a store file that should contain agents, but is missing or empty. */
-export const NO_STORE = "it is missing or empty";
+/** The file's pages or indexes contradict each other, although SQLite has not noticed. */
+export class StructureError extends Error {}
 
-/** MESH_JOURNAL_CORRUPT for {@link NO_STORE}, MESH_STORE_FULL on a full disk, and otherwise MESH_STORE. */
+/** What SQLite and its drivers say of a damaged file. The store's statements violate no constraint of an intact one. */
+const DAMAGE =
+  /malformed|not a database|unsupported file format|no such (table|column|index)|constraint failed|too large to be represented/;
+
+/** Whether an error means that the file's structure is damaged, so that a retry cannot help. */
+export function isStructural(error: unknown): error is Error {
+  if (error instanceof MeshError) return false;
+  return error instanceof StructureError || (error instanceof Error && DAMAGE.test(error.message));
+}
+
+/** MESH_JOURNAL_CORRUPT, for a store that cannot be used as a whole. */
+export function storeDamaged(path: string, reason: string): MeshError {
+  return new MeshError(
+    "MESH_JOURNAL_CORRUPT",
+    `the store of named agents, ${path}: ${reason}; nothing was changed. To recover, copy what is intact into a ` +
+      "new directory (mesh-30k salvage --to DIR); restore a backup into one (mesh-30k restore BACKUP --data DIR); " +
+      "or set the journal aside and start empty (start --fresh, or fresh: true)",
+  );
+}
+
+/** MESH_STORE_FULL on a full disk, and otherwise MESH_STORE. */
 export function sqliteError(path: string, reason: string): MeshError {
   const text = `the store of named agents, ${path}: ${reason}`;
-  if (reason === NO_STORE)
-    return new MeshError(
-      "MESH_JOURNAL_CORRUPT",
-      `${text}, but the journal has used it; nothing was changed. To recover, copy the journal's directory back ` +
-        "from a complete copy; restore a backup into a new directory (mesh-30k restore BACKUP --data DIR); or set " +
-        "the journal aside and start empty (start --fresh, or fresh: true)",
-    );
   return /disk is full|ENOSPC|EDQUOT/.test(reason)
     ? new MeshError("MESH_STORE_FULL", `${text}; free some disk space`)
     : new MeshError("MESH_STORE", text);

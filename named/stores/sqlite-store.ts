@@ -1,6 +1,7 @@
 import { dirname } from "node:path";
 import { MessageChannel } from "node:worker_threads";
 import { hashOf } from "../../actors/thread/names.ts";
+import { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { DatabaseThread } from "../../platform/databases/database-thread.ts";
 import { dumpThroughFile } from "./dump.ts";
 import { MAX_FILTERED_NAMES, NameFilter } from "./name-filter.ts";
@@ -16,9 +17,16 @@ type OnThread<Method extends (...args: never[]) => unknown> = (
   ...args: Parameters<Method>
 ) => Promise<Awaited<ReturnType<Method>>>;
 
+/** The store of a single node. */
+export interface SqliteStore extends Required<AgentStore> {
+  readonly journalBatch: OnThread<SqliteAgents["journalBatch"]>;
+  readonly forgetJournalBatch: OnThread<SqliteAgents["forgetJournalBatch"]>;
+}
+
 /**
  * Opens the store of a single node: an SQLite file on its own thread, in a directory that exists. Rejects, and changes
- * nothing, if it cannot be read, and with MESH_JOURNAL_CORRUPT if it is missing or empty and may not be created.
+ * nothing, if it cannot be read, and with MESH_JOURNAL_CORRUPT if it is damaged as a whole, is behind the journal's
+ * `progress`, or is missing and may not be created.
  *
  * Calls reject with MESH_STORE_FULL on a full disk and with MESH_STORE otherwise; they can be repeated. If the thread
  * dies, the next call starts a new one.
@@ -26,7 +34,8 @@ type OnThread<Method extends (...args: never[]) => unknown> = (
 export async function openSqliteStore(
   path: string,
   mayCreate = true,
-): Promise<Required<AgentStore>> {
+  progress: StoreProgress = new StoreProgress(),
+): Promise<SqliteStore> {
   /** A Bloom filter of stored names, to which the database thread adds each name that it saves. */
   const filter = new NameFilter();
   let thread: DatabaseThread | undefined;
@@ -38,8 +47,17 @@ export async function openSqliteStore(
     if (closed !== undefined) throw sqliteError(path, "it is closed");
     if (thread === undefined || thread.hasExited)
       thread = new DatabaseThread("named/stores/sqlite-thread.ts", {
-        workerData: { path, mayCreate, filter: filter.memory } satisfies SqliteFile,
+        workerData: {
+          path,
+          mayCreate,
+          filter: filter.memory,
+          progress: progress.memory,
+        } satisfies SqliteFile,
         toError: ({ message }) => sqliteError(path, message),
+        onNotification(warning) {
+          const { message, code } = warning as { message: string; code: string };
+          process.emitWarning(message, { code });
+        },
       });
     return thread;
   }
@@ -61,7 +79,9 @@ export async function openSqliteStore(
     return filter.memory;
   }
 
-  const store: Required<AgentStore> = {
+  const store: SqliteStore = {
+    journalBatch: method("journalBatch"),
+    forgetJournalBatch: method("forgetJournalBatch"),
     load: method("load"),
     save: (agents) => method("save")(packAgents(agents)),
     swap: method("swap"),

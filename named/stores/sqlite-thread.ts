@@ -13,10 +13,14 @@ import { sqliteError } from "./sqlite-errors.ts";
 
 type Request = DatabaseRequest<keyof SqliteAgents | "connect">;
 
+/** Maximum warnings about damage from one thread. */
+const MAX_WARNINGS = 100;
+
 if (parentPort === null) throw new Error("sqlite-thread.ts must be started as a worker thread");
 const file = workerData as SqliteFile;
 /** The open ports: one to the main thread, and one to each worker. */
 const ports = new Set<MessagePort>();
+const warnings = new Set<string>();
 let agents: SqliteAgents | undefined;
 let shrinking: NodeJS.Immediate | undefined;
 
@@ -26,7 +30,7 @@ async function serve(port: MessagePort, { id, method, args }: Request): Promise<
   try {
     if (method === "connect") connect(args[0] as MessagePort);
     else if (method !== "close" || agents !== undefined) {
-      agents ??= new SqliteAgents(file);
+      agents ??= new SqliteAgents(file, warn);
       const value: unknown = Reflect.apply(agents[method], agents, args);
       reply = { id, value: value instanceof Promise ? await value : value };
     }
@@ -40,6 +44,13 @@ async function serve(port: MessagePort, { id, method, args }: Request): Promise<
   if (method !== "close") return;
   clearImmediate(shrinking);
   for (const each of ports) closePort(each);
+}
+
+/** Has the main thread report each warning once. */
+function warn({ message, code }: MeshError): void {
+  if (warnings.has(message) || warnings.size >= MAX_WARNINGS) return;
+  warnings.add(message);
+  parentPort?.postMessage({ value: { message, code } } satisfies DatabaseReply);
 }
 
 /** Shrinks the file one step at a time, so that requests are served between the steps. */

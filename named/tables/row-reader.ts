@@ -1,6 +1,7 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Activation } from "../activation.ts";
+import { agentDamaged, isDamaged } from "../stores/damage.ts";
 import { type ByteString, type KeyRange, rangeAfter } from "../stores/ordered-keys.ts";
 import { PAGE_BYTES, type Row, type RowWrite, readWrites } from "../stores/row-writes.ts";
 import type { StoreAccess } from "../stores/store.ts";
@@ -12,7 +13,7 @@ const MAX_LIST_BYTES = 64 * 1024 * 1024;
 
 /**
  * A range of an agent's rows: those in the store, overlaid with the agent's unsaved writes and then with `own`, the
- * running action's writes. Rejects with MESH_STORE or MESH_TABLE_LIMIT.
+ * running action's writes. Rejects with MESH_STORE, MESH_AGENT_DAMAGED or MESH_TABLE_LIMIT.
  */
 export async function readRows(
   store: StoreAccess,
@@ -34,7 +35,7 @@ export async function readRows(
   return rows.sort(([a], [b]) => (a < b === reverse ? 1 : -1)).slice(0, limit);
 }
 
-/** The value of one row that the store has. Rejects with MESH_STORE. */
+/** The value of one row that the store has. Rejects with MESH_STORE or MESH_AGENT_DAMAGED. */
 export async function storedRow(
   store: StoreAccess,
   name: string,
@@ -63,6 +64,7 @@ export async function storedRows(
       throw new MeshError("MESH_STORE", text, { cause });
     });
     const page = [...readWrites(encoded)] as Row[];
+    if (page.some(([, value]) => isDamaged(value))) throw agentDamaged(name, "row");
     rows.push(...page);
     bytes += encoded.length;
     if (bytes > MAX_LIST_BYTES) {

@@ -1,5 +1,6 @@
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import type { Activation } from "../activation.ts";
+import { isDamageError } from "../stores/damage.ts";
 import type { ByteString, KeyRange } from "../stores/ordered-keys.ts";
 import { type Row, readWrites, replacesRows } from "../stores/row-writes.ts";
 import type { StoreAccess, StoredAgent } from "../stores/store.ts";
@@ -110,7 +111,10 @@ export class RowSnapshots {
         const value = lacking.length > 0 ? await storedRow(this.#store, name, key) : undefined;
         for (const { overlay } of lacking) overlay.set(key, value);
       };
-      await Promise.all(Array.from(readWrites(rows), keep));
+      await Promise.all(Array.from(readWrites(rows), keep)).catch((error) => {
+        if (!isDamageError(error)) throw error;
+        this.lose(name);
+      });
     }
   }
 }

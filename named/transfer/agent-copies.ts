@@ -2,6 +2,7 @@
 import { closeChunks } from "../../platform/files/file-chunks.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
 import { hasRows, readHead, withBody } from "../state/record.ts";
+import { agentDamaged, isDamaged } from "../stores/damage.ts";
 import { type Dump, FIRST_ROWS, readDump } from "../stores/dump.ts";
 import { rangeAfter } from "../stores/ordered-keys.ts";
 import { PAGE_BYTES, readWrites } from "../stores/row-writes.ts";
@@ -31,8 +32,8 @@ export class AgentCopies implements Disposable {
   }
 
   /**
-   * Copies an agent's record and rows. Undefined if the agent was destroyed after `loaded` was read. Rejects with the
-   * store's error.
+   * Copies an agent's record and rows. Undefined if the agent was destroyed after `loaded` was read. Rejects with
+   * MESH_AGENT_DAMAGED or the store's error.
    */
   async copy(loaded: StoredAgent, spool: Spool): Promise<AgentCopy | undefined> {
     const { name } = loaded;
@@ -58,10 +59,10 @@ export class AgentCopies implements Disposable {
 
   /** The record with its body. Undefined if a later save has deleted that body. */
   async #whole(name: string, record: Uint8Array): Promise<Buffer | undefined> {
-    const { isBodyInStore, revision } = readHead(record);
+    const { isBodyInStore, revision } = readHead(intact(name, record));
     if (!isBodyInStore) return Buffer.from(record.buffer, record.byteOffset, record.length);
     const body = await this.#store.loadBody(name, revision);
-    return body && withBody(record, body);
+    return body && withBody(record, intact(name, body));
   }
 
   async #pages(name: string, spool: Spool): Promise<SpooledBlock[]> {
@@ -69,7 +70,7 @@ export class AgentCopies implements Disposable {
     for (let range = { ...FIRST_ROWS, limit: PAGE_ROWS }; ; ) {
       const page = await this.#store.rows(name, range);
       const keys = Array.from(readWrites(page), ([key]) => key);
-      pages.push(spool.add(page));
+      pages.push(spool.add(intactRows(name, page)));
       if (keys.length < PAGE_ROWS && page.length < PAGE_BYTES) return pages;
       range = rangeAfter(range, keys[keys.length - 1]);
     }
@@ -80,6 +81,16 @@ export class AgentCopies implements Disposable {
   }
 }
 
+function intact(name: string, bytes: Uint8Array): Uint8Array {
+  if (isDamaged(bytes)) throw agentDamaged(name);
+  return bytes;
+}
+
+function intactRows(name: string, page: Uint8Array): Uint8Array {
+  for (const [, value] of readWrites(page)) if (isDamaged(value)) throw agentDamaged(name, "row");
+  return page;
+}
+
 async function fromDump(dump: Dump, name: string, spool: Spool): Promise<AgentCopy | undefined> {
   let head: Buffer | undefined;
   const bodies = new Map<number, Uint8Array>();
@@ -88,14 +99,14 @@ async function fromDump(dump: Dump, name: string, spool: Spool): Promise<AgentCo
     for (const agent of batch.agents)
       if (agent.name === name) head = Buffer.from(agent.record as Uint8Array);
     for (const page of batch.pages)
-      if (page.name === name) pages.push(spool.add(page.rows as Uint8Array));
+      if (page.name === name) pages.push(spool.add(intactRows(name, page.rows as Uint8Array)));
     for (const each of batch.bodies) if (each.name === name) bodies.set(each.revision, each.body);
     await turnOfEventLoop();
   }
   if (head === undefined) return undefined;
-  const { isBodyInStore, revision } = readHead(head);
+  const { isBodyInStore, revision } = readHead(intact(name, head));
   if (!isBodyInStore) return { record: head, pages };
   const body = bodies.get(revision);
   if (body === undefined) throw new Error("the store has the agent's record, but not its state");
-  return { record: withBody(head, body), pages };
+  return { record: withBody(head, intact(name, body)), pages };
 }

@@ -13,6 +13,7 @@ import {
 } from "../schedules/schedule-table.ts";
 import { hasSchedule, readHead, scheduleIn } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
+import { isDamageError, warnOfDamage } from "../stores/damage.ts";
 import { loadEach } from "../stores/partial-loads.ts";
 import { type Row, readWrites } from "../stores/row-writes.ts";
 import { AgentCopies, type AgentCopy } from "./agent-copies.ts";
@@ -35,6 +36,7 @@ export async function* exportAgents(
 ): AsyncGenerator<string> {
   const { store, codec } = ports;
   const progress = { agents: 0, rows: 0, withRuns: 0 };
+  const damaged: string[] = [];
   using copies = new AgentCopies(store);
   for await (const names of selectedNames(ports, selection, options)) {
     for await (const stored of loadEach(store, names)) {
@@ -60,12 +62,18 @@ export async function* exportAgents(
         }
       } catch (cause) {
         options.signal?.throwIfAborted();
+        if (isDamageError(cause)) {
+          if (stored.name === selection) throw cause;
+          if (options.onProgress === undefined) warnOfDamage(cause);
+          damaged.push(stored.name);
+          continue;
+        }
         if (cause instanceof MeshError && cause.code.startsWith("MESH_STORE")) throw cause;
         const text = `${stored.name} cannot be exported: ${thrownMessage(cause, 500)}`;
         throw new MeshError("MESH_STATE_UNREADABLE", text, { cause });
       }
     }
-    options.onProgress?.({ ...progress });
+    options.onProgress?.({ ...progress, ...(damaged.length > 0 && { damaged: [...damaged] }) });
   }
 }
 

@@ -30,10 +30,13 @@ import { RESUME } from "../runs/records.ts";
 import type { Run } from "../runs/run.ts";
 import { afterRun, dueOf, hasOutdatedDelays, NO_SCHEDULE } from "../schedules/schedule-table.ts";
 import type { Wakeups } from "../schedules/wakeups.ts";
+import { isDamageError } from "../stores/damage.ts";
+import { KEEP_ROWS } from "../stores/row-writes.ts";
 import { fromStore } from "../stores/store-outages.ts";
+import { PendingRows } from "../tables/pending-rows.ts";
 import type { NamedThread } from "../thread.ts";
 import { Transaction } from "../transaction.ts";
-import { transferAction } from "../transfer/worker-actions.ts";
+import { DESTROY, transferAction } from "../transfer/worker-actions.ts";
 import type { WriteBehind } from "../write-behind.ts";
 import { ActionOutcomes, type OutcomeParts } from "./action-outcomes.ts";
 import { ActionContext } from "./context.ts";
@@ -197,6 +200,9 @@ export class ActionRunner implements TurnSteps {
   }
 
   #unloadable(activation: Activation, call: Call, cell: AgentCell, error: unknown): TurnResult {
+    // A `destroy` with a condition cannot judge a damaged agent.
+    if (isDamageError(error) && actionOf(call) === DESTROY && !argumentsOf(call)[0])
+      return this.#destroyDamaged(activation, call, cell);
     // It is unknown whether the agent exists, so unlist it. Otherwise a later `all` of its kind could create it.
     if (activation.snapshot === undefined && !activation.exists)
       this.#outcomes.setListed(activation, false);
@@ -215,6 +221,18 @@ export class ActionRunner implements TurnSteps {
     return cause instanceof NewerStateError
       ? this.#afterUpgrade(cell, cause.feature, fail)
       : fail();
+  }
+
+  /** Destroys an agent without loading it. */
+  #destroyDamaged(activation: Activation, call: Call, cell: AgentCell): TurnResult {
+    const transaction = new Transaction(activation, activation.kind as KindEntry, cell);
+    transaction.isDestroying = true;
+    // A damaged record does not say whether its agent has rows.
+    activation.rows ??= new PendingRows(KEEP_ROWS, activation.revision);
+    transaction.whenCommitted(() => {
+      activation.isLoaded = true;
+    });
+    return this.#outcomes.apply(transaction, call, true);
   }
 
   /**

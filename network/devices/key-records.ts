@@ -10,6 +10,7 @@
 
 import { MeshError } from "../../api/actor/errors.ts";
 import type { DeviceKey, Tags } from "../../api/named/device-access.ts";
+import { agentDamaged, isDamaged } from "../../named/stores/damage.ts";
 import { type AgentStore, RESERVED_PREFIX } from "../../named/stores/store.ts";
 import { batched } from "../../platform/batch-queue.ts";
 
@@ -110,6 +111,7 @@ function encode(value: object): Uint8Array {
 }
 
 function decode<Value>(name: string, record: Uint8Array): Value {
+  if (isDamaged(record)) throw agentDamaged(name);
   const { format, ...value } = JSON.parse(decoder.decode(record));
   if (format === FORMAT) return value;
   const text = `the record ${JSON.stringify(name)} has format ${format}, and this release reads ${FORMAT}`;

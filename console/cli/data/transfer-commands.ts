@@ -180,9 +180,12 @@ export const exportCommand: MeshCommand = dataCommand({
     await streams.write(chunk);
     return progress;
   },
-  render: ({ agents, rows, withRuns }, style) =>
+  render: ({ agents, rows, withRuns, damaged = [] }, style) =>
     present([
       `Exported ${formatCount(agents, "agent")} and ${formatCount(rows, "row")}`,
+      ...damaged.map((name) =>
+        style.yellow(`${escapeControls(name)} is damaged, and was left out; see check`),
+      ),
       withRuns > 0 &&
         style.yellow(
           `${formatCount(withRuns, "agent has", "agents have")} runs, which an export leaves out; see runs`,

@@ -1,0 +1,29 @@
+/**
+ * The store counts its commits in the header's `application_id`. That can be read without SQLite, so a refused start
+ * leaves the file and its log as they are.
+ */
+import { missingCommits } from "../../actors/thread/store-progress.ts";
+import { HeaderAt, SqlitePages } from "../../platform/databases/sqlite-pages.ts";
+
+/** How far a store's files have come. */
+export interface StoreCommits {
+  /** The count up to which no commit is missing. */
+  readonly commits: number;
+  /** Says which writes are missing; undefined if none is. */
+  readonly loss: string | undefined;
+}
+
+/** Compares a closed store with the count that the journal expects of it. Throws if a file cannot be opened. */
+export function readCommits(path: string, expected: number): StoreCommits {
+  using pages = new SqlitePages(path);
+  const countIn = (header: Buffer): number => header.readInt32BE(HeaderAt.APPLICATION_ID);
+  const { inFile, firstInLog } = pages.earlierHeaders();
+  if (firstInLog !== undefined && missingCommits(countIn(inFile), countIn(firstInLog)) > 1)
+    return { commits: countIn(inFile), loss: "it is older than its write-ahead log" };
+  const commits = countIn(pages.page(1));
+  if (missingCommits(commits, expected) === 0) return { commits, loss: undefined };
+  const loss =
+    `it ends at commit ${commits >>> 0}, and the journal has seen commit ${expected >>> 0}, so it or its ` +
+    "write-ahead log is damaged, missing or an older copy";
+  return { commits, loss };
+}
