@@ -14,7 +14,7 @@
  *        ├ length ┼ kind ┼ 0 ────┼ 0 ────┼ f64 operation ┤           CLOSED
  *        ├ length ┼ kind ┼ place ┼ 0 ────┼ f64 origin ┼ f64 sequence ┼ f64 digest ┤    SENT
  *        ├ length ┼ kind ┼ code ─┼ 0 ────┼ f64 origin ┼ f64 sequence ┼ f64 time ┤      DEAD
- *        ├ length ┼ kind ┼ bytes ┼ 0 ────┼ JSON …                    SHAPES, RUN
+ *        ├ length ┼ kind ┼ bytes ┼ 0 ────┼ JSON …                    SHAPES, RUN, STORED
  *
  * **Origin** identifies the run of the mesh and the thread that a message comes from: run · 256 + thread. Together with
  * the thread's sequence number it is the message's permanent id.
@@ -73,7 +73,12 @@ export const EntryKind = {
   BROUGHT: 42,
   /** A message has become a dead letter. It is not delivered again, and its ACCEPT is kept until a DONE names it. */
   DEAD: 43,
+  /** The count of commits that the SQLite store had on disk before the following entries. */
+  STORED: 44,
 } as const;
+
+/** The text of a STOPPED entry if no earlier entry is live, so that damage to those loses nothing. */
+export const NOTHING_LIVE = "empty";
 
 /** Most threads in a mesh; part of the origin formula. */
 const THREADS = 256;
@@ -140,6 +145,13 @@ export function writeEntry(
   words[word + FRAME_TYPE] = kind;
   words[word + ENTRY_SUBJECT] = subject;
   words[word + ENTRY_DETAIL] = detail;
+}
+
+/** An ENDED entry in a dedicated buffer. */
+export function endedEntry(agent: number): Uint8Array {
+  const { words, bytes } = entryMemory(new ArrayBuffer(ENTRY_BYTES));
+  writeEntry(words, 0, ENTRY_BYTES, EntryKind.ENDED, agent, 0);
+  return bytes;
 }
 
 /** Writes a SENT entry at `word` for the unfinished turn identified by `key` (origin, sequence). */
@@ -219,6 +231,7 @@ export function entryFault(words: Int32Array, word: number, room: number): strin
       return subject < 0 ? `a dead letter with reason ${subject}` : needed(DEAD_BYTES);
     case EntryKind.SHAPES:
     case EntryKind.RUN:
+    case EntryKind.STORED:
       if (subject < 0) return `a text of ${subject} bytes`;
       return needed(ENTRY_BYTES + subject);
     case EntryKind.STOPPED:

@@ -7,10 +7,12 @@ import { restoreDump } from "../named/stores/dump.ts";
 import { openSqliteStore } from "../named/stores/sqlite-store.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import { replaceFile } from "../platform/files/atomic-write.ts";
+import type { MeshJournal } from "../storage/journal/journal.ts";
 import { JOURNAL_DIRECTORY } from "../storage/journal/journal-files.ts";
 import { readSizeOfJournal } from "../storage/journal/journal-size.ts";
 import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";
 import type { Settings } from "./config/options.ts";
+import { type JournalOfStore, reconcile } from "./damage/journal-behind.ts";
 
 /**
  * Files in the journal's directory. Neither journal nor store is complete without the other, and `fresh` sets both
@@ -24,14 +26,15 @@ const EMPTY_BYTES = 4096;
 /**
  * Opens PostgreSQL on several nodes, else SQLite in the data directory, else memory. A single node's store gets the
  * agents of `from`. Call it with the journal open. Rejects with MESH_STORE, MESH_JOURNAL_NOT_EMPTY, or
- * MESH_JOURNAL_CORRUPT if the SQLite file is lost.
+ * MESH_JOURNAL_CORRUPT if the SQLite file or the journal has lost writes.
  */
 export async function openStore(
   { dataDir, store: plan, topology }: Settings,
   { nodes, from }: MeshOptions,
+  journal: MeshJournal | undefined,
   isCopied: () => boolean,
 ): Promise<AgentStore> {
-  if (dataDir === undefined) {
+  if (dataDir === undefined || journal === undefined) {
     const { MemoryStore } = await import("../named/stores/memory-store.ts");
     return withAgentsOf(from, new MemoryStore());
   }
@@ -39,7 +42,12 @@ export async function openStore(
   const [sqlite, shared] = [join(folder, SQLITE_FILE), join(folder, SHARED_FILE)];
   if (nodes === undefined) {
     const ifShared = (): MeshError => otherStore(dataDir, "several nodes, in PostgreSQL");
-    return withAgentsOf(from, await openLocalStore(dataDir, ifShared));
+    const store = await openLocalStore(dataDir, journal, ifShared);
+    return withAgentsOf(from, {
+      ...store,
+      // Unlike a save, a swap is followed by no entry in the journal.
+      swap: (swaps) => store.swap(swaps).finally(() => journal.recordStoreCommits()),
+    });
   }
   if (existsSync(sqlite)) throw otherStore(dataDir, "a single node, in SQLite");
   if (!existsSync(shared)) replaceFile(shared, new Uint8Array(0));
@@ -54,13 +62,38 @@ export async function openStore(
   });
 }
 
-/** Opens the SQLite store of a single node. Rejects with `ifShared()` if the directory is one of several nodes. */
-export async function openLocalStore(dataDir: string, ifShared: () => Error): Promise<AgentStore> {
-  const sqlite = join(dataDir, JOURNAL_DIRECTORY, SQLITE_FILE);
-  if (existsSync(join(dataDir, JOURNAL_DIRECTORY, SHARED_FILE))) throw ifShared();
+/**
+ * Opens the SQLite store of a single node, and checks it against its journal. Rejects with `ifShared()` if the directory
+ * is one of several nodes.
+ */
+export async function openLocalStore(
+  dataDir: string,
+  journal: JournalOfStore,
+  ifShared: () => Error,
+): Promise<AgentStore> {
+  const sqlite = sqlitePathOf(dataDir);
+  if (isOfNodes(dataDir)) throw ifShared();
   const isEmpty = (statSync(sqlite, { throwIfNoEntry: false })?.size ?? 0) <= EMPTY_BYTES;
   // The store is created before the journal's first entry, so a journal with named rows has had one.
-  return openSqliteStore(sqlite, isEmpty && !readSizeOfJournal(dataDir)?.named);
+  const mayCreate = isEmpty && !readSizeOfJournal(dataDir)?.named;
+  const store = await openSqliteStore(sqlite, mayCreate, journal.progress);
+  try {
+    await reconcile(dataDir, journal, store);
+    return store;
+  } catch (error) {
+    await store.close();
+    throw error;
+  }
+}
+
+/** Where a single node has its SQLite store. */
+export function sqlitePathOf(dataDir: string): string {
+  return join(dataDir, JOURNAL_DIRECTORY, SQLITE_FILE);
+}
+
+/** Whether a data directory belongs to one of several nodes, whose named agents are in PostgreSQL. */
+export function isOfNodes(dataDir: string): boolean {
+  return existsSync(join(dataDir, JOURNAL_DIRECTORY, SHARED_FILE));
 }
 
 async function withAgentsOf(from: MeshOptions["from"], store: AgentStore): Promise<AgentStore> {

@@ -44,7 +44,7 @@ export async function openNamed(
   const model = llm && (await import("../named/llm/thread-model.ts"));
   const joining = remoteKinds.length > 0 ? await import("./named-devices.ts") : undefined;
   let nodes: MainServices["nodes"];
-  const store = await openStore(settings, options, () => nodes?.isCopied() ?? true);
+  const store = await openStore(settings, options, journal, () => nodes?.isCopied() ?? true);
   const devices = await joining
     ?.prepareDevices(options, settings.dataDir, store, own.shared)
     .catch(async (error) => {

@@ -35,7 +35,7 @@ export function withStoppedDirectory<T>(
   return whileLocked(join(dataDir, JOURNAL_LOCK), async () => {
     const codec = new StateCodec();
     const journal = new StoppedJournal(dataDir);
-    const store = await openLocalStore(dataDir, () => {
+    const store = await openLocalStore(dataDir, journal, () => {
       const text = `${dataDir} belongs to one of several nodes, whose agents are in PostgreSQL; run this on a node that is running`;
       return new MeshError("MESH_STORE", text);
     });
@@ -60,6 +60,7 @@ export function withStoppedDirectory<T>(
       });
     } finally {
       await store.close();
+      journal.recordStoreCommits();
     }
   });
 }

@@ -52,6 +52,7 @@ import { mcpCommand } from "../mcp-command.ts";
 import { auditCommand } from "./audit/audit-command.ts";
 import { backupCommand, restoreCommand } from "./data/backup-commands.ts";
 import { certsCommand } from "./data/certs-command.ts";
+import { checkCommand, salvageCommand } from "./data/damage-commands.ts";
 import { diffCommand } from "./data/diff-command.ts";
 import { keysCommand } from "./data/keys-command.ts";
 import { setSecretCommand } from "./data/secret-command.ts";
@@ -130,6 +131,8 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
     scaleCommand,
     backupCommand,
     restoreCommand,
+    checkCommand,
+    salvageCommand,
     diffCommand,
     forkCommand,
   ],

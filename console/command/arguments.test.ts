@@ -76,6 +76,8 @@ describe("the command table", () => {
       "import",
       "destroy",
       "compact",
+      "check",
+      "salvage",
       "stop",
       "logs",
       "mcp",

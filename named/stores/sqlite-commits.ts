@@ -11,6 +11,8 @@ export interface StoreCommits {
   readonly commits: number;
   /** Says which writes are missing; undefined if none is. */
   readonly loss: string | undefined;
+  /** The log has later commits, but some between the file and the log are missing. */
+  readonly isOlderThanLog?: true;
 }
 
 /** Compares a closed store with the count that the journal expects of it. Throws if a file cannot be opened. */
@@ -19,7 +21,12 @@ export function readCommits(path: string, expected: number): StoreCommits {
   const countIn = (header: Buffer): number => header.readInt32BE(HeaderAt.APPLICATION_ID);
   const { inFile, firstInLog } = pages.earlierHeaders();
   if (firstInLog !== undefined && missingCommits(countIn(inFile), countIn(firstInLog)) > 1)
-    return { commits: countIn(inFile), loss: "it is older than its write-ahead log" };
+    return {
+      commits: countIn(inFile),
+      loss: "it is older than its write-ahead log",
+      isOlderThanLog: true,
+    };
+  if (pages.count === 0 && expected !== 0) return { commits: 0, loss: "it is missing or empty" };
   const commits = countIn(pages.page(1));
   if (missingCommits(commits, expected) === 0) return { commits, loss: undefined };
   const loss =

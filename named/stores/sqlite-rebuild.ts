@@ -21,7 +21,7 @@ export function rebuildStore(path: string, commits: number, close: () => void): 
     throw new Error(`${directory} has ${MAX_DAMAGED_FILES} damaged files already`);
   const part = `${path}.rebuilt`;
   try {
-    if (!recoverStore(path, part, commits))
+    if (!recoverStore(path, part, commits).hasAllKeys)
       throw new Error("it may have lost agents together with their names");
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     try {

@@ -32,21 +32,30 @@ const FIND_LOST = `
   WHERE NOT EXISTS (SELECT 1 FROM intact i WHERE i.name = l.name AND i.key = l.key)
     AND (indexes > 1 OR NOT EXISTS (SELECT 1 FROM intact i WHERE i.id = l.id AND typeof(i.key) = typeof(l.key)))`;
 
+/** What {@link recoverStore} has learned about the damaged file. */
+export interface Recovery {
+  /** False if agents or rows may be lost together with their keys, so that nothing marks them as damaged. */
+  readonly hasAllKeys: boolean;
+  /** The row of its table `meta`, if that is readable. */
+  readonly meta: { readonly journalBatch: number; readonly commits: number } | undefined;
+}
+
 /**
  * Writes the new store `target`, whose count of commits is `commits`. It has every intact record, body and row of
- * `source`, and `DAMAGED` for each lost one whose key is known. Returns false if keys may have been lost as well.
+ * `source`, and `DAMAGED` for each lost one whose key is known.
  * Throws the errors of the file system, and leaves `source` unchanged.
  */
-export function recoverStore(source: string, target: string, commits: number): boolean {
+export function recoverStore(source: string, target: string, commits: number): Recovery {
   using pages = new SqlitePages(source);
   const cells = new SqliteCells(pages);
   const scratchPath = `${target}-keys`;
   const [db, scratch] = [target, scratchPath].map(createUnsynced);
+  let meta: Recovery["meta"];
   try {
     scratch.exec(`BEGIN; ${SCRATCH_SCHEMA}`);
     transaction(db, () => {
       migrate(db, 0);
-      copyCells(cells, new SqliteReader(db, FORMAT), cachedPrepare(scratch));
+      meta = copyCells(cells, new SqliteReader(db, FORMAT), cachedPrepare(scratch));
       db.exec(`UPDATE meta SET commits = ${commits}; PRAGMA application_id = ${commits}`);
     });
     scratch.exec("COMMIT");
@@ -58,7 +67,7 @@ export function recoverStore(source: string, target: string, commits: number): b
   syncFile(target);
   // A key is in its table and in each of that table's indexes.
   const copiesOfKey = pages.page(1).readInt32BE(HeaderAt.USER_VERSION) === FORMAT ? 3 : 2;
-  return pages.count > 1 && cells.damagedTrees < copiesOfKey;
+  return { hasAllKeys: pages.count > 1 && cells.damagedTrees < copiesOfKey, meta };
 }
 
 function createUnsynced(path: string): SqliteDatabase {
@@ -73,7 +82,8 @@ function copyCells(
   cells: SqliteCells,
   file: SqliteReader,
   scratch: SqliteDatabase["prepare"],
-): void {
+): Recovery["meta"] {
+  let meta: Recovery["meta"];
   // A write through a damaged index can leave two rows with one key. The later row has the higher rowid.
   const claim = scratch(
     "INSERT INTO intact VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET id = excluded.id WHERE excluded.id > id",
@@ -83,6 +93,8 @@ function copyCells(
   );
   for (const { rowid, values } of cells) {
     const [name] = values;
+    if (values.length === 3 && values.every((value) => typeof value === "number"))
+      meta = { journalBatch: values[0], commits: values[1] };
     if (!Buffer.isBuffer(name) || !name.includes(":")) continue;
     if (rowid === undefined) {
       const key = values.length === 2 ? AGENT : values[1];
@@ -95,6 +107,11 @@ function copyCells(
       else copyValue(file, name, values, isLatest);
     }
   }
+  markLost(file, scratch);
+  return meta;
+}
+
+function markLost(file: SqliteReader, scratch: SqliteDatabase["prepare"]): void {
   scratch(FIND_LOST).run();
   // A row whose agent has vanished still tells that agent's name.
   scratch(`

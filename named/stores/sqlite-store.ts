@@ -6,8 +6,10 @@ import { DatabaseThread } from "../../platform/databases/database-thread.ts";
 import { dumpThroughFile } from "./dump.ts";
 import { MAX_FILTERED_NAMES, NameFilter } from "./name-filter.ts";
 import { packAgents } from "./packed-agents.ts";
+import type { StoreCheck } from "./sqlite-check.ts";
 import type { SqliteAgents, SqliteFile } from "./sqlite-database.ts";
 import { sqliteError } from "./sqlite-errors.ts";
+import { inspectStore } from "./sqlite-inspection.ts";
 import type { AgentStore } from "./store.ts";
 
 /** Names that are read at a time for the filter. Other requests wait for one such page. */
@@ -19,6 +21,9 @@ type OnThread<Method extends (...args: never[]) => unknown> = (
 
 /** The store of a single node. */
 export interface SqliteStore extends Required<AgentStore> {
+  /** Reads everything, while other calls continue. */
+  check(): Promise<StoreCheck>;
+  readonly rebuild: OnThread<SqliteAgents["rebuild"]>;
   readonly journalBatch: OnThread<SqliteAgents["journalBatch"]>;
   readonly forgetJournalBatch: OnThread<SqliteAgents["forgetJournalBatch"]>;
 }
@@ -80,6 +85,13 @@ export async function openSqliteStore(
   }
 
   const store: SqliteStore = {
+    check() {
+      const checking = method("allowReaders")().then(() => inspectStore("checkStore", path, true));
+      // Like a dump, it keeps the write-ahead log from being emptied.
+      dumps = Promise.allSettled([dumps, checking]).then(() => {});
+      return checking;
+    },
+    rebuild: method("rebuild"),
     journalBatch: method("journalBatch"),
     forgetJournalBatch: method("forgetJournalBatch"),
     load: method("load"),

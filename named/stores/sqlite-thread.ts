@@ -8,10 +8,15 @@ import {
 import { MeshError } from "../../api/actor/errors.ts";
 import { closePort } from "../../platform/databases/close-port.ts";
 import type { DatabaseReply, DatabaseRequest } from "../../platform/databases/database-thread.ts";
+import { checkStore } from "./sqlite-check.ts";
 import { SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
 import { sqliteError } from "./sqlite-errors.ts";
+import type { Inspections } from "./sqlite-inspection.ts";
+import { recoverStore } from "./sqlite-recovery.ts";
 
-type Request = DatabaseRequest<keyof SqliteAgents | "connect">;
+type Request = DatabaseRequest<keyof SqliteAgents | "connect" | "inspect">;
+
+const INSPECTIONS: Inspections = { checkStore, recoverStore };
 
 /** Maximum warnings about damage from one thread. */
 const MAX_WARNINGS = 100;
@@ -29,7 +34,10 @@ async function serve(port: MessagePort, { id, method, args }: Request): Promise<
   let reply: DatabaseReply = { id };
   try {
     if (method === "connect") connect(args[0] as MessagePort);
-    else if (method !== "close" || agents !== undefined) {
+    else if (method === "inspect") {
+      const [name, given] = args as [keyof Inspections, unknown[]];
+      reply = { id, value: Reflect.apply(INSPECTIONS[name], undefined, given) };
+    } else if (method !== "close" || agents !== undefined) {
       agents ??= new SqliteAgents(file, warn);
       const value: unknown = Reflect.apply(agents[method], agents, args);
       reply = { id, value: value instanceof Promise ? await value : value };

@@ -1,9 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
 import { SEQUENCES_AN_EPOCH } from "../../actors/thread/context.ts";
+import { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../../api/mesh/cut.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
-import { createTopology, sizeInWords, topologySize } from "../../coordination/topology/topology.ts";
+import {
+  createTopology,
+  isNamedRow,
+  sizeInWords,
+  topologySize,
+} from "../../coordination/topology/topology.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
@@ -58,6 +64,8 @@ export interface RecoveredJournal {
   /** True if the last run stopped cleanly. */
   readonly stopped: boolean;
   readonly finished: FinishedMessages;
+  /** Its last batch, and the commits that it expects of the SQLite store. */
+  readonly progress: StoreProgress;
 }
 
 /**
@@ -70,6 +78,7 @@ export function recoverJournal(files: JournalReader, isForStart = false): Recove
   const finished = new FinishedMessages();
   let mesh: JournalMesh | undefined;
   let shapes: readonly Shape[] = [];
+  const progress = new StoreProgress();
   let epoch = 0;
   let stopped = false;
   const noteSequence = (sequence: number): void => {
@@ -81,6 +90,7 @@ export function recoverJournal(files: JournalReader, isForStart = false): Recove
     stopped = kind === EntryKind.STOPPED;
     if (kind === EntryKind.RUN) mesh = JSON.parse(textOf(memory, word)) as JournalMesh;
     else if (kind === EntryKind.SHAPES) shapes = JSON.parse(textOf(memory, word)) as Shape[];
+    else if (kind === EntryKind.STORED) progress.storeCommits = Number(textOf(memory, word));
     else if (kind === EntryKind.ACCEPT) noteSequence(Frame.sequence(doubles, word));
     else if (kind === EntryKind.DONE) {
       const at = (word + ENTRY_DATA) >>> 1;
@@ -96,10 +106,18 @@ export function recoverJournal(files: JournalReader, isForStart = false): Recove
     }));
   });
   epoch = Math.max(epoch, mesh?.epoch ?? 0);
-  return { read, live, mesh, shapes, epoch, stopped, finished };
+  progress.journalBatch = read.sequence - 1;
+  return { read, live, mesh, shapes, epoch, stopped, finished, progress };
 }
 
-/** The text of a RUN or SHAPES entry. */
+/** The snapshots of named agents, by row. */
+export function namedSnapshotsOf({ mesh, live }: RecoveredJournal): Map<number, Uint8Array> {
+  const topology = mesh && createTopology(mesh.topology);
+  const named = [...live.states].filter(([row]) => topology && isNamedRow(topology, row));
+  return new Map(named.map(([row, { value }]) => [row, value as Uint8Array]));
+}
+
+/** The text of a RUN, SHAPES, STORED or STOPPED entry. */
 export function textOf({ words, bytes }: EntryMemory, word: number): string {
   const from = (word + ENTRY_DATA) * 4;
   return new TextDecoder().decode(bytes.subarray(from, from + words[word + ENTRY_SUBJECT]));

@@ -32,15 +32,19 @@ export class JournalCorruptError extends MeshError {
   readonly file: string;
   /** Byte offset in the file. */
   readonly offset: number;
+  /** The message without the advice. */
+  readonly fault: string;
 
   constructor(file: string, offset: number, fault: string) {
+    const text = `${file} is damaged at byte ${offset}: ${fault}`;
     super(
       "MESH_JOURNAL_CORRUPT",
-      `journal: ${file} is damaged at byte ${offset}: ${fault}; nothing was changed. ` +
-        "Restore the file, or set the journal aside and start empty (start --fresh, or fresh: true)",
+      `journal: ${text}; nothing was changed. Restore the file, copy what is intact into a new directory ` +
+        "(mesh-30k salvage --to DIR), or set the journal aside and start empty (start --fresh, or fresh: true)",
     );
     this.file = file;
     this.offset = offset;
+    this.fault = text;
   }
 }
 

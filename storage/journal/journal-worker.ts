@@ -3,6 +3,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
 import type { JournalPlan } from "../../actors/thread/memory.ts";
+import { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { lieDown, ringDoorbell, standUp } from "../../mailbox/doorbell.ts";
 import { controlOf, highestEpoch } from "../../mailbox/lanes.ts";
@@ -50,6 +51,8 @@ export interface JournalTask {
   /** The threads' control blocks, and the table of message shapes. */
   readonly control: SharedArrayBuffer;
   readonly shapes: SharedArrayBuffer;
+  /** The memory of a {@link StoreProgress}. */
+  readonly progress: SharedArrayBuffer;
   readonly mesh: JournalMesh;
   /** True if main replicates the journal to other nodes and needs the writer's position. */
   readonly isCopied: boolean;
@@ -64,7 +67,12 @@ function serve(task: JournalTask): void {
   const extent = new ExtentFile(task.dataDir);
   const writer = new JournalWriter(
     {
-      extent: { write: (now) => extent.write(task.mesh.id, now), remove: () => extent.remove() },
+      extent: {
+        write: (now) => extent.write(task.mesh.id, now),
+        advance: (now) => extent.advance(task.mesh.id, now),
+        remove: () => extent.remove(),
+      },
+      progress: new StoreProgress(task.progress),
       files: openJournalFiles(task.folder),
       rings: Array.from({ length: threads }, (_, thread) => journalRing(plan, thread)),
       control,
@@ -99,7 +107,11 @@ function serve(task: JournalTask): void {
     if (hasWritten) continue;
     if (isOver()) break;
     lieDown(control);
-    if (isOver() || isAsked() || (writer.hasUpdates && !writer.isFailing)) {
+    if (
+      isOver() ||
+      isAsked() ||
+      ((writer.hasUpdates || writer.isBehindStore) && !writer.isFailing)
+    ) {
       standUp(control);
       continue;
     }
@@ -108,6 +120,7 @@ function serve(task: JournalTask): void {
     standUp(control);
   }
   writer.stop();
+  extent.close();
 }
 
 function tellMain(event: JournalWorkerEvent): void {

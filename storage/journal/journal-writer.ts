@@ -1,9 +1,10 @@
 import { RetryLock, releaseRetryLock, tryRetryLock } from "../../actors/thread/retry-lock.ts";
+import type { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SEGMENT_BYTES, segmentHeader } from "../../mailbox/journal-batch.ts";
-import { EntryKind, entryMemory } from "../../mailbox/journal-entry.ts";
+import { EntryKind, entryMemory, NOTHING_LIVE } from "../../mailbox/journal-entry.ts";
 import {
   JOURNAL_BATCHES,
   JOURNAL_ERRNO,
@@ -45,6 +46,8 @@ export interface JournalStart {
   readonly ordinal: number;
   /** The live entries, each with its ordinal. */
   readonly live: LiveEntries<number>;
+  /** The store's count of commits that the journal has; 0 or absent if it has none. */
+  readonly storeCommits?: number;
   /** Initial entries, from the cut that the mesh starts from. */
   readonly inherited?: readonly Uint8Array[];
 }
@@ -71,7 +74,13 @@ export interface JournalWriterPorts {
   /** Called when a batch is on disk; returns when the batch may be acknowledged. */
   readonly written?: (end: JournalPlace) => void;
   /** Records the journal's extent; `write` returns false on failure. */
-  readonly extent?: { write(extent: JournalExtent): boolean; remove(): void };
+  readonly extent?: {
+    write(extent: JournalExtent): boolean;
+    advance?(extent: JournalExtent): void;
+    remove(): void;
+  };
+  /** Shared with the SQLite store, if there is one. */
+  readonly progress?: StoreProgress;
   /** The size at which a segment is full, bytes. */
   readonly segmentBytes: number;
   /** Given if sectors move between nodes. Compaction then keeps each sector's recently finished messages. */
@@ -105,6 +114,9 @@ export class JournalWriter {
   #sequence: number;
   #ordinal: number;
   #shapes = "";
+  /** The store's count of commits that is on disk, and the one that is once the draft has been written. */
+  #storeCommits: number;
+  #draftedCommits = 0;
   #compaction: SegmentCompaction | undefined;
   #limit = MIN_SEGMENTS;
   /** The segments up to this number are compacted however few there are. */
@@ -130,6 +142,7 @@ export class JournalWriter {
     this.#lastWritten = start.segments.findLast(({ bytes }) => bytes > SEGMENT_BYTES)?.number ?? 0;
     // So that a crash while the first segment is created is not taken for a journal that was emptied.
     if (last === undefined) this.#recordExtent(0);
+    this.#storeCommits = start.storeCommits ?? 0;
     this.#sequence = start.sequence;
     this.#ordinal = start.ordinal;
     this.#tails = new Int32Array(ports.rings.length);
@@ -143,6 +156,11 @@ export class JournalWriter {
     const { rings } = this.#ports;
     for (let i = 0; i < rings.length; i++) if (rings[i].tail !== rings[i].head) return true;
     return false;
+  }
+
+  /** True when the store has a commit that the journal has not recorded. */
+  get isBehindStore(): boolean {
+    return (this.#ports.progress?.storeCommits ?? 0) !== this.#storeCommits;
   }
 
   /** True after a failed write; the caller should retry later. */
@@ -166,7 +184,8 @@ export class JournalWriter {
   write(): boolean {
     this.#draft.clear();
     const hasUpdates = this.hasUpdates;
-    if (!hasUpdates && this.#compaction === undefined && !this.#isFailing) return false;
+    const hasWork = hasUpdates || this.#compaction !== undefined || this.isBehindStore;
+    if (!hasWork && !this.#isFailing) return false;
     if (this.#isFailing && !tryRetryLock(this.#ports.control, RetryLock.WRITER)) return false;
     try {
       this.#openSegment();
@@ -180,7 +199,10 @@ export class JournalWriter {
       // Before the new entries, which may end the ones rewritten here.
       const isCompacted = this.#draftCompaction();
       const rewritten = this.#draft.count;
-      // Likewise before the entries that may end them.
+      if (hasUpdates) this.#findTails();
+      // After the tails are fixed, so that the count includes every commit on which those entries depend.
+      this.#addStoreCommits();
+      // Before the entries that may end them.
       for (const entry of this.#inherited) this.#draft.add(entryMemory(entry.buffer), 0);
       if (hasUpdates) this.#collect();
       const ordinal = this.#ordinal;
@@ -231,11 +253,11 @@ export class JournalWriter {
 
   /** Writes the remaining entries, then a clean-stop entry. */
   stop(): void {
-    while (this.hasUpdates && this.pump());
+    while ((this.hasUpdates || this.isBehindStore) && this.pump());
     if (this.hasUpdates) Atomics.store(this.#ports.control, JOURNAL_UNSAVED, 1);
     if (this.#file !== undefined && !this.#isFailing) {
       this.#draft.clear();
-      this.#draft.addText(EntryKind.STOPPED, "");
+      this.#draft.addText(EntryKind.STOPPED, this.#live.isEmpty ? NOTHING_LIVE : "");
       try {
         this.#write();
       } catch (error) {
@@ -270,8 +292,8 @@ export class JournalWriter {
       finished.rewritten((this.#compaction as SegmentCompaction).lastOrdinal, ordinal);
   }
 
-  /** Adds to the draft everything that the threads had submitted at a single moment. */
-  #collect(): void {
+  /** Finds what the threads had submitted at a single moment. */
+  #findTails(): void {
     const { rings } = this.#ports;
     const tails = this.#tails;
     for (let i = 0; i < rings.length; i++) tails[i] = rings[i].tail;
@@ -284,6 +306,20 @@ export class JournalWriter {
         stable = false;
       }
     }
+  }
+
+  /** Adds the store's count of commits to the draft, unless the segment already has it. */
+  #addStoreCommits(): void {
+    const recorded = this.#bytes === SEGMENT_BYTES ? 0 : this.#storeCommits;
+    this.#draftedCommits = this.#ports.progress?.storeCommits ?? 0;
+    if (this.#draftedCommits !== recorded)
+      this.#draft.addText(EntryKind.STORED, String(this.#draftedCommits));
+  }
+
+  /** Adds the threads' entries to the draft, up to the tails that were found. */
+  #collect(): void {
+    const { rings } = this.#ports;
+    const tails = this.#tails;
     this.#addShapes();
     for (let pass = 0; pass < PASSES; pass++) {
       for (let i = 0; i < rings.length && (i === 0 || pass < PASSES - 1); i++) {
@@ -330,6 +366,11 @@ export class JournalWriter {
     this.#lastWritten = this.#number;
     this.#inherited = [];
     this.#bytes += batch.length;
+    const { extent, progress } = this.#ports;
+    const first = this.#segments[0]?.number ?? this.#number;
+    extent?.advance?.({ first, last: this.#number, bytes: this.#bytes });
+    if (progress !== undefined) progress.journalBatch = this.#sequence;
+    this.#storeCommits = this.#draftedCommits;
     this.#sequence++;
     this.#draft.visit((memory, word, place) => {
       this.#live.apply(memory, word, () => this.#ordinal + place);
@@ -423,7 +464,7 @@ export class JournalWriter {
     const { files } = this.#ports;
     const { number, bytes, rewritten } = this.#compaction as SegmentCompaction;
     // A record that still names this segment would stop the next start.
-    if (!this.#recordExtent(SEGMENT_BYTES, number + 1)) this.#ports.extent?.remove();
+    if (!this.#recordExtent(this.#bytes, number + 1)) this.#ports.extent?.remove();
     files.remove(segmentName(number));
     // Sync before the next deletion. If that one reached the disk first, entries that it ends would be live again.
     files.syncDirectory();

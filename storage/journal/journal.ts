@@ -6,6 +6,7 @@ import { diskError, unsavedError } from "../../actors/thread/journal-error.ts";
 import { journalBytes, journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
 import type { JournalPlan, MeshPlan } from "../../actors/thread/memory.ts";
 import { RetryLock, releaseRetryLock } from "../../actors/thread/retry-lock.ts";
+import type { StoreProgress } from "../../actors/thread/store-progress.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
@@ -16,6 +17,7 @@ import type { Journal, JournalRestored, JournalStatus } from "../../api/services
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
+import { endedEntry } from "../../mailbox/journal-entry.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import {
   Command,
@@ -46,6 +48,7 @@ import {
   checkJournalMesh,
   cutOfJournal,
   type JournalMesh,
+  namedSnapshotsOf,
   type RecoveredJournal,
   recoverJournal,
 } from "./journal-recovery.ts";
@@ -71,8 +74,9 @@ const WRITER_YOUNG_MIB = 6;
 const POLL_MS = 1;
 /** Time that the writer gets to finish at a stop, ms. */
 const STOP_MS = 10_000;
-/** The run numbers available to one journal before they overlap another's, and the number of journal ids. */
-const RUNS = 2 ** 16;
+/** The run numbers available to one journal before they overlap another's. */
+export const RUNS: number = 2 ** 16;
+/** The number of journal ids. */
 const JOURNALS = 2 ** 28;
 
 /** The mesh's settings that the journal depends on. */
@@ -103,6 +107,12 @@ export class MeshJournal implements Journal {
   readonly tail: JournalTail | undefined;
   /** The recovered state to resume from; undefined when there is none, and once the mesh has started. */
   cut: Cut | undefined;
+  readonly progress: StoreProgress;
+  /** The store's count of commits when the journal was read. */
+  readonly #recoveredCommits: number;
+  /** The journal has no `extent.json`, so the loss of its end would not have been noticed. */
+  readonly #isUnchecked: boolean;
+  #droppedRows: readonly number[] = [];
   #recovered: RecoveredJournal;
   readonly #dataDir: string;
   readonly #directory: string;
@@ -150,6 +160,9 @@ export class MeshJournal implements Journal {
       this.#recovered = recovered;
       const { mesh, live, read } = recovered;
       extent.check(read, mesh?.id);
+      this.#isUnchecked = read.segments.length > 0 && extent.read() === undefined;
+      this.progress = recovered.progress;
+      this.#recoveredCommits = recovered.progress.storeCommits;
       this.#mesh = meshOf(settings, options, recovered);
       if (mesh !== undefined && !live.isEmpty) checkJournalMesh(this.#directory, mesh, this.#mesh);
       if (!live.isEmpty && options.from !== undefined) throw notEmpty(this.#directory);
@@ -199,13 +212,35 @@ export class MeshJournal implements Journal {
     return new JournalTail(id.toString(36), files, this.#control, end, whileOpen);
   }
 
+  /** The recovered snapshots of named agents, by row. Call it before {@link begin}. */
+  namedSnapshots(): ReadonlyMap<number, Uint8Array> {
+    return namedSnapshotsOf(this.#recovered);
+  }
+
+  /** Starts without the recovered snapshots of these rows. Call it once, before {@link begin}. */
+  dropSnapshots(rows: readonly number[]): void {
+    const { states } = this.#recovered.live;
+    for (const row of rows) states.delete(row);
+    this.#droppedRows = rows;
+    // In place, because the start's options refer to the cut.
+    if (this.cut !== undefined)
+      Object.assign(this.cut, {
+        snapshots: this.cut.snapshots.filter(({ agent }) => states.has(agent)),
+      });
+  }
+
+  /** Has the writer record the store's commits soon, even if no entry follows them. */
+  recordStoreCommits(): void {
+    ringDoorbell(this.#control);
+  }
+
   /** Starts the writer. Resolves when the entries inherited from another mesh's cut are on disk. */
   async begin(plan: MeshPlan, log: Log, onIncident: (incident: Incident) => void): Promise<void> {
     const { memory } = plan;
     const { read, live } = this.#recovered;
     const inherited = this.#inherits
       ? [...inheritedEntries(plan), ...this.#inheritedLetters.flatMap(entriesOfLetter)]
-      : [];
+      : this.#droppedRows.map(endedEntry);
     this.#inheritedLetters = [];
     const { run, ...mesh } = this.#mesh;
     const task: JournalTask = {
@@ -216,6 +251,7 @@ export class MeshJournal implements Journal {
       segmentBytes: this.tail === undefined ? SEGMENT_BYTES : COPIED_SEGMENT_BYTES,
       control: memory.control,
       shapes: memory.shapes,
+      progress: this.progress.memory,
       mesh: { run, ...mesh },
       isCopied: this.tail !== undefined,
       start: {
@@ -224,6 +260,7 @@ export class MeshJournal implements Journal {
         sequence: read.sequence,
         ordinal: read.ordinal,
         live: live.map(({ ordinal }) => ordinal),
+        storeCommits: this.#recoveredCommits,
         inherited,
       },
     };
@@ -247,6 +284,11 @@ export class MeshJournal implements Journal {
     });
     if (this.cut !== undefined || this.#restored.tornBytes > 0)
       log.info({ ...this.#restored }, "recovered from the journal");
+    if (this.#isUnchecked)
+      log.warn(
+        { dataDir: this.#dataDir },
+        "extent.json is missing or damaged, so the journal was accepted as it is; it may have lost its end",
+      );
     if (inherited.length > 0) await this.#waitUntil(() => this.status().batches > 0);
   }
 

@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import type { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
 import { agentOf, isCall } from "../../api/named/call.ts";
@@ -6,18 +7,21 @@ import { createTopology, isNamedRow } from "../../coordination/topology/topology
 import {
   DEAD_BYTES,
   type DeadMark,
-  ENTRY_BYTES,
-  EntryKind,
+  endedEntry,
   entryMemory,
   writeDead,
-  writeEntry,
 } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { SEGMENT_BYTES } from "./journal.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_DIRECTORY, type JournalFolder, openJournalFiles } from "./journal-files.ts";
-import { messagesOf, type RecoveredJournal, recoverJournal } from "./journal-recovery.ts";
+import {
+  messagesOf,
+  namedSnapshotsOf,
+  type RecoveredJournal,
+  recoverJournal,
+} from "./journal-recovery.ts";
 import { JournalWriter } from "./journal-writer.ts";
 
 /** The id of a durable message that has not finished. */
@@ -28,33 +32,40 @@ export type WaitingCall = Pick<DeadMark, "origin" | "sequence">;
  * MESH_JOURNAL_CORRUPT or MESH_JOURNAL_DISK.
  */
 export class StoppedJournal {
+  readonly progress: StoreProgress;
+  #recordedCommits: number;
   readonly #dataDir: string;
   readonly #files: JournalFolder;
 
   constructor(dataDir: string) {
     this.#dataDir = dataDir;
     this.#files = openJournalFiles(join(dataDir, JOURNAL_DIRECTORY));
+    this.progress = this.#recover().progress;
+    this.#recordedCommits = this.progress.storeCommits;
   }
 
   /** The snapshots of named agents by row, and the number of dead letters. */
   read(): { readonly snapshots: ReadonlyMap<number, Uint8Array>; readonly deadLetters: number } {
-    const { mesh, live } = this.#recover();
-    const topology = mesh && createTopology(mesh.topology);
-    const named = [...live.states].filter(([row]) => topology && isNamedRow(topology, row));
+    const recovered = this.#recover();
     return {
-      snapshots: new Map(named.map(([row, { value }]) => [row, value as Uint8Array])),
-      deadLetters: [...live.letters.values()].reduce((sum, { size }) => sum + size, 0),
+      snapshots: namedSnapshotsOf(recovered),
+      deadLetters: [...recovered.live.letters.values()].reduce((sum, { size }) => sum + size, 0),
     };
+  }
+
+  /** The first part of {@link read}. */
+  namedSnapshots(): ReadonlyMap<number, Uint8Array> {
+    return namedSnapshotsOf(this.#recover());
   }
 
   /** Records that these rows have no snapshot any more. */
   dropSnapshots(rows: Iterable<number>): void {
-    const entries = Array.from(rows, (row) => {
-      const entry = entryMemory(new ArrayBuffer(ENTRY_BYTES));
-      writeEntry(entry.words, 0, ENTRY_BYTES, EntryKind.ENDED, row, 0);
-      return entry.bytes;
-    });
-    this.#write(entries, () => {});
+    this.#write(Array.from(rows, endedEntry), () => {});
+  }
+
+  /** Records the store's commits since the last write, if there are any. */
+  recordStoreCommits(): void {
+    if (this.progress.storeCommits !== this.#recordedCommits) this.#write([], () => {});
   }
 
   /** The calls that the next start would deliver, by the name of their agent. */
@@ -114,6 +125,7 @@ export class StoppedJournal {
         shapes: () => JSON.stringify(shapes),
         wake: () => {},
         extent: { write: (now) => extent.write(mesh.id, now), remove: () => extent.remove() },
+        progress: this.progress,
         segmentBytes: SEGMENT_BYTES,
       },
       {
@@ -122,9 +134,11 @@ export class StoppedJournal {
         sequence: read.sequence,
         ordinal: read.ordinal,
         live: live.map(({ ordinal }) => ordinal),
+        storeCommits: this.#recordedCommits,
         inherited,
       },
     );
+    this.#recordedCommits = this.progress.storeCommits;
     begin(writer);
     while (!writer.isFailing && writer.pump());
     const hasFailed = writer.isFailing;

@@ -351,8 +351,17 @@ test("every command has a test case here", () => {
   const names = COMMANDS.map(({ name }) => name);
   // This mesh has no kinds, so `find` and `runs` have a separate test.
   const separate = ["find", "runs"];
-  // These are tested in embedded-console, named-transfer and dashboard-named, on meshes with kinds.
-  const elsewhere = ["dashboard", "export", "import", "destroy", "compact", "browse"];
+  // These are tested in embedded-console, named-transfer, damage and dashboard-named, on meshes with kinds.
+  const elsewhere = [
+    "dashboard",
+    "export",
+    "import",
+    "destroy",
+    "compact",
+    "browse",
+    "check",
+    "salvage",
+  ];
   assert.sameMembers([...Object.keys(TOLD), ...separate, ...elsewhere], names);
 });
 
