@@ -43,6 +43,7 @@ export interface Status {
 }
 
 export interface Nodes {
+  readonly messaging?: "nats" | "postgres";
   readonly connected: boolean;
   readonly unhosted: number;
   readonly nodes: readonly {
