@@ -21,6 +21,8 @@ export interface Replication {
   confirm<T>(result: Promise<T>, timeoutMs: number, sinceMs?: number): Promise<T>;
   /** Whether `confirm` would pass at once for work that began at `sinceMs`. */
   isConfirmed(sinceMs: number): boolean;
+  /** Resolves when the node of `target` has this node's one-way calls so far, so that no later call overtakes them. */
+  whenDelivered(target: number): Promise<void> | undefined;
 }
 
 /** The dependencies of {@link MainCaller}. */
@@ -110,7 +112,11 @@ export class MainCaller implements Caller {
 
   readonly #tellAgent: SendOneWay = (target, call, options) => {
     const accepted = this.#sendOneWay(target, call, options);
-    return this.#parts.replication?.confirm(accepted, CALL_TIMEOUT_MS) ?? accepted;
+    const { replication } = this.#parts;
+    if (replication === undefined) return accepted;
+    return replication
+      .confirm(accepted, CALL_TIMEOUT_MS)
+      .then(() => replication.whenDelivered(target));
   };
 
   expedite(target: number, call: Call, priority: number | undefined): void {

@@ -41,8 +41,11 @@ export async function bootNode(given: MeshOptions, boot: Boot): Promise<Mesh> {
   const { mesh } = readNodeOptions(given.nodes as NodeOptions, true);
   const plan = settings.store as StorePlan;
   const found = await MeshDatabase.use(plan, mesh, async (database) => {
+    const noTables = await migrateIfAllowed(database);
+    if (noTables && readRemoteKinds(given).some(({ joinToken, mqtt }) => !joinToken && !mqtt))
+      throw noTables;
     // Registration reports missing tables, unless the mesh can use JetStream.
-    if ((await migrateIfAllowed(database)) !== undefined) return undefined;
+    if (noTables) return undefined;
     const options = await withSecrets(given, settings, database);
     const [row] = await database.query(SQL.mesh);
     const meshId = row?.shared_store === "postgres" ? (row.id as string) : undefined;

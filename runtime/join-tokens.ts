@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../api/actor/errors.ts";
 import type { RemoteKind } from "../api/named/devices.ts";
-import { makeFile } from "../platform/files/atomic-write.ts";
+import { makeFile, replaceFile } from "../platform/files/atomic-write.ts";
 import { decodeTextFile } from "../platform/files/text-file.ts";
 import type { RemoteKindPlan } from "./config/remote-kinds.ts";
 
@@ -26,10 +26,7 @@ export function withJoinTokens(
   return new Map(kinds.map((kind) => [kind.name, { ...kind, joinToken: tokenOf(kind) }]));
 }
 
-/**
- * Makes the generated tokens those of all nodes: the database gets a token that it lacks, and so does the data directory.
- * A file that differs stays, because devices may have joined this node with it.
- */
+/** Writes the tokens that all nodes share to the data directory. A database without one takes that of the directory. */
 export async function shareJoinTokens(
   kinds: readonly RemoteKindPlan[],
   dataDir: string,
@@ -42,7 +39,8 @@ export async function shareJoinTokens(
       `join-token-${name}`,
       existsSync(path) ? storedToken(path) : newToken(),
     );
-    if (!existsSync(path)) makeFile(path, Buffer.from(`${token}\n`));
+    if (!existsSync(path) || storedToken(path) !== token)
+      replaceFile(path, Buffer.from(`${token}\n`));
   }
 }
 

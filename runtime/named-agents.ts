@@ -76,6 +76,7 @@ export async function openNamed(
       const replication = nodes && {
         confirm: callConfirmer(nodes, systemClock, systemLater),
         isConfirmed: isConfirmed.bind(undefined, nodes),
+        whenDelivered: nodes.whenDelivered.bind(nodes),
       };
       const enrolments = devices?.directory;
       client = new NamedClient({

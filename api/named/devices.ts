@@ -8,7 +8,7 @@ import type { MqttOptions } from "./mqtt.ts";
 export interface RemoteKindOptions {
   /**
    * The secret with which a device enrols its key. By default the mesh makes one, which it keeps
-   * in the data directory if it has one; see {@link DeviceHub.kinds}.
+   * in the data directory if it has one, and with `nodes` in the `store`; see {@link DeviceHub.kinds}.
    */
   readonly joinToken?: string | undefined;
   /**

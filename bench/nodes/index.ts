@@ -6,7 +6,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { SharedStoreKind } from "../../api/mesh/node-api.ts";
 import { createMesh, type MeshOptions } from "../../index.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../../test/support/postgres-server.ts";
 import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
@@ -20,13 +19,17 @@ const KEYS = Array.from({ length: AGENTS }, (_, key) => String(key));
 
 type OptionsOf = (name: string, expected: number) => MeshOptions & { readonly kinds: string };
 
-/** Without `sharedStore`, the options are those of a single process with SQLite. */
+/** `sqlite` is a single process, `postgres` has no NATS, and `nats` and `jetstream` have both servers. */
+type Setup = "sqlite" | "postgres" | "nats" | "jetstream";
+
 async function withServers(
-  sharedStore: SharedStoreKind | undefined,
+  setup: Setup,
   run: (optionsOf: OptionsOf) => Promise<void>,
 ): Promise<void> {
-  await using nats = sharedStore && (await NatsServer.start());
-  const postgres = sharedStore && (await PostgresServer.start());
+  await using nats =
+    setup === "nats" || setup === "jetstream" ? await NatsServer.start() : undefined;
+  const postgres = setup === "sqlite" ? undefined : await PostgresServer.start();
+  const sharedStore = setup === "jetstream" ? setup : "postgres";
   const root = mkdtempSync(join(tmpdir(), "mesh-bench-"));
   try {
     await run((name, expected) => ({
@@ -34,12 +37,16 @@ async function withServers(
       dataDir: join(root, name),
       maxActive: MAX_ACTIVE,
       log: "silent",
-      ...(sharedStore &&
-        nats &&
-        postgres && {
-          store: { url: postgres.url(), password: OWNER_PASSWORD, node: name },
-          nodes: { join: nats.url, secret: "s".repeat(32), name, expected, sharedStore },
-        }),
+      ...(postgres && {
+        store: { url: postgres.url(), password: OWNER_PASSWORD, node: name },
+        nodes: {
+          ...(nats && { join: nats.url }),
+          secret: "s".repeat(32),
+          name,
+          expected,
+          sharedStore,
+        },
+      }),
     }));
   } finally {
     await postgres?.stop();
@@ -47,10 +54,26 @@ async function withServers(
   }
 }
 
-function calls(sharedStore?: SharedStoreKind): Contestant {
+/** Runs a node in another process, until it is disposed. */
+function forkNode(options: MeshOptions): { readonly started: Promise<unknown> } & AsyncDisposable {
+  const child = fork(moduleUrl("nodes/node-process"), [JSON.stringify(options)]);
+  const exited = once(child, "exit");
+  return {
+    started: once(child, "message"),
+    async [Symbol.asyncDispose]() {
+      child.kill("SIGKILL");
+      await exited;
+    },
+  };
+}
+
+/** All calls begin on the first node, so with two nodes half of them cross. */
+function calls(setup: Setup, nodes: 1 | 2 = 1): Contestant {
   return (measured) =>
-    withServers(sharedStore, async (optionsOf) => {
-      await using mesh = await createMesh(optionsOf("one", 1));
+    withServers(setup, async (optionsOf) => {
+      await using other = nodes === 2 ? forkNode(optionsOf("two", nodes)) : undefined;
+      await using mesh = await createMesh(optionsOf("one", nodes));
+      await other?.started;
       const times: number[] = [];
       for (let round = 0; round < 4; round++) {
         const fromMs = performance.now();
@@ -65,24 +88,19 @@ function calls(sharedStore?: SharedStoreKind): Contestant {
     });
 }
 
-function failover(sharedStore: SharedStoreKind): Contestant {
+function failover(setup: Setup): Contestant {
   return (measured) =>
-    withServers(sharedStore, async (optionsOf) => {
-      const other = fork(moduleUrl("nodes/node-process"), [JSON.stringify(optionsOf("two", 2))]);
-      try {
-        const started = once(other, "message");
-        await using mesh = await createMesh(optionsOf("one", 2));
-        await started;
-        const addToAll = (idempotencyKey: string): Promise<unknown[]> =>
-          Promise.all(KEYS.map((key) => mesh.get("counter", key, { idempotencyKey }).add(1)));
-        await addToAll("before");
-        const killedMs = performance.now();
-        other.kill("SIGKILL");
-        assert.deepEqual(new Set(await addToAll("after")), new Set([2]));
-        measured("time", performance.now() - killedMs);
-      } finally {
-        other.kill("SIGKILL");
-      }
+    withServers(setup, async (optionsOf) => {
+      await using other = forkNode(optionsOf("two", 2));
+      await using mesh = await createMesh(optionsOf("one", 2));
+      await other.started;
+      const addToAll = (idempotencyKey: string): Promise<unknown[]> =>
+        Promise.all(KEYS.map((key) => mesh.get("counter", key, { idempotencyKey }).add(1)));
+      await addToAll("before");
+      const killedMs = performance.now();
+      await other[Symbol.asyncDispose]();
+      assert.deepEqual(new Set(await addToAll("after")), new Set([2]));
+      measured("time", performance.now() - killedMs);
     });
 }
 
@@ -93,13 +111,21 @@ export const NODE_BENCHES: readonly Bench[] = [
     question: "How many durable calls a second does one node commit to PostgreSQL?",
     metrics: { perSecond: { unit: "1/s", better: "more" } },
     ours: calls("postgres"),
-    peers: { SQLite: calls() },
+    peers: { "with NATS": calls("nats"), SQLite: calls("sqlite") },
+  },
+  {
+    name: "nodes.pair",
+    question:
+      "How many durable calls a second do two nodes commit, with their messages on PostgreSQL?",
+    metrics: { perSecond: { unit: "1/s", better: "more" } },
+    ours: calls("postgres", 2),
+    peers: { "with NATS": calls("nats", 2) },
   },
   {
     name: "nodes.failover",
     question: "How long after a node's death do all agents answer again?",
     metrics: { time: { unit: "ms", better: "less" } },
     ours: failover("postgres"),
-    peers: { JetStream: failover("jetstream") },
+    peers: { "with NATS": failover("nats"), JetStream: failover("jetstream") },
   },
 ];

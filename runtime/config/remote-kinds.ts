@@ -40,7 +40,7 @@ export function hasKinds({ kinds, remoteKinds }: MeshOptions): boolean {
 }
 
 /** The remote kinds, ordered by name so that all nodes number them alike. Throws InvalidOptionError. */
-export function readRemoteKinds({ remoteKinds, nodes }: MeshOptions): RemoteKindPlan[] {
+export function readRemoteKinds({ remoteKinds }: MeshOptions): RemoteKindPlan[] {
   if (remoteKinds === undefined) return [];
   if (!isRecord(remoteKinds) || Object.keys(remoteKinds).length === 0) {
     const expected = "an object with at least one kind, such as { lamp: {} }";
@@ -48,7 +48,7 @@ export function readRemoteKinds({ remoteKinds, nodes }: MeshOptions): RemoteKind
   }
   return Object.keys(remoteKinds)
     .sort()
-    .map((name) => readKind(name, remoteKinds[name] ?? {}, nodes !== undefined));
+    .map((name) => readKind(name, remoteKinds[name] ?? {}));
 }
 
 /** What workers get of a remote kind. */
@@ -66,7 +66,7 @@ export function workerSettingsOf(kind: RemoteKindPlan): RemoteKindSettings {
   };
 }
 
-function readKind(name: string, options: RemoteKindOptions, hasNodes: boolean): RemoteKindPlan {
+function readKind(name: string, options: RemoteKindOptions): RemoteKindPlan {
   if (!isKindName(name))
     throw new InvalidOptionError(
       "remoteKinds",
@@ -88,8 +88,6 @@ function readKind(name: string, options: RemoteKindOptions, hasNodes: boolean): 
   if (twin !== undefined && typeof twin !== "string")
     throw new InvalidOptionError(`${at}.twin`, twin, "the name of a kind");
   if (mqtt !== undefined) checkMqttOptions(`${at}.mqtt`, mqtt);
-  else if (joinToken === undefined && hasNodes)
-    throw new InvalidOptionError(`${at}.joinToken`, joinToken, "the same token on every node");
   if (joinToken !== undefined && (typeof joinToken !== "string" || joinToken === ""))
     throw new InvalidOptionError(`${at}.joinToken`, typeof joinToken, "a string that is not empty");
   if (typeof idleMs !== "number" || !(idleMs >= MIN_IDLE_MS && idleMs <= MAX_IDLE_MS))

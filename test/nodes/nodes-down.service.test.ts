@@ -137,7 +137,7 @@ describe("added agents still exist, and removed agents do not", () => {
 describe("on another mesh's server", () => {
   const wider = { topology: { sectors: 4, clustersPerSector: 2, agentsPerCluster: 6 } };
 
-  test("a node of a different size is rejected while that mesh runs, and sees none of its data afterwards", async () => {
+  test("a node of a different size is rejected while that mesh runs or has states, unless it starts fresh", async () => {
     const alone = { nodes: { join: server.url, name: "a", leaseMs: 1_200 } };
     const [a] = await start("a", alone);
     await countAll(a, 2);
@@ -153,7 +153,11 @@ describe("on another mesh's server", () => {
     assert.match(String(await start("b", others).catch(String)), /got other classes of agents/);
     await stop([a]);
     const other = { ...wider, dataDir: join(folder, "other") };
-    const [next] = await start("a", { ...alone, ...other });
+    assert.match(
+      String(await start("a", { ...alone, ...other }).catch(String)),
+      /whose states or messages are in the shared store/,
+    );
+    const [next] = await start("a", { ...alone, ...other, fresh: true });
     assert.deepEqual(await countAll(next), [0, 0, 0, 0]);
   }, 60_000);
 

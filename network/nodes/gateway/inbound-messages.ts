@@ -29,6 +29,8 @@ interface ArrivalPorts {
   readonly owed: PendingAcks;
   /** Calls back once the server's copy of the journal has everything that is on this node's disk now. */
   readonly whenCopied: (then: () => void) => void;
+  /** Sends a node's acknowledgements without the usual delay. */
+  readonly sendAcks: (node: string) => void;
   /** Returns a message that is not for this node to its sender. */
   readonly back: (node: string, id: number) => void;
 }
@@ -103,7 +105,7 @@ export class InboundMessages {
   }
 
   #take(node: string, block: MessageBlock, word: number, offsetMs: number): void {
-    const { thread, map, lanes, durable, owed, back } = this.#ports;
+    const { thread, map, lanes, durable, back } = this.#ports;
     if (Frame.payload(block.words, word) > thread.plan.maxPayloadBytes) {
       this.#takeLong(node, block, word, offsetMs);
       return;
@@ -122,7 +124,7 @@ export class InboundMessages {
     const id = block.idAt(word);
     if (!isOurs || (name !== null && durable?.isFailing === true)) back(node, id);
     else if (name !== null && durable !== undefined)
-      this.#acceptDurable(durable, owed.add(node, id, false), block, word, offsetMs);
+      this.#acceptDurable(durable, node, block, word, offsetMs);
     else if (!lanes.isEmpty || !this.#place(node, block, word, offsetMs))
       this.#placeLater(node, block, word, offsetMs);
   }
@@ -147,13 +149,19 @@ export class InboundMessages {
 
   #acceptDurable(
     durable: InboundDurable,
-    number: number,
+    node: string,
     block: MessageBlock,
     word: number,
     offsetMs: number,
   ): void {
-    const { owed, whenCopied } = this.#ports;
-    durable.take(block, word, offsetMs, () => whenCopied(() => owed.finish(number)));
+    const { owed, whenCopied, sendAcks } = this.#ports;
+    const number = owed.add(node, block.idAt(word), false);
+    const acknowledge = (): void => {
+      owed.finish(number);
+      // A caller may be waiting; see `delivery-waits.ts`. The journal's batches already group these acknowledgements.
+      sendAcks(node);
+    };
+    durable.take(block, word, offsetMs, () => whenCopied(acknowledge));
   }
 
   /** Queues a message until its lane has room. The queue is bounded: senders limit their unacknowledged messages. */

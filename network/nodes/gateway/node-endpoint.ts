@@ -10,6 +10,7 @@ import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { sectorOf, type Topology } from "../../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { SharedStore } from "../../../named/stores/store.ts";
+import { withinMs } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { RunningJournal } from "../../../storage/journal/journal.ts";
 import type {
@@ -20,6 +21,7 @@ import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-r
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
 import { arrivalBarrier, type CollectWaiting } from "./arrival-barrier.ts";
+import { MAX_DELIVERY_WAIT_MS } from "./delivery-waits.ts";
 import { type CompareDiverged, divergences } from "./divergences.ts";
 import type { Gossip } from "./gossip.ts";
 import { NodeGateway, type NodeGatewayParts } from "./node-gateway.ts";
@@ -79,6 +81,7 @@ export class NodeEndpoint {
   readonly #offsets = new Map<string, number>();
   readonly topology: Topology;
   readonly operations: RelayedOperations;
+  readonly #later: Scheduler;
   readonly #thread: ThreadContext;
   readonly map: SectorMap;
   readonly rows: RemoteRows;
@@ -97,6 +100,7 @@ export class NodeEndpoint {
     const { plan, view } = thread;
     this.topology = view.topology;
     this.#thread = thread;
+    this.#later = ports.later;
     const map = new SectorMap(view, plan.threads);
     const rows = new RemoteRows(plan, view, map, ports.onPopulation);
     this.map = map;
@@ -171,6 +175,12 @@ export class NodeEndpoint {
     this.#now();
     await this.migration.takeOver(...args);
     this.operations.moved(sector);
+  }
+
+  /** Like {@link NodeGateway.whenDelivered} for the sector of a row, but resolves anyway after a while. */
+  whenDelivered(target: number): Promise<void> | undefined {
+    const delivered = this.gateway.whenDelivered(sectorOf(this.topology, target));
+    return delivered && withinMs(delivered, MAX_DELIVERY_WAIT_MS, this.#later);
   }
 
   /** Resolves when all journal writes so far are on disk; at once without a journal. */

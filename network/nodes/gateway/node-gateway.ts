@@ -20,6 +20,7 @@ import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journa
 import { MessageBlock } from "../transport/message-block.ts";
 import { NodeKind, type NodeMessage, nameOf, sizeOf } from "../transport/node-message.ts";
 import { AwaitingJournal } from "./awaiting-journal.ts";
+import { DeliveryWaits } from "./delivery-waits.ts";
 import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durable.ts";
 import { InboundMessages } from "./inbound-messages.ts";
 import { LaneQueue } from "./lane-queue.ts";
@@ -124,6 +125,7 @@ export class NodeGateway implements Gateway {
   /** By node: the other protocol messages to send, in order. */
   readonly #queued = new Map<string, NodeMessage[]>();
   readonly #pendingAcks: PendingAcks;
+  readonly #deliveries = new DeliveryWaits();
   readonly #lanes: LaneQueue;
   readonly inbound: InboundMessages;
   readonly departures: OutboundOverflow;
@@ -169,6 +171,7 @@ export class NodeGateway implements Gateway {
       durable,
       owed: this.#pendingAcks,
       whenCopied: (then) => this.#unwritten?.whenCopied(then),
+      sendAcks: ports.wanted,
       back: (node, id) => this.send(node, [NodeKind.BACK, [id]]),
     });
   }
@@ -208,7 +211,10 @@ export class NodeGateway implements Gateway {
     const held = this.#hold(slot, sector);
     held.name = name;
     held.isTaken = isTaken;
-    if (name !== null) this.#named.set(...name, held);
+    if (name !== null) {
+      this.#named.set(...name, held);
+      this.#deliveries.latestIds[sector] = held.id;
+    }
     held.row = this.#rows.rowOf(view.custody, slot + SLOT_FRAME);
     held.counted = this.#rows.count(held.row, Frame.length(words, slot + SLOT_FRAME), 1);
     const sender = Frame.source(words, slot + SLOT_FRAME);
@@ -359,6 +365,18 @@ export class NodeGateway implements Gateway {
     }
     // Not in the order of arrival: what was left in the mailboxes reaches main after the messages that came later.
     for (const { deliver } of waiting.sort((a, b) => a.createdMs - b.createdMs)) deliver();
+  }
+
+  /**
+   * Resolves when the sector's node has the durable messages that were sent to it so far. Undefined if there is nothing
+   * to wait for. The next node of a sector that has none collects them before it starts.
+   */
+  whenDelivered(sector: number): Promise<void> | undefined {
+    const id = this.#deliveries.latestIds[sector];
+    const { node } = this.#map.hostOf(sector);
+    if (id === undefined || node === undefined || this.#held.get(id) === undefined)
+      return undefined;
+    return this.#deliveries.wait(id, node, this.#thread.nowMs);
   }
 
   /** Returns a test of whether the messages that are now held for a sector have all been sent to its host. */
@@ -533,6 +551,7 @@ export class NodeGateway implements Gateway {
     this.#queued.delete(node);
     this.#pendingAcks.onNodeGone(node);
     this.#unsent.delete(node);
+    this.#deliveries.resetSilence(node);
     this.inbound.early.onNodeGone(node);
     for (const [, held] of [...this.#held]) {
       if (held.node !== node) continue;
@@ -549,6 +568,7 @@ export class NodeGateway implements Gateway {
 
   /** Handles DONE from another node. `runs` holds the first and last id of each range. */
   done(node: string, runs: readonly number[]): void {
+    this.#deliveries.resetSilence(node);
     for (let run = 0; run < runs.length; run += 2) {
       const last = Math.min(runs[run + 1], this.#held.next - 1);
       for (let id = runs[run]; id <= last; id++) {
@@ -565,6 +585,7 @@ export class NodeGateway implements Gateway {
    */
   onReturned(node: string, ids: readonly number[]): void {
     const { wheel, nowMs } = this.#thread;
+    this.#deliveries.resetSilence(node);
     const again = ids.filter((id) => this.#held.get(id)?.node === node);
     for (const id of again)
       Object.assign(this.#held.get(id) as Held, { isSentCall: false, isReturned: true });
@@ -627,7 +648,10 @@ export class NodeGateway implements Gateway {
   #forget(id: number, slot: number): void {
     const held = this.#held.take(id);
     if (held === undefined) return;
-    if (held.name !== null) this.#named.take(...held.name);
+    if (held.name !== null) {
+      this.#named.take(...held.name);
+      this.#deliveries.onEnded(id);
+    }
     const { words } = this.#thread.view.custody;
     if (held.counted) this.#rows.count(held.row, Frame.length(words, slot + SLOT_FRAME), -1);
     this.departures.ended(this.#held.size);
