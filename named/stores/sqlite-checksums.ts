@@ -2,7 +2,9 @@
 import { crc32 } from "node:zlib";
 import type { StoredAgent } from "./store.ts";
 
-const numbers = new DataView(new ArrayBuffer(16));
+// On Node 24, optimized calls of `crc32` reject a DataView, so it gets the bytes.
+const numberBytes = new Uint8Array(16);
+const numbers = new DataView(numberBytes.buffer);
 
 /** Covers what a query or a save reads of an agent without reading its record. */
 export function headChecksum(name: Uint8Array, revision: number, fields?: string): number {
@@ -36,7 +38,7 @@ function ofNumbers(first: number, second: number, sum: number): number {
   numbers.setFloat64(0, first, true);
   // Adding 0 turns −0 into 0, as SQLite does.
   numbers.setFloat64(8, second + 0, true);
-  return crc32(numbers, sum >>> 0);
+  return crc32(numberBytes, sum >>> 0);
 }
 
 function add(part: Uint8Array | string | undefined, sum: number): number {

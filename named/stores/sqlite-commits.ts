@@ -28,7 +28,14 @@ export function readCommits(path: string, expected: number): StoreCommits {
     };
   if (pages.count === 0 && expected !== 0) return { commits: 0, loss: "it is missing or empty" };
   const commits = countIn(pages.page(1));
-  if (missingCommits(commits, expected) === 0) return { commits, loss: undefined };
+  // A checkpoint writes the header first, so after a crash in one, the file may be shorter than its header says.
+  const mayBeInCheckpoint =
+    firstInLog !== undefined && missingCommits(countIn(inFile), countIn(firstInLog)) === 0;
+  if (missingCommits(commits, expected) === 0)
+    return {
+      commits,
+      loss: !mayBeInCheckpoint && pages.lacksEnd() ? "it has lost its end" : undefined,
+    };
   const loss =
     `it ends at commit ${commits >>> 0}, and the journal has seen commit ${expected >>> 0}, so it or its ` +
     "write-ahead log is damaged, missing or an older copy";

@@ -55,6 +55,18 @@ export class SqlitePages implements Disposable {
     };
   }
 
+  /** Whether the main file is shorter than its header says, and the log does not have the missing pages. */
+  lacksEnd(): boolean {
+    const { inFile } = this.earlierHeaders();
+    const last = Math.min(
+      inFile.readUInt32BE(HeaderAt.PAGES),
+      this.page(1).readUInt32BE(HeaderAt.PAGES),
+    );
+    for (let page = Math.floor(sizeOf(this.#file) / SQLITE_PAGE_BYTES) + 1; page <= last; page++)
+      if (!this.#logged.has(page)) return true;
+    return false;
+  }
+
   #readLog(): void {
     const header = read(this.#log, 0, LogAt.END);
     const isLittleEndian = (header[3] & 1) === 0;

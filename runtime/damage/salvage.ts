@@ -100,7 +100,8 @@ async function salvageStore(
     return use(store).finally(() => store.close());
   };
   const groups = journal.snapshotsAfter(isCurrent ? storeCommits : header.commits);
-  const stale = await withStore((store) => saveSnapshots(store, groups));
+  const hasSnapshots = groups.some((group) => group.length > 0);
+  const stale = hasSnapshots ? await withStore((store) => saveSnapshots(store, groups)) : [];
   const { agents, damaged: lost } = await contentsOfCopy(target);
   if (lost.length > 0) await withStore((store) => deleteDamaged(store, lost));
   const leftOut = lost.filter(

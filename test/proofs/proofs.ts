@@ -7,6 +7,7 @@ import { randomOf } from "../support/mesh.ts";
 import { nodeStorm } from "../support/node-storm.ts";
 import { FAULTS, partitionBank } from "../support/partitioned-bank.ts";
 import { containers } from "./container-proof.ts";
+import { damagedFiles } from "./damage-proof.ts";
 import { gracefulStops, rollingDeploys } from "./deploy-proofs.ts";
 import { killDurable } from "./durable-kills.ts";
 import { conflictLog, durableSubjects, hastyLog } from "./durable-subjects.ts";
@@ -472,6 +473,7 @@ export const proofs: readonly Proof[] = [
   powerCuts,
   processKills,
   durableKills,
+  damagedFiles,
   nodeKills,
   serverKills,
   partitions,

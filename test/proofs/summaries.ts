@@ -39,6 +39,11 @@ export const SUMMARIES: Readonly<Record<string, Summary>> = {
     counted: ["kills", "messages"],
     held: "none lost, reordered or applied twice",
   },
+  "damaged-files": {
+    done: "flipped bits, zeroed pages, lost tails, missing and older files in a data directory, after stops and kills",
+    counted: ["damages"],
+    held: "no call gave a wrong value; `check` found each incomplete `find`; `salvage` recovered every untouched agent",
+  },
   "node-kills": {
     done: "`kill -9` of a node under durable load, also with its disk",
     counted: ["kills", "messages"],
