@@ -321,7 +321,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
   }
 
   async function takeOver(leaseId: number, epoch: number, holds: () => boolean): Promise<void> {
-    const collected = endpoint.collectWaiting(
+    const collected = endpoint.barriers.beforeArrival(
       leaseId,
       epoch,
       peers.all.map(({ key }) => key),
@@ -482,8 +482,14 @@ export function membership(ports: MembershipPorts): JoinedNode {
           endpoint.gateway.held === 0 &&
           endpoint.gateway.unfinishedInbound === 0 &&
           !peers.isSending
-        )
+        ) {
+          await endpoint.barriers.beforeLeaving(
+            ownKey(),
+            peers.all.map(({ key }) => key),
+            Math.max(0, endMs - clock.nowMs()),
+          );
           return;
+        }
         // All nodes are stopping, so none can take the sectors. What is unfinished stays in each node's journal.
         if (moves.size === 0 && !leases.hasSuccessor) {
           expectsHandover = false;

@@ -20,10 +20,10 @@ import type {
 import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
-import { arrivalBarrier, type CollectWaiting } from "./arrival-barrier.ts";
 import { MAX_DELIVERY_WAIT_MS } from "./delivery-waits.ts";
 import { type CompareDiverged, divergences } from "./divergences.ts";
 import type { Gossip } from "./gossip.ts";
+import { type MoveBarriers, moveBarriers } from "./move-barriers.ts";
 import { NodeGateway, type NodeGatewayParts } from "./node-gateway.ts";
 import { RelayedOperations } from "./relayed-operations.ts";
 import { RemoteRows, readRows, type SectorRows } from "./remote-rows.ts";
@@ -76,7 +76,7 @@ export class NodeEndpoint {
   /** Number of sectors that this node has lost, but whose agents still run here. */
   losing = 0;
   readonly rpc: NodeRpc;
-  readonly collectWaiting: CollectWaiting;
+  readonly barriers: MoveBarriers;
   /** Each other node's clock minus ours, in ms, by the key of that node's link. */
   readonly #offsets = new Map<string, number>();
   readonly topology: Topology;
@@ -122,7 +122,7 @@ export class NodeEndpoint {
     this.gateway = gateway;
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
     this.rpc = new NodeRpc({ later: ports.later, send });
-    this.collectWaiting = arrivalBarrier(this.rpc, gateway, map, ports.later);
+    this.barriers = moveBarriers(this.rpc, gateway, map, ports.later);
     this.operations = new RelayedOperations(thread, gathers, gateway, map, {
       journal: () => hooks.journal,
       losses: () => this.losses,

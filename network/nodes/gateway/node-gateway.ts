@@ -482,6 +482,12 @@ export class NodeGateway implements Gateway {
     return this.#pendingAcks.numbersOf(node, ids);
   }
 
+  /** Whether a held message waits for this node to answer, finish or return it. */
+  awaits(node: string): boolean {
+    for (const [, held] of this.#held) if (held.node === node && !held.isReturned) return true;
+    return false;
+  }
+
   /** Whether there is anything to send to a node. */
   has(node: string): boolean {
     const waiting = (this.#queued.get(node)?.length ?? 0) + (this.#unsent.get(node)?.length ?? 0);

@@ -79,6 +79,11 @@ export class SectorMap {
     return this.#hosts.find(({ node }) => node !== undefined)?.node;
   }
 
+  /** Whether another node runs any sector. */
+  isHost(node: string): boolean {
+    return this.#hosts.some((host) => host.node === node);
+  }
+
   setHost(sector: number, host: SectorHost): void {
     this.#hosts[sector] = host;
   }
