@@ -12,6 +12,7 @@ import { gracefulStops, rollingDeploys } from "./deploy-proofs.ts";
 import { killDurable } from "./durable-kills.ts";
 import { conflictLog, durableSubjects, hastyLog } from "./durable-subjects.ts";
 import { Explorer } from "./explorer.ts";
+import { hosting } from "./hosting-proof.ts";
 import { type Explored, explored } from "./interleavings.ts";
 import { killNodes } from "./node-kills.ts";
 import { PLAYBOOKS, play, watchDays } from "./operator-trials.ts";
@@ -446,25 +447,27 @@ const partitions: Proof = {
   name: "partitions",
   question:
     "With PostgreSQL, does each acknowledged call take effect once, is nothing stale or undone seen, and is each backup whole?",
-  run: async ({ full, seed, tell }) => {
-    const rounds = full ? [0, 1, 2] : [0];
-    const plan = rounds.flatMap((round) =>
-      FAULTS.map((fault, i) => [fault, (seed + round + i) % 3]),
-    );
-    const found = await partitionBank(plan, tell, randomOf(seed));
-    const { transfers, reads, calls, events, backups, backMs, violation } = found;
-    return [
-      {
-        fault: `${plan.length} faults on three nodes: partitions from NATS, PostgreSQL and both, in one or both directions; kills, pauses, database restarts`,
-        count: `${count(transfers, "acknowledged transfers")}, ${count(reads, "reads")}, ${count(calls, "calls of clients")}, ${count(events, "events")}, ${count(backups, "backups restored")}`,
-        outcome:
-          violation ??
-          `0 lost, 0 twice, 0 stale, 0 undone; with a node cut off, all agents answered within ${(backMs / 1000).toFixed(1)} s`,
-        holds: violation === undefined && backups > 0 && backMs <= 15_000,
-      },
-    ];
-  },
+  run: async (trial) => [await partitionsRow(trial, true), await partitionsRow(trial, false)],
 };
+
+async function partitionsRow({ full, seed, tell }: Trial, hasNats: boolean): Promise<Row> {
+  const rounds = full ? [0, 1, 2] : [0];
+  const faults = FAULTS.filter((fault) => hasNats || !fault.includes("nats"));
+  const plan = rounds.flatMap((round) => faults.map((fault, i) => [fault, (seed + round + i) % 3]));
+  const found = await partitionBank(plan, tell, randomOf(seed), hasNats);
+  const { transfers, reads, calls, events, backups, backMs, violation } = found;
+  const where = hasNats
+    ? "three nodes: partitions from NATS, PostgreSQL and both"
+    : "three nodes without NATS: partitions from PostgreSQL";
+  return {
+    fault: `${plan.length} faults on ${where}, in one or both directions; kills, pauses, database restarts`,
+    count: `${count(transfers, "acknowledged transfers")}, ${count(reads, "reads")}, ${count(calls, "calls of clients")}, ${count(events, "events")}, ${count(backups, "backups restored")}`,
+    outcome:
+      violation ??
+      `0 lost, 0 twice, 0 stale, 0 undone; with a node cut off, all agents answered within ${(backMs / 1000).toFixed(1)} s`,
+    holds: violation === undefined && backups > 0 && backMs <= 15_000,
+  };
+}
 
 export const proofs: readonly Proof[] = [
   ordinaryDay,
@@ -480,6 +483,7 @@ export const proofs: readonly Proof[] = [
   workflows,
   gracefulStops,
   rollingDeploys,
+  hosting,
   releaseUpgrade,
   revocations,
   nodeStorms,

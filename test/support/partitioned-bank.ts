@@ -30,7 +30,12 @@ export const FAULTS = [
  * Applies each `[fault, node]` in turn under load, with a backup at a random moment of it, and checks the history that
  * this process has recorded. `backMs` is the longest time until all agents answered while a node lacked a server.
  */
-export async function partitionBank(plan, tell = (_line) => {}, random = Math.random) {
+export async function partitionBank(
+  plan,
+  tell = (_line) => {},
+  random = Math.random,
+  hasNats = true,
+) {
   const cleanUps = [];
   const bank = new Bank((end) => cleanUps.push(end));
   const history = { reads: 0, stale: [], highest: Array(COUNTERS).fill(0), isOver: false };
@@ -42,6 +47,7 @@ export async function partitionBank(plan, tell = (_line) => {}, random = Math.ra
   try {
     const ports = { a: await freePort(), b: await freePort(), c: await freePort() };
     const { nodes, postgres } = await startNodes(cleanUps, async (options) => {
+      if (!hasNats) options.nodes.join = undefined;
       const process = await bank.start({ ...options, clientPort: ports[options.nodes.name] });
       await process.transfer();
       return process;

@@ -89,7 +89,15 @@ export class Shop {
         store: { url, password: OWNER_PASSWORD, node: name },
         // Longer than the defaults, so that a busy machine adds no crash to the scenario.
         watchdogMs: 60_000,
-        nodes: { join: nats.url, secret: "s".repeat(32), name, expected: 3, leaseMs: 6000 },
+        nodes: {
+          join: nats.url,
+          secret: "s".repeat(32),
+          name,
+          expected: 3,
+          leaseMs: 6000,
+          upgradeDelayMs: 0,
+          ...meshOptions.nodes,
+        },
       };
       node.start = async (version) => {
         node.process = await processes.start({ ...options, version }, PROGRAM);
