@@ -10,7 +10,7 @@ import { readWrites } from "./row-writes.ts";
 import { dumpSteps } from "./sqlite-dump.ts";
 import { isStructural, StructureError } from "./sqlite-errors.ts";
 import { SqliteReader } from "./sqlite-reader.ts";
-import { FORMAT, KEY_OF, readFormat } from "./sqlite-schema.ts";
+import { FORMAT, KEY_OF, NO_CHECKSUM, readFormat } from "./sqlite-schema.ts";
 import { RESERVED_PREFIX, type StoredAgent } from "./store.ts";
 
 /** An agent that has lost data. */
@@ -105,7 +105,7 @@ function assertFindable(file: SqliteReader, { name, fields }: StoredAgent): void
 function countUnchecked({ sql }: SqliteReader): number {
   return Object.keys(KEY_OF)
     .map((table) =>
-      Number(sql(`SELECT count(*) AS n FROM ${table} WHERE checksum IS NULL`).get()?.n),
+      Number(sql(`SELECT count(*) AS n FROM ${table} WHERE checksum = ${NO_CHECKSUM}`).get()?.n),
     )
     .reduce((sum, count) => sum + count);
 }

@@ -10,6 +10,9 @@ export const FORMAT_WITH_TABLES = 2;
 /** `PRAGMA auto_vacuum` of a file that can shrink without being rewritten. */
 export const INCREMENTAL = 2;
 
+/** The checksum of rows from an earlier format. It is not NULL, because SQLite reads some damaged rows as NULLs. */
+export const NO_CHECKSUM: number = 2 ** 32;
+
 /** By table with checksums: the condition that selects one of its keys. */
 export const KEY_OF = {
   agents: "name = ?",
@@ -60,11 +63,11 @@ const TABLES_SCHEMA = `
  * No checksum can show that a row is missing. So each table has a second index of its keys, in other pages, and a key
  * is absent only if both indexes lack it. `meta` has one row: see `actors/thread/store-progress.ts` for its counts.
  */
-const CHECKSUMS_SCHEMA = `
-  ALTER TABLE agents ADD COLUMN head_checksum INTEGER;
-  ALTER TABLE agents ADD COLUMN checksum INTEGER;
-  ALTER TABLE bodies ADD COLUMN checksum INTEGER;
-  ALTER TABLE table_rows ADD COLUMN checksum INTEGER;
+const CHECKSUMS_SCHEMA = (forEarlierRows: number | null): string => `
+  ALTER TABLE agents ADD COLUMN head_checksum INTEGER DEFAULT ${forEarlierRows};
+  ALTER TABLE agents ADD COLUMN checksum INTEGER DEFAULT ${forEarlierRows};
+  ALTER TABLE bodies ADD COLUMN checksum INTEGER DEFAULT ${forEarlierRows};
+  ALTER TABLE table_rows ADD COLUMN checksum INTEGER DEFAULT ${forEarlierRows};
   CREATE INDEX agents_keys ON agents (name);
   CREATE INDEX bodies_keys ON bodies (name, revision);
   CREATE INDEX table_rows_keys ON table_rows (name, key);
@@ -73,7 +76,8 @@ const CHECKSUMS_SCHEMA = `
 
 /** Brings a file of an earlier format, or an empty one (0), to {@link FORMAT}. Call it in a transaction. */
 export function migrate(db: SqliteDatabase, format: number): void {
-  for (const step of [SCHEMA, TABLES_SCHEMA, CHECKSUMS_SCHEMA].slice(format)) db.exec(step);
+  const checksums = CHECKSUMS_SCHEMA(format === 0 ? null : NO_CHECKSUM);
+  for (const step of [SCHEMA, TABLES_SCHEMA, checksums].slice(format)) db.exec(step);
   db.exec(`INSERT INTO meta VALUES (0, 0, ${schemaChecksum(db)}); PRAGMA user_version = ${FORMAT}`);
 }
 
@@ -129,14 +133,17 @@ const COLUMNS = {
 } as const;
 
 /**
- * Columns for a SELECT; NULL for those that the format lacks. Each is cast, because one flipped bit turns a blob into
- * a text, and libsql aborts the process when it reads a text that is not UTF-8.
+ * Columns for a SELECT; NULL for those that the format lacks, and for {@link NO_CHECKSUM}. Each is cast, because one
+ * flipped bit turns a blob into a text, and libsql aborts the process when it reads a text that is not UTF-8.
  */
 export function columns(format: number, ...names: (keyof typeof COLUMNS)[]): string {
   return names
     .map((name) => {
       const [type, since] = COLUMNS[name];
-      return `CAST(${format < since ? "NULL" : name} AS ${type}) AS ${name}`;
+      const value = name.endsWith("checksum")
+        ? `nullif(coalesce(${name}, 0), ${NO_CHECKSUM})`
+        : name;
+      return `CAST(${format < since ? "NULL" : value} AS ${type}) AS ${name}`;
     })
     .join(", ");
 }

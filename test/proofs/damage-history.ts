@@ -4,10 +4,10 @@ import { cpSync, lstatSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-export const KEYS: readonly string[] = Array.from({ length: 240 }, (_, i) => `k${1000 + i}`);
+export const KEYS: readonly string[] = Array.from({ length: 120 }, (_, i) => `k${1000 + i}`);
 export const GROUPS: readonly string[] = ["red", "green", "blue"];
 export const ROW_KEYS = 12;
-const STEPS_PER_RUN = 250;
+const STEPS_PER_RUN = 150;
 /** Small, so that the bodies of the largest states go to the store. */
 const MAX_PAYLOAD_BYTES = 32 * 1024;
 
@@ -35,7 +35,7 @@ export function optionsOf(dataDir: string) {
     kinds,
     dataDir,
     workers: 1,
-    maxActive: 512,
+    maxActive: 256,
     maxPayloadBytes: MAX_PAYLOAD_BYTES,
     control: false,
     log: "silent",

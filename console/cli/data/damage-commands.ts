@@ -15,6 +15,7 @@ import {
   meshCommand,
 } from "../../command/command.ts";
 import { dataFolder } from "../../command/front-end.ts";
+import { directoryOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { ConsoleError, NoMeshError } from "../../terminal/exit.ts";
 import { formatCount, present } from "../../terminal/format.ts";
@@ -52,7 +53,7 @@ export const checkCommand: MeshCommand = meshCommand({
       ? `, ${formatCount(agents, "stored agent")} and ${formatCount(rows, "row")}`
       : "";
     return present([
-      `${hasDamage(report) ? style.red("Found damage") : style.green("No damage")} in the journal${stored}`,
+      `Checked the journal${stored}: ${hasDamage(report) ? style.red("found damage") : style.green("no damage")}`,
       ...[...problems, ...damaged.map(lossOf)].map((line) => `  ${escapeControls(line)}`),
       unchecked > 0 &&
         style.yellow(
@@ -77,11 +78,12 @@ export const salvageCommand: FrontEndCommand = frontEndCommand({
       value: "dir",
       help: "a new or empty directory, best on another disk",
     },
+    data: directoryOption("the damaged data directory (default: MESH_DATA, or .mesh-30k here)"),
   },
   examples: ["salvage --to /mnt/new/data"],
   changes: () => true,
   async run(frontEnd, args): Promise<SalvageReport & { readonly to: string }> {
-    const dataDir = dataFolder(frontEnd, frontEnd.data);
+    const dataDir = dataFolder(frontEnd, args.data ?? frontEnd.data);
     const to = resolve(frontEnd.cwd, args.to);
     assertUsed(dataDir);
     if ((to + sep).startsWith(dataDir + sep))
@@ -91,7 +93,7 @@ export const salvageCommand: FrontEndCommand = frontEndCommand({
       );
     const { salvage } = await import("../../../runtime/damage/salvage.ts");
     let report!: SalvageReport;
-    await checkTarget(to);
+    await checkTarget(to, { command: "salvage", flag: "--to" });
     await fillDirectory(to, {
       last: "journal",
       async write(part) {

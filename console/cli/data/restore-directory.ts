@@ -35,14 +35,21 @@ export interface Filling {
   readonly beforeEnd?: ((cleanUp: () => void) => Disposable) | undefined;
 }
 
+/** For errors: the command that fills a directory, and its flag that names the directory. */
+export interface TargetUse {
+  readonly command: string;
+  readonly flag: string;
+}
+
 /** Rejects with CONSOLE_DATA_USED unless `data` is absent or empty, and can be written. */
-export async function checkTarget(data: string): Promise<void> {
-  await checkUnused(data);
+export async function checkTarget(data: string, use?: TargetUse): Promise<void> {
+  await checkUnused(data, use);
   let nearest = data;
   while (lstatSync(nearest, { throwIfNoEntry: false }) === undefined) nearest = dirname(nearest);
-  if (!existsSync(nearest)) throw unusable(data, `leads nowhere (${nearest} is a broken link)`);
+  if (!existsSync(nearest))
+    throw unusable(data, `leads nowhere (${nearest} is a broken link)`, use);
   await access(nearest, constants.W_OK).catch((error: unknown) => {
-    throw unusable(data, `cannot be written (${errorMessageOf(error)})`);
+    throw unusable(data, `cannot be written (${errorMessageOf(error)})`, use);
   });
 }
 
@@ -103,18 +110,22 @@ async function createByRename(data: string, { write, beforeEnd }: Filling): Prom
   }
 }
 
-async function checkUnused(data: string): Promise<void> {
+async function checkUnused(data: string, use?: TargetUse): Promise<void> {
   const names = await readdir(data).catch((error: NodeJS.ErrnoException): string[] => {
     if (error.code === "ENOENT") return [];
-    throw unusable(data, `cannot be listed (${errorMessageOf(error)})`);
+    throw unusable(data, `cannot be listed (${errorMessageOf(error)})`, use);
   });
   const first = names.find((name) => !IGNORED.has(name));
   if (first === undefined) return;
   const unfinished = names.includes(RESTORE_PART) ? ", and a restore there has not finished" : "";
-  throw unusable(data, `is in use (it has ${first}${unfinished})`);
+  throw unusable(data, `is in use (it has ${first}${unfinished})`, use);
 }
 
-function unusable(data: string, problem: string): ConsoleError {
-  const message = `restore: ${data} ${problem}: expected an empty or a new directory (--data)`;
+function unusable(
+  data: string,
+  problem: string,
+  { command, flag }: TargetUse = { command: "restore", flag: "--data" },
+): ConsoleError {
+  const message = `${command}: ${data} ${problem}: expected an empty or a new directory (${flag})`;
   return new ConsoleError("CONSOLE_DATA_USED", message);
 }

@@ -1,0 +1,177 @@
+import { execFileSync } from "node:child_process";
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { gunzipSync } from "node:zlib";
+import { expect, onTestFinished, test } from "vitest";
+import { damagedIn } from "../../named/stores/cut-counts.ts";
+import { optionsOf } from "../proofs/damage-history.ts";
+import { damageRounds } from "../proofs/damage-proof.ts";
+import { createMesh, until } from "../support/mesh.ts";
+import { temporaryDirectory } from "../support/named.ts";
+import { Program } from "../support/program.ts";
+
+const SEED = Number(process.env.SEED ?? 1);
+const STORE = "journal/agents.sqlite";
+const fixture = (name: string) => fileURLToPath(new URL(`../fixtures/${name}`, import.meta.url));
+const damagedError = (key: string) => ({
+  code: "MESH_AGENT_DAMAGED",
+  message: expect.stringContaining(`ledger:${key}`),
+});
+
+async function start(dataDir: string, options = {}) {
+  const mesh = await createMesh({ ...optionsOf(dataDir), maxActive: 512, ...options });
+  onTestFinished(() => mesh.stop());
+  return mesh;
+}
+
+async function command(dataDir: string, ...words: string[]) {
+  const { code, out, talk } = await new Program(
+    join(dataDir, ".."),
+    [...words, "--data", dataDir, "--json"],
+    "nothing",
+  ).ended;
+  return { code, talk, ...JSON.parse(out || "{}") };
+}
+
+/**
+ * The store has `ada`, `bob` with 30 rows, and the large state of `cy`, to which the journal has a patch. Only the
+ * store's log has `dan`, and only the journal has `eve`.
+ */
+function killedDirectory(): string {
+  const dataDir = join(temporaryDirectory(), "data");
+  mkdirSync(join(dataDir, "journal"), { recursive: true });
+  for (const name of readdirSync(fixture("checksums"), { recursive: true }) as string[])
+    if (name.endsWith(".gz"))
+      writeFileSync(
+        join(dataDir, name.slice(0, -3)),
+        gunzipSync(readFileSync(fixture(`checksums/${name}`))),
+      );
+  return dataDir;
+}
+
+/** Changes the store wherever it has one of these texts. `check` first moves the log into the store. */
+async function damageAt(dataDir: string, changes: Record<string, "flip" | "zero">): Promise<void> {
+  expect(await command(dataDir, "check")).toMatchObject({
+    code: 0,
+    agents: 4,
+    rows: 30,
+    unchecked: 0,
+  });
+  const bytes = readFileSync(join(dataDir, STORE));
+  for (const [text, change] of Object.entries(changes))
+    for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text))
+      if (change === "flip") bytes[at] ^= 8;
+      else bytes.fill(0, at & ~4095, (at | 4095) + 1);
+  writeFileSync(join(dataDir, STORE), bytes);
+}
+
+test("damage stays with the agents that it hit, until they are destroyed", async () => {
+  const dataDir = killedDirectory();
+  await damageAt(dataDir, { "1000 euros": "flip", "row-15-": "zero", "large-state": "flip" });
+  const names = ["ledger:ada", "ledger:bob", "ledger:cy"];
+  const damaged = names.map((name) => ({ name, lostState: name !== "ledger:bob" }));
+  expect(await command(dataDir, "check")).toMatchObject({ code: 1, damaged });
+  const salvaged = join(dataDir, "../salvaged");
+  expect(await command(dataDir, "salvage", "--to", salvaged)).toMatchObject({
+    code: 0,
+    agents: 3,
+    lost: damaged,
+    anyMayBeStale: false,
+  });
+  expect(await command(salvaged, "check")).toMatchObject({ code: 0, agents: 3 });
+
+  const mesh = await start(dataDir, { control: true });
+  expect(await command(dataDir, "check")).toMatchObject({ code: 1, damaged });
+  expect(readdirSync(join(dataDir, "journal/damaged"))).toHaveLength(1);
+  for (const key of ["ada", "cy"])
+    await expect(mesh.get("ledger", key).change({})).rejects.toMatchObject(damagedError(key));
+  await expect(mesh.get("ledger", "bob").line(15)).rejects.toMatchObject(damagedError("bob"));
+  expect(await mesh.get("ledger", "bob").line(0)).toMatch(/^row-0-/);
+  await mesh.get("ledger", "ada", { oneWay: true }).change({});
+  await until("the call is a dead letter", () => mesh.deadLetters.list().length === 1);
+
+  let progress: unknown;
+  for await (const _ of mesh.named.export("ledger", { onProgress: (now) => (progress = now) }));
+  expect(progress).toMatchObject({ agents: 2, damaged: names });
+  const { cut } = await mesh.liveCut();
+  expect(await damagedIn(cut.stored)).toEqual(names);
+  const restored = await start(join(dataDir, "../restored"), { from: cut });
+  await expect(restored.get("ledger", "ada").view()).rejects.toMatchObject(damagedError("ada"));
+
+  for (const name of names) expect(await mesh.named.destroy(name)).toBe(1);
+  expect(await mesh.get("ledger", "ada").change({})).toBe(1);
+  await mesh.stop();
+  expect(await command(dataDir, "check")).toMatchObject({ code: 0, agents: 3, rows: 0 });
+
+  // Dead letters are in the journal, like waiting calls and the states of fixed agents.
+  await restored.stop();
+  await command(join(dataDir, "../restored"), "salvage", "--to", `${salvaged}-2`);
+  expect((await start(`${salvaged}-2`)).deadLetters.list()).toHaveLength(1);
+});
+
+test("a store with a damaged log is refused unchanged, and salvage takes its lost writes from the journal", async () => {
+  const dataDir = killedDirectory();
+  const log = readFileSync(join(dataDir, `${STORE}-wal`));
+  log[2000] ^= 1;
+  writeFileSync(join(dataDir, `${STORE}-wal`), log);
+  await expect(start(dataDir)).rejects.toThrow(/has seen commit .*salvage/);
+  const to = join(dataDir, "../salvaged");
+  expect(await command(dataDir, "salvage", "--to", to)).toMatchObject({
+    agents: 5,
+    anyMayBeStale: true,
+  });
+  expect(log.equals(readFileSync(join(dataDir, `${STORE}-wal`)))).toBe(true);
+  const mesh = await start(to);
+  const found = [];
+  for await (const { key } of mesh.find("ledger", { group: "red" })) found.push(key);
+  expect(found).toEqual(["cy", "dan", "eve"]);
+});
+
+test("a journal that is behind the store is refused; once that is accepted, new calls last", async () => {
+  const dataDir = killedDirectory();
+  const olderExtent = readFileSync(join(dataDir, "extent.json"));
+  const first = await start(dataDir);
+  for (let i = 0; i < 20; i++) await first.get("ledger", "ada").change({});
+  await first.stop();
+  const segment = join(dataDir, "journal/segment-000000000003.journal");
+  truncateSync(segment, statSync(segment).size >> 1);
+  writeFileSync(join(dataDir, "extent.json"), olderExtent);
+  await expect(start(dataDir)).rejects.toThrow(/has seen batch .*salvage/);
+  rmSync(join(dataDir, "extent.json"));
+  const warned = new Promise((resolve) => process.once("warning", resolve));
+  const second = await start(dataDir);
+  expect(await warned).toMatchObject({ code: "MESH_JOURNAL_LOST_DATA" });
+  expect(await second.get("ledger", "ada").change({})).toBe(22);
+  await second.stop();
+  expect(await (await start(dataDir)).get("ledger", "ada").view()).toMatchObject({ count: 22 });
+});
+
+test("what an earlier release stored counts as unchecked", async () => {
+  const dataDir = join(temporaryDirectory(), "data");
+  cpSync(fixture("named-agents/data"), dataDir, { recursive: true });
+  expect((await command(dataDir, "check")).unchecked).toBeGreaterThan(0);
+});
+
+test("no flipped bit in a page's structure hides or changes an agent or a row", () => {
+  const script = fileURLToPath(new URL("../support/store-flips.mjs", import.meta.url));
+  const { failures, rebuilt } = JSON.parse(
+    String(execFileSync(process.execPath, [script, String(SEED), "100"])),
+  );
+  expect(failures).toEqual([]);
+  expect(rebuilt).toBeGreaterThan(0);
+});
+
+test("the short form of the proof damaged-files", async () => {
+  const rows = await damageRounds(10, { seed: SEED, tell: () => {} });
+  expect(rows.filter(({ holds }) => !holds)).toEqual([]);
+});
