@@ -167,6 +167,16 @@ export type * from "./api/named/transfer.ts";
 export type * from "./api/named/watches.ts";
 export type { CloseReason } from "./api/protocol/frames.ts";
 export type * from "./api/services/backlog-api.ts";
+export type {
+  Backup,
+  BackupFile,
+  BackupManifest,
+  BackupOptions,
+  BackupProgress,
+  BackupResult,
+  BackupSchedule,
+  BackupStatus,
+} from "./api/services/backup-api.ts";
 export type * from "./api/services/circuit-api.ts";
 export type * from "./api/services/conflict-api.ts";
 export type * from "./api/services/failure-api.ts";

@@ -6,13 +6,9 @@ backups=$1
 shift
 program=$(dirname "$0")/../runtime/index.js
 
-if [ ! -e "$MESH_DATA" ]; then
+if [ ! -e "$MESH_DATA" ] || [ -e "$MESH_DATA/restore.part" ]; then
   # Backups are named by their time, and an unfinished one ends in .part.
   newest=$(printf '%s\n' "$backups"/*Z | tail -n 1)
   if [ -d "$newest" ]; then node "$program" restore "$newest"; fi
-fi
-# A restored directory has one frozen file, and no journal until it has been thawed.
-if [ -d "$MESH_DATA/frozen" ] && [ ! -e "$MESH_DATA/journal" ]; then
-  set -- --thaw "$MESH_DATA"/frozen/*.mesh "$@"
 fi
 exec node "$program" start "$@"

@@ -1,4 +1,5 @@
 /** The second step of a start, loaded while the workers load their own code. */
+
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { createCapabilityTable } from "../coordination/registry/capability.ts";
@@ -6,6 +7,7 @@ import { systemClock } from "../platform/clock.ts";
 import { hasKeys } from "../platform/trust/keys/key-files.ts";
 import { topologyFrom } from "../storage/freeze/cut-topology.ts";
 import { openJournal } from "../storage/journal/journal.ts";
+import { beginLoadingRestore } from "./backups/pending-restore.ts";
 import { type Settings, withRowsFor } from "./config/options.ts";
 import { hasKinds, readRemoteKinds } from "./config/remote-kinds.ts";
 import type { Signing, ThreadedMesh } from "./mesh.ts";
@@ -34,6 +36,7 @@ export async function assemble(
     settings.trust === "off"
       ? undefined
       : await import("../platform/trust/authority/trust-service.ts");
+  if (settings.dataDir !== undefined) beginLoadingRestore(settings.dataDir, options);
   const journal = openJournal(settings, options, behaviors);
   const from = journal?.cut ?? options.from;
   const all = from === undefined ? options : { ...options, from };

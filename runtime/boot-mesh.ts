@@ -1,6 +1,7 @@
 import type { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
 import { whenFree } from "../platform/deploys.ts";
+import { withPendingRestore } from "./backups/pending-restore.ts";
 import { isReadyMade } from "./config/agent-modules.ts";
 import { withNamedRows, withRowsOf } from "./config/named-topology.ts";
 import { readOptions, type Settings } from "./config/options.ts";
@@ -47,7 +48,8 @@ async function boot(given: MeshOptions): Promise<Mesh> {
     // First, so that waiting starts no threads.
     if (dataDir !== undefined && dataWaitMs > 0)
       (await import("../storage/journal/journal.ts")).assertUnlocked(dataDir);
-    return start(given, settings);
+    const options = await withPendingRestore(given);
+    return start(options, options === given ? settings : readOptions(options));
   };
   return whenFree(attempt, "MESH_DATA_IN_USE", dataWaitMs, given.signal);
 }

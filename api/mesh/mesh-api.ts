@@ -24,6 +24,12 @@ import type { NamedAgents, NamedInspection } from "../named/named-agents.ts";
 import type { WatchAccess } from "../named/watches.ts";
 import type { BacklogStatus } from "../services/backlog-api.ts";
 import type {
+  BackupOptions,
+  BackupResult,
+  BackupSchedule,
+  BackupStatus,
+} from "../services/backup-api.ts";
+import type {
   BreakerOptions,
   CircuitEvent,
   Circuits,
@@ -139,6 +145,8 @@ export interface MeshStatus extends BacklogStatus {
    * Absent when there are none.
    */
   readonly unrestored?: { readonly count: number; readonly addresses: readonly string[] };
+  /** The last backup and the next; absent if there is neither. */
+  readonly backups?: BackupStatus;
   /** What is frozen, the mesh or parts of it; absent when nothing is. */
   readonly frozen?: readonly Frozen[];
   /** The nodes that run the mesh; absent for a standalone mesh. */
@@ -505,6 +513,11 @@ export interface Mesh extends AsyncDisposable {
    * pause in time.
    */
   liveCut(): Promise<LiveCut>;
+  /**
+   * Writes a verified backup of the whole mesh, as the command `backup` does. Rejects as {@link liveCut} does, with
+   * MESH_STOPPED, or with the error of the file system.
+   */
+  backup(options?: BackupOptions): Promise<BackupResult>;
   on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void;
   /**
    * Stops the mesh. It first lets agents finish their messages for up to `deadlineMs` (default 10,000), and then stops
@@ -659,6 +672,11 @@ export interface MeshOptions {
    * states and messages.
    */
   readonly fresh?: boolean;
+  /**
+   * Backs the mesh up on a schedule, such as `{ to: "/mnt/backups", cron: "0 3 * * *", keep: 14 }`. A backup that was
+   * missed is made at the next start. Of several nodes, one makes it. Requires `dataDir`.
+   */
+  readonly backups?: BackupSchedule | undefined;
   /**
    * How long a start waits for another process to release `dataDir` before it fails with MESH_DATA_IN_USE, ms. Default
    * 0; under pm2, 60,000.

@@ -1,5 +1,6 @@
 import type { OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
 import type { TopologySize } from "../../coordination/topology/topology.ts";
+import type { BackupRecord } from "../services/backup-api.ts";
 import type { CircuitStatus } from "../services/circuit-api.ts";
 import type { Frozen } from "../services/freeze-api.ts";
 import type { Threat } from "../services/threat-api.ts";
@@ -241,6 +242,8 @@ export interface SharedConfig {
   readonly size: MeshShape | null;
   /** Key revocations and renewals, with their times; absent before the first. */
   readonly keyOrders?: readonly KeyOrder[];
+  /** The last backup, and the node that makes the next; absent before the first. */
+  readonly backups?: BackupRecord;
   /** By name: see {@link Nodes.rewriteBudgets}. */
   readonly budgets?: Readonly<Record<string, unknown>>;
   /** By node: the kinds that it can run. Nodes of version 0.1.0 write none. */

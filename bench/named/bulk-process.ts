@@ -4,11 +4,11 @@ import { createWriteStream } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { hashOf } from "../../actors/thread/names.ts";
-import { writeBackup } from "../../console/cli/data/backups.ts";
 import { createMesh } from "../../index.ts";
 import type { NamedClient } from "../../named/client.ts";
 import { createRecord } from "../../named/state/record.ts";
 import { StateCodec } from "../../named/state/state-codec.ts";
+import { writeBackup } from "../../runtime/backups/backup-files.ts";
 import { answer, question } from "../harness/processes.ts";
 import { moduleUrl } from "../harness/threads.ts";
 

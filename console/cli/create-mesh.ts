@@ -2,7 +2,6 @@ import type { Mesh, MeshOptions, MeshWithKinds } from "../../api/mesh/mesh-api.t
 import type { Devices } from "../../api/named/device-access.ts";
 import type { UntypedKinds } from "../../api/named/handle.ts";
 import { startMesh } from "../../runtime/start-mesh.ts";
-import { warnOfUnloadedBackup } from "./unloaded-backup.ts";
 
 // Editors show the first overload until a call resolves, so it has the common case. `this: never` keeps calls from
 // resolving to it: options of type `any` match whichever overload is first, and would lose `devices`. The order of the
@@ -66,7 +65,6 @@ export function createMesh<Kinds = UntypedKinds>(
 /** Starts a mesh from options whose type does not tell whether it has named agents or devices. */
 export function createMesh(options: MeshOptions): Promise<Mesh>;
 export async function createMesh(options: MeshOptions): Promise<Mesh> {
-  warnOfUnloadedBackup(options);
   const starting = startMesh(options);
   if (options?.dataDir === undefined || options.control === false) return starting;
   // Loads while the workers start. If it cannot, `startMesh` reports why: the package is bundled.

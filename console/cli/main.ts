@@ -1,4 +1,5 @@
 /** CLI entry point: `mesh-30k <command>`, the same as `node runtime <command>`. */
+
 import { fstatSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { attempt } from "../../coordination/primitives/values.ts";
@@ -6,6 +7,7 @@ import { isDiskFull } from "../../platform/files/disk-full.ts";
 import { type Invocation, readWords } from "../command/arguments.ts";
 import { dataFolder, type FrontEnd, printJson, say } from "../command/front-end.ts";
 import { commandNamed } from "../command/help-commands.ts";
+import { keepOwner } from "../command/keep-owner.ts";
 import type { MeshConnection } from "../command/mesh-connection.ts";
 import { type Form, perform, report } from "../command/perform.ts";
 import { StopSignals } from "../command/stop-signals.ts";
@@ -47,6 +49,8 @@ async function runLine(argv: readonly string[], frontEnd: FrontEnd): Promise<num
   const command = commandNamed(frontEnd.commands, ALIASES[first] ?? first);
   const invocation = readWords(command, words);
   const configured: FrontEnd = { ...frontEnd, json: invocation.json, data: invocation.data };
+  const data = invocation.data ?? (invocation.args.data as string | undefined);
+  using _ = keepOwner(frontEnd, dataFolder(frontEnd, data));
   let line: MeshConnection | undefined;
   const reach = async (): Promise<MeshConnection> => {
     line ??= await ControlClient.connect(dataFolder(configured, configured.data), configured.env);

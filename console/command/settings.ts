@@ -15,6 +15,7 @@ import {
 } from "../../api/mesh/node-api.ts";
 import type { RestartType } from "../../api/mesh/supervision.ts";
 import type { RemoteKindOptions } from "../../api/named/devices.ts";
+import type { BackupSchedule } from "../../api/services/backup-api.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../api/services/trust-api.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
 import { splitCamelCase } from "../../coordination/primitives/values.ts";
@@ -35,7 +36,7 @@ import {
   hostName,
   httpUrl,
   listenAddress,
-  modelOptions,
+  optionsObject,
   remoteKinds,
   text,
   type ValueType,
@@ -88,6 +89,7 @@ export interface Settings {
   readonly authenticatorRoots: string | undefined;
   readonly tokenRole: Role | "none" | undefined;
   readonly socketRole: Role | undefined;
+  readonly backups: BackupSchedule | undefined;
   readonly dataWait: number | undefined;
   readonly drain: number;
   readonly heartbeat: number | undefined;
@@ -273,6 +275,11 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     choice(TOKEN_ROLES),
   ),
   socketRole: oneOf("role", ROLES, "role of the control socket's owner", "admin"),
+  backups: setting(
+    'back up on a schedule, as JSON: {"to":"/mnt/backups","cron":"0 3 * * *","keep":14}',
+    "options",
+    optionsObject("a schedule of backups, such as { to, cron, keep }"),
+  ),
   dataWait: time(
     0,
     DAY_MS,
@@ -414,7 +421,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     ...setting(
       "options of the model for ctx.llm of --kinds, as JSON, such as its budget; without a url, those of --llm-url",
       "options",
-      modelOptions(),
+      optionsObject("the options of a model, such as { url, model }"),
     ),
     isSecret: true,
   },
@@ -436,6 +443,7 @@ export const NOT_SHARED: readonly (keyof Settings)[] = [
   "store",
   "join",
   "logFile",
+  "backups",
 ];
 
 /** `logFile` as a flag without its dashes and as a key of mesh.yaml: `log-file`. */

@@ -18,11 +18,38 @@ export function onStopSignals(
   };
 }
 
+/** By source of signals: the clean-ups, latest first. They share one listener, because each would leave a signal to the other. */
+const endings = new WeakMap<
+  object,
+  { readonly cleanUps: (() => void)[]; readonly listening: Disposable }
+>();
+
 /**
  * Until disposal, calls `cleanUp` before the process exits or a signal ends it. A signal that has another listener
  * does not end the process, and so is left to that listener.
  */
-export function beforeProcessEnds({ signals, exit }: FrontEnd, cleanUp: () => void): Disposable {
+export function beforeProcessEnds(frontEnd: FrontEnd, cleanUp: () => void): Disposable {
+  const ending = endings.get(frontEnd.signals) ?? {
+    cleanUps: [],
+    listening: listenForEnd(frontEnd, () => {
+      for (const each of ending.cleanUps) each();
+    }),
+  };
+  endings.set(frontEnd.signals, ending);
+  ending.cleanUps.unshift(cleanUp);
+  return {
+    [Symbol.dispose]() {
+      const at = ending.cleanUps.indexOf(cleanUp);
+      if (at < 0) return;
+      ending.cleanUps.splice(at, 1);
+      if (ending.cleanUps.length > 0) return;
+      ending.listening[Symbol.dispose]();
+      endings.delete(frontEnd.signals);
+    },
+  };
+}
+
+function listenForEnd({ signals, exit }: FrontEnd, cleanUp: () => void): Disposable {
   const ending = [...SIGNALS, "SIGHUP"] as const;
   function onSignal(signal: NodeJS.Signals): void {
     if (signals.listenerCount(signal) > 1) return;

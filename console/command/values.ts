@@ -294,16 +294,12 @@ export function remoteKinds(): ValueType<Readonly<Record<string, object>>> {
   );
 }
 
-/** Reads the options of a language model: an object, or its JSON text. The mesh checks its members. */
-export function modelOptions(): ValueType<object> {
-  return value(
-    "the options of a model, such as { url, model }",
-    { type: ["object", "string"] },
-    (raw): object | undefined => {
-      const options = typeof raw === "string" ? parseJson(raw) : raw;
-      return isRecord(options) ? options : undefined;
-    },
-  );
+/** Reads an object of options, or its JSON text. The mesh validates its members. */
+export function optionsObject(expected: string): ValueType<object> {
+  return value(expected, { type: ["object", "string"] }, (raw): object | undefined => {
+    const options = typeof raw === "string" ? parseJson(raw) : raw;
+    return isRecord(options) ? options : undefined;
+  });
 }
 
 /** Reads each impedance class's share of the mesh: an object, or its JSON text. */

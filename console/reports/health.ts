@@ -20,8 +20,8 @@ import {
   present,
 } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
+import { backupLine } from "./backup-health.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
-import { type KeptCopies, keptCopies } from "./kept-copies.ts";
 import { describeOutage } from "./silent-nodes.ts";
 import { statusDocument } from "./status.ts";
 
@@ -85,7 +85,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     churnLine(mesh, nowMs),
     workerLine(mesh, nowMs),
     ...impedanceLines(surveyImpedance(mesh)),
-    copiesLine(await keptCopies(mesh.dataDir), mesh.status().uptimeMs, nowMs),
+    await backupLine(mesh, nowMs),
   ];
   const urgent = (["critical", "attention"] as const).map((grade) =>
     lines.filter((line) => line.grade === grade),
@@ -392,23 +392,4 @@ function impedanceLines({ looked, clusters, slow }: ImpedanceSurvey): readonly H
     line("clusters drifting high", high, `status ${clusters[0]?.cluster}`),
     line("agents slow for their class", slowest, `why ${typedAddress(slow[0]?.agent ?? "")}`),
   ];
-}
-
-function copiesLine(copies: KeptCopies | undefined, uptimeMs: number, nowMs: number): HealthLine {
-  if (copies === undefined) {
-    const found =
-      "this mesh has no data directory: its latency statistics are lost when the process exits";
-    return checkLine("backups", "attention", found, "backup --to DIR");
-  }
-  const { backups, frozen, logBytes } = copies;
-  const newestMs = Math.max(backups.newestMs ?? 0, frozen.newestMs ?? 0);
-  const age = (copied: { readonly newestMs: number | undefined }): string =>
-    copied.newestMs === undefined ? "none" : `${formatDuration(nowMs - copied.newestMs)} old`;
-  const found =
-    `newest of ${formatNumber(backups.count)} backups: ${age(backups)}; ` +
-    `newest of ${formatNumber(frozen.count)} frozen files: ${age(frozen)}; ` +
-    (logBytes === undefined ? "no conflict log" : `conflict log ${formatBytes(logBytes)}`);
-  // Without any backup, measure from the start, so that a mesh under a day old gets no warning.
-  const sinceMs = newestMs > 0 ? nowMs - newestMs : uptimeMs;
-  return checkLine("backups", sinceMs > DAY_MS ? "attention" : "ok", found, "backup");
 }

@@ -5,6 +5,7 @@ import type { NodesStatus } from "../../api/mesh/node-api.ts";
 import type { Kpi } from "../../coordination/kpis/kpi.ts";
 import { splitCamelCase } from "../../coordination/primitives/values.ts";
 import { MODES } from "../../coordination/safeguards/operating-mode.ts";
+import { systemClock } from "../../platform/clock.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { actionMetrics } from "./action-metrics.ts";
 import { type KindTable, kindsOf } from "./kind-counts.ts";
@@ -31,7 +32,7 @@ export async function allMetricsOf(mesh: Mesh): Promise<string> {
 export function metricsOf(mesh: Mesh, kinds: KindTable = {}): string {
   // Report only this node's counts, because a scraper sums them over all nodes.
   const status = statusDocument(mesh.status("node"));
-  const { nodes, workers } = mesh.status();
+  const { nodes, workers, backups } = mesh.status();
   const families = familiesText({
     ...agentFamilies(status),
     ...messageFamilies(status),
@@ -41,6 +42,14 @@ export function metricsOf(mesh: Mesh, kinds: KindTable = {}): string {
     ...workerFamilies(workers),
     ...sectorFamilies(mesh),
     ...kpiFamilies(mesh),
+    mesh_backup_age_seconds: [
+      "Age of the last backup, on any node.",
+      backups?.last && Math.max(0, systemClock.nowMs() - backups.last.takenMs) / 1_000,
+    ],
+    mesh_backup_failing: [
+      "Whether the latest scheduled backup failed or was incomplete.",
+      backups?.schedule && backups.failure !== undefined,
+    ],
   });
   const { sumMs, ...errors } = mesh.live.arrivalErrorsBelow(ERROR_BOUNDS_MS);
   const arrivals = histogramText(

@@ -11,6 +11,8 @@ export interface CronTimes {
 
 const MAX_EXPRESSION = 1000;
 const EXPECTED = 'a cron expression, such as "0 9 * * MON-FRI"';
+/** The names of the inputs in error messages. */
+const FIELDS = { expression: "schedule.cron: expression", timeZone: "schedule.cron: timeZone" };
 const require = createRequire(import.meta.url);
 
 /** The first matching time after `afterMs`, ms since the epoch; undefined if there is none. */
@@ -27,16 +29,20 @@ export function nextCronMs(
 }
 
 /** Like {@link nextCronMs}, for a user's input. Throws InvalidOptionError, also if no time matches. */
-export function firstCronMs(times: CronTimes, afterMs: number): number {
+export function firstCronMs(
+  times: CronTimes,
+  afterMs: number,
+  fields: Record<keyof CronTimes, string> = FIELDS,
+): number {
   const { expression, timeZone } = times;
   if (typeof timeZone !== "string" || !attempt(() => new Intl.DateTimeFormat("en", { timeZone })))
     throw new InvalidOptionError(
-      "schedule.cron: timeZone",
+      fields.timeZone,
       timeZone,
       'an IANA name, such as "Europe/Berlin"',
     );
   const invalid = (expected: string): Error =>
-    new InvalidOptionError("schedule.cron: expression", expression, expected);
+    new InvalidOptionError(fields.expression, expression, expected);
   // Reject colons, because the library would parse such text as a date instead of a cron expression.
   if (
     typeof expression !== "string" ||

@@ -144,5 +144,5 @@ async function beginAgain(ports: MeshStartPorts): Promise<void> {
 
 /** Resets the shared configuration, but keeps key revocations. */
 function resetConfig({ keyOrders = [] }: SharedConfig, size: MeshShape): Partial<SharedConfig> {
-  return { ...INITIAL_CONFIG, keyOrders, size };
+  return { ...INITIAL_CONFIG, keyOrders, size, backups: {} };
 }

@@ -4,6 +4,7 @@ import type { Cut } from "../../api/mesh/cut.ts";
 import type { NodeOptions, Nodes, NodesStatus, SharedConfig } from "../../api/mesh/node-api.ts";
 import { NO_PEERS, type Peers } from "../../api/mesh/peers.ts";
 import type { DeviceHub } from "../../api/named/devices.ts";
+import type { BackupRecord } from "../../api/services/backup-api.ts";
 import { publishedKinds } from "../../named/calls/code-features.ts";
 import type { NamedClient } from "../../named/client.ts";
 import { systemSeed } from "../../platform/clock.ts";
@@ -244,6 +245,21 @@ export class NodeLayer implements Nodes {
     await this.#nodes.joined.updateConfig(({ budgets }) => {
       const rewritten = rewrite(budgets?.[name]);
       return rewritten === undefined ? undefined : { budgets: { ...budgets, [name]: rewritten } };
+    });
+  }
+
+  /** What the nodes know about the mesh's backups; empty until this node has joined. */
+  get backupRecord(): BackupRecord {
+    return this.#nodes.member?.config.backups ?? {};
+  }
+
+  /** Merges the result of `change` into that record, as {@link rewriteBudgets} does. */
+  async updateBackupRecord(
+    change: (record: BackupRecord) => BackupRecord | undefined,
+  ): Promise<void> {
+    await this.#nodes.joined.updateConfig(({ backups = {} }) => {
+      const changed = change(backups);
+      return changed && { backups: { ...backups, ...changed } };
     });
   }
 

@@ -1,23 +1,18 @@
-/** Deletes the temporary files and directories, named `NAME.PID.part`, that killed processes have left. */
+/** Deletes the temporary files, named `NAME.PID.part`, that killed processes have left. */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 const PART = /^(.*)\.(\d+)\.part$/s;
 
 /**
- * Deletes the temporary files in `directory` whose processes have ended; with `file`, only those of that file name. With
- * `recursive`, it deletes temporary directories too. One that cannot be deleted stays. Rejects if the directory cannot
- * be listed.
+ * Deletes the temporary files in `directory` whose processes have ended; with `file`, only those of that file name. One
+ * that cannot be deleted stays. Rejects if the directory cannot be listed.
  */
-export async function removeAbandonedParts(
-  directory: string,
-  file?: string,
-  { recursive = false }: { readonly recursive?: boolean } = {},
-): Promise<void> {
+export async function removeAbandonedParts(directory: string, file?: string): Promise<void> {
   for (const name of await readdir(directory)) {
     const [, target, pid] = PART.exec(name) ?? [];
     if (pid === undefined || (file !== undefined && target !== file)) continue;
-    if (!isAlive(Number(pid))) await rm(join(directory, name), { recursive }).catch(() => {});
+    if (!isAlive(Number(pid))) await rm(join(directory, name)).catch(() => {});
   }
 }
 

@@ -31,6 +31,7 @@ import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { readStore, type StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
+import { type BackupPlan, readBackupPlan } from "./backup-plan.ts";
 import { MAX_CUSTODY_BYTES } from "./custody-size.ts";
 import { withNamedRows } from "./named-topology.ts";
 import { defaultPayloadBytes, MAX_PAYLOAD_BYTES } from "./payload-size.ts";
@@ -50,6 +51,7 @@ export interface Settings
   readonly dataDir: string | undefined;
   readonly store: StorePlan | undefined;
   readonly breakers: Partial<BreakerSettings>;
+  readonly backups: BackupPlan | undefined;
   readonly fresh: boolean;
   readonly dataWaitMs: number;
   readonly control: boolean;
@@ -119,6 +121,7 @@ export function readOptions(options: MeshOptions): Settings {
     dataDir: readFolder("dataDir", options.dataDir),
     store: readStore(options.store, process.env),
     breakers: readBreakers(options.breakers),
+    backups: readBackupPlan(options),
     dataWaitMs: whole("dataWaitMs", defaultDataWaitMs(), 0, 86_400_000),
     control: oneOf("control", options.control ?? true, [true, false]),
     fresh: oneOf("fresh", options.fresh ?? false, [true, false]),

@@ -52,6 +52,7 @@ const NAMES: Names<MeshOptions> = {
   restart: true,
   dataDir: true,
   store: { url: true, password: true, passwordFile: true, node: true, connections: true },
+  backups: { to: true, cron: true, timeZone: true, keep: true },
   fresh: true,
   dataWaitMs: true,
   control: true,

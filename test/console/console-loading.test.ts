@@ -45,8 +45,6 @@ test("no entry point or thread loads the console until it is used", () => {
     "meshMetrics",
     "serveControl",
     "serveMesh",
-    "unloadedIn",
-    "warnOfUnloadedBackup",
   ]);
   for (const name of ["serveConnection", "ControlClient", "tableOf"])
     expect(loaded).not.toContain(name);

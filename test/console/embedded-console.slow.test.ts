@@ -91,18 +91,3 @@ test("dashboard serves on loopback until it is interrupted", async () => {
   expect((await ended).code).toBe(0);
   await expect.poll(() => statusOf("/healthz"), { timeout: 20_000 }).toBe("closed");
 });
-
-test("a restore names the step that loads the backup, and a start without it warns", async () => {
-  const [dataDir, restored] = [newDirectory(), join(newDirectory(), "data")];
-  const mesh = await openMesh({ kinds, dataDir });
-  await mesh.get("lamp", "porch").set("gold", 40);
-  const { backup } = JSON.parse((await commandLine(dataDir, "backup --json")).stdout);
-  const { stdout } = await commandLine(restored, `restore ${backup.path}`);
-  expect(stdout).toMatch(/start --kinds FILE --thaw .*\n.*--run status/);
-  const warned = once(process, "warning");
-  await openMesh({ kinds, dataDir: restored, log: "error" });
-  expect(await warned).toMatchObject([{ code: "MESH_BACKUP_NOT_LOADED" }]);
-  expect((await commandLine(restored, "browse lamp:porch")).stderr).toMatch(
-    /lamp:porch does not exist$/m,
-  );
-});

@@ -3,8 +3,9 @@
 import { createPrivateKey } from "node:crypto";
 import { cpSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { restoreBackup, writeBackup } from "../../dist/console/cli/data/backups.js";
+import { restoreBackup } from "../../dist/console/cli/data/restore.js";
 import { readCut, serveMesh } from "../../dist/index.js";
+import { writeBackup } from "../../dist/runtime/backups/backup-files.js";
 import { until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import {

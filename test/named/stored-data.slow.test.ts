@@ -5,10 +5,11 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
 import { COMMANDS } from "../../dist/console/cli/commands.js";
-import { restoreBackup, writeBackup } from "../../dist/console/cli/data/backups.js";
+import { restoreBackup } from "../../dist/console/cli/data/restore.js";
 import { localLine } from "../../dist/console/command/line.js";
 import { createStyle } from "../../dist/console/terminal/style.js";
 import { readCut } from "../../dist/index.js";
+import { writeBackup } from "../../dist/runtime/backups/backup-files.js";
 import { until } from "../support/mesh.ts";
 import { run, startNamed, temporaryDirectory, unloaded } from "../support/named.ts";
 

@@ -1,5 +1,5 @@
 // Backing up a running mesh, and starting a mesh from the backup. Uses the commands of the built package.
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync } from "node:fs";
 import {
@@ -17,8 +17,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Backup } from "../../console/cli/data/backups.ts";
-import type { Mesh } from "../../index.ts";
+import type { Backup, Mesh } from "../../index.ts";
 import { readCut } from "../../storage/freeze/cut-file.ts";
 import {
   agentModule,
@@ -131,21 +130,22 @@ test("a mesh started from a restored directory has the original's states and log
   expect(again.talk).toMatch(/is in use .*expected an empty or a new directory/);
 });
 
-test("a restore deletes the copy that a killed restore left, and nothing else", async () => {
-  const parent = join(root, "interrupted");
-  const { pid: ended } = spawnSync(process.execPath, ["--version"]);
-  const others = [`data.${process.ppid}.part`, `other.${ended}.part`];
-  for (const name of [`data.${ended}.part`, ...others])
-    await mkdir(join(parent, name, "frozen"), { recursive: true });
-  const { code } = await restore(made.backup.path, "--data", join(parent, "data"));
-  expect(code).toBe(0);
-  expect((await readdir(parent)).sort()).toEqual(["data", ...others]);
+test("a restore that was killed while it moved its files can be repeated", async () => {
+  const dataDir = join(root, "half-moved");
+  await restore(made.backup.path, "--data", dataDir);
+  const names = await readdir(dataDir);
+  await mkdir(join(dataDir, "restore.part"));
+  await writeFile(join(dataDir, "restore.part/moving.txt"), names.join("\n"));
+  await rm(join(dataDir, "conflicts.head"));
+  await expect(createMesh({ ...SMALL, agent, dataDir })).rejects.toThrow("has not finished");
+  expect((await restore(made.backup.path, "--data", dataDir)).code).toBe(0);
+  expect(await readdir(dataDir)).toEqual(names);
 });
 
 test("a restore whose directory fills up meanwhile is refused, and leaves no copy", async () => {
   const parent = join(root, "raced");
   const folder = join(parent, "data");
-  const { restoreBackup } = await built("console/cli/data/backups.js");
+  const { restoreBackup } = await built("console/cli/data/restore.js");
   // The keys are read after the files are copied.
   const env = new Proxy(
     {},
@@ -154,7 +154,7 @@ test("a restore whose directory fills up meanwhile is refused, and leaves no cop
   await expect(restoreBackup(made.backup.path, folder, { env })).rejects.toMatchObject({
     code: "CONSOLE_DATA_USED",
   });
-  expect(await readdir(parent)).toEqual(["data"]);
+  expect(await readdir(folder)).toEqual(["other"]);
 });
 
 /** Starts a restore in another process, and resolves while it is copying. */
@@ -174,7 +174,7 @@ describe.skipIf(process.platform === "win32")("an interrupted restore", () => {
     await mkdir(parent);
     for (const folder of [join(parent, "new"), parent]) {
       using running = await startRestore(folder);
-      expect((await readdir(parent)).filter((name) => name.endsWith(".part"))).toHaveLength(1);
+      expect(await readdir(folder)).toContain("restore.part");
       running.child.kill(signal);
       expect(await running.ended).toEqual([null, signal]);
       expect(await readdir(parent)).toEqual([]);
@@ -192,9 +192,8 @@ describe.skipIf(process.platform === "win32")("an interrupted restore", () => {
     expect(await readdir(folder)).not.toContain("restore.part");
   });
 
-  test("keeps a mesh out, and is named by one that starts after it was killed", async () => {
+  test("keeps a mesh out, also after it was killed", async () => {
     const dataDir = join(root, "unfinished");
-    await mkdir(dataDir);
     using running = await startRestore(dataDir);
     const options = { ...SMALL, agent, dataDir, workers: 1 };
     await expect(createMesh({ ...options, log: "silent" })).rejects.toMatchObject({
@@ -202,10 +201,13 @@ describe.skipIf(process.platform === "win32")("an interrupted restore", () => {
     });
     running.child.kill("SIGKILL");
     await running.ended;
-    const warned = once(process, "warning");
-    await using _ = await createMesh({ ...options, log: "error" });
-    expect(await warned).toMatchObject([{ code: "MESH_BACKUP_NOT_LOADED" }]);
-    expect((await restore(made.backup.path, "--data", dataDir)).talk).toMatch(/has not finished/);
+    await expect(createMesh(options)).rejects.toMatchObject({ code: "MESH_RESTORE_UNFINISHED" });
+    const person = new Person({ cwd: root });
+    expect(await person.run("start", "--data", dataDir, "--run", "status")).toBe(1);
+    expect(person.talk).toMatch(/has not finished/);
+    expect((await restore(made.backup.path, "--data", dataDir)).code).toBe(0);
+    await using restored = await createMesh(options);
+    expect(await call(restored, LEDGER, { do: "books" })).toMatchObject({ total: 5 });
   });
 });
 

@@ -2,8 +2,9 @@
 
 import { resolve } from "node:path";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { Backup, BackupResult } from "../../../api/services/backup-api.ts";
 import { backupsOf } from "../../../platform/files/data-paths.ts";
-import { closeChunks } from "../../../platform/files/file-chunks.ts";
+import { listBackups } from "../../../runtime/backups/backup-files.ts";
 import {
   type FrontEndCommand,
   frontEndCommand,
@@ -11,6 +12,7 @@ import {
   meshCommand,
 } from "../../command/command.ts";
 import { dataFolder } from "../../command/front-end.ts";
+import { keepOwner } from "../../command/keep-owner.ts";
 import { argument, choiceArgument, directoryOption, flagOption } from "../../command/parameters.ts";
 import { beforeProcessEnds } from "../../command/stop-signals.ts";
 import { text } from "../../command/values.ts";
@@ -25,7 +27,7 @@ import {
 } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { tableOf } from "../../terminal/table.ts";
-import { type Backup, listBackups, type Restored, restoreBackup, writeBackup } from "./backups.ts";
+import { type Restored, restoreBackup } from "./restore.ts";
 
 const ACTIONS = ["now", "list"] as const;
 
@@ -33,14 +35,10 @@ type Tell = ((progress: string) => void) | undefined;
 
 type Outcome =
   | { readonly backups: readonly Backup[] }
-  | {
-      readonly backup: Backup;
-      readonly stoodMs: number;
-      /** Other nodes whose own conflict logs are not in this backup. */
-      readonly logsElsewhere?: readonly string[];
+  | (BackupResult & {
       /** With `--stop`: the other nodes that did not confirm that they stop. */
       readonly stopping?: { readonly unconfirmed: readonly string[] };
-    };
+    });
 
 /** `backup [now|list]`. */
 export const backupCommand: MeshCommand = meshCommand({
@@ -56,7 +54,7 @@ export const backupCommand: MeshCommand = meshCommand({
     action: choiceArgument(ACTIONS, "now (default) or list"),
     to: {
       schema: text("the path of a directory").optional(),
-      help: "directory for backups, relative to the mesh's working directory (default: backups/ in the data directory)",
+      help: "directory for backups, relative to the mesh's working directory (default: that of the option backups, or backups/ in the data directory)",
       value: "dir",
       file: "elsewhere",
     },
@@ -68,7 +66,7 @@ export const backupCommand: MeshCommand = meshCommand({
   endsMesh: ({ stop }) => stop === true,
   need: ({ stop }) => (stop === true ? { role: "admin", stepUp: true } : {}),
   run: async ({ mesh, tell }, { action = "now", to, stop }): Promise<Outcome> => {
-    const folder = folderOf(mesh.dataDir, to);
+    const folder = folderOf(mesh.dataDir, to ?? mesh.status("node").backups?.schedule?.to);
     if (action === "list") return listOf(folder);
     return stop === true ? backUpAndStop(mesh, folder, tell) : backUp(mesh, folder, tell);
   },
@@ -77,20 +75,17 @@ export const backupCommand: MeshCommand = meshCommand({
   render: renderOutcome,
 });
 
-async function backUp(mesh: Mesh, folder: string, tell: Tell): Promise<Outcome> {
-  const { stoodMs, ...snapshot } = await mesh.liveCut();
+function backUp(mesh: Mesh, to: string, tell: Tell): Promise<Outcome> {
   tell?.("writing the mesh's state");
-  const backup = await writeBackup(folder, { ...snapshot, dataDir: mesh.dataDir }, tell).finally(
-    // The temporary copy of the stored agents would fill the disk until it is collected. A frozen mesh keeps its own.
-    () => stoodMs > 0 && closeChunks(snapshot.cut.stored),
-  );
-  const { nodes, store } = mesh.status();
-  const others = store?.kind === "postgres" ? [] : (nodes?.nodes.filter(({ here }) => !here) ?? []);
-  return {
-    backup,
-    stoodMs,
-    ...(others.length > 0 && { logsElsewhere: others.map(({ name }) => name) }),
-  };
+  return mesh.backup({
+    to,
+    onProgress: ({ phase, bytes, totalBytes }) =>
+      tell?.(
+        phase === "writing"
+          ? `wrote ${formatBytes(bytes)} of ${formatBytes(totalBytes)}`
+          : `verifying ${formatBytes(bytes)}`,
+      ),
+  });
 }
 
 /** If the backup fails, the mesh continues as it was. */
@@ -178,9 +173,9 @@ function sizeOf({ files }: Backup): number {
 /** `restore DIR [--data DIR]`. */
 export const restoreCommand: FrontEndCommand = frontEndCommand({
   name: "restore",
-  help: "Restore a backup into an empty data directory, ready for start --thaw.",
+  help: "Restore a backup into an empty data directory. The next start there continues from it.",
   details:
-    "Every file is checked against the manifest before anything is written. A folder that is not empty is " +
+    "Every file is checked against the manifest before anything is written. No action runs. A directory that is not empty is " +
     "refused: name a new one with --data.",
   parameters: {
     from: argument(
@@ -198,23 +193,20 @@ export const restoreCommand: FrontEndCommand = frontEndCommand({
     { from, data, dryRun = false },
   ): Promise<Restored & { dryRun: boolean }> => {
     const folder = dataFolder(frontEnd, data ?? frontEnd.data);
-    const restored = await restoreBackup(resolve(frontEnd.cwd, from), folder, {
+    const source = resolve(frontEnd.cwd, from);
+    using _ = dryRun ? undefined : keepOwner(frontEnd, folder, source);
+    const restored = await restoreBackup(source, folder, {
       dryRun,
       env: frontEnd.env,
       beforeEnd: (cleanUp) => beforeProcessEnds(frontEnd, cleanUp),
     });
     return { ...restored, dryRun };
   },
-  render: ({ backup, data, state, dryRun }, style) =>
+  render: ({ backup, data, dryRun }, style) =>
     [
       `${style.green(dryRun ? "Would restore" : "Restored")} to ${style.bold(data)}`,
       contentsOf(backup),
       `as of ${new Date(backup.takenMs).toISOString()}`,
-      ...(backup.named === undefined
-        ? [`To start: mesh-30k start --thaw ${state} --data ${data}`]
-        : [
-            `To start: mesh-30k start --kinds FILE --thaw ${state} --data ${data}`,
-            "If your own app runs the mesh, add --run status to load the backup and exit. Without that step, the app starts empty.",
-          ]),
+      ...(dryRun ? [] : ["Start the app or mesh as usual: it continues from this backup."]),
     ].join("\n"),
 });

@@ -1,27 +1,37 @@
 /**
- * Fills a new or empty data directory through a temporary one, so that it never has a state without its other files.
- * A new directory appears by a rename. One that exists is filled from inside, because it may be a volume or a link.
+ * Fills a new or empty data directory through a temporary one inside it, because the data directory may be a volume or a
+ * link. No mesh starts there until the temporary directory is gone.
  */
+
 import {
   constants,
   existsSync,
   lstatSync,
+  mkdirSync,
   readdirSync,
   renameSync,
   rmdirSync,
   rmSync,
 } from "node:fs";
-import { access, mkdir, readdir, rename, rm } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
-import { removeAbandonedParts } from "../../../platform/files/abandoned-parts.ts";
-import { flushDirectory, syncDirectory } from "../../../platform/files/atomic-write.ts";
+import { access, readdir } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { attempt } from "../../../coordination/primitives/values.ts";
+import { readIfPresent, replaceFile, syncDirectory } from "../../../platform/files/atomic-write.ts";
 import { JOURNAL_LOCK, RESTORE_PART } from "../../../platform/files/data-paths.ts";
-import { lockFolder } from "../../../platform/files/directory-lock.ts";
+import { KERNEL_LOCK_SUFFIX, lockFolder } from "../../../platform/files/directory-lock.ts";
 import { makeFolder } from "../../../platform/files/make-directory.ts";
+import { JOURNAL_DIRECTORY } from "../../../storage/journal/journal-files.ts";
 import { ConsoleError, errorMessageOf } from "../../terminal/exit.ts";
 
 /** Entries that are no data. A new ext4 volume has `lost+found`. */
-const IGNORED: ReadonlySet<string> = new Set(["lost+found", JOURNAL_LOCK, RESTORE_PART]);
+const IGNORED: ReadonlySet<string> = new Set([
+  "lost+found",
+  JOURNAL_LOCK,
+  JOURNAL_LOCK + KERNEL_LOCK_SUFFIX,
+  RESTORE_PART,
+]);
+/** In the temporary directory: the names of the entries that are being moved out of it, one on each line. */
+const MOVING = "moving.txt";
 /** A copy that is under way may still add a file, which takes a retry. */
 const REMOVE_ALL = { recursive: true, force: true, maxRetries: 3 } as const;
 
@@ -29,8 +39,6 @@ const REMOVE_ALL = { recursive: true, force: true, maxRetries: 3 } as const;
 export interface Filling {
   /** Writes synced files into the temporary directory. */
   write(part: string): Promise<void>;
-  /** The entry that arrives after all others. */
-  readonly last: string;
   /** Until disposal, calls `cleanUp` before the process ends. */
   readonly beforeEnd?: ((cleanUp: () => void) => Disposable) | undefined;
 }
@@ -54,60 +62,59 @@ export async function checkTarget(data: string, use?: TargetUse): Promise<void> 
 }
 
 /** Rejects with CONSOLE_DATA_USED if something else fills `data` meanwhile, and MESH_DATA_IN_USE if it is locked. */
-export function fillDirectory(data: string, filling: Filling): Promise<void> {
-  return existsSync(data) ? fillFromInside(data, filling) : createByRename(data, filling);
-}
-
-async function fillFromInside(data: string, { write, last, beforeEnd }: Filling): Promise<void> {
+export async function fillDirectory(data: string, { write, beforeEnd }: Filling): Promise<void> {
   const part = join(data, RESTORE_PART);
+  const isNew = !existsSync(data);
+  await makeFolder(dirname(data));
   // Keeps out a mesh and other restores, so a temporary directory that is there has been abandoned.
   const lock = lockFolder(join(data, JOURNAL_LOCK));
-  using _ = beforeEnd?.(() => {
-    rmSync(part, REMOVE_ALL);
+  const wasUnfinished = existsSync(part);
+  function undo(): void {
+    if (!wasUnfinished) rmSync(part, REMOVE_ALL);
     lock.release();
-  });
+    // This fails, as it should, if something else has filled the directory meanwhile.
+    if (isNew) attempt(() => rmdirSync(data));
+  }
+  using _ = beforeEnd?.(undo);
   try {
-    await rm(part, REMOVE_ALL);
-    await mkdir(part, { mode: 0o700 });
+    mkdirSync(part, { recursive: true, mode: 0o700 });
+    for (const name of leftoversIn(data)) rmSync(join(data, name), REMOVE_ALL);
+    for (const name of readdirSync(part)) rmSync(join(part, name), REMOVE_ALL);
+    syncDirectory(data);
+    if (isNew) syncDirectory(dirname(data));
     await write(part);
     await checkUnused(data);
   } catch (error) {
-    await rm(part, REMOVE_ALL).finally(lock.release);
+    undo();
     throw error;
   }
-  // Synchronous, so that no signal is handled halfway. After a failure, `part` stays to mark the directory as unfinished.
   try {
-    for (const name of readdirSync(part))
-      if (name !== last) renameSync(join(part, name), join(data, name));
-    syncDirectory(data);
-    renameSync(join(part, last), join(data, last));
-    rmdirSync(part);
-    syncDirectory(data);
+    moveEntries(part, data);
   } finally {
     lock.release();
   }
 }
 
-async function createByRename(data: string, { write, beforeEnd }: Filling): Promise<void> {
-  const part = `${data}.${process.pid}.part`;
-  using _ = beforeEnd?.(() => rmSync(part, REMOVE_ALL));
-  await makeFolder(dirname(data));
-  // Only a clean-up, so a parent that cannot be listed does not stop the restore.
-  await removeAbandonedParts(dirname(data), basename(data), { recursive: true }).catch(() => {});
-  await mkdir(part, { mode: 0o700 });
-  try {
-    await write(part);
-    await flushDirectory(part);
-    // `rename` replaces an empty directory and fails on any other.
-    await rename(part, data).catch(async (error: unknown) => {
-      await checkUnused(data);
-      throw error;
-    });
-    await flushDirectory(dirname(data));
-  } catch (error) {
-    await rm(part, REMOVE_ALL);
-    throw error;
-  }
+/** Synchronous, so that no signal is handled halfway. After a failure, `part` stays to mark the directory as unfinished. */
+function moveEntries(part: string, data: string): void {
+  const names = readdirSync(part).filter((name) => name !== JOURNAL_DIRECTORY);
+  replaceFile(join(part, MOVING), Buffer.from(names.join("\n")));
+  for (const name of names) renameSync(join(part, name), join(data, name));
+  syncDirectory(data);
+  // A journal arrives last, because a directory that has one counts as complete.
+  if (existsSync(join(part, JOURNAL_DIRECTORY)))
+    renameSync(join(part, JOURNAL_DIRECTORY), join(data, JOURNAL_DIRECTORY));
+  // One rename ends both the list and the mark.
+  renameSync(part, `${part}.done`);
+  rmSync(`${part}.done`, REMOVE_ALL);
+  syncDirectory(data);
+}
+
+/** The entries that a killed restore has moved into `data`. None once a mesh has used them. */
+function leftoversIn(data: string): string[] {
+  const moving = readIfPresent(join(data, RESTORE_PART, MOVING))?.split("\n");
+  if (moving === undefined || existsSync(join(data, JOURNAL_DIRECTORY))) return [];
+  return readdirSync(data).filter((name) => moving.includes(name));
 }
 
 async function checkUnused(data: string, use?: TargetUse): Promise<void> {
@@ -115,7 +122,8 @@ async function checkUnused(data: string, use?: TargetUse): Promise<void> {
     if (error.code === "ENOENT") return [];
     throw unusable(data, `cannot be listed (${errorMessageOf(error)})`, use);
   });
-  const first = names.find((name) => !IGNORED.has(name));
+  const leftovers = leftoversIn(data);
+  const first = names.find((name) => !IGNORED.has(name) && !leftovers.includes(name));
   if (first === undefined) return;
   const unfinished = names.includes(RESTORE_PART) ? ", and a restore there has not finished" : "";
   throw unusable(data, `is in use (it has ${first}${unfinished})`, use);

@@ -50,6 +50,7 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
       watch: settings.watch,
       workers: settings.workers,
       heartbeatMs: settings.heartbeat,
+      backups: settings.backups,
       dataWaitMs: settings.dataWait,
       watchdogMs: settings.watchdog,
       checkpointMs: settings.checkpoint,

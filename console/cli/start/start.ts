@@ -1,9 +1,15 @@
 /** The `start` command: boots a mesh in this process, serves its control socket, and drains it at the end. */
 
 import type { Cut } from "../../../api/mesh/cut.ts";
+import { defaultDataWaitMs, whenFree } from "../../../platform/deploys.ts";
+import {
+  assertRestoreFinished,
+  pendingSnapshot,
+} from "../../../runtime/backups/pending-restore.ts";
 import { readCut } from "../../../storage/freeze/cut-file.ts";
 import { type FrontEndCommand, frontEndCommand, type Parameter } from "../../command/command.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
+import { keepOwner } from "../../command/keep-owner.ts";
 import { flagOption, option, textOption } from "../../command/parameters.ts";
 import {
   flagOf,
@@ -96,16 +102,33 @@ async function start(
   const http = httpPlan(settings, sources.http !== "default", typed.length > 0);
   const clients = clientPlan(config);
   const begin = { fresh: fresh === true, http, clients, variables, lines: typed };
-  const from = settings.thaw === undefined ? undefined : await readCut(settings.thaw);
+  // The config file may name another directory than the command line.
+  using _ = keepOwner(frontEnd, settings.data);
+  const from = await startingCut(settings, begin.fresh);
   const sized = from === undefined ? withReserve(settings, begin.fresh) : sizedLike(from, config);
   const first = { ...begin, ...(from && { from }) };
   if (settings.watch !== true || settings.kinds === undefined)
-    return runMesh(frontEnd, sized, first);
+    return await runMesh(frontEnd, sized, first);
   // The mesh itself watches only agent modules.
   const watched = { ...sized, watch: settings.agent !== undefined };
-  return watchKinds(frontEnd, settings.kinds, (changed, isFirst) =>
+  return await watchKinds(frontEnd, settings.kinds, (changed, isFirst) =>
     runMesh(frontEnd, watched, isFirst ? first : { ...begin, fresh: false }, changed),
   );
+}
+
+/** The snapshot of `--thaw`, or that of a restored backup. It is read here because it determines the default sizes. */
+async function startingCut(
+  { data, dataWait, thaw }: Settings,
+  isFresh: boolean,
+): Promise<Cut | undefined> {
+  // Before this start adds files, which would keep the restore from being repeated.
+  await whenFree(
+    () => assertRestoreFinished(data),
+    "MESH_DATA_IN_USE",
+    dataWait ?? defaultDataWaitMs(),
+  );
+  const file = thaw ?? (isFresh ? undefined : pendingSnapshot(data));
+  return file === undefined ? undefined : readCut(file);
 }
 
 /** The HTTP settings. With `--run`, HTTP is off unless an address is given or devices have to join. */

@@ -10,41 +10,30 @@
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import {
-  chmod,
-  copyFile,
-  mkdir,
-  readdir,
-  readFile,
-  rename,
-  rm,
-  stat,
-  writeFile,
-} from "node:fs/promises";
+import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import {
-  type Cut,
-  checkCoverage,
-  type LiveCut,
-  type SectorsByNode,
-} from "../../../api/mesh/cut.ts";
-import { VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
-import { createTopology, isNamedRow } from "../../../coordination/topology/topology.ts";
-import { countNamedInSteps } from "../../../named/stores/cut-counts.ts";
-import { flushDirectory, flushFile } from "../../../platform/files/atomic-write.ts";
-import { closeChunks } from "../../../platform/files/file-chunks.ts";
-import { makeFolder } from "../../../platform/files/make-directory.ts";
-import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
-import { packageVersion } from "../../../platform/version.ts";
-import { frozenFile, readCut, writeCut } from "../../../storage/freeze/cut-file.ts";
-import { countStates } from "../../../storage/freeze/cut-states.ts";
-import { copyLog } from "../../../supervisors/conflicts/store/log-copier.ts";
-import { adoptLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
-import { ConsoleError, errorMessageOf } from "../../terminal/exit.ts";
-import { formatBytes } from "../../terminal/format.ts";
-import { checkTarget, type Filling, fillDirectory } from "./restore-directory.ts";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { type Cut, checkCoverage, type LiveCut } from "../../api/mesh/cut.ts";
+import type {
+  Backup,
+  BackupFile,
+  BackupOptions,
+  BackupManifest as Manifest,
+} from "../../api/services/backup-api.ts";
+import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
+import { countNamedInSteps } from "../../named/stores/cut-counts.ts";
+import { flushDirectory, flushFile } from "../../platform/files/atomic-write.ts";
+import { closeChunks } from "../../platform/files/file-chunks.ts";
+import { makeFolder } from "../../platform/files/make-directory.ts";
+import { packageVersion } from "../../platform/version.ts";
+import { readCut, writeCut } from "../../storage/freeze/cut-file.ts";
+import { countStates } from "../../storage/freeze/cut-states.ts";
+import { copyLog } from "../../supervisors/conflicts/store/log-copier.ts";
 
-const STATE = "state.mesh";
+/** The name of the snapshot in a backup. */
+export const STATE = "state.mesh";
 const MANIFEST = "manifest.json";
 /** The name of a backup that is being written, and the age at which it counts as abandoned, ms. */
 const UNFINISHED = /^\d{4}-\d\d-\d\dT[\d.-]+Z(-\d+)?\.part$/;
@@ -55,37 +44,11 @@ const MAX_MANIFEST_BYTES = 1024 * 1024;
 /** Maximum backups listed, newest first. */
 const MAX_LISTED = 1_000;
 
-/** One file of a backup. */
-export interface BackupFile {
-  readonly name: string;
-  readonly bytes: number;
-  /** Hexadecimal. */
-  readonly sha256: string;
-}
-
-/** The metadata of a backup. */
-export interface Manifest {
-  readonly version: typeof VERSION;
-  /** When the snapshot was taken, ms since the epoch. */
-  readonly takenMs: number;
-  /** Version of the package that made it. */
-  readonly madeBy: string;
-  /** Agents of the fixed topology, and their saved states. */
-  readonly agents: number;
-  readonly snapshots: number;
-  /** The number of named agents by kind. Absent without kinds, and in the manifests of earlier releases. */
-  readonly named?: Readonly<Record<string, number>>;
-  /** With several nodes: the sectors that each contributed, from 0. Absent in the manifests of earlier releases. */
-  readonly sectorsByNode?: SectorsByNode;
-  readonly messages: number;
-  /** Entries in the conflict log; null if there was no log. */
-  readonly conflictEntries: number | null;
-  readonly files: readonly BackupFile[];
-}
-
-/** A backup and where it is. */
-export interface Backup extends Manifest {
-  readonly path: string;
+/** What goes into a backup. */
+export interface BackupContents extends Omit<LiveCut, "stoodMs"> {
+  /** The directory of the conflict log. */
+  readonly dataDir: string | undefined;
+  readonly scheduledBy?: Manifest["scheduledBy"];
 }
 
 /**
@@ -98,12 +61,8 @@ export interface Backup extends Manifest {
  */
 export async function writeBackup(
   folder: string,
-  {
-    cut,
-    sectorsByNode,
-    dataDir,
-  }: Omit<LiveCut, "stoodMs"> & { readonly dataDir: string | undefined },
-  tell?: (progress: string) => void,
+  { cut, sectorsByNode, dataDir, scheduledBy }: BackupContents,
+  onProgress?: BackupOptions["onProgress"],
 ): Promise<Backup> {
   const name = new Date(cut.takenMs).toISOString().replaceAll(":", "-");
   await makeFolder(folder, 0o700);
@@ -111,9 +70,9 @@ export async function writeBackup(
   const { path, part } = await newPlace(join(folder, name));
   try {
     const bytes = await writeCut(join(part, STATE), cut, (written, total) =>
-      tell?.(`wrote ${formatBytes(written)} of ${formatBytes(total)}`),
+      onProgress?.({ phase: "writing", bytes: written, totalBytes: total }),
     );
-    tell?.(`verifying ${formatBytes(bytes)}`);
+    onProgress?.({ phase: "verifying", bytes, totalBytes: bytes });
     const entries = dataDir === undefined ? undefined : await copyLog(dataDir, part);
     const manifest: Manifest = {
       version: VERSION,
@@ -123,6 +82,7 @@ export async function writeBackup(
       ...(sectorsByNode && { sectorsByNode }),
       messages: cut.messages.length,
       conflictEntries: entries ?? null,
+      ...(scheduledBy && { scheduledBy }),
       files: await filesIn(part),
     };
     const sealed = { manifest, sha256: sealOf(manifest) };
@@ -147,7 +107,7 @@ export async function verifyBackup(path: string): Promise<Backup> {
   const manifest = await readManifest(path);
   for (const { name, bytes, sha256 } of manifest.files) {
     const found = await fileAt(join(path, name)).catch((error: unknown) => {
-      throw broken(path, `${name} cannot be read: ${errorMessageOf(error)}`);
+      throw broken(path, `${name} cannot be read: ${thrownMessage(error, 500)}`);
     });
     if (found.sha256 !== sha256)
       throw broken(path, `${name} is corrupt: ${bytes} bytes were written, ${found.bytes} found`);
@@ -162,11 +122,14 @@ export async function verifyBackup(path: string): Promise<Backup> {
 }
 
 /** Lists the backups in a directory from their manifests, newest first. Other entries are skipped. */
-export async function listBackups(folder: string): Promise<readonly Backup[]> {
+export async function listBackups(
+  folder: string,
+  limit: number = MAX_LISTED,
+): Promise<readonly Backup[]> {
   const names = await readdir(folder).catch(() => []);
   const found: Backup[] = [];
   for (const name of names.sort().reverse()) {
-    if (found.length === MAX_LISTED) break;
+    if (found.length === limit) break;
     const path = join(folder, name);
     const manifest = await readManifest(path).catch(() => undefined);
     if (manifest !== undefined && !name.endsWith(".part")) found.push({ ...manifest, path });
@@ -174,49 +137,22 @@ export async function listBackups(folder: string): Promise<readonly Backup[]> {
   return found;
 }
 
-/** A restored data directory. */
-export interface Restored {
-  readonly backup: Backup;
-  readonly data: string;
-  /** The file to start from. */
-  readonly state: string;
-}
-
-/** Options of {@link restoreBackup}. */
-export interface RestoreOptions extends Pick<Filling, "beforeEnd"> {
-  /** Only reports the plan. */
-  readonly dryRun: boolean;
-  readonly env: KeyEnvironment;
-}
-
-/**
- * Verifies a backup and restores it into an empty or new data directory. Rejects with CONSOLE_DATA_USED if the directory
- * is not empty or cannot be written, and MESH_DATA_IN_USE if another process has locked it.
- */
-export async function restoreBackup(
-  from: string,
-  data: string,
-  { dryRun, env, beforeEnd }: RestoreOptions,
-): Promise<Restored> {
-  const backup = await verifyBackup(from);
-  await checkTarget(data);
-  const restored = { backup, data, state: frozenFile(data, backup.takenMs) };
-  if (dryRun) return restored;
-  async function write(part: string): Promise<void> {
-    const state = frozenFile(part, backup.takenMs);
-    for (const { name } of backup.files) {
-      const place = name === STATE ? state : join(part, name);
-      await makeFolder(dirname(place), 0o700);
-      await copyFile(join(from, name), place);
-      // A data directory that exists keeps its mode, which may let others in.
-      await chmod(place, 0o600);
-      await flushFile(place);
-    }
-    await flushDirectory(dirname(state));
-    adoptLog(part, env);
+/** Deletes older scheduled backups of the mesh that made `latest`, so that `keep` remain in its directory. */
+export async function pruneBackups(latest: Backup, keep: number): Promise<void> {
+  const all = await listBackups(dirname(latest.path), Number.POSITIVE_INFINITY);
+  // A backup that its owner has renamed is meant to stay.
+  const others = all.filter(
+    ({ path, scheduledBy }) =>
+      path !== latest.path &&
+      scheduledBy !== undefined &&
+      scheduledBy.id === latest.scheduledBy?.id &&
+      UNFINISHED.test(`${basename(path)}.part`),
+  );
+  for (const { path } of others.slice(keep - 1)) {
+    // Renamed first, so that a backup under its final name is always complete.
+    await rename(path, `${path}.part`);
+    await rm(`${path}.part`, { recursive: true, force: true });
   }
-  await fillDirectory(data, { write, last: basename(dirname(restored.state)), beforeEnd });
-  return restored;
 }
 
 async function readManifest(path: string): Promise<Manifest> {
@@ -227,7 +163,7 @@ async function readManifest(path: string): Promise<Manifest> {
     if (size > MAX_MANIFEST_BYTES) throw new Error(`${size} bytes exceed the limit`);
     sealed = JSON.parse(await readFile(file, "utf8"));
   } catch (error) {
-    throw broken(path, `expected a ${MANIFEST}: ${errorMessageOf(error)}`);
+    throw broken(path, `expected a ${MANIFEST}: ${thrownMessage(error, 500)}`);
   }
   const { manifest, sha256 } = sealed;
   if (manifest === undefined || sealOf(manifest) !== sha256)
@@ -290,8 +226,8 @@ async function newPlace(wanted: string): Promise<{ readonly path: string; readon
   }
 }
 
-function broken(path: string, message: string): ConsoleError {
-  return new ConsoleError("CONSOLE_BACKUP", `${path}: ${message}`);
+function broken(path: string, message: string): MeshError {
+  return new MeshError("CONSOLE_BACKUP", `${path}: ${message}`);
 }
 
 /** Counts existing agents, without the vacant slots reserved for growth. */

@@ -1,0 +1,59 @@
+/** The line `backups` of `health`. */
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { type CheckLine, checkLine } from "../terminal/check-line.ts";
+import {
+  DAY_MS,
+  formatBytes,
+  formatDuration,
+  formatNumber,
+  HOUR_MS,
+  present,
+} from "../terminal/format.ts";
+import { type KeptCopies, keptCopies } from "./kept-copies.ts";
+
+/** Asks for attention if a scheduled backup has failed or is an hour late, or without a schedule if none is under a day old. */
+export async function backupLine(
+  mesh: Mesh,
+  nowMs: number,
+): Promise<CheckLine<"ok" | "attention">> {
+  const { uptimeMs, backups: { last, schedule, failure } = {} } = mesh.status();
+  const copies = await keptCopies(mesh.dataDir);
+  if (copies === undefined && last === undefined) {
+    const found =
+      "this mesh has no data directory: its latency statistics are lost when the process exits";
+    return checkLine("backups", "attention", found, "backup --to DIR");
+  }
+  const newestMs = Math.max(
+    last?.takenMs ?? 0,
+    copies?.backups.newestMs ?? 0,
+    copies?.frozen.newestMs ?? 0,
+  );
+  // Without any backup, measure from the start, so that a mesh under a day old gets no warning.
+  const ageMs = newestMs > 0 ? nowMs - newestMs : uptimeMs;
+  const isLate = schedule === undefined ? ageMs > DAY_MS : nowMs > schedule.dueMs + HOUR_MS;
+  const found = present([
+    failure && `the scheduled backup failed: ${failure}`,
+    last && `the last is ${formatDuration(Math.max(0, nowMs - last.takenMs))} old, in ${last.path}`,
+    schedule && describeNext(schedule.dueMs - nowMs),
+    copies && `${last ? "in the data directory, " : ""}${describeCopies(copies, nowMs)}`,
+  ]);
+  const fix = copies === undefined ? "backup --to DIR" : "backup";
+  return checkLine("backups", isLate || failure ? "attention" : "ok", found.join("; "), fix);
+}
+
+function describeNext(inMs: number): string {
+  if (!Number.isFinite(inMs)) return "the schedule has ended";
+  return inMs < 0
+    ? `the next is ${formatDuration(-inMs)} late`
+    : `the next is due in ${formatDuration(inMs)}`;
+}
+
+function describeCopies({ backups, frozen, logBytes }: KeptCopies, nowMs: number): string {
+  const age = (copied: { readonly newestMs: number | undefined }): string =>
+    copied.newestMs === undefined ? "none" : `${formatDuration(nowMs - copied.newestMs)} old`;
+  return (
+    `newest of ${formatNumber(backups.count)} backups: ${age(backups)}; ` +
+    `newest of ${formatNumber(frozen.count)} frozen files: ${age(frozen)}; ` +
+    (logBytes === undefined ? "no conflict log" : `conflict log ${formatBytes(logBytes)}`)
+  );
+}

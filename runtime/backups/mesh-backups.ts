@@ -1,0 +1,162 @@
+/** A running mesh's backups, on request and on schedule. The code that writes them is loaded at first use. */
+import { randomUUID } from "node:crypto";
+import { resolve } from "node:path";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { InvalidOptionError, MeshStoppedError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type {
+  Backup,
+  BackupOptions,
+  BackupResult,
+  BackupStatus,
+} from "../../api/services/backup-api.ts";
+import { checkOptions } from "../../client/options.ts";
+import { systemClock, wallNowMs } from "../../platform/clock.ts";
+import { backupsOf } from "../../platform/files/data-paths.ts";
+import { closeChunks } from "../../platform/files/file-chunks.ts";
+import { withDeadline } from "../../platform/promises.ts";
+import type { BackupPlan } from "../config/backup-plan.ts";
+import type { Settings } from "../config/options.ts";
+import { type BackupRecords, localBackupRecords } from "./backup-record.ts";
+import { BackupScheduler } from "./backup-scheduler.ts";
+
+const OPTIONS: Parameters<typeof checkOptions>[1] = {
+  to: ["the path of a directory", (value) => typeof value === "string" && value !== ""],
+  onProgress: ["a function", (value) => typeof value === "function"],
+};
+
+type BackedUpMesh = Pick<Mesh, "liveCut" | "status" | "dataDir">;
+
+/** The backups of one node. */
+export class MeshBackups {
+  readonly #mesh: BackedUpMesh;
+  readonly #plan: BackupPlan | undefined;
+  readonly #log: Log;
+  readonly #records: BackupRecords;
+  readonly #scheduler: BackupScheduler | undefined;
+  readonly #running = new Set<Promise<unknown>>();
+  #isStopping = false;
+  /** The stop did not wait any longer. */
+  #isAbandoned = false;
+
+  /** `shared` keeps the record of a mesh with several nodes. */
+  constructor(
+    mesh: BackedUpMesh,
+    { backups: plan, dataDir, fresh }: Settings,
+    shared: BackupRecords | undefined,
+    log: Log,
+  ) {
+    this.#mesh = mesh;
+    this.#plan = plan;
+    this.#log = log;
+    this.#records =
+      shared ?? localBackupRecords(dataDir, fresh, (error) => this.#warnUnrecorded(error));
+    this.#scheduler =
+      plan &&
+      new BackupScheduler({
+        times: plan.times,
+        records: this.#records,
+        log,
+        nowMs: () => wallNowMs(systemClock),
+        newId: randomUUID,
+        backUp: (id) => this.#backUpOnSchedule(plan, id),
+      });
+  }
+
+  /** See `Mesh.backup`. */
+  async backUp(options: BackupOptions = {}): Promise<BackupResult> {
+    checkOptions(options, OPTIONS);
+    if (this.#isStopping) throw new MeshStoppedError();
+    const { dataDir } = this.#mesh;
+    const to = options.to ?? this.#plan?.to ?? (dataDir && backupsOf(dataDir));
+    if (to === undefined)
+      throw new InvalidOptionError(
+        "to",
+        to,
+        "a directory, because this mesh has no data directory",
+      );
+    return this.#track(this.#write(resolve(to), undefined, options.onProgress));
+  }
+
+  /** Undefined if there is neither a backup nor a schedule. */
+  status(): BackupStatus | undefined {
+    const { last, failure } = this.#records.backupRecord;
+    if (this.#plan === undefined || this.#scheduler === undefined) return last && { last };
+    return { last, failure, schedule: { to: this.#plan.to, dueMs: this.#scheduler.dueMs } };
+  }
+
+  /** Begins the scheduled backup if it is due. */
+  tick(): void {
+    if (this.#scheduler !== undefined && !this.#isStopping)
+      void this.#track(this.#scheduler.tick());
+  }
+
+  /** Refuses further backups. If some are under way, resolves when they have ended, or abandons them after `limitMs`. */
+  stop(limitMs: number): Promise<unknown> | undefined {
+    this.#isStopping = true;
+    if (this.#running.size === 0) return undefined;
+    return withDeadline(
+      Promise.allSettled(this.#running),
+      limitMs,
+      () => new MeshStoppedError(),
+    ).catch(() => {
+      this.#isAbandoned = true;
+    });
+  }
+
+  #track<T>(work: Promise<T>): Promise<T> {
+    this.#running.add(work);
+    return work.finally(() => this.#running.delete(work));
+  }
+
+  async #backUpOnSchedule({ to, keep }: BackupPlan, id: string): Promise<string | undefined> {
+    const { backup } = await this.#write(to, { id, dataDir: this.#mesh.dataDir as string });
+    this.#log.info({ path: backup.path }, "made the scheduled backup");
+    if ("damaged" in backup)
+      return `${backup.path} lacks damaged agents, so no older backup was deleted; run check`;
+    try {
+      if (keep !== undefined) await (await import("./backup-files.ts")).pruneBackups(backup, keep);
+      return undefined;
+    } catch (error) {
+      return `an old backup could not be deleted: ${thrownMessage(error, 500)}`;
+    }
+  }
+
+  async #write(
+    folder: string,
+    scheduledBy: Backup["scheduledBy"],
+    onProgress?: BackupOptions["onProgress"],
+  ): Promise<BackupResult> {
+    const { writeBackup } = await import("./backup-files.ts");
+    const { stoodMs, ...snapshot } = await this.#mesh.liveCut();
+    const contents = { ...snapshot, dataDir: this.#mesh.dataDir, scheduledBy };
+    const backup = await writeBackup(folder, contents, (progress) => {
+      // A backup that the user has asked for is worth finishing. A scheduled one is made at the next start.
+      if (this.#isAbandoned && scheduledBy !== undefined) throw new MeshStoppedError();
+      onProgress?.(progress);
+    }).finally(
+      // The temporary copy of the stored agents would fill the disk until it is collected. A frozen mesh keeps its own.
+      () => stoodMs > 0 && closeChunks(snapshot.cut.stored),
+    );
+    const last = { takenMs: backup.takenMs, path: backup.path };
+    await this.#records
+      .updateBackupRecord(() => ({ last }))
+      .catch((error) => this.#warnUnrecorded(error));
+    const { nodes, store } = this.#mesh.status();
+    const others =
+      store?.kind === "postgres" ? [] : (nodes?.nodes.filter(({ here }) => !here) ?? []);
+    return {
+      backup,
+      stoodMs,
+      ...(others.length > 0 && { logsElsewhere: others.map(({ name }) => name) }),
+    };
+  }
+
+  #warnUnrecorded(error: unknown): void {
+    this.#log.warn(
+      { error: thrownMessage(error, 500) },
+      "the time of the last backup could not be stored",
+    );
+  }
+}
