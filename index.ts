@@ -71,6 +71,16 @@ export type { Signal } from "./api/actor/signal.ts";
 export { UnsupportedValueError } from "./api/actor/unsupported-value.ts";
 export type * from "./api/mesh/agent-api.ts";
 export type {
+  Backup,
+  BackupFile,
+  BackupManifest,
+  BackupOptions,
+  BackupProgress,
+  BackupResult,
+  BackupSchedule,
+  BackupStatus,
+} from "./api/mesh/backup-api.ts";
+export type {
   Cut,
   CutGather,
   CutMessage,
@@ -102,6 +112,7 @@ export type {
   KindDelegateOptions,
 } from "./api/named/all.ts";
 export type * from "./api/named/browse.ts";
+export { DestroyError, type DestroyFailure } from "./api/named/destroy-error.ts";
 export type * from "./api/named/device-access.ts";
 export type * from "./api/named/devices.ts";
 export * from "./api/named/events.ts";
@@ -167,16 +178,6 @@ export type * from "./api/named/transfer.ts";
 export type * from "./api/named/watches.ts";
 export type { CloseReason } from "./api/protocol/frames.ts";
 export type * from "./api/services/backlog-api.ts";
-export type {
-  Backup,
-  BackupFile,
-  BackupManifest,
-  BackupOptions,
-  BackupProgress,
-  BackupResult,
-  BackupSchedule,
-  BackupStatus,
-} from "./api/services/backup-api.ts";
 export type * from "./api/services/circuit-api.ts";
 export type * from "./api/services/conflict-api.ts";
 export type * from "./api/services/failure-api.ts";

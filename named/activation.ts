@@ -7,7 +7,7 @@ import type { Subscribers } from "./events/subscribers.ts";
 import type { TicketBook } from "./idempotency/ticket-book.ts";
 import type { MemoryBudget } from "./loading/memory-budget.ts";
 import type { KeptRuns } from "./runs/kept-runs.ts";
-import { NO_SCHEDULE, type ScheduleTable } from "./schedules/schedule-table.ts";
+import { type ImportStage, NO_SCHEDULE, type ScheduleTable } from "./schedules/schedule-table.ts";
 import { hasSchedule, readHead, scheduleIn, stateAt } from "./state/record.ts";
 import { copyFlat } from "./state/shapes.ts";
 import type { StateCodec } from "./state/state-codec.ts";
@@ -164,6 +164,12 @@ export class Activation {
   get isAbsent(): boolean {
     if (this.rows === undefined || this.record === undefined || !this.hasSchedule) return false;
     return this.schedule.absentAt === this.revision;
+  }
+
+  /** Set while the agent has rows that an import has staged, which its next turn has to deal with first. */
+  get importStage(): ImportStage | undefined {
+    if (this.rows === undefined || this.record === undefined || !this.hasSchedule) return undefined;
+    return this.schedule.importStage;
   }
 
   /** The live state, which the running action may have changed. Needs a `record`. */

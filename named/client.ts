@@ -1,3 +1,4 @@
+import type { LetterOwners } from "../actors/inspection/dead-letters.ts";
 import { coordinatorOfName } from "../actors/thread/addresses.ts";
 import { NameTable } from "../actors/thread/name-table.ts";
 import { MeshError, MeshStoppedError } from "../api/actor/errors.ts";
@@ -57,6 +58,7 @@ import { findAgents, syncIndex } from "./queries/finder.ts";
 import { StateCodec } from "./state/state-codec.ts";
 import { type AgentStore, RESERVED_PREFIX } from "./stores/store.ts";
 import { wheelScheduler } from "./thread.ts";
+import { removeArgumentsOf } from "./transfer/call-arguments.ts";
 import { lazyTransfer } from "./transfer/lazy-transfer.ts";
 import type { RunningTransferParts } from "./transfer/running-ports.ts";
 import { markAnonymous } from "./users.ts";
@@ -106,6 +108,9 @@ export class NamedClient implements NamedAgents {
   readonly import: AgentTransfer["import"];
   readonly destroy: AgentTransfer["destroy"];
   readonly compact: AgentTransfer["compact"];
+  /** Deletes dead letters on the other nodes, and resolves to their number. The node layer sets it. */
+  deleteLettersElsewhere: (owners: LetterOwners) => Promise<number> = async () => 0;
+  readonly #disk: NamedClientOptions["disk"];
   readonly #lists: ListHub;
   readonly #localWatches: LocalWatches;
   readonly #argumentStore: ArgumentStore;
@@ -178,8 +183,12 @@ export class NamedClient implements NamedAgents {
       ...parts,
       ask: askInAnyOrder,
       disk: options.disk,
+      deleteLetters: async (owners) =>
+        (await this.deleteLetters(owners)) + (await this.deleteLettersElsewhere(owners)),
+      argumentsRemoved: () => this.#argumentStore.settled(),
       stopping: this.#stopping.signal,
     });
+    this.#disk = options.disk;
     this.export = transfer.export;
     this.import = transfer.import;
     this.destroy = transfer.destroy;
@@ -307,6 +316,18 @@ export class NamedClient implements NamedAgents {
   /** On several nodes: `handler` says whether another node can run a call that this node's code cannot. */
   onMissingFeature(handler: (request: FeatureRequest) => FeatureStatus): void {
     this.#onFeature = handler;
+  }
+
+  /** Durably deletes this node's dead letters of calls to these agents, and resolves to their number. */
+  async deleteLetters(owners: LetterOwners): Promise<number> {
+    const { main, store } = this.#parts;
+    const calls = main.deadLetterStore.deleteOf(owners);
+    if (calls.length === 0) return 0;
+    // The journal gets the deletions when main's cycle commits.
+    main.dispatcher.cycle();
+    await this.#disk?.flushJournal();
+    await removeArgumentsOf(store, calls);
+    return calls.length;
   }
 
   /** Ends this process's subscriptions, watches and transfers, and suspends its waiting runs. Call it while the mesh still takes calls. */

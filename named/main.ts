@@ -1,3 +1,4 @@
+import type { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
@@ -27,6 +28,7 @@ export interface NamedMain {
     ask(target: number, message: unknown, options?: AskOptions): Promise<unknown>;
   };
   readonly listeners: Pick<MeshListeners, "on">;
+  readonly deadLetterStore: Pick<DeadLetterStore, "deleteOf">;
   readonly isRunning: boolean;
   readonly orchestrator: Pick<Orchestrator, "forecast">;
   readonly requests: Pick<ControlSender, "ask">;

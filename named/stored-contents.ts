@@ -3,7 +3,7 @@ import type { Log } from "../api/actor/ports.ts";
 import type { KindEntry } from "./catalog.ts";
 import { currentState } from "./loading/loader.ts";
 import { completed } from "./loading/whole-record.ts";
-import { encodeFields, type KindIndex, RUNS_FIELD, SIGNATURE } from "./queries/fields.ts";
+import { type KindIndex, RUNS_FIELD, SIGNATURE, UNINDEXED_FIELD } from "./queries/fields.ts";
 import type { ScheduleTable } from "./schedules/schedule-table.ts";
 import { hasSchedule, readHead, rowsIn, scheduleIn, withRows } from "./state/record.ts";
 import { DAMAGED, isDamaged, isDamageError } from "./stores/damage.ts";
@@ -42,7 +42,7 @@ export function storedContents(parts: ContentsParts): ContentsOf {
           { actor, error: thrownMessage(error, 500) },
           "index or migrate failed for a stored state, so the agent has no index fields",
         );
-      return encodeFields(kind.name, {}, index.signature);
+      return JSON.stringify({ [SIGNATURE]: index.signature, [UNINDEXED_FIELD]: true });
     }
   }
 

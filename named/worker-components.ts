@@ -150,6 +150,7 @@ export function buildComponents(
     isReady: (it) =>
       it.isLoaded &&
       !it.isMigrated &&
+      it.importStage !== "committed" &&
       it.kind !== undefined &&
       (!it.kind.hasLoadHooks || loadHooks.has(it)),
     isOnDisk: (activation) => committer.isOnDisk(activation),

@@ -7,6 +7,7 @@ import { withState } from "./state/patches.ts";
 import { hasRows, isPatched, readHead } from "./state/record.ts";
 import type { ContentsOf } from "./stored-contents.ts";
 import type { StoreAccess, StoredAgent } from "./stores/store.ts";
+import { bodyWithoutRows } from "./stores/trimmed-body.ts";
 import type { RowSnapshots } from "./tables/row-snapshots.ts";
 import { deleteStaleRows } from "./tables/stale-rows.ts";
 import { committed, type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
@@ -223,6 +224,8 @@ export class WriteBehind {
       const refused = new Set(await saved);
       for (const activation of revisions.keys())
         if (refused.has(activation.name)) revisions.delete(activation);
+      for (const [activation, revision] of revisions)
+        if (activation.snapshot !== activation.record) await this.#trimBody(activation, revision);
       await this.#dropSnapshots(revisions);
     }
     onSaved(queued.slice(0, taken).filter((activation) => !postponed.includes(activation)));
@@ -250,6 +253,24 @@ export class WriteBehind {
         this.#parts.profiles.noteStored(activation.row, profile);
     }
     return { revisions, saved: this.#parts.store.save(agents) };
+  }
+
+  /** A body in the store carries its commit's rows. Once they are saved as rows, a large file would be stored twice. */
+  async #trimBody(activation: Activation, saved: number): Promise<void> {
+    const { name, hash, row, snapshot, record, revision, mustCommit } = activation;
+    if (
+      !snapshot ||
+      !record ||
+      revision !== saved ||
+      mustCommit ||
+      !readHead(snapshot).isBodyInStore
+    )
+      return;
+    const body = bodyWithoutRows(record);
+    if (body === undefined) return;
+    await thawed(this.#thread);
+    if (this.#parts.directory.at(row) === activation)
+      await this.#parts.store.saveBody(name, hash >>> 0, revision, body);
   }
 
   async #hasRowsLeft({ name, rows, row }: Activation): Promise<boolean> {

@@ -7,7 +7,7 @@ import { systemClock } from "../platform/clock.ts";
 import { hasKeys } from "../platform/trust/keys/key-files.ts";
 import { topologyFrom } from "../storage/freeze/cut-topology.ts";
 import { openJournal } from "../storage/journal/journal.ts";
-import { beginLoadingRestore } from "./backups/pending-restore.ts";
+import { beginLoadingRestore } from "../storage/pending-restore.ts";
 import { type Settings, withRowsFor } from "./config/options.ts";
 import { hasKinds, readRemoteKinds } from "./config/remote-kinds.ts";
 import type { Signing, ThreadedMesh } from "./mesh.ts";
@@ -48,8 +48,8 @@ export async function assemble(
       const { openNamed } = await import("./named-agents.ts");
       named = await whileLoadingMesh(openNamed(settings, options, modules, journal));
     }
-    const { ThreadedMesh } = await import("./mesh.ts");
-    const mesh = new ThreadedMesh(withRowsFor(journal?.cut, settings, options), all, {
+    const { BackedUpMesh } = await import("./backups/backed-up-mesh.ts");
+    const mesh = new BackedUpMesh(withRowsFor(journal?.cut, settings, options), all, {
       threads,
       modules: named?.modules ?? modules,
       named,
@@ -76,6 +76,6 @@ async function loadKeys(dataDir: string | undefined): Promise<Signing["openKeys"
 
 /** Loads main's services while another thread works on `task`. A failure to load shows when they are needed. */
 function whileLoadingMesh<Result>(task: Promise<Result>): Promise<Result> {
-  import("./mesh.ts").catch(() => {});
+  import("./backups/backed-up-mesh.ts").catch(() => {});
   return task;
 }

@@ -1,7 +1,7 @@
 import type { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
 import { whenFree } from "../platform/deploys.ts";
-import { withPendingRestore } from "./backups/pending-restore.ts";
+import { withPendingRestore } from "../storage/pending-restore.ts";
 import { isReadyMade } from "./config/agent-modules.ts";
 import { withNamedRows, withRowsOf } from "./config/named-topology.ts";
 import { readOptions, type Settings } from "./config/options.ts";

@@ -1,4 +1,5 @@
 /** The start of a node with a PostgreSQL store, which knows the mesh's generated secrets and its `maxActive`. */
+
 import { join } from "node:path";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
@@ -17,6 +18,7 @@ import { hasKeys } from "../platform/trust/keys/key-files.ts";
 import { setJournalAside } from "../storage/journal/journal.ts";
 import { JOURNAL_DIRECTORY } from "../storage/journal/journal-files.ts";
 import { sizeOfJournal } from "../storage/journal/journal-size.ts";
+import { pendingSnapshot } from "../storage/pending-restore.ts";
 import { lockNode, type NodeLock } from "../supervisors/conflicts/store/node-lock.ts";
 import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";
 import { withRowsOf } from "./config/named-topology.ts";
@@ -52,7 +54,9 @@ export async function bootNode(given: MeshOptions, boot: Boot): Promise<Mesh> {
     return { options, meshId, earlier: await earlierSize(database, settings) };
   });
   if (found === undefined) return boot(given);
-  if (settings.fresh || given.from !== undefined) return boot(found.options);
+  const isRestored =
+    settings.dataDir !== undefined && pendingSnapshot(settings.dataDir) !== undefined;
+  if (settings.fresh || isRestored || given.from !== undefined) return boot(found.options);
   const start = { ...found, settings, boot };
   if (found.earlier === undefined) return bootWith(topologySize(settings.topology), start);
   // Settled, so that an error of the start is not reported as one of the database.

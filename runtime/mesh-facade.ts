@@ -1,10 +1,12 @@
 import { resolveRef } from "../actors/resolve.ts";
 import { addressIn, isName } from "../actors/thread/addresses.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
-import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
+import { InvalidOptionError, MeshError, UnknownActorError } from "../api/actor/errors.ts";
+import type { Log } from "../api/actor/ports.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { ActorRef, Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
+import type { BackupResult } from "../api/mesh/backup-api.ts";
 import type { Cut, LiveCut } from "../api/mesh/cut.ts";
 import type {
   AgentFilter,
@@ -61,6 +63,17 @@ export abstract class MeshFacade {
   protected connect(mainServices: MainServices, services: MeshServices): void {
     this.#mainServices = mainServices;
     this.#services = services;
+  }
+
+  protected get log(): Log {
+    return this.#mainServices.dispatcher.ports.log;
+  }
+
+  async backup(): Promise<BackupResult> {
+    throw new MeshError(
+      "MESH_UNSUPPORTED",
+      "backup: a simulated mesh writes no files; use liveCut",
+    );
   }
 
   get conflicts(): Mesh["conflicts"] {

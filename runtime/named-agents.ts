@@ -83,7 +83,11 @@ export async function openNamed(
         main,
         table: own.shared,
         store,
-        disk: journal && { dataDir: dataDir as string, compactJournal: () => journal.compact() },
+        disk: journal && {
+          dataDir: dataDir as string,
+          flushJournal: () => journal.flushed(),
+          compactJournal: () => journal.compact(),
+        },
         replication,
         enrolments,
       });

@@ -1,38 +1,53 @@
 /** `destroy` in a stopped data directory, whose journal may still have calls for the destroyed agents. */
 
+import { isOwner, type LetterOwners } from "../actors/inspection/dead-letters.ts";
 import type { DestroyOptions } from "../api/named/transfer.ts";
+import { removeArgumentsOf } from "../named/transfer/call-arguments.ts";
 import type { TransferPorts } from "../named/transfer/ports.ts";
 import { PAGE_AGENTS } from "../named/transfer/selection.ts";
 import { agentTransfer } from "../named/transfer/transfer.ts";
-import { systemClock, wallNowMs } from "../platform/clock.ts";
 import type { StoppedJournal } from "../storage/journal/stopped-journal.ts";
 
 /**
- * Like `AgentTransfer.destroy`, and makes the agents' waiting calls dead letters. The next start would otherwise create
- * the agents again, and repeat the steps of their open runs, whose histories are gone.
+ * Like `AgentTransfer.destroy`, and also deletes the agents' waiting calls. The next start would otherwise create the
+ * agents again, and repeat the steps of their open runs, whose histories are gone.
  */
 export async function destroyStopped(
   ports: TransferPorts,
-  journal: StoppedJournal,
+  journal: Pick<StoppedJournal, "calls" | "deleteCalls">,
   selection: string,
   options: DestroyOptions | undefined,
 ): Promise<number> {
-  const waiting = journal.waitingCalls();
+  const calls = journal.calls();
+  const callsOf = (name: string) => calls.get(name) ?? [];
   // These are left for the end, because each write reads the whole journal.
-  const withCalls: string[] = [];
+  const withCalls = new Set<string>();
+
   async function destroy(name: string): Promise<boolean> {
-    if (!waiting.has(name)) return ports.destroy(name);
-    withCalls.push(name);
+    if (!calls.has(name)) return ports.destroy(name);
+    withCalls.add(name);
     return true;
   }
-  const count = await agentTransfer({ ...ports, destroy }).destroy(selection, options);
-  if (withCalls.length === 0) return count;
-  // The journal comes first, so that a kill in between leaves agents that a second `destroy` finds.
-  journal.makeDeadLetters(
-    withCalls.flatMap((name) => waiting.get(name) ?? []),
-    wallNowMs(systemClock),
-  );
-  for (let at = 0; at < withCalls.length; at += PAGE_AGENTS)
-    await Promise.all(withCalls.slice(at, at + PAGE_AGENTS).map((name) => ports.destroy(name)));
-  return count;
+
+  async function deleteLetters(owners: LetterOwners): Promise<number> {
+    const candidates = "names" in owners ? owners.names : [...calls.keys()];
+    const names = candidates.filter((name) => calls.has(name) && isOwner(owners, name));
+    for (const name of names) withCalls.add(name);
+    return names.flatMap(callsOf).length;
+  }
+
+  try {
+    return await agentTransfer({ ...ports, destroy, deleteLetters }).destroy(selection, options);
+  } finally {
+    const names = [...withCalls];
+    const deleted = names.flatMap(callsOf);
+    // The agents come last, so that a kill in between leaves agents that a second `destroy` finds.
+    await removeArgumentsOf(
+      ports.store,
+      deleted.map(({ call }) => call),
+    );
+    if (deleted.length > 0) journal.deleteCalls(deleted);
+    for (let at = 0; at < names.length; at += PAGE_AGENTS)
+      await Promise.all(names.slice(at, at + PAGE_AGENTS).map((name) => ports.destroy(name)));
+  }
 }

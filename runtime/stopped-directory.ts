@@ -1,4 +1,5 @@
 /** Opens the named agents of a data directory without starting a mesh, so that no call or schedule runs. */
+
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { MeshError } from "../api/actor/errors.ts";
@@ -9,11 +10,13 @@ import type { TransferPorts } from "../named/transfer/ports.ts";
 import { stoppedPorts } from "../named/transfer/stopped-ports.ts";
 import { agentTransfer } from "../named/transfer/transfer.ts";
 import { JOURNAL_LOCK } from "../platform/files/data-paths.ts";
-import { whileLocked } from "../platform/files/directory-lock.ts";
+import { whileLocked } from "../platform/locks/directory-lock.ts";
 import { createLog } from "../platform/logging/log.ts";
 import { importUserModule } from "../platform/modules/user-module.ts";
 import { StoppedJournal } from "../storage/journal/stopped-journal.ts";
+import { assertRestoreFinished, pendingSnapshot } from "../storage/pending-restore.ts";
 import { openLocalStore } from "./agent-store.ts";
+import { openRestoredSnapshot, type StoppedData } from "./backups/restored-snapshot.ts";
 import { recordedKindsPath, recordKindsPath } from "./kinds-path.ts";
 import { destroyStopped } from "./stopped-destroy.ts";
 
@@ -27,18 +30,19 @@ export interface StoppedDirectory extends AgentTransfer, Pick<TransferPorts, "fi
  * Locks the directory while `use` runs. `kindsPath` overrides the module that the mesh last ran with. Rejects with
  * MESH_DATA_IN_USE, MESH_JOURNAL_CORRUPT, or MESH_STORE if the directory is one of several nodes.
  */
-export function withStoppedDirectory<T>(
+export async function withStoppedDirectory<T>(
   dataDir: string,
   kindsPath: string | undefined,
   use: (directory: StoppedDirectory) => Promise<T>,
 ): Promise<T> {
+  assertRestoreFinished(dataDir);
   return whileLocked(join(dataDir, JOURNAL_LOCK), async () => {
     const codec = new StateCodec();
-    const journal = new StoppedJournal(dataDir);
-    const store = await openLocalStore(dataDir, journal, () => {
-      const text = `${dataDir} belongs to one of several nodes, whose agents are in PostgreSQL; run this on a node that is running`;
-      return new MeshError("MESH_STORE", text);
-    });
+    const snapshot = pendingSnapshot(dataDir);
+    const { store, journal, close } = await (snapshot === undefined
+      ? openJournalAndStore(dataDir)
+      : openRestoredSnapshot(dataDir, snapshot));
+    let isChanged = false;
     try {
       const { snapshots } = journal.read();
       let catalog: Promise<Catalog> | undefined;
@@ -52,17 +56,37 @@ export function withStoppedDirectory<T>(
         compactJournal: async () => journal.compact(),
         catalog: () => (catalog ??= loadKinds(dataDir, kindsPath, codec)),
       });
+      const transfer = agentTransfer(ports);
       return await use({
-        ...agentTransfer(ports),
-        destroy: (selection, options) => destroyStopped(ports, journal, selection, options),
+        ...transfer,
+        import(source, options) {
+          isChanged ||= !options?.dryRun;
+          return transfer.import(source, options);
+        },
+        destroy(selection, options) {
+          isChanged ||= !options?.dryRun;
+          return destroyStopped(ports, journal, selection, options);
+        },
         find: ports.find,
         deadLetters: () => journal.read().deadLetters,
       });
     } finally {
-      await store.close();
-      journal.recordStoreCommits();
+      await close(isChanged);
     }
   });
+}
+
+async function openJournalAndStore(dataDir: string): Promise<StoppedData> {
+  const journal = new StoppedJournal(dataDir);
+  const store = await openLocalStore(dataDir, journal, () => {
+    const text = `${dataDir} belongs to one of several nodes, whose agents are in PostgreSQL; run this on a node that is running`;
+    return new MeshError("MESH_STORE", text);
+  });
+  async function close(): Promise<void> {
+    await store.close();
+    journal.recordStoreCommits();
+  }
+  return { store, journal, close };
 }
 
 async function loadKinds(

@@ -69,7 +69,7 @@ function loadedBy(...files) {
 
 const boot = loadedBy("runtime/boot-mesh.ts");
 const assembly = loadedBy("runtime/assemble-mesh.ts");
-const main = loadedBy("runtime/mesh.ts");
+const main = loadedBy("runtime/backups/backed-up-mesh.ts");
 const worker = loadedBy("runtime/workers/shard.ts");
 const namedMain = loadedBy("runtime/named-agents.ts");
 const namedWorker = loadedBy("named/named-agent.ts");

@@ -78,7 +78,7 @@ export interface SimulatedDevices {
 /** One run of a mesh from start to stop or crash: what `createMesh` assembles, on simulated threads and disks. */
 export class VirtualProcess
   extends MeshFacade
-  implements Omit<Mesh, "stop" | "backup" | keyof AsyncDisposable>
+  implements Omit<Mesh, "stop" | keyof AsyncDisposable>
 {
   readonly topology: Topology;
   readonly named: NamedClient | undefined;

@@ -32,6 +32,14 @@ function noCounts(): Counts {
   return Object.fromEntries(DEAD_LETTER_REASONS.map((reason) => [reason, 0])) as Counts;
 }
 
+/** Named agents: those listed, or all of a kind. */
+export type LetterOwners = { readonly names: readonly string[] } | { readonly kind: string };
+
+/** Whether a letter's target is one of `owners`. */
+export function isOwner(owners: LetterOwners, target: string): boolean {
+  return "names" in owners ? owners.names.includes(target) : target.startsWith(`${owners.kind}:`);
+}
+
 /** The parts of the mesh that the dead-letter store uses. */
 export interface DeadLetterHost extends AddressView {
   nowMs(): number;
@@ -129,6 +137,20 @@ export class DeadLetterStore implements DeadLetters {
       this.#host.erase(record);
       this.#unlist(letter.id);
     }
+  }
+
+  /** Deletes the letters of calls to these agents, and returns those calls with their headers. */
+  deleteOf(owners: LetterOwners): unknown[] {
+    const deleted = new Set(this.#all().filter(({ target }) => isOwner(owners, target)));
+    this.#letters = this.#letters.filter((letter) => !deleted.has(letter));
+    return Array.from(deleted, (letter) => {
+      this.#unlist(letter.id);
+      const stored = this.#stored.get(letter.id);
+      if (stored === undefined) return this.#wholeCalls.get(letter) ?? letter.message;
+      this.#stored.delete(letter.id);
+      this.#host.erase(stored.record);
+      return attempt(() => this.#host.decode(stored.record));
+    });
   }
 
   #unlist(id: number): void {

@@ -79,7 +79,11 @@ export class DeliveryMode {
     if (this.#turn !== undefined) {
       this.#digest = this.#deduplicator.digest(header, length);
       // It was already sent, whatever has happened to the disk since.
-      if (this.#deduplicator.repeats(this.#turn, this.#digest)) return this.#journal.receipt();
+      if (
+        this.#deduplicator.repeats(this.#turn, this.#digest) ||
+        this.#deduplicator.repeatsWithShapes(this.#turn, header, length)
+      )
+        return this.#journal.receipt();
       // The key of an operation's turn is negative; a deadline may keep that turn from being repeated.
       const isOfDurableMessage = this.#turn.key !== undefined && this.#turn.key[0] >= 0;
       // A named agent's sends are void with its state changes, whatever started the turn.

@@ -8,6 +8,7 @@ import { turnKeyOf } from "../../mailbox/journal-entry.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { AgentCell } from "../cell.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -46,13 +47,36 @@ export class SendDeduplicator {
   }
 
   /** Digest of the prepared message, of which `length` bytes are the payload. */
-  digest({ target, priority, flags, release }: Digested, length: number): number {
+  digest(header: Digested, length: number): number {
+    return this.#digestOf(header, this.#thread.codec.bytes.subarray(0, length));
+  }
+
+  /**
+   * Like {@link repeats}, for a turn that a release up to 0.4.0 began. In a mesh with named agents, that encoded the
+   * prepared message with shapes.
+   */
+  repeatsWithShapes(turn: TurnSends, header: Digested, length: number): boolean {
+    const { codec, view } = this.#thread;
+    if (
+      turn.left.size === 0 ||
+      length === 0 ||
+      view.topology.named === 0 ||
+      view.shapes.version === 0
+    )
+      return false;
+    const keyed = codec.bytes.slice(0, length);
+    const digest = this.#digestOf(header, PayloadCodec.withShapes(view.shapes.read(), keyed));
+    // All codecs of a thread write into one buffer.
+    codec.adopt(keyed, length);
+    return this.repeats(turn, digest);
+  }
+
+  #digestOf({ target, priority, flags, release }: Digested, payload: Uint8Array): number {
     const shape = flags & (FrameFlag.NOTHING | FrameFlag.NUMBER);
     // Treat priority 3 as 2: the rate limit may lower it in one try and not in the next.
     const said = Math.min(priority, 2);
     const hash = createHash("sha256").update(Float64Array.of(target, said, shape, release));
-    if (length > 0) hash.update(this.#thread.codec.bytes.subarray(0, length));
-    return hash.digest().readUIntBE(0, DIGEST_BYTES);
+    return hash.update(payload).digest().readUIntBE(0, DIGEST_BYTES);
   }
 
   /** At the start of a turn: looks up the sends of any earlier try, by the turn's current message. */

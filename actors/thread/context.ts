@@ -103,7 +103,9 @@ export class ThreadContext {
     this.plan = plan;
     this.view = view;
     this.ports = ports;
-    this.codec = new PayloadCodec(view.shapes, valuePolicy(plan.values, ports.warn));
+    // An object's keys may be a user's data. In the table of shapes, which is stored, they would outlast `destroy`.
+    const keyedBytes = topology.named > 0 && plan.journal !== undefined ? plan.maxPayloadBytes : 0;
+    this.codec = new PayloadCodec(view.shapes, valuePolicy(plan.values, ports.warn), keyedBytes);
     this.epoch = control[CONTROL_EPOCH];
     this.sequence = this.epoch * SEQUENCES_AN_EPOCH;
     this.nowMs = ports.clock.nowMs();

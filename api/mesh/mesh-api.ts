@@ -24,12 +24,6 @@ import type { NamedAgents, NamedInspection } from "../named/named-agents.ts";
 import type { WatchAccess } from "../named/watches.ts";
 import type { BacklogStatus } from "../services/backlog-api.ts";
 import type {
-  BackupOptions,
-  BackupResult,
-  BackupSchedule,
-  BackupStatus,
-} from "../services/backup-api.ts";
-import type {
   BreakerOptions,
   CircuitEvent,
   Circuits,
@@ -54,6 +48,7 @@ import type { Traces } from "../services/trace-api.ts";
 import type { Trust, TrustLevel, TrustStatus } from "../services/trust-api.ts";
 import type { Why } from "../services/why-api.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
+import type { BackupOptions, BackupResult, BackupSchedule, BackupStatus } from "./backup-api.ts";
 import type { Cut, LiveCut } from "./cut.ts";
 import type { LlmAgentOptions } from "./llm-api.ts";
 import type { NodeOptions, NodeOutage, Nodes, NodesStatus } from "./node-api.ts";

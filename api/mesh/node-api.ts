@@ -1,10 +1,10 @@
 import type { OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
 import type { TopologySize } from "../../coordination/topology/topology.ts";
-import type { BackupRecord } from "../services/backup-api.ts";
 import type { CircuitStatus } from "../services/circuit-api.ts";
 import type { Frozen } from "../services/freeze-api.ts";
 import type { Threat } from "../services/threat-api.ts";
 import type { KeyOrder } from "../services/trust-types.ts";
+import type { BackupRecord } from "./backup-api.ts";
 import type { MeshStatus, WorkerStatus } from "./mesh-api.ts";
 import type { AvoidedRoute } from "./operation-api.ts";
 import type { ToldTasks } from "./task-api.ts";

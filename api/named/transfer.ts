@@ -89,13 +89,14 @@ export interface AgentTransfer {
    */
   import(source: ImportSource, options?: ImportOptions): Promise<ImportResult>;
   /**
-   * Deletes the selected agents, also of a kind that is no longer exported, and resolves to their number. Rejects with
-   * MESH_UNKNOWN_KIND, MESH_NOT_FOUND, or as a call does.
+   * Deletes the selected agents and their dead letters, also of a kind that is no longer exported, and resolves to their
+   * number. If some cannot be deleted, or tested against `where`, it deletes the others, and rejects with a
+   * `DestroyError` that names them. Also rejects with MESH_UNKNOWN_KIND or MESH_NOT_FOUND.
    */
   destroy(selection: string, options?: DestroyOptions): Promise<number>;
   /**
-   * Rewrites this node's journal and SQLite file, so that no deleted or overwritten data remains in them. Calls that
-   * have to load an agent wait meanwhile. Rejects with MESH_STORE_FULL or MESH_JOURNAL_DISK if the disk is full.
+   * Rewrites this node's journal and SQLite file, so that no deleted or overwritten data remains in them. Calls
+   * continue meanwhile. Rejects with MESH_STORE_FULL or MESH_JOURNAL_DISK if the disk is full.
    */
   compact(): Promise<void>;
 }

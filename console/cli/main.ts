@@ -7,7 +7,6 @@ import { isDiskFull } from "../../platform/files/disk-full.ts";
 import { type Invocation, readWords } from "../command/arguments.ts";
 import { dataFolder, type FrontEnd, printJson, say } from "../command/front-end.ts";
 import { commandNamed } from "../command/help-commands.ts";
-import { keepOwner } from "../command/keep-owner.ts";
 import type { MeshConnection } from "../command/mesh-connection.ts";
 import { type Form, perform, report } from "../command/perform.ts";
 import { StopSignals } from "../command/stop-signals.ts";
@@ -15,6 +14,7 @@ import { ControlClient } from "../control/control-client.ts";
 import { EXIT, errorMessageOf, problemOf, usageError } from "../terminal/exit.ts";
 import { askModel } from "./ask-model.ts";
 import { COMMANDS } from "./commands.ts";
+import { keepOwner } from "./data/keep-owner.ts";
 import { runOffline } from "./offline.ts";
 
 /** Conventional flags that map to commands. */

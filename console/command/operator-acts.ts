@@ -136,6 +136,11 @@ function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): S
       return { kind: args.action === "release" ? "unguard" : "decide", target: place, share: 0 };
     case "conflicts":
       return { kind: "decide", target: place, share: 0 };
+    case "destroy":
+    case "import":
+    case "compact":
+      // The owner's scripts erase or repair one user after another. A remote operator's count toward the rate.
+      return { kind: who.local ? "work" : "operate", share: 0 };
     case "stop":
       // An automatic freeze in answer to it would only keep the mesh from draining.
       return { kind: "operate", share: 0 };

@@ -4,6 +4,7 @@
  */
 
 import type { AgentKind, AgentsByClass } from "../../api/mesh/agent-api.ts";
+import type { BackupSchedule } from "../../api/mesh/backup-api.ts";
 import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
 import type { OverflowPolicy } from "../../api/mesh/mesh-api.ts";
 import {
@@ -15,7 +16,6 @@ import {
 } from "../../api/mesh/node-api.ts";
 import type { RestartType } from "../../api/mesh/supervision.ts";
 import type { RemoteKindOptions } from "../../api/named/devices.ts";
-import type { BackupSchedule } from "../../api/services/backup-api.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../api/services/trust-api.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
 import { splitCamelCase } from "../../coordination/primitives/values.ts";

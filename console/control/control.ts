@@ -5,7 +5,7 @@
  */
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { whenFree } from "../../platform/deploys.ts";
-import { lockFolder } from "../../platform/files/directory-lock.ts";
+import { lockFolder } from "../../platform/locks/directory-lock.ts";
 import type { Command } from "../command/command.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import type { Authorizer } from "../operator/authorizer.ts";

@@ -48,6 +48,7 @@ export class PayloadCodec {
   readonly #packr: Packr;
   /** Writes every message with inline keys. */
   readonly #keyed: Packr;
+  readonly #keyedBytes: number;
   readonly #smallWriter: SmallWriter;
   readonly #smallReader = new SmallReader();
   readonly #plain: PlainCheck;
@@ -74,11 +75,16 @@ export class PayloadCodec {
   /** Scratch buffer for {@link adopt}, which no packer can overwrite. */
   #adopted: Uint8Array<ArrayBuffer> = new Uint8Array(0);
 
-  /** Without a shape table, every message carries its keys and any codec can decode it. */
+  /**
+   * Without a shape table, every message carries its keys and any codec can decode it. With `keyedBytes`, a value uses
+   * the table only if it does not fit into that many bytes otherwise.
+   */
   constructor(
     shapes?: Pick<ShapeTable, "read" | "replace">,
     values: ValuePolicy = { mode: "convert" },
+    keyedBytes = 0,
   ) {
+    this.#keyedBytes = keyedBytes;
     this.#plain = new PlainCheck(values.mode !== "convert");
     this.#smallWriter = new SmallWriter(values.mode !== "convert");
     this.#rewriter = new ValueRewriter(values);
@@ -101,6 +107,13 @@ export class PayloadCodec {
     return new PayloadCodec({ read: () => [...shapes], replace: () => false }, values);
   }
 
+  /** Encodes the value in `encoded` again, with a private copy of this table of shapes. */
+  static withShapes(shapes: readonly Shape[], encoded: Uint8Array): Uint8Array {
+    const table = { read: () => shapes.map((keys) => [...keys]), replace: () => true };
+    const codec = new PayloadCodec(table, { mode: "forward" });
+    return codec.encodeBytes(codec.decodeBytes(encoded));
+  }
+
   /** A codec without shapes that re-encodes decoded values unchanged, for other nodes and for files. */
   static forwarding(): PayloadCodec {
     return new PayloadCodec(undefined, { mode: "forward" });
@@ -111,8 +124,25 @@ export class PayloadCodec {
    * an unsupported value; the path in the error begins with `root`.
    */
   encode(value: unknown, root: string = "value"): number {
-    const length = this.#shown(this.#smallWriter.write(value));
-    return length === NOT_SMALL ? this.#encode(this.#packr, this.#packable(value, root)) : length;
+    const length = this.#encodeSmall(value);
+    return length === NOT_SMALL ? this.#encodePackable(this.#packable(value, root)) : length;
+  }
+
+  #encodeSmall(value: unknown): number {
+    const small = this.#smallWriter;
+    if (this.#keyedBytes === 0) return this.#shown(small.write(value));
+    const length = small.writeKeyed(value);
+    return length > this.#keyedBytes ? NOT_SMALL : this.#shown(length);
+  }
+
+  #encodePackable(value: unknown): number {
+    const limit = this.#keyedBytes;
+    if (limit === 0) return this.#encode(this.#packr, value);
+    const length = this.#encode(this.#keyed, value);
+    if (length <= limit) return length;
+    // A private table shows whether shapes would help, without adding the keys to the shared one.
+    const trial = createPackr(sharedShapes({ read: () => [], replace: () => true }, () => {}));
+    return this.#encode(this.#encode(trial, value) <= limit ? this.#packr : this.#keyed, value);
   }
 
   /** Like {@link encode}, but returns a copy of the output. */
@@ -137,10 +167,10 @@ export class PayloadCodec {
 
   /** Like {@link encode}, for the runtime's own records and the decoded values in them, which no mode may convert. */
   encodeForwarded(value: unknown): number {
-    const length = this.#shown(this.#smallWriter.write(value));
+    const length = this.#encodeSmall(value);
     if (length !== NOT_SMALL) return length;
     const isPlain = this.#plain.accepts(value);
-    return this.#encode(this.#packr, isPlain ? value : this.#forwarder.rewrite(value, "value"));
+    return this.#encodePackable(isPlain ? value : this.#forwarder.rewrite(value, "value"));
   }
 
   /** Throws and warns as {@link encode} would: for a value that is about to be encoded inside another. */

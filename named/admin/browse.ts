@@ -1,4 +1,5 @@
 /** Shows a stored agent's state one level at a time, and its tables by pages. It neither loads nor creates the agent. */
+
 import { inspect } from "node:util";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
@@ -9,10 +10,15 @@ import { NOT_FOUND } from "../calls/call-header.ts";
 import { outlineIn } from "../calls/stubs.ts";
 import { storedRecord } from "../loading/whole-record.ts";
 import type { MainParts } from "../main.ts";
+import { readSchedule } from "../schedules/schedule-rows.ts";
 import { readHead } from "../state/record.ts";
+import { agentDamaged, isDamaged } from "../stores/damage.ts";
+import { encodeScalar, HIGHEST } from "../stores/ordered-keys.ts";
 import { KEEP_ROWS } from "../stores/row-writes.ts";
 import { AgentTable } from "../tables/agent-table.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
+import { rowPages } from "../tables/row-pages.ts";
+import { rowKeyOf, splitRowKey } from "../transfer/row-keys.ts";
 
 const PAGE = 50;
 /** Maximum characters shown of a value (`MAX_TEXT`), and of a key or a row's preview (`MAX_LABEL`). */
@@ -52,6 +58,11 @@ export async function browse(
       ...membersPage(codec.decode(record.subarray(readHead(record).stateAt)), path, from),
       tables,
     };
+  if ((await readSchedule(parts, Buffer.from(record))).importStage === "committed")
+    throw new MeshError(
+      "MESH_IMPORT",
+      `an import is replacing the rows of ${name}; retry when it has ended, or after a call of the agent`,
+    );
   const rows = new AgentTable(
     parts,
     { activation: { name, rows: new PendingRows(KEEP_ROWS, 0) } },
@@ -64,14 +75,34 @@ export async function browse(
       throw new MeshError(NOT_FOUND, `${name} has no row ${JSON.stringify(row)} in ${table}`);
     return { ...membersPage(found[1], path, from), tables };
   }
-  const listed = await rows.list({ ...(from !== undefined && { from }), limit: PAGE + 1 });
-  const entries = listed.slice(0, PAGE).map(([key, value]) => entryOf(key, key, value));
-  return {
-    value: `table ${table}`,
-    entries,
-    ...(listed.length > PAGE && { next: listed[PAGE][0] }),
-    tables,
-  };
+  return { value: `table ${table}`, ...(await rowsPage(parts, name, table, from)), tables };
+}
+
+/** Reads a few rows at a time, and keeps only their previews, because each row may be a large file. */
+async function rowsPage(
+  { store, codec }: MainParts,
+  name: string,
+  table: string,
+  first: TableKey | undefined,
+): Promise<Pick<BrowsedPage, "entries" | "next">> {
+  const entries: BrowsedEntry[] = [];
+  if (first !== undefined && typeof first !== "string" && typeof first !== "number")
+    throw new InvalidOptionError("from", first, "the next of the previous page");
+  const prefix = encodeScalar(table);
+  const from = first === undefined ? prefix : rowKeyOf(table, first);
+  for await (const page of rowPages(store, name, {
+    from,
+    to: prefix + HIGHEST,
+    reverse: false,
+    limit: PAGE + 1,
+  }))
+    for (const [rowKey, value] of page) {
+      const [, key] = splitRowKey(rowKey);
+      if (entries.length === PAGE) return { entries, next: key };
+      if (isDamaged(value)) throw agentDamaged(name, "row");
+      entries.push(entryOf(key, key, codec.decode(value)));
+    }
+  return { entries };
 }
 
 function membersPage(

@@ -61,6 +61,21 @@ export async function readArguments(store: StoreAccess, id: string): Promise<Uin
   return bytes;
 }
 
+/** Deletes the arguments with this id, by passing each of their records to `remove`. Rejects with the store's error. */
+export async function removeArguments(
+  store: StoreAccess,
+  id: string,
+  remove: (name: string, record: Uint8Array | undefined) => Promise<unknown>,
+): Promise<void> {
+  const description = await recordOf(store, `${KIND}:${id}`);
+  if (description === undefined) return;
+  for (let at = 0; at < describedBy(description).length; at += PART_BYTES) {
+    const [part] = await store.load([partName(id, at)]);
+    if (part !== undefined) await remove(part.name, part.record);
+  }
+  await remove(`${KIND}:${id}`, description);
+}
+
 /** The writer on main, which alone may write records with reserved names. */
 export class ArgumentStore implements ArgumentWriter {
   readonly #parts: MainParts;
@@ -88,7 +103,9 @@ export class ArgumentStore implements ArgumentWriter {
   }
 
   remove(id: string): Promise<void> {
-    const removal = this.#remove(id)
+    const removal = removeArguments(this.#parts.store, id, (name, record) =>
+      this.#swap(name, record),
+    )
       .catch((error) => this.#warn(error))
       .finally(() => this.#removals.delete(removal));
     this.#removals.add(removal);
@@ -131,17 +148,6 @@ export class ArgumentStore implements ArgumentWriter {
     if (isOneWay) return nowMs - storedMs > ONE_WAY_MS && nowMs - this.#startedMs > HOUR_MS;
     const { hasNodes } = this.#parts.main.thread.plan;
     return storedMs < (hasNodes ? nowMs - AWAITED_MS : this.#startedMs);
-  }
-
-  async #remove(id: string): Promise<void> {
-    const { store } = this.#parts;
-    const description = await recordOf(store, `${KIND}:${id}`);
-    if (description === undefined) return;
-    for (let at = 0; at < describedBy(description).length; at += PART_BYTES) {
-      const [part] = await store.load([partName(id, at)]);
-      if (part !== undefined) await this.#swap(part.name, part.record, undefined);
-    }
-    await this.#swap(`${KIND}:${id}`, description, undefined);
   }
 
   /**

@@ -23,6 +23,9 @@ export const SIGNATURE = "#";
  */
 export const RUNS_FIELD = "#runs";
 
+/** An internal field of a stored agent for whose state `index` or `migrate` has failed. */
+export const UNINDEXED_FIELD = "#unindexed";
+
 /** Fields by name. */
 export type Fields = Record<string, Scalar>;
 
@@ -78,7 +81,7 @@ function checkedFields(label: string, given: unknown, signature: string): Fields
 
 /** The inverse of {@link encodeFields}. */
 export function decodeFields(json: string): Fields {
-  const { [SIGNATURE]: _, [RUNS_FIELD]: __, ...fields } = JSON.parse(json);
+  const { [SIGNATURE]: _, [RUNS_FIELD]: __, [UNINDEXED_FIELD]: ___, ...fields } = JSON.parse(json);
   return fields;
 }
 

@@ -207,7 +207,8 @@ export function keyedRunId(agent: string, action: string, key: string): string {
  */
 export function withRuns(table: ScheduleTable, hasRuns: boolean, open?: RunRecord): ScheduleTable {
   const calls = table.calls.filter(({ id }) => id !== RESUME_ID && id !== PURGE_ID);
-  if (!hasRuns && calls.length === 0 && table.lastId === 0) return NO_SCHEDULE;
+  if (!hasRuns && calls.length === 0 && table.lastId === 0 && !table.importStage)
+    return NO_SCHEDULE;
   const next = { ...table, calls, hasRuns };
   if (open === undefined) return next;
   const resume = resumeAt(RESUME_ID, open.wakeMs ?? open.startedMs);

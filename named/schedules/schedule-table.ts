@@ -64,7 +64,12 @@ export interface ScheduleTable {
    * `events/bare-agents.ts`.
    */
   readonly bareAt?: number;
+  /** Set while the agent has rows that an import has staged. See `transfer/staged-rows.ts`. */
+  readonly importStage?: ImportStage | undefined;
 }
+
+/** Whether an import's staged rows are the agent's rows ("committed"), or are of no use without a commit ("unused"). */
+export type ImportStage = "unused" | "committed";
 
 /** The table of an agent that has never scheduled a call. */
 export const NO_SCHEDULE: ScheduleTable = { lastId: 0, calls: [] };

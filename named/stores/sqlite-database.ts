@@ -1,10 +1,11 @@
-import { statSync } from "node:fs";
+import { rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { StoreProgress } from "../../actors/thread/store-progress.ts";
-import { MeshError } from "../../api/actor/errors.ts";
+import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { attempt, errorText } from "../../coordination/primitives/values.ts";
 import { systemClock } from "../../platform/clock.ts";
 import {
+  canReplaceClosedFile,
   openPrivateSqlite,
   openSqlite,
   type SqliteDatabase,
@@ -12,7 +13,8 @@ import {
 } from "../../platform/databases/sqlite.ts";
 import { syncDirectory } from "../../platform/files/atomic-write.ts";
 import { memoryLimitBytes } from "../../platform/heap.ts";
-import { turnOfEventLoop } from "../../platform/scheduler.ts";
+import { SerialTasks } from "../../platform/promises.ts";
+import { realPause, turnOfEventLoop } from "../../platform/scheduler.ts";
 import { agentDamaged } from "./damage.ts";
 import { type DumpPart, DumpWriter } from "./dump.ts";
 import type { IndexHit } from "./index-entries.ts";
@@ -22,6 +24,7 @@ import { type PackedAgents, unpackAgents } from "./packed-agents.ts";
 import { loadUpTo } from "./partial-loads.ts";
 import { agentOfSwap, hasSameRecord, matchSwaps } from "./rows.ts";
 import { readCommits } from "./sqlite-commits.ts";
+import { compactedPath, replaceStore, SqliteCompaction } from "./sqlite-compaction.ts";
 import { dumpSteps } from "./sqlite-dump.ts";
 import { isStructural, storeDamaged } from "./sqlite-errors.ts";
 import { damagedAgent, SqliteReader } from "./sqlite-reader.ts";
@@ -42,6 +45,8 @@ const SPARE_BYTES = 32 * 1024 * 1024;
 const SHRINK_PAGES = 512;
 /** After a failed rebuild, the next waits this many times as long as that one took, so that the store keeps serving. */
 const REBUILD_PAUSE_FACTOR = 50;
+/** A finished compaction waits for the old file's readers this often, and this long each time, ms. */
+const [READER_WAITS, READER_WAIT_MS] = [1200, 250];
 const NO_STORE = "it is missing or empty, but the journal has used it";
 
 /** Where the file is, and whether it may be missing or empty. */
@@ -55,7 +60,7 @@ export interface SqliteFile {
 }
 
 /**
- * The agents' SQLite file. Its methods are those of `AgentStore`, but they block (except `dump`), so it runs on a
+ * The agents' SQLite file. Its methods are those of `AgentStore`, but they block (except `dump` and `compact`), so it runs on a
  * dedicated thread. A write is synced before it returns. A method that throws SQLite's error has written nothing.
  */
 export class SqliteAgents {
@@ -72,6 +77,9 @@ export class SqliteAgents {
   readonly #warn: (warning: MeshError) => void;
   #commits: number;
   #isShrinking = false;
+  #isClosed = false;
+  readonly #compactions = new SerialTasks();
+  #compaction: SqliteCompaction | undefined;
   #failedRebuild: { readonly error: MeshError; readonly retryAtMs: number } | undefined;
 
   /**
@@ -97,6 +105,7 @@ export class SqliteAgents {
     } catch (error) {
       throw isStructural(error) ? storeDamaged(path, error.message) : error;
     }
+    rmSync(compactedPath(path), { force: true });
     this.#convertIfMostlyFree();
   }
 
@@ -110,7 +119,7 @@ export class SqliteAgents {
     db.prepare("PRAGMA journal_mode = WAL").get();
     db.prepare(`PRAGMA journal_size_limit = ${WAL_BYTES}`).get();
     db.exec(
-      `PRAGMA synchronous = FULL; PRAGMA cache_size = -${CACHE_KIB}; PRAGMA cell_size_check = ON`,
+      `PRAGMA synchronous = FULL; PRAGMA cache_size = -${CACHE_KIB}; PRAGMA cell_size_check = ON; PRAGMA busy_timeout = 0`,
     );
     if (format === 0) transaction(db, () => migrate(db, 0));
     syncDirectory(dirname(this.#path));
@@ -140,6 +149,7 @@ export class SqliteAgents {
 
   #save(agents: readonly StoredAgent[]): void {
     if (agents.length > 0) this.#write((file) => putAgents(file, agents));
+    this.#compaction?.onSaved(agents);
   }
 
   swap(swaps: readonly Swap[]): boolean[] {
@@ -167,6 +177,7 @@ export class SqliteAgents {
 
   saveBody(name: string, _hash: number, revision: number, body: Uint8Array): void {
     this.#write((file) => putValue(file, Buffer.from(name), revision, body));
+    this.#compaction?.onBodySaved(name, revision, body);
   }
 
   loadBody(name: string, revision: number): Uint8Array | undefined {
@@ -250,6 +261,9 @@ export class SqliteAgents {
     try {
       const kept = rebuildStore(this.#path, this.#commits, () => {
         isClosed = true;
+        this.#compaction?.abort(
+          new MeshError("MESH_STORE_REBUILT", `${text}, and was rebuilt; run compact again`),
+        );
         for (const db of [...(this.#readers ?? []), this.#db]) db.close();
       });
       const advice = `the damaged file is kept as ${kept}. List the damaged agents with mesh-30k check, and replace the disk`;
@@ -360,11 +374,39 @@ export class SqliteAgents {
     }
   }
 
-  /** Rewrites the file and empties its log. Deleted values otherwise stay in the free parts of pages. */
-  compact(): void {
-    this.#db.exec(`PRAGMA auto_vacuum = ${INCREMENTAL}; VACUUM`);
-    if (Number(this.#file.sql("PRAGMA wal_checkpoint(TRUNCATE)").get()?.busy) !== 0)
-      throw new Error("another process is reading it, so its log still has deleted values");
+  /**
+   * Replaces the file and its log by a copy, while later calls continue. Deleted values otherwise stay in the free parts
+   * of pages. If it rejects, the old file stays in use.
+   */
+  compact(): Promise<void> {
+    return this.#compactions.run(async () => {
+      if (this.#isClosed) throw new MeshStoppedError();
+      if (!canReplaceClosedFile()) return this.#vacuum();
+      using compaction = new SqliteCompaction(this.#path);
+      this.#compaction = compaction;
+      try {
+        while (this.#use((file) => compaction.step(file))) await compaction.pause();
+        await compaction.flush();
+        for (let waits = 0; !this.#isUnread(compaction); waits++) {
+          if (waits === READER_WAITS)
+            throw new Error("a backup or another process keeps reading it; retry");
+          await realPause(READER_WAIT_MS);
+        }
+        compaction.finish(this.#commits, this.journalBatch());
+      } finally {
+        this.#compaction = undefined;
+      }
+      for (const db of [...(this.#readers ?? []), this.#db]) db.close();
+      await replaceStore(this.#path, () => this.#open(false));
+    });
+  }
+
+  /** Empties the log. Returns false if another connection is reading. */
+  #isUnread(compaction: SqliteCompaction): boolean {
+    compaction.assertUsable();
+    // Only a log that has a commit is held up by every reader.
+    if (this.#readers !== undefined) this.#write(() => {});
+    return Number(this.#file.sql("PRAGMA wal_checkpoint(TRUNCATE)").get()?.busy) === 0;
   }
 
   /**
@@ -375,11 +417,17 @@ export class SqliteAgents {
     if (this.#pragma("auto_vacuum") === INCREMENTAL) return;
     if (this.#pragma("freelist_count") * 2 < this.#pragma("page_count")) return;
     try {
-      this.#db.exec(`PRAGMA auto_vacuum = ${INCREMENTAL}; VACUUM`);
-      this.#file.sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
+      this.#vacuum();
     } catch {
       // The disk is full. The file is unchanged, and the next start tries again.
     }
+  }
+
+  /** Rewrites the file in place, in one step. */
+  #vacuum(): void {
+    this.#db.exec(`PRAGMA temp_store = FILE; PRAGMA auto_vacuum = ${INCREMENTAL}; VACUUM`);
+    if (Number(this.#file.sql("PRAGMA wal_checkpoint(TRUNCATE)").get()?.busy) !== 0)
+      throw new Error("another process is reading it, so its log still has deleted values");
   }
 
   #pragma(name: string): number {
@@ -387,6 +435,9 @@ export class SqliteAgents {
   }
 
   close(): void {
+    this.#isClosed = true;
+    this.#compaction?.abort(new MeshStoppedError());
+    this.#compaction?.[Symbol.dispose]();
     while (this.shrinkStep(0));
     try {
       this.#file.sql("PRAGMA wal_checkpoint(TRUNCATE)").get();

@@ -211,6 +211,11 @@ export class SqliteReader {
     return this.#namesIn(...kindRange(kind, after), limit);
   }
 
+  /** Like {@link names}, for all kinds. `after` is a name in UTF-8. */
+  namesAfter(after: Uint8Array, limit: number): string[] {
+    return this.#namesIn(Buffer.concat([after, Buffer.of(0)]), Buffer.of(0xff), limit);
+  }
+
   sizes(kind: string, after: string | undefined, limit: number): AgentSize[] {
     const sumOf = (length: string, table: string): string =>
       `coalesce((SELECT sum(${length}) FROM ${table} t WHERE t.name = a.name), 0)`;

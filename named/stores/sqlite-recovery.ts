@@ -70,7 +70,8 @@ export function recoverStore(source: string, target: string, commits: number): R
   return { hasAllKeys: pages.count > 1 && cells.damagedTrees < copiesOfKey, meta };
 }
 
-function createUnsynced(path: string): SqliteDatabase {
+/** Creates an empty database in place of any file at `path`. Its writes are neither synced nor safe from a crash. */
+export function createUnsynced(path: string): SqliteDatabase {
   rmSync(path, { force: true });
   const db = openPrivateSqlite(path);
   db.exec(`PRAGMA auto_vacuum = ${INCREMENTAL}; PRAGMA synchronous = OFF`);

@@ -14,13 +14,16 @@ import {
 import { hasSchedule, readHead, scheduleIn } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { isDamageError, warnOfDamage } from "../stores/damage.ts";
+import { encodeScalar } from "../stores/ordered-keys.ts";
 import { loadEach } from "../stores/partial-loads.ts";
 import { type Row, readWrites } from "../stores/row-writes.ts";
 import { AgentCopies, type AgentCopy } from "./agent-copies.ts";
 import type { TransferPorts } from "./ports.ts";
-import { isUserRow, splitRowKey } from "./row-keys.ts";
+import { splitRowKey, userKeyOf } from "./row-keys.ts";
 import { selectedNames } from "./selection.ts";
 import { Spool } from "./spool.ts";
+
+const SCHEDULE_ROWS = encodeScalar(SCHEDULE_TABLE);
 
 /**
  * Encodes a value as JSON with type tags. No depth limit is needed, because the value passed that limit when it was
@@ -55,8 +58,9 @@ export async function* exportAgents(
         if (schedule.hasRuns) progress.withRuns++;
         for (const [key, value] of rowsOf(copy, spool)) {
           options.signal?.throwIfAborted();
-          if (!isUserRow(key)) continue;
-          const [table, row] = splitRowKey(key);
+          const userKey = userKeyOf(key, schedule.importStage);
+          if (userKey === undefined) continue;
+          const [table, row] = splitRowKey(userKey);
           yield `${address},"table":${tagged(table)},"row":${tagged(row)},"value":${tagged(codec.decode(value))}}\n`;
           progress.rows++;
         }
@@ -87,8 +91,7 @@ function scheduleOf(codec: StateCodec, copy: AgentCopy, spool: Spool): ScheduleT
   if (table.calls !== undefined) return table;
   const calls: ScheduleEntry[] = [];
   for (const [key, value] of rowsOf(copy, spool)) {
-    if (!isUserRow(key) && splitRowKey(key)[0] === SCHEDULE_TABLE)
-      calls.push(codec.decode(value) as ScheduleEntry);
+    if (key.startsWith(SCHEDULE_ROWS)) calls.push(codec.decode(value) as ScheduleEntry);
   }
   return { ...table, calls: calls.sort((a, b) => a.dueMs - b.dueMs) };
 }

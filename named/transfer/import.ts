@@ -2,15 +2,20 @@
  * Imports agents in two phases: the source is validated and copied to a temporary file (the spool), and then each agent
  * is committed.
  */
+
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import type { ImportOptions, ImportResult, ImportSource } from "../../api/named/transfer.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
+import { isAbsentIn } from "../queries/fields.ts";
+import { isKnownFormat, readHead } from "../state/record.ts";
+import { isDamaged } from "../stores/damage.ts";
 import { appendWrites, KEEP_ROWS, type Row, sizeOfWrite } from "../stores/row-writes.ts";
 import { DuplicateLines } from "./duplicates.ts";
 import { LineParser } from "./line-parser.ts";
 import type { ImportedAgent, ImportMode, LineProblem, TransferPorts } from "./ports.ts";
-import { conflictOf } from "./replacement.ts";
+import { conflictOf, migratedRevision } from "./replacement.ts";
 import { PAGE_AGENTS } from "./selection.ts";
 import { sourceLines } from "./source-lines.ts";
 import { Spool, type SpooledBlock } from "./spool.ts";
@@ -23,7 +28,7 @@ const LINES_PER_TURN = 256;
 
 /** An agent with the pages of its rows. */
 interface Entry {
-  readonly agent: ImportedAgent;
+  agent: ImportedAgent;
   readonly pages: SpooledBlock[];
 }
 
@@ -80,11 +85,7 @@ async function checkSource(
     endPage();
     const batch = entries.splice(0);
     if (batch.length === 0) return;
-    checked.replaced += await checkAgents(
-      ports,
-      batch.map(({ agent }) => agent),
-      mode,
-    );
+    checked.replaced += await checkAgents(ports, batch, mode);
     checked.batches.push(spool.add(ports.codec.view(ports.codec.encode(batch, "import"))));
     checked.agents += batch.length;
     batchBytes = 0;
@@ -128,22 +129,40 @@ async function checkSource(
   });
 }
 
-/** Throws MESH_IMPORT if one of the agents cannot be imported. Resolves to how many of them already exist. */
+/**
+ * Throws MESH_IMPORT if one of the agents cannot be imported. Gives each the revision that its commit has to find, and
+ * resolves to how many of them already exist.
+ */
 async function checkAgents(
   ports: TransferPorts,
-  agents: readonly ImportedAgent[],
+  entries: readonly Entry[],
   mode: ImportMode,
 ): Promise<number> {
-  const [stored, invalid] = await Promise.all([
+  const agents = entries.map(({ agent }) => agent);
+  const [stored, invalid, kinds] = await Promise.all([
     ports.store.load(agents.map(({ name }) => name)),
     ports.check(agents),
+    ports.kinds(),
   ]);
+  let existing = 0;
   for (const [i, agent] of agents.entries()) {
     if (agent.line === invalid?.line) throw refusal(invalid);
-    const problem = stored[i] && conflictOf(agent, stored[i].revision, mode);
+    const { record, revision = 0, fields = "" } = stored[i] ?? {};
+    if (record === undefined || isAbsentIn(fields)) continue;
+    if (isDamaged(record))
+      throw refusal({ line: agent.line, problem: `${agent.name} is damaged; destroy it first` });
+    existing++;
+    const { version = 1 } = kinds.find(({ name }) => name === kindOfName(agent.name)) ?? {};
+    const now = { revision, version: isKnownFormat(record) ? readHead(record).version : version };
+    const isOnlyMigrated =
+      agent.revision !== undefined &&
+      migratedRevision({ ...agent, revision: agent.revision }, now.version) === revision;
+    const problem = conflictOf(isOnlyMigrated ? { ...agent, revision } : agent, revision, mode);
     if (problem !== undefined) throw refusal({ line: agent.line, problem });
+    if (agent.revision !== undefined)
+      entries[i].agent = { ...agent, revision: migratedRevision(now, version) };
   }
-  return stored.filter((each) => each !== undefined).length;
+  return existing;
 }
 
 function refusal({ line, problem }: LineProblem, cause?: unknown): MeshError {

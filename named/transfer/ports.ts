@@ -1,5 +1,7 @@
+import type { LetterOwners } from "../../actors/inspection/dead-letters.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { Where } from "../../api/named/queries.ts";
+import type { RunRecord } from "../runs/records.ts";
 import type { ScheduleEntry } from "../schedules/schedule-table.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { AgentStore } from "../stores/store.ts";
@@ -43,7 +45,12 @@ export interface TransferPorts {
   kinds(): Promise<readonly KindOutline[]>;
   /** Resolves when the store has every commit so far. */
   settle(): Promise<void>;
-  find(kind: string, where: Where): AsyncIterable<{ readonly key: string }>;
+  /** `onUnindexed` gets the name of each agent of the kind whose fields cannot be computed. */
+  find(
+    kind: string,
+    where: Where,
+    onUnindexed?: (name: string) => void,
+  ): AsyncIterable<{ readonly key: string }>;
   /** Finds the first agent whose state is rejected by its kind's `migrate` or `index`. Undefined if there is none. */
   check(agents: readonly ImportedAgent[]): Promise<LineProblem | undefined>;
   /**
@@ -53,6 +60,10 @@ export interface TransferPorts {
   write(agent: ImportedAgent, pages: Iterable<Uint8Array>, mode: ImportMode): Promise<boolean>;
   /** Resolves to whether the agent existed and was destroyed. One that no longer matches `where` is kept. */
   destroy(name: string, where?: object): Promise<boolean>;
+  /** Deletes the dead letters of calls to these agents, with their large arguments, and resolves to their number. Only `destroy` needs it. */
+  deleteLetters?(owners: LetterOwners): Promise<number>;
+  /** Only in a running mesh: whether a run may end before a call that waits for it times out. */
+  mayEndSoon?(run: RunRecord): boolean;
   /** Rewrites the journal without the entries that are no longer needed. */
   compactJournal(): Promise<void>;
 }

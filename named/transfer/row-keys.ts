@@ -1,5 +1,7 @@
 /** The key of a table row in the store: the encoded table name followed by the encoded key of the row. */
+
 import type { TableKey } from "../../api/named/tables.ts";
+import type { ImportStage } from "../schedules/schedule-table.ts";
 import { type ByteString, decodeKey, encodeScalar, HIGHEST } from "../stores/ordered-keys.ts";
 import { RESERVED_PREFIX } from "../stores/store.ts";
 
@@ -11,6 +13,18 @@ export const USER_ROWS: readonly (readonly [from: ByteString, to: ByteString])[]
   ["\0", RESERVED],
   [RESERVED + HIGHEST, HIGHEST],
 ];
+
+/** What precedes a row's key while an import has staged it: see `staged-rows.ts`. */
+export const STAGED: ByteString = encodeScalar(`${RESERVED_PREFIX}import`);
+
+/**
+ * The key that a stored row has in the user's tables; undefined if it is not part of them. `stage` is the agent's
+ * `importStage`.
+ */
+export function userKeyOf(key: ByteString, stage: ImportStage | undefined): ByteString | undefined {
+  if (stage !== "committed") return isUserRow(key) ? key : undefined;
+  return key.startsWith(STAGED) ? key.slice(STAGED.length) : undefined;
+}
 
 /** Whether a key is in {@link USER_ROWS}. */
 export function isUserRow(key: ByteString): boolean {

@@ -2,6 +2,7 @@
  * Transfers in a running mesh. Reads go to the store. Each change is sent as a call to the agent, on whichever node
  * runs it.
  */
+
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
@@ -10,13 +11,17 @@ import { kindOfName } from "../../api/named/name.ts";
 import type { AgentTransfer } from "../../api/named/transfer.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
+import { wallNowMs } from "../../platform/clock.ts";
 import { CALL_TIMEOUT_MS, withName } from "../calls/calls.ts";
+import { Verb } from "../calls/protocol.ts";
 import { type Caller, outlineIn } from "../calls/stubs.ts";
 import type { MainParts } from "../main.ts";
 import { findAgents } from "../queries/finder.ts";
+import { deletionOf } from "./destroy.ts";
 import { PARCELS, type Parcel, removeParcel } from "./parcels.ts";
 import type { LineProblem, TransferPorts } from "./ports.ts";
 import { agentTransfer } from "./transfer.ts";
+import { unindexedAgents } from "./unjudged.ts";
 import { DESTROY, IMPORT } from "./worker-actions.ts";
 
 /** Time that a worker gets to write its agents to the store, ms. */
@@ -25,22 +30,24 @@ const FLUSH_MS = 60_000;
 const PAGE_MS = 1000;
 
 /** What {@link runningTransfer} needs besides main's parts. */
-export interface RunningTransferParts extends MainParts {
+export interface RunningTransferParts
+  extends MainParts,
+    Required<Pick<TransferPorts, "deleteLetters">> {
+  /** Resolves when the large arguments of finished calls have left the store. */
+  argumentsRemoved(): Promise<void>;
   readonly ask: Caller["ask"];
-  readonly disk: { readonly dataDir: string; compactJournal(): Promise<void> } | undefined;
+  readonly disk:
+    | { readonly dataDir: string; flushJournal(): Promise<void>; compactJournal(): Promise<void> }
+    | undefined;
   /** Aborts with MESH_STOPPED when the mesh begins to stop. */
   readonly stopping: AbortSignal;
 }
 
-/** Makes the `AgentTransfer` of a running mesh. Use a new one for each export, import or destroy. */
+/** Makes the `AgentTransfer` of a running mesh. */
 export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
   const { main, store, codec } = parts;
   const { view, plan } = main.thread;
   const { topology } = view;
-  /**
-   * How many agents {@link deleteStored} could not delete, because only the node that runs their sector may write them.
-   */
-  let elsewhere = 0;
 
   async function settle(): Promise<void> {
     const coordinators = Array.from({ length: topology.sectors }, (_, sector) =>
@@ -57,6 +64,7 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
     await Promise.all(
       targets.map((target) => request(target, { verb: "flush-named", isFinal: false })),
     );
+    await parts.argumentsRemoved();
   }
 
   async function request(
@@ -69,11 +77,11 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
     throw new MeshError("MESH_SECTOR_SILENT", text);
   }
 
-  async function call(message: Call, timeoutMs: number): Promise<boolean> {
+  async function call(message: Call, timeoutMs: number): Promise<unknown> {
     const name = agentOf(message);
     try {
       const answer = await parts.ask(coordinatorOfName(topology, name), message, { timeoutMs });
-      return resultOf(answer as Answer, message) === true;
+      return resultOf(answer as Answer, message);
     } catch (error) {
       if (Object(error).code === "MESH_TIMEOUT") {
         const outcome = actionOf(message) === DESTROY ? "destroyed" : "imported";
@@ -119,9 +127,10 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
   async function deleteStored(name: string): Promise<boolean> {
     const [stored] = await store.load([name]);
     if (stored === undefined) return false;
-    const refused = await store.save([{ ...stored, record: undefined, fields: undefined }]);
-    if (refused.length > 0) elsewhere++;
-    return refused.length === 0;
+    if ((await store.save([deletionOf(stored)])).length === 0) return true;
+    const text =
+      "it belongs to another node; because its kind is no longer exported, run this on each node";
+    throw new MeshError("MESH_STORE_FENCED", text);
   }
 
   const ports: TransferPorts = {
@@ -131,7 +140,11 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
     stopping: parts.stopping,
     kinds: async () => parts.kinds(),
     settle,
-    find: (kind, where) => findAgents(parts, outlineIn(parts.kinds(), kind), where),
+    async *find(kind, where, onUnindexed) {
+      yield* findAgents(parts, outlineIn(parts.kinds(), kind), where);
+      if (onUnindexed === undefined) return;
+      for await (const name of unindexedAgents(store, kind, where)) onUnindexed(name);
+    },
     check: (agents) =>
       withParcels([codec.copyOf(agents, "import")], async ([parcel]) => {
         const target = coordinatorOfName(topology, agents[0].name);
@@ -143,9 +156,14 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
         yield codec.copyOf(agent, "import");
         yield* pages;
       }
-      return withParcels(blocks(), (parcels) =>
-        call([agent.name, IMPORT, mode, ...parcels], CALL_TIMEOUT_MS + parcels.length * PAGE_MS),
-      );
+      return withParcels(blocks(), async (parcels) => {
+        const timeoutMs = CALL_TIMEOUT_MS + parcels.length * PAGE_MS;
+        const result = await call([agent.name, IMPORT, mode, ...parcels], timeoutMs);
+        if (typeof result === "boolean") return result;
+        // Any turn copies the staged rows. This one spares the agent's next caller the wait.
+        await call([agent.name, Verb.LOAD], timeoutMs);
+        return (result as { exists: boolean }).exists;
+      });
     },
     async destroy(name, where) {
       const kind = parts.kinds().find((each) => each.name === kindOfName(name));
@@ -153,18 +171,12 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
         throw new MeshError("MESH_UNSUPPORTED", `${name} is a device; see mesh-30k devices --help`);
       return kind === undefined
         ? deleteStored(name)
-        : call([name, DESTROY, where], CALL_TIMEOUT_MS);
+        : (await call([name, DESTROY, where], CALL_TIMEOUT_MS)) === true;
     },
+    deleteLetters: parts.deleteLetters,
+    mayEndSoon: ({ status, wakeMs = 0 }) =>
+      status === "open" && wakeMs < wallNowMs(main.thread.ports.clock) + CALL_TIMEOUT_MS,
     compactJournal: async () => parts.disk?.compactJournal(),
   };
-  const transfer = agentTransfer(ports);
-  return {
-    ...transfer,
-    async destroy(selection, options) {
-      const count = await transfer.destroy(selection, options);
-      if (elsewhere === 0) return count;
-      const text = `${count} agents were destroyed, and ${elsewhere} belong to other nodes; because their kind is no longer exported, run this on each node`;
-      throw new MeshError("MESH_STORE_FENCED", text);
-    },
-  };
+  return agentTransfer(ports);
 }

@@ -1,27 +1,21 @@
 /** Transfers in a data directory whose mesh is stopped. They go straight to the store, and run no action. */
-import { hashOf } from "../../actors/thread/names.ts";
+
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import { answerBatch, type BatchedRequest } from "../../platform/batch-queue.ts";
 import { outlineIn } from "../calls/stubs.ts";
 import type { Catalog, KindEntry } from "../catalog.ts";
-import { completed } from "../loading/whole-record.ts";
 import { meets, parseWhere } from "../queries/conditions.ts";
-import { decodeFields } from "../queries/fields.ts";
-import { readSchedule, SCHEDULE_TABLE } from "../schedules/schedule-rows.ts";
-import { dueOf, NO_SCHEDULE } from "../schedules/schedule-table.ts";
-import { createRecord, hasRows, isPatched, readHead } from "../state/record.ts";
+import { decodeFields, UNINDEXED_FIELD } from "../queries/fields.ts";
+import { isPatched, readHead } from "../state/record.ts";
 import { storedContents } from "../stored-contents.ts";
-import { appendWrites, KEEP_ROWS } from "../stores/row-writes.ts";
 import type { AgentStore, StoredAgent } from "../stores/store.ts";
-import { PendingRows, type RowWrites } from "../tables/pending-rows.ts";
+import { deletionOf } from "./destroy.ts";
 import type { ImportedAgent, TransferPorts } from "./ports.ts";
-import { checkStates, migratedState, replacedSchedule, replaceRows } from "./replacement.ts";
-import { rowKeyOf } from "./row-keys.ts";
+import { checkStates } from "./replacement.ts";
 import { PAGE_AGENTS, selectedNames } from "./selection.ts";
-
-const NOTHING = new Uint8Array(0);
+import { importStopped, storedOf } from "./stopped-import.ts";
 
 /** What {@link stoppedPorts} needs. */
 export interface StoppedParts
@@ -56,33 +50,10 @@ export async function stoppedPorts(parts: StoppedParts): Promise<TransferPorts> 
   }
 
   async function write(agent: ImportedAgent, pages: Iterable<Uint8Array>): Promise<boolean> {
-    const { name } = agent;
-    const kind = (await catalog()).find(kindOfName(name)) as KindEntry;
-    const [old] = await store.load([name]);
-    const before = old?.record && (await completed(parts, old.record))();
-    const scheduled = before === undefined ? NO_SCHEDULE : await readSchedule(parts, before);
-    const schedule = replacedSchedule(scheduled, agent);
-    const head = {
-      name,
-      version: kind.version,
-      revision: (old?.revision ?? 0) + 1,
-      dueMs: dueOf(schedule),
-    };
-    const state = codec.copyOf(migratedState(codec, kind, agent), "state");
-    const scheduleBytes = schedule === NO_SCHEDULE ? NOTHING : codec.copyOf(schedule, "schedule");
-    const hadRows = before !== undefined && hasRows(before);
-    const commit = async (writes: RowWrites): Promise<void> => {
-      const rows = hadRows || writes.size > 0 ? appendWrites(KEEP_ROWS, [...writes]) : undefined;
-      const record = createRecord(head, scheduleBytes, state, rows);
-      await save(await contentsOf(storedOf(name, head.revision, head.dueMs, record), kind));
-    };
-    const rows = hadRows ? new PendingRows(KEEP_ROWS, 0) : undefined;
-    const last = await replaceRows(store, { name, rows }, pages, commit);
-    // The new record contains the whole schedule, so delete the rows of the old schedule.
-    if (hadRows)
-      for (const { id } of scheduled.calls) last.set(rowKeyOf(SCHEDULE_TABLE, id), undefined);
-    await commit(last);
-    return old !== undefined;
+    const kind = (await catalog()).find(kindOfName(agent.name)) as KindEntry;
+    const saveContents = async (each: StoredAgent): Promise<unknown> =>
+      save(await contentsOf(each, kind));
+    return importStopped({ store, codec, kind, save: saveContents }, agent, pages);
   }
 
   const ports: TransferPorts = {
@@ -90,7 +61,7 @@ export async function stoppedPorts(parts: StoppedParts): Promise<TransferPorts> 
     kinds: async () => (await catalog()).entries.map(({ outline }) => outline),
     settle: async () => {},
     // The stored index may have been built by earlier code, so compute the fields from each agent's state instead.
-    async *find(name, where) {
+    async *find(name, where, onUnindexed) {
       const { index } = outlineIn(await ports.kinds(), name);
       if (index === undefined)
         throw new MeshError(
@@ -103,9 +74,9 @@ export async function stoppedPorts(parts: StoppedParts): Promise<TransferPorts> 
       );
       for await (const names of selectedNames(ports, name, {}))
         for (const stored of await store.load(names)) {
-          const fields = decodeFields(
-            (await contentsOf(stored as StoredAgent, kind)).fields ?? "{}",
-          );
+          const { name: agent, fields: json } = await contentsOf(stored as StoredAgent, kind);
+          if (json === undefined || UNINDEXED_FIELD in JSON.parse(json)) onUnindexed?.(agent);
+          const fields = decodeFields(json ?? "{}");
           for (const field in fields) unseen.delete(field);
           if (meets(fields, conditions)) yield { key: keyOfName((stored as StoredAgent).name) };
         }
@@ -116,7 +87,7 @@ export async function stoppedPorts(parts: StoppedParts): Promise<TransferPorts> 
     write,
     async destroy(name) {
       const [stored] = await store.load([name]);
-      if (stored !== undefined) await save({ ...stored, record: undefined, fields: undefined });
+      if (stored !== undefined) await save(deletionOf(stored));
       return stored !== undefined;
     },
   };
@@ -131,22 +102,6 @@ export async function stoppedPorts(parts: StoppedParts): Promise<TransferPorts> 
     await Promise.all(latest.slice(at, at + PAGE_AGENTS).map(storeJournaled));
   if (latest.length > 0) parts.dropJournaled();
   return ports;
-}
-
-function storedOf(
-  name: string,
-  revision: number,
-  dueMs: number,
-  record: Uint8Array | undefined,
-): StoredAgent {
-  return {
-    name,
-    hash: hashOf(name),
-    revision,
-    dueMs: Number.isFinite(dueMs) ? dueMs : undefined,
-    record,
-    profile: undefined,
-  };
 }
 
 /**

@@ -1,11 +1,10 @@
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { AgentTransfer, DestroyOptions } from "../../api/named/transfer.ts";
+import type { AgentTransfer } from "../../api/named/transfer.ts";
 import { checkOptions } from "../../client/options.ts";
+import { destroyAgents } from "./destroy.ts";
 import { exportAgents } from "./export.ts";
 import { importAgents } from "./import.ts";
 import { removeAllParcels } from "./parcels.ts";
 import type { TransferPorts } from "./ports.ts";
-import { selectedNames } from "./selection.ts";
 
 type Rules = Parameters<typeof checkOptions>[1];
 
@@ -52,29 +51,4 @@ export function agentTransfer(ports: TransferPorts): AgentTransfer {
       await ports.compactJournal();
     },
   };
-}
-
-async function destroyAgents(
-  ports: TransferPorts,
-  selection: string,
-  options: DestroyOptions,
-): Promise<number> {
-  if (selection === undefined)
-    throw new InvalidOptionError("selection", selection, "a kind, or kind:key");
-  // A forgotten condition must not destroy the whole kind.
-  if ("where" in options && Object.keys(options.where ?? {}).length === 0)
-    throw new InvalidOptionError(
-      "where",
-      options.where,
-      "a condition; to destroy all agents of the kind, leave it out",
-    );
-  let count = 0;
-  for await (const names of selectedNames(ports, selection, options)) {
-    const existed = options.dryRun
-      ? names
-      : await Promise.all(names.map((name) => ports.destroy(name, options.where)));
-    count += existed.filter(Boolean).length;
-    options.onProgress?.(count);
-  }
-  return count;
 }

@@ -1,29 +1,27 @@
 /** A worker's part of an import and of `destroy`. */
 
+import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { meets, parseWhere } from "../queries/conditions.ts";
 import { decodeFields } from "../queries/fields.ts";
+import type { ImportStage } from "../schedules/schedule-table.ts";
 import type { StoreAccess } from "../stores/store.ts";
 import type { SideCommitter, Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
 import { openParcel, type Parcel } from "./parcels.ts";
 import type { ImportedAgent, ImportMode } from "./ports.ts";
-import {
-  checkStates,
-  conflictOf,
-  migratedState,
-  replacedSchedule,
-  replaceRows,
-} from "./replacement.ts";
+import { checkStates, conflictOf, migratedState, replacedSchedule } from "./replacement.ts";
+import { finishStagedRows, prepareRows, type RowTarget } from "./staged-rows.ts";
+import { unjudged } from "./unjudged.ts";
 
 type Parts = Pick<WorkerParts, "codec" | "catalog" | "store">;
 
 /**
  * The name of a built-in action. Its arguments are an {@link ImportMode}, an encoded agent and the pages of that
- * agent's rows. It returns whether the agent already existed.
+ * agent's rows. It returns whether the agent already existed: as `{ exists }` if the next turn has staged rows to copy.
  */
 export const IMPORT = "\0import";
 /**
@@ -51,10 +49,17 @@ export function transferAction(
   return (ctx, where) => {
     // A call may have changed the agent since the query found it.
     const { fields } = transaction.kind;
-    if (where && fields && !meets(decodeFields(fields.encode(ctx.state)), parseWhere(where)))
+    const { exists, isAbsent } = transaction.activation;
+    if (where && isAbsent) throw unjudged("its first run has left no state");
+    if (
+      where &&
+      fields &&
+      exists &&
+      !meets(decodeFields(fields.encode(ctx.state)), parseWhere(where))
+    )
       return false;
     ctx.destroy();
-    return transaction.activation.exists;
+    return exists;
   };
 }
 
@@ -70,28 +75,27 @@ export async function checkImport(
 }
 
 async function importAgent(
-  { store, codec, committer, writeBehind }: TransferActionParts,
+  parts: TransferActionParts,
   transaction: Transaction,
   ctx: KindContext,
   mode: ImportMode,
   [head, ...pages]: readonly Parcel[],
-): Promise<boolean> {
+): Promise<boolean | { exists: boolean }> {
+  const { store, codec, writeBehind } = parts;
   const { activation, kind } = transaction;
   const agent = codec.decode(await openParcel(store, head)) as ImportedAgent;
   const { exists, revision } = activation;
   const conflict = exists ? conflictOf(agent, revision, mode) : undefined;
   if (conflict !== undefined) throw new MeshError("MESH_IMPORT", conflict);
   const state = migratedState(codec, kind, agent);
-  const last = await replaceRows(store, activation, eachOf(store, pages), async (writes) => {
-    await committer.commitDuring(transaction, (side) => {
-      for (const [key, value] of writes) side.writeRow(key, value);
-    });
+  if (activation.rows !== undefined && writeBehind.isBehind(activation))
     await writeBehind.flush([activation]);
-  });
+  const { writes, stage } = await prepareRows(rowTarget(parts, transaction), eachOf(store, pages));
   ctx.state = state;
-  for (const [key, value] of last) transaction.writeRow(key, value);
+  for (const [key, value] of writes) transaction.writeRow(key, value);
   if (activation.hasSchedule || agent.lastId > 0)
     transaction.schedule = replacedSchedule(transaction.schedule, agent);
+  if (stage !== undefined) transaction.schedule = { ...transaction.schedule, importStage: stage };
   // Commit a new agent even if its state equals the kind's initial `state()`: it must be on disk when the import ends.
   if (!exists) activation.mustCommit = true;
   // Unload the imported agent once it is saved, so that it does not displace agents that are in use.
@@ -99,7 +103,40 @@ async function importAgent(
     activation.isLeaving = true;
     writeBehind.save(activation);
   });
-  return exists;
+  return stage === undefined ? exists : { exists };
+}
+
+/** Deals with the agent's staged rows at the start of a turn. Rejects with MESH_STORE, or as a commit does. */
+export async function finishImport(parts: TransferActionParts, turn: Transaction): Promise<void> {
+  const { activation } = turn;
+  try {
+    await parts.writeBehind.flush([activation]);
+    await finishStagedRows(rowTarget(parts, turn), activation.importStage as ImportStage);
+  } catch (cause) {
+    const text = `the import of ${activation.name} could not be finished: ${thrownMessage(cause, 500)}`;
+    throw new MeshError("MESH_STORE", text, { cause });
+  }
+}
+
+function rowTarget(
+  { store, committer, writeBehind }: TransferActionParts,
+  turn: Transaction,
+): RowTarget {
+  const { activation } = turn;
+  return {
+    name: activation.name,
+    hasRows: activation.rows !== undefined,
+    store,
+    async commit(writes, importStage) {
+      await committer.commitDuring(turn, (side) => {
+        side.rowWrites = new Map(writes);
+        // Staged rows must not create their agent.
+        const absence = !activation.exists && { absentAt: activation.revision + 1 };
+        side.schedule = { ...side.schedule, ...absence, importStage };
+      });
+      await writeBehind.flush([activation]);
+    },
+  };
 }
 
 async function* eachOf(store: StoreAccess, parcels: readonly Parcel[]): AsyncIterable<Uint8Array> {

@@ -36,7 +36,7 @@ import { fromStore } from "../stores/store-outages.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 import type { NamedThread } from "../thread.ts";
 import { Transaction } from "../transaction.ts";
-import { DESTROY, transferAction } from "../transfer/worker-actions.ts";
+import { DESTROY, finishImport, transferAction } from "../transfer/worker-actions.ts";
 import type { WriteBehind } from "../write-behind.ts";
 import { ActionOutcomes, type OutcomeParts } from "./action-outcomes.ts";
 import { ActionContext } from "./context.ts";
@@ -146,6 +146,8 @@ export class ActionRunner implements TurnSteps {
         if (!activation.isLoaded) return this.#parts.loader.load(activation, kind);
         if (activation.isMigrated)
           return this.#parts.committer.commitMigration(activation, kind, cell);
+        if (activation.importStage !== undefined)
+          return finishImport(this.#parts, new Transaction(activation, kind, cell));
         return hasUnloadedRuns(activation)
           ? loadRuns(this.#parts, activation)
           : this.#parts.events.load(activation);
@@ -254,7 +256,9 @@ export class ActionRunner implements TurnSteps {
   #run(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnResult {
     const needsLoad =
       activation.rows !== undefined &&
-      (this.#parts.events.needsLoad(activation) || hasUnloadedRuns(activation));
+      (this.#parts.events.needsLoad(activation) ||
+        hasUnloadedRuns(activation) ||
+        activation.importStage !== undefined);
     if (needsLoad || activation.isMigrated)
       return this.#loadAndRun(activation, kind, message, cell);
     const transaction = new Transaction(activation, kind, cell);

@@ -95,7 +95,9 @@ export class OperationTurns {
     if (action === undefined || kind.hasLoadHooks || activation.isPrepared) return undefined;
     const mayWait =
       activation.rows !== undefined &&
-      (this.#parts.events.needsLoad(activation) || hasUnloadedRuns(activation));
+      (this.#parts.events.needsLoad(activation) ||
+        hasUnloadedRuns(activation) ||
+        activation.importStage !== undefined);
     if (mayWait || activation.runs?.byId.size || needsAllSteps(kind, shared)) return undefined;
     if (!admits(this.#parts, activation, shared.header, shared.call)) return undefined;
     const transaction = new Transaction(activation, kind, cell);

@@ -1,10 +1,10 @@
 /** The entry to the multi-node code. The runtime imports it on demand, so a single-node mesh loads none of it. */
 
+import type { BackupRecord } from "../../api/mesh/backup-api.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { NodeOptions, Nodes, NodesStatus, SharedConfig } from "../../api/mesh/node-api.ts";
 import { NO_PEERS, type Peers } from "../../api/mesh/peers.ts";
 import type { DeviceHub } from "../../api/named/devices.ts";
-import type { BackupRecord } from "../../api/services/backup-api.ts";
 import { publishedKinds } from "../../named/calls/code-features.ts";
 import type { NamedClient } from "../../named/client.ts";
 import { systemSeed } from "../../platform/clock.ts";
@@ -16,6 +16,7 @@ import { NodeEndpoint, type NodeEndpointPorts } from "./gateway/node-endpoint.ts
 import { type JoinPorts, openNode } from "./join-nodes.ts";
 import type { CutStart } from "./replication/cut-start.ts";
 import { rollingUpgrade } from "./rolling-upgrade.ts";
+import { shareLetterDeletion } from "./services/dead-letters.ts";
 import { type DistributedServices, distributedServices } from "./services/distributed-services.ts";
 import { inboxTakeover } from "./services/inbox-takeover.ts";
 import type { LocalServices } from "./services/local-services.ts";
@@ -85,6 +86,7 @@ export class NodeLayer implements Nodes {
     const stop = (): void => (this.#listeners.get("stop") ?? ports.stop)(undefined);
     this.#nodes.handle({ stop: () => void systemLater(STOP_DELAY_MS, stop) });
     this.#nodes.handle({ "named.events": (notices) => ports.named?.events.relay.deliver(notices) });
+    if (ports.named) shareLetterDeletion(ports.named, this.#nodes, () => this.services.deadLetters);
     ports.named?.events.relay.join({
       hubs: () => this.keys,
       send: (hub, notices) => ports.endpoint.rpc.ask(hub, "named.events", [notices]),

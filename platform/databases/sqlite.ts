@@ -99,6 +99,11 @@ export function hasSqlite(): boolean {
   return Boolean(attempt(() => createRequire(import.meta.url).resolve("libsql")));
 }
 
+/** False with libsql on Windows: libsql keeps a closed database open, and Windows cannot replace an open file. */
+export function canReplaceClosedFile(): boolean {
+  return process.platform !== "win32" || isNodeAtLeast(OWN_FROM);
+}
+
 function ownSqlite(): OwnSqlite | undefined {
   if (!isNodeAtLeast(OWN_FROM)) return undefined;
   // Loading it warns that it is experimental, in plain text on the stream of the JSON log.

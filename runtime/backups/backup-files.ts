@@ -14,16 +14,16 @@ import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/p
 import { basename, dirname, join } from "node:path";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { type Cut, checkCoverage, type LiveCut } from "../../api/mesh/cut.ts";
 import type {
   Backup,
   BackupFile,
   BackupOptions,
   BackupManifest as Manifest,
-} from "../../api/services/backup-api.ts";
+} from "../../api/mesh/backup-api.ts";
+import { type Cut, checkCoverage, type LiveCut } from "../../api/mesh/cut.ts";
 import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
-import { countNamedInSteps } from "../../named/stores/cut-counts.ts";
+import { countNamedInSteps, damagedIn } from "../../named/stores/cut-counts.ts";
 import { flushDirectory, flushFile } from "../../platform/files/atomic-write.ts";
 import { closeChunks } from "../../platform/files/file-chunks.ts";
 import { makeFolder } from "../../platform/files/make-directory.ts";
@@ -41,6 +41,8 @@ const ABANDONED_MS = 86_400_000;
 const VERSION = 1;
 /** Maximum size of a manifest, bytes. */
 const MAX_MANIFEST_BYTES = 1024 * 1024;
+/** Maximum damaged agents that a manifest names. */
+const MAX_DAMAGED_NAMES = 100;
 /** Maximum backups listed, newest first. */
 const MAX_LISTED = 1_000;
 
@@ -74,6 +76,7 @@ export async function writeBackup(
     );
     onProgress?.({ phase: "verifying", bytes, totalBytes: bytes });
     const entries = dataDir === undefined ? undefined : await copyLog(dataDir, part);
+    const damaged = (await damagedIn(cut.stored)).slice(0, MAX_DAMAGED_NAMES);
     const manifest: Manifest = {
       version: VERSION,
       takenMs: cut.takenMs,
@@ -82,6 +85,7 @@ export async function writeBackup(
       ...(sectorsByNode && { sectorsByNode }),
       messages: cut.messages.length,
       conflictEntries: entries ?? null,
+      ...(damaged.length > 0 && { damaged }),
       ...(scheduledBy && { scheduledBy }),
       files: await filesIn(part),
     };
@@ -148,6 +152,8 @@ export async function pruneBackups(latest: Backup, keep: number): Promise<void> 
       scheduledBy.id === latest.scheduledBy?.id &&
       UNFINISHED.test(`${basename(path)}.part`),
   );
+  // Damaged backups go first, or they could displace the last one from before the damage.
+  others.sort((a, b) => Number("damaged" in a) - Number("damaged" in b));
   for (const { path } of others.slice(keep - 1)) {
     // Renamed first, so that a backup under its final name is always complete.
     await rename(path, `${path}.part`);

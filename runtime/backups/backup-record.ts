@@ -1,7 +1,7 @@
 /** Where a mesh remembers its backups, which may be on a disk that it cannot see now. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import type { BackupRecord } from "../../api/services/backup-api.ts";
+import type { BackupRecord } from "../../api/mesh/backup-api.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { readIfPresent, replaceFile } from "../../platform/files/atomic-write.ts";
 

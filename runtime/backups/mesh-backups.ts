@@ -1,21 +1,23 @@
 /** A running mesh's backups, on request and on schedule. The code that writes them is loaded at first use. */
+
 import { randomUUID } from "node:crypto";
 import { resolve } from "node:path";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type {
   Backup,
   BackupOptions,
   BackupResult,
   BackupStatus,
-} from "../../api/services/backup-api.ts";
+} from "../../api/mesh/backup-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { checkOptions } from "../../client/options.ts";
 import { systemClock, wallNowMs } from "../../platform/clock.ts";
 import { backupsOf } from "../../platform/files/data-paths.ts";
 import { closeChunks } from "../../platform/files/file-chunks.ts";
 import { withDeadline } from "../../platform/promises.ts";
+import { startTicker } from "../../platform/ticker.ts";
 import type { BackupPlan } from "../config/backup-plan.ts";
 import type { Settings } from "../config/options.ts";
 import { type BackupRecords, localBackupRecords } from "./backup-record.ts";
@@ -26,23 +28,29 @@ const OPTIONS: Parameters<typeof checkOptions>[1] = {
   onProgress: ["a function", (value) => typeof value === "function"],
 };
 
-type BackedUpMesh = Pick<Mesh, "liveCut" | "status" | "dataDir">;
+/** How often the schedule is compared with the clock, which may be set at any time, ms. */
+const TICK_MS = 1000;
+/** Longest wait at a stop, ms. Its deadline may be infinite, but a timer cannot be. */
+const MAX_STOP_MS = 86_400_000;
+
+type Source = Pick<Mesh, "liveCut" | "status" | "dataDir">;
 
 /** The backups of one node. */
 export class MeshBackups {
-  readonly #mesh: BackedUpMesh;
+  readonly #mesh: Source;
   readonly #plan: BackupPlan | undefined;
   readonly #log: Log;
   readonly #records: BackupRecords;
   readonly #scheduler: BackupScheduler | undefined;
   readonly #running = new Set<Promise<unknown>>();
+  #stopTicker: (() => void) | undefined;
   #isStopping = false;
   /** The stop did not wait any longer. */
   #isAbandoned = false;
 
   /** `shared` keeps the record of a mesh with several nodes. */
   constructor(
-    mesh: BackedUpMesh,
+    mesh: Source,
     { backups: plan, dataDir, fresh }: Settings,
     shared: BackupRecords | undefined,
     log: Log,
@@ -86,19 +94,23 @@ export class MeshBackups {
     return { last, failure, schedule: { to: this.#plan.to, dueMs: this.#scheduler.dueMs } };
   }
 
-  /** Begins the scheduled backup if it is due. */
-  tick(): void {
-    if (this.#scheduler !== undefined && !this.#isStopping)
-      void this.#track(this.#scheduler.tick());
+  /** Follows the schedule from now on, if there is one. */
+  start(): void {
+    const scheduler = this.#scheduler;
+    if (scheduler === undefined || this.#isStopping) return;
+    const tick = (): void => void this.#track(scheduler.tick());
+    this.#stopTicker = startTicker(() => TICK_MS, tick);
+    tick();
   }
 
   /** Refuses further backups. If some are under way, resolves when they have ended, or abandons them after `limitMs`. */
   stop(limitMs: number): Promise<unknown> | undefined {
     this.#isStopping = true;
+    this.#stopTicker?.();
     if (this.#running.size === 0) return undefined;
     return withDeadline(
       Promise.allSettled(this.#running),
-      limitMs,
+      Math.min(limitMs, MAX_STOP_MS),
       () => new MeshStoppedError(),
     ).catch(() => {
       this.#isAbandoned = true;
@@ -113,8 +125,8 @@ export class MeshBackups {
   async #backUpOnSchedule({ to, keep }: BackupPlan, id: string): Promise<string | undefined> {
     const { backup } = await this.#write(to, { id, dataDir: this.#mesh.dataDir as string });
     this.#log.info({ path: backup.path }, "made the scheduled backup");
-    if ("damaged" in backup)
-      return `${backup.path} lacks damaged agents, so no older backup was deleted; run check`;
+    if (backup.damaged !== undefined)
+      return `${backup.path} has damaged agents, so no older backup was deleted; run check`;
     try {
       if (keep !== undefined) await (await import("./backup-files.ts")).pruneBackups(backup, keep);
       return undefined;
@@ -129,7 +141,11 @@ export class MeshBackups {
     onProgress?: BackupOptions["onProgress"],
   ): Promise<BackupResult> {
     const { writeBackup } = await import("./backup-files.ts");
-    const { stoodMs, ...snapshot } = await this.#mesh.liveCut();
+    const { stoodMs, ...snapshot } = await this.#mesh.liveCut().catch((error) => {
+      // The store has repaired its file, so the next snapshot succeeds.
+      if (error?.code !== "MESH_STORE_REBUILT") throw error;
+      return this.#mesh.liveCut();
+    });
     const contents = { ...snapshot, dataDir: this.#mesh.dataDir, scheduledBy };
     const backup = await writeBackup(folder, contents, (progress) => {
       // A backup that the user has asked for is worth finishing. A scheduled one is made at the next start.

@@ -9,7 +9,7 @@ import { inspectStore } from "../../named/stores/sqlite-inspection.ts";
 import type { SqliteStore } from "../../named/stores/sqlite-store.ts";
 import type { AgentStore } from "../../named/stores/store.ts";
 import { JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
-import { whileLocked } from "../../platform/files/directory-lock.ts";
+import { whileLocked } from "../../platform/locks/directory-lock.ts";
 import { DamagedJournal, journalFault } from "../../storage/journal/damaged-journal.ts";
 import { isOfNodes, sqlitePathOf } from "../agent-store.ts";
 import { journalBehind } from "./journal-behind.ts";

@@ -11,7 +11,7 @@ import { openSqliteStore, type SqliteStore } from "../../named/stores/sqlite-sto
 import { RESERVED_PREFIX } from "../../named/stores/store.ts";
 import { syncDirectory, syncFile } from "../../platform/files/atomic-write.ts";
 import { JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
-import { type FolderLock, lockFolder } from "../../platform/files/directory-lock.ts";
+import { type FolderLock, lockFolder } from "../../platform/locks/directory-lock.ts";
 import { DamagedJournal, journalFault } from "../../storage/journal/damaged-journal.ts";
 import { JOURNAL_DIRECTORY } from "../../storage/journal/journal-files.ts";
 import { isOfNodes, sqlitePathOf } from "../agent-store.ts";

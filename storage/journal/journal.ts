@@ -34,12 +34,13 @@ import {
 } from "../../mailbox/layout.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
-import { type FolderLock, lockFolder } from "../../platform/files/directory-lock.ts";
 import { createScratchFile } from "../../platform/files/scratch-file.ts";
+import { type FolderLock, lockFolder } from "../../platform/locks/directory-lock.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import { realPause, type Scheduler, systemLater } from "../../platform/scheduler.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { topologyFrom } from "../freeze/cut-topology.ts";
+import { endLoadingRestore } from "../pending-restore.ts";
 import { JournalAlarm } from "./journal-alarm.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_DIRECTORY, openJournalFiles } from "./journal-files.ts";
@@ -290,6 +291,8 @@ export class MeshJournal implements Journal {
         "extent.json is missing or damaged, so the journal was accepted as it is; it may have lost its end",
       );
     if (inherited.length > 0) await this.#waitUntil(() => this.status().batches > 0);
+    // Before any action runs. A single node has filled its store by now.
+    if (this.tail === undefined) endLoadingRestore(this.#dataDir);
   }
 
   /** Whether the agent has an `act` hook to run at T after it is READY. */

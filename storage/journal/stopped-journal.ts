@@ -1,31 +1,27 @@
 import { join } from "node:path";
 import type { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
-import { agentOf, isCall } from "../../api/named/call.ts";
-import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
 import {
-  DEAD_BYTES,
-  type DeadMark,
+  ENTRY_BYTES,
+  ENTRY_DATA,
+  ENTRY_ITEM_BYTES,
+  EntryKind,
   endedEntry,
   entryMemory,
-  writeDead,
+  writeEntry,
 } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
-import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { SEGMENT_BYTES } from "./journal.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_DIRECTORY, type JournalFolder, openJournalFiles } from "./journal-files.ts";
 import {
-  messagesOf,
+  cutOfJournal,
   namedSnapshotsOf,
   type RecoveredJournal,
   recoverJournal,
 } from "./journal-recovery.ts";
 import { JournalWriter } from "./journal-writer.ts";
-
-/** The id of a durable message that has not finished. */
-export type WaitingCall = Pick<DeadMark, "origin" | "sequence">;
+import { type StoredCall, storedCalls } from "./stored-calls.ts";
 
 /**
  * The journal of a single node that is stopped. Use it with the data directory locked. Its methods throw
@@ -68,31 +64,21 @@ export class StoppedJournal {
     if (this.progress.storeCommits !== this.#recordedCommits) this.#write([], () => {});
   }
 
-  /** The calls that the next start would deliver, by the name of their agent. */
-  waitingCalls(): ReadonlyMap<string, readonly WaitingCall[]> {
-    const { mesh, live, shapes } = this.#recover();
-    const calls = new Map<string, WaitingCall[]>();
-    if (mesh === undefined) return calls;
-    const topology = createTopology(mesh.topology);
-    const codec = PayloadCodec.ofShapes(shapes);
-    for (const { target, payload, origin, sequence } of messagesOf(live)) {
-      const isForFixedAgent = target < topology.agents && !isNamedRow(topology, target);
-      if (isForFixedAgent || payload === undefined || !("bytes" in payload)) continue;
-      const message = codec.decodeBytes(payload.bytes);
-      if (!isCall(message)) continue;
-      const ofAgent = calls.get(agentOf(message)) ?? [];
-      ofAgent.push({ origin: origin as number, sequence });
-      calls.set(agentOf(message), ofAgent);
-    }
-    return calls;
+  /** The waiting calls and the dead letters, by the name of their agent. */
+  calls(): Map<string, StoredCall[]> {
+    const recovered = this.#recover();
+    return recovered.mesh === undefined
+      ? new Map()
+      : storedCalls(cutOfJournal(recovered, "arrival", 0));
   }
 
-  /** Makes these calls dead letters with the reason `stopped`. `atMs` is in ms since the epoch. */
-  makeDeadLetters(calls: readonly WaitingCall[], atMs: number): void {
-    const code = DEAD_LETTER_REASONS.indexOf("stopped");
-    const entries = calls.map((call) => {
-      const entry = entryMemory(new ArrayBuffer(DEAD_BYTES));
-      writeDead(entry, 0, { ...call, code, atMs });
+  /** Deletes these of its {@link calls}. */
+  deleteCalls(calls: readonly StoredCall[]): void {
+    const length = ENTRY_BYTES + ENTRY_ITEM_BYTES;
+    const entries = calls.map(({ message: { origin, sequence } }) => {
+      const entry = entryMemory(new ArrayBuffer(length));
+      writeEntry(entry.words, 0, length, EntryKind.DONE, 1, 0);
+      entry.doubles.set([origin as number, sequence], ENTRY_DATA >>> 1);
       return entry.bytes;
     });
     this.#write(entries, () => {});

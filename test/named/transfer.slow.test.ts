@@ -271,14 +271,9 @@ describe.each(["running", "stopped", "crashed"])("on a %s mesh", (condition) => 
         }
         await expect.poll(() => mesh.named.runs.list(), { timeout: 30_000 }).toHaveLength(2);
       });
-      expect((await run("destroy room:gone --dry-run")).stdout).not.toContain("dead letter");
-      expect((await run("destroy room:gone --yes")).stdout).toContain("2 calls have become dead");
-      expect((await run("compact")).stdout).toContain("2 dead letters have");
+      expect((await run("destroy room:gone --yes")).stdout).toContain("Destroyed 1 agent");
       const mesh = await reopen();
-      expect(mesh.deadLetters.list().map(({ message }) => message)).toEqual([
-        ["room:gone", "ring"],
-        ["room:gone", "sleep"],
-      ]);
+      expect(mesh.deadLetters.list()).toEqual([]);
       expect((await run("runs cancel room:kept")).code).toBe(0);
       await expect.poll(() => mesh.get("room", "kept").value(), { timeout: 30_000 }).toBe("rung");
       expect(await collect(mesh.find("room", {}))).toMatchObject([{ key: "kept" }]);

@@ -83,6 +83,17 @@ test("a start that was killed while it loaded the backup loads all of it again",
   expect(await texts()).toEqual(["saved", "saved"]);
 });
 
+test("a restored directory can be exported and changed before its first start", async () => {
+  const { command, lose, kinds, dataDir, texts } = newApp();
+  await command(`restore ${await lose()}`);
+  const input = (await command("export note:stored")).replace("saved", "repaired");
+  expect((await commandLine(dataDir, `import - --replace --kinds ${kinds}`, { input })).code).toBe(
+    0,
+  );
+  await command("destroy note:active --yes");
+  expect(await texts()).toEqual(["repaired", ""]);
+});
+
 test("keep deletes only this mesh's scheduled backups, also after a restore", async () => {
   const [app, neighbour] = [newApp(), newApp()];
   const backups = { to: app.to, cron: "0 0 29 2 *", keep: 2 };
@@ -157,10 +168,13 @@ test.runIf(process.geteuid?.() === 0)(
       `start --kinds ${kinds} --workers 1 --log silent --run status`,
       "destroy note:active --yes",
       "compact",
+      "check",
     ]) {
       await command(line);
       expect(ofRoot(), line).toEqual(["link", "secret"]);
     }
     expect(lstatSync(join(root, "secret")).uid).toBe(0);
+    await command(`salvage --to ${root}/salvaged`);
+    expect(lstatSync(join(root, "salvaged/journal/agents.sqlite")).uid).toBe(4321);
   },
 );

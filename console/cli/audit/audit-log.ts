@@ -28,8 +28,8 @@ import {
   extendChain,
 } from "../../../coordination/conflicts/log-chain.ts";
 import { syncDirectory } from "../../../platform/files/atomic-write.ts";
-import { type FolderLock, lockFolder } from "../../../platform/files/directory-lock.ts";
 import { isDiskFull } from "../../../platform/files/disk-full.ts";
+import { type FolderLock, lockFolder } from "../../../platform/locks/directory-lock.ts";
 import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
 import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
 import { signHead } from "../../../platform/trust/crypto/signed-head.ts";

@@ -1,8 +1,8 @@
 /** `backup` and `restore`: save and restore a mesh snapshot with its conflict log. */
 
 import { resolve } from "node:path";
+import type { Backup, BackupResult } from "../../../api/mesh/backup-api.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { Backup, BackupResult } from "../../../api/services/backup-api.ts";
 import { backupsOf } from "../../../platform/files/data-paths.ts";
 import { listBackups } from "../../../runtime/backups/backup-files.ts";
 import {
@@ -12,7 +12,6 @@ import {
   meshCommand,
 } from "../../command/command.ts";
 import { dataFolder } from "../../command/front-end.ts";
-import { keepOwner } from "../../command/keep-owner.ts";
 import { argument, choiceArgument, directoryOption, flagOption } from "../../command/parameters.ts";
 import { beforeProcessEnds } from "../../command/stop-signals.ts";
 import { text } from "../../command/values.ts";
@@ -27,6 +26,8 @@ import {
 } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { tableOf } from "../../terminal/table.ts";
+import { escapeControls } from "../../terminal/text-width.ts";
+import { keepOwner } from "./keep-owner.ts";
 import { type Restored, restoreBackup } from "./restore.ts";
 
 const ACTIONS = ["now", "list"] as const;
@@ -124,7 +125,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
     const total = (counts: Backup["named"]) =>
       counts && Object.values(counts).reduce((sum, count) => sum + count, 0);
     return tableOf(outcome.backups, "no backups: create one with backup", style, {
-      BACKUP: ({ path }) => path,
+      BACKUP: ({ path, damaged }) => (damaged ? `${path} (has damaged agents)` : path),
       TAKEN: ({ takenMs }) => new Date(takenMs).toISOString(),
       AGENTS: { right: ({ agents }) => formatNumber(agents) },
       STATES: { right: ({ snapshots }) => formatNumber(snapshots) },
@@ -139,7 +140,8 @@ function renderOutcome(outcome: Outcome, style: Style): string {
   const { backup, stoodMs, logsElsewhere = [], stopping } = outcome;
   return [
     `${style.green("Backed up")} to ${style.bold(backup.path)}`,
-    `${contentsOf(backup)}; ${formatBytes(sizeOf(backup))}, verified`,
+    `${contentsOf(backup)}; ${formatBytes(sizeOf(backup))}${backup.damaged ? "" : ", verified"}`,
+    ...damageLines(backup, style),
     ...logsElsewhere.map((node) =>
       style.yellow(`the conflict log of node ${node} is not included: run backup on that node`),
     ),
@@ -149,6 +151,15 @@ function renderOutcome(outcome: Outcome, style: Style): string {
     ),
     `To restore: mesh-30k restore ${backup.path} --data DIR`,
   ].join("\n");
+}
+
+function damageLines({ damaged }: Backup, style: Style): string[] {
+  if (damaged === undefined) return [];
+  return [
+    style.yellow(
+      `these agents are damaged in the backup: ${escapeControls(damaged.join(", "))}; check lists all damage`,
+    ),
+  ];
 }
 
 function contentsOf({ snapshots, agents, named, messages, conflictEntries }: Backup): string {
@@ -206,6 +217,7 @@ export const restoreCommand: FrontEndCommand = frontEndCommand({
     [
       `${style.green(dryRun ? "Would restore" : "Restored")} to ${style.bold(data)}`,
       contentsOf(backup),
+      ...damageLines(backup, style),
       `as of ${new Date(backup.takenMs).toISOString()}`,
       ...(dryRun ? [] : ["Start the app or mesh as usual: it continues from this backup."]),
     ].join("\n"),

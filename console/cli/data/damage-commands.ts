@@ -1,4 +1,5 @@
 /** `check` and `salvage`: find the damage in a data directory, and leave it behind. */
+
 import { existsSync } from "node:fs";
 import { join, resolve, sep } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -8,6 +9,7 @@ import type { DamagedAgent } from "../../../named/stores/sqlite-check.ts";
 import type { CheckReport } from "../../../runtime/damage/check.ts";
 import type { SalvageReport } from "../../../runtime/damage/salvage.ts";
 import { recordedKindsPath, recordKindsPath } from "../../../runtime/kinds-path.ts";
+import { pendingSnapshot } from "../../../storage/pending-restore.ts";
 import {
   type FrontEndCommand,
   frontEndCommand,
@@ -16,10 +18,12 @@ import {
 } from "../../command/command.ts";
 import { dataFolder } from "../../command/front-end.ts";
 import { directoryOption } from "../../command/parameters.ts";
+import { beforeProcessEnds } from "../../command/stop-signals.ts";
 import { text } from "../../command/values.ts";
 import { ConsoleError, NoMeshError } from "../../terminal/exit.ts";
 import { formatCount, present } from "../../terminal/format.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
+import { keepOwner } from "./keep-owner.ts";
 import { checkTarget, fillDirectory } from "./restore-directory.ts";
 
 /** `check`. */
@@ -94,8 +98,9 @@ export const salvageCommand: FrontEndCommand = frontEndCommand({
     const { salvage } = await import("../../../runtime/damage/salvage.ts");
     let report!: SalvageReport;
     await checkTarget(to, { command: "salvage", flag: "--to" });
+    using _ = keepOwner(frontEnd, to, dataDir);
     await fillDirectory(to, {
-      last: "journal",
+      beforeEnd: (cleanUp) => beforeProcessEnds(frontEnd, cleanUp),
       async write(part) {
         report = await salvage(dataDir, part);
       },
@@ -131,6 +136,10 @@ function lossOf({ name, lostState, lostRows }: DamagedAgent): string {
 
 /** A mistyped directory must not look like one without damage. */
 function assertUsed(dataDir: string): void {
+  if (pendingSnapshot(dataDir) !== undefined)
+    throw new NoMeshError(
+      `${dataDir} has only a backup that restore has verified; start the mesh there first`,
+    );
   if (!["journal", "extent.json"].some((name) => existsSync(join(dataDir, name))))
     throw new NoMeshError(`no mesh has run in ${dataDir}: name its directory with --data`);
 }

@@ -18,8 +18,8 @@ import { dirname, join } from "node:path";
 import { attempt } from "../../../coordination/primitives/values.ts";
 import { readIfPresent, replaceFile, syncDirectory } from "../../../platform/files/atomic-write.ts";
 import { JOURNAL_LOCK, RESTORE_PART } from "../../../platform/files/data-paths.ts";
-import { KERNEL_LOCK_SUFFIX, lockFolder } from "../../../platform/files/directory-lock.ts";
 import { makeFolder } from "../../../platform/files/make-directory.ts";
+import { KERNEL_LOCK_SUFFIX, lockFolder } from "../../../platform/locks/directory-lock.ts";
 import { JOURNAL_DIRECTORY } from "../../../storage/journal/journal-files.ts";
 import { ConsoleError, errorMessageOf } from "../../terminal/exit.ts";
 

@@ -1,14 +1,14 @@
-/** Puts a backup into a data directory, for the next start to load: see `runtime/backups/pending-restore.ts`. */
+/** Puts a backup into a data directory, for the next start to load: see `storage/pending-restore.ts`. */
 import { chmod, copyFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { Backup } from "../../../api/services/backup-api.ts";
+import type { Backup } from "../../../api/mesh/backup-api.ts";
 import { flushDirectory, flushFile } from "../../../platform/files/atomic-write.ts";
 import { makeFolder } from "../../../platform/files/make-directory.ts";
 import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
 import { STATE, verifyBackup } from "../../../runtime/backups/backup-files.ts";
 import { writeBackupRecord } from "../../../runtime/backups/backup-record.ts";
-import { markPendingRestore } from "../../../runtime/backups/pending-restore.ts";
 import { frozenFile } from "../../../storage/freeze/cut-file.ts";
+import { markPendingRestore } from "../../../storage/pending-restore.ts";
 import { adoptLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
 import { checkTarget, type Filling, fillDirectory } from "./restore-directory.ts";
 

@@ -1,4 +1,5 @@
 /** `export`, `import`, `destroy` and `compact`: the owner's access to the data of named agents. */
+
 import { existsSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { MeshError } from "../../../api/actor/errors.ts";
@@ -7,6 +8,7 @@ import type { ExportProgress } from "../../../api/named/transfer.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { HOW_TO_FINISH } from "../../../named/transfer/unfinished.ts";
 import type { StoppedDirectory } from "../../../runtime/stopped-directory.ts";
+import { pendingSnapshot } from "../../../storage/pending-restore.ts";
 import {
   type Arguments,
   type MeshCommand,
@@ -83,7 +85,7 @@ function dataCommand<const P extends Parameters, Data>(
         import: named.import.bind(named),
         destroy: named.destroy.bind(named),
         compact: named.compact.bind(named),
-        find: named.find.bind(named),
+        find: (kind, where) => named.find(kind, where),
         deadLetters: () => mesh.deadLetters.list({ limit: Number.MAX_SAFE_INTEGER }).length,
       };
       return spec.run({ agents, dataDir, tell, streams, signal }, args);
@@ -93,6 +95,7 @@ function dataCommand<const P extends Parameters, Data>(
       // A mistyped directory must not look like one without agents.
       if (
         !existsSync(join(dataDir, "journal")) &&
+        pendingSnapshot(dataDir) === undefined &&
         (spec.name !== "import" || kinds === undefined)
       ) {
         const advice = spec.name === "import" ? ", or begin a new one with --kinds FILE" : "";
@@ -247,8 +250,8 @@ export const importCommand: MeshCommand = dataCommand({
 /** `destroy KIND:KEY`, or `destroy KIND [--where …]`. */
 export const destroyCommand: MeshCommand = dataCommand({
   name: "destroy",
-  help: "Delete named agents permanently, with their states, tables and schedules.",
-  details: `Asks first, unless --yes is given. There is no undo. The bytes stay in the data directory's files until compact. ${WORKS_STOPPED}`,
+  help: "Delete named agents permanently, with their states, tables, schedules and dead letters.",
+  details: `Asks first, unless --yes is given. There is no undo. If some agents cannot be deleted, or tested against --where, it deletes the others, names those and exits with 1. The bytes stay in the data directory's files until compact. ${WORKS_STOPPED}`,
   parameters: {
     selection: addressArgument(text("a kind, or kind:key"), "one agent, or a kind"),
     where: WHERE,
@@ -288,7 +291,7 @@ export const compactCommand: MeshCommand = dataCommand({
   name: "compact",
   help: "Rewrite the data directory's files, so that nothing destroyed or overwritten is left in them.",
   details:
-    "Needs free space of about twice the size of agents.sqlite. Agents that have to be loaded wait meanwhile. Backups, " +
+    "Needs free space of about the size of agents.sqlite. Calls continue meanwhile. Backups, " +
     `frozen files and dead letters are reported, but not changed. With several nodes, run it on each. ${WORKS_STOPPED}`,
   parameters: { dryRun: flagOption("only report the copies that it would leave") },
   examples: ["compact"],
@@ -321,5 +324,6 @@ function copiesIn(dataDir: string): string[] {
   return readdirSync(dataDir, { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && COPIES.test(entry.name))
     .map(({ name }) => join(dataDir, name))
-    .filter((path) => readdirSync(path).length > 0);
+    .concat(join(dataDir, "journal", "damaged"))
+    .filter((path) => existsSync(path) && readdirSync(path).length > 0);
 }

@@ -2,14 +2,10 @@
 
 import type { Cut } from "../../../api/mesh/cut.ts";
 import { defaultDataWaitMs, whenFree } from "../../../platform/deploys.ts";
-import {
-  assertRestoreFinished,
-  pendingSnapshot,
-} from "../../../runtime/backups/pending-restore.ts";
 import { readCut } from "../../../storage/freeze/cut-file.ts";
+import { assertRestoreFinished, pendingSnapshot } from "../../../storage/pending-restore.ts";
 import { type FrontEndCommand, frontEndCommand, type Parameter } from "../../command/command.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
-import { keepOwner } from "../../command/keep-owner.ts";
 import { flagOption, option, textOption } from "../../command/parameters.ts";
 import {
   flagOf,
@@ -24,6 +20,7 @@ import type { HttpPlan } from "../../http-front-end.ts";
 import { isLoopback, type ListenAddress, writeAddress } from "../../process/listen-address.ts";
 import { renderStatus, type StatusDocument } from "../../reports/status.ts";
 import { ConfigError } from "../../terminal/exit.ts";
+import { keepOwner } from "../data/keep-owner.ts";
 import { reserveFor } from "../data/reserve.ts";
 import type { ClientPlan } from "./client-server.ts";
 import { type Config, readConfig } from "./config.ts";

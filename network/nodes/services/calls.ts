@@ -3,6 +3,7 @@
  * of different versions must agree on them.
  */
 
+import type { LetterOwners } from "../../../actors/inspection/dead-letters.ts";
 import type { AskOptions, TellOptions } from "../../../api/actor/context.ts";
 import type { ReceiptStatus } from "../../../api/actor/receipt.ts";
 import type { RefusalReason } from "../../../api/actor/refusal.ts";
@@ -51,6 +52,7 @@ export interface TrialResult {
 export interface Calls {
   hear(name: string, message: unknown): void;
   replay(id: number): boolean;
+  "letters.delete"(owners: LetterOwners): number;
   kill: Mesh["kill"];
   inspect: Mesh["inspect"];
   why: Mesh["why"];

@@ -1,7 +1,8 @@
-import type { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
+import { type DeadLetterStore, isOwner } from "../../../actors/inspection/dead-letters.ts";
 import { replayAll } from "../../../actors/inspection/replay-all.ts";
 import { isSelected } from "../../../actors/thread/addresses.ts";
 import type { DeadLetters } from "../../../api/mesh/mesh-api.ts";
+import type { NamedClient } from "../../../named/client.ts";
 import { type Gossip, sumCounts } from "../gateway/gossip.ts";
 import type { NodeClient } from "./node-client.ts";
 
@@ -52,4 +53,25 @@ export function distributedDeadLetters(
     },
   };
   return letters;
+}
+
+/** Lets `destroy` delete its agents' dead letters on every node. `letters` lists those of all nodes. */
+export function shareLetterDeletion(
+  named: NamedClient,
+  nodes: NodeClient,
+  letters: () => DeadLetters,
+): void {
+  nodes.handle({ "letters.delete": (owners) => named.deleteLetters(owners) });
+  named.deleteLettersElsewhere = async (owners) => {
+    let count = 0;
+    for (const { node, value = 0, error } of await nodes.askOthers("letters.delete", [owners])) {
+      count += value;
+      if (error === undefined) continue;
+      // Releases up to 0.4.0 do not know the request, which matters only if they have such a letter.
+      const listed = letters().list({ limit: Number.MAX_SAFE_INTEGER });
+      const hasSome = listed.some((each) => each.node === node && isOwner(owners, each.target));
+      if (error.code !== "MESH_QUESTION" || hasSome) throw error;
+    }
+    return count;
+  };
 }

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { KeyOrder } from "../../../api/services/trust-types.ts";
 import { replaceFile } from "../../files/atomic-write.ts";
-import { whileLocked } from "../../files/directory-lock.ts";
+import { whileLocked } from "../../locks/directory-lock.ts";
 import { readCertificate } from "../crypto/certificate.ts";
 import { checkUnderRoot } from "../crypto/certificate-chain.ts";
 import { joinKeyOrders } from "../crypto/key-orders.ts";

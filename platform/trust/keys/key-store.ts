@@ -6,7 +6,7 @@ import type { IndexRange } from "../../../coordination/topology/placement.ts";
 import type { Shape } from "../../../coordination/topology/shape.ts";
 import { systemClock } from "../../clock.ts";
 import { replaceFile } from "../../files/atomic-write.ts";
-import { whileLocked } from "../../files/directory-lock.ts";
+import { whileLocked } from "../../locks/directory-lock.ts";
 import { turnOfEventLoop } from "../../scheduler.ts";
 import { type Certificate, MESH_ID_BYTES } from "../crypto/certificate.ts";
 import { checkChain } from "../crypto/certificate-chain.ts";

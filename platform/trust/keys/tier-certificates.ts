@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { checkWholeNumber, InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
 import { systemClock } from "../../clock.ts";
 import { replaceFile } from "../../files/atomic-write.ts";
-import { whileLocked } from "../../files/directory-lock.ts";
+import { whileLocked } from "../../locks/directory-lock.ts";
 import { type KeyEnvironment, newSealSecret, openingSecret, readKeys } from "./key-files.ts";
 import { seal, unseal } from "./sealed-file.ts";
 import { issueCertificate, type KeyPair, type Lifetime, makeAuthority } from "./x509-issuer.ts";

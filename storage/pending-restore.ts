@@ -6,17 +6,19 @@
  */
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import { readIfPresent, replaceFile, syncDirectory } from "../../platform/files/atomic-write.ts";
-import { JOURNAL_LOCK, RESTORE_PART } from "../../platform/files/data-paths.ts";
-import { whileLocked } from "../../platform/files/directory-lock.ts";
-import { ExtentFile } from "../../storage/journal/journal-extent.ts";
-import { JOURNAL_DIRECTORY } from "../../storage/journal/journal-files.ts";
-import { segmentNumbers } from "../../storage/journal/journal-segments.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import type { MeshOptions } from "../api/mesh/mesh-api.ts";
+import { readIfPresent, replaceFile, syncDirectory } from "../platform/files/atomic-write.ts";
+import { JOURNAL_LOCK, RESTORE_PART } from "../platform/files/data-paths.ts";
+import { whileLocked } from "../platform/locks/directory-lock.ts";
+import { ExtentFile } from "./journal/journal-extent.ts";
+import { JOURNAL_DIRECTORY } from "./journal/journal-files.ts";
+import { segmentNumbers } from "./journal/journal-segments.ts";
 
 const PENDING = "restore.pending";
 const LOADING = "restore.loading";
+/** The temporary directory of a command that works on the pending snapshot. */
+export const SCRATCH_STORE = "restore.store";
 
 /** Makes the next start in `dataDir` load `snapshot`, a file in its `frozen/`. */
 export function markPendingRestore(dataDir: string, snapshot: string): void {
@@ -49,7 +51,7 @@ export async function withPendingRestore(options: MeshOptions): Promise<MeshOpti
   if (dataDir === undefined || from !== undefined || fresh === true) return options;
   const snapshot = pendingSnapshot(dataDir);
   if (snapshot !== undefined) {
-    const { readCut } = await import("../../storage/freeze/cut-file.ts");
+    const { readCut } = await import("./freeze/cut-file.ts");
     return { ...options, from: await readCut(snapshot) };
   }
   if (log !== "silent" && existsSync(join(dataDir, "frozen")) && !hasJournal(dataDir))
@@ -75,7 +77,8 @@ export function beginLoadingRestore(dataDir: string, { from, fresh }: MeshOption
     }
     if (existsSync(join(dataDir, PENDING)))
       renameSync(join(dataDir, PENDING), join(dataDir, LOADING));
-    rmSync(join(dataDir, JOURNAL_DIRECTORY), { recursive: true, force: true });
+    for (const name of [JOURNAL_DIRECTORY, SCRATCH_STORE])
+      rmSync(join(dataDir, name), { recursive: true, force: true });
     new ExtentFile(dataDir).remove();
     syncDirectory(dataDir);
   });

@@ -1,4 +1,4 @@
-import type { SectorsByNode } from "../mesh/cut.ts";
+import type { SectorsByNode } from "./cut.ts";
 
 /** One file of a backup. */
 export interface BackupFile {
@@ -25,6 +25,8 @@ export interface BackupManifest {
   readonly messages: number;
   /** Entries in the conflict log; null if there was no log. */
   readonly conflictEntries: number | null;
+  /** The first 100 named agents that were damaged, and are damaged in the backup too. Absent if there are none. */
+  readonly damaged?: readonly string[];
   /** Only in a scheduled backup: the id of the mesh that made it, and the data directory of that mesh. */
   readonly scheduledBy?: { readonly id: string; readonly dataDir: string };
   readonly files: readonly BackupFile[];

@@ -4,13 +4,13 @@
  */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { attempt } from "../../coordination/primitives/values.ts";
-import { filesOfRoot, giveNewFiles, identityOf } from "../../platform/files/ownership.ts";
-import { JOURNAL_DIRECTORY } from "../../storage/journal/journal-files.ts";
-import { errorMessageOf } from "../terminal/exit.ts";
-import { escapeControls } from "../terminal/text-width.ts";
-import { type FrontEnd, say } from "./front-end.ts";
-import { beforeProcessEnds } from "./stop-signals.ts";
+import { attempt } from "../../../coordination/primitives/values.ts";
+import { filesOfRoot, giveNewFiles, identityOf } from "../../../platform/files/ownership.ts";
+import { JOURNAL_DIRECTORY } from "../../../storage/journal/journal-files.ts";
+import { type FrontEnd, say } from "../../command/front-end.ts";
+import { beforeProcessEnds } from "../../command/stop-signals.ts";
+import { errorMessageOf } from "../../terminal/exit.ts";
+import { escapeControls } from "../../terminal/text-width.ts";
 
 /**
  * At disposal, or when the process ends, gives what root has meanwhile created in `dataDir` to the app's user. That is
