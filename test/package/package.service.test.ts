@@ -261,10 +261,7 @@ describe("the package, installed in an empty project", () => {
     onTestFinished(() => void vi.unstubAllEnvs());
     const type = async (...snippets): Promise<string> => {
       await using terminal = new Terminal(app, places, { MESH_PROGRAM, MESH_DATA });
-      // Without cron's time and user.
-      const lines = snippets.flatMap(({ typed }) =>
-        typed.map((line) => line.replace(/^(?:[\d*]+ +){5}app +/, "")),
-      );
+      const lines = snippets.flatMap(({ typed }) => typed);
       return await terminal.run("set -o pipefail", ...lines);
     };
     const colorAt = async (port: number): Promise<string> => {
@@ -283,7 +280,7 @@ describe("the package, installed in an empty project", () => {
       consoleOf("docs/operations.md", "npx mesh-30k health"),
       consoleOf("docs/operations.md", "npx mesh-30k top"),
       consoleOf("docs/operations.md", "npx mesh-30k dead-letters replay"),
-      consoleOf("docs/deployment.md", "# /etc/cron.d/app"),
+      consoleOf("docs/deployment.md", "npx mesh-30k backup --to"),
     );
     for (const expected of [/HEALTHY/, /Kind lamp: 3 active/, /color: 'gray'/, /Imported 1 agent/])
       assert.match(said, expected);

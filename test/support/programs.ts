@@ -57,6 +57,7 @@ const FINDERS: Readonly<Record<ProgramName, () => unknown>> = {
   ps: onPath("ps", "procps"),
   python3: onPath("python3", "python3"),
   "python3-websockets": devicePython,
+  rclone: onPath("rclone", "rclone"),
   strace: onPath("strace", "strace"),
   "systemd-analyze": onPath("systemd-analyze", "systemd"),
 };
