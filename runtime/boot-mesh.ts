@@ -22,7 +22,10 @@ export async function bootMesh(options: MeshOptions): Promise<Mesh> {
     const earlier =
       (error as MeshError)?.code === "MESH_JOURNAL_MISMATCH" && (await withStoredRows(options));
     if (!earlier) throw error;
-    const mesh = await boot(earlier).catch(() => Promise.reject(error));
+    const mesh = await boot(earlier).catch((later) => {
+      // The mismatch advises starting empty, which is the wrong advice for damaged files.
+      throw ["MESH_JOURNAL_CORRUPT", "MESH_STORE"].includes(later?.code) ? later : error;
+    });
     const text =
       "maxActive keeps its earlier value, because the journal still has states, calls or dead letters. It changes " +
       "at the first start after a clean stop without them";

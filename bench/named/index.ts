@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { packageUrl } from "../../platform/package-files.ts";
 import { withDirectory } from "../capacity/directory.ts";
 import {
   argument,
@@ -12,6 +13,7 @@ import { askProcess } from "../harness/processes.ts";
 import type { BacklogAnswer } from "./backlog-process.ts";
 import type { BulkAnswer, BulkQuestion } from "./bulk-process.ts";
 import type { EveryAnswer, EveryQuestion } from "./every-process.ts";
+import type { LoadsAnswer, LoadsQuestion } from "./loads-process.ts";
 import type { PeakQuestion } from "./peak-process.ts";
 import type { SleepingAnswer, SleepingQuestion } from "./sleeping-process.ts";
 import type { StartAnswer, StartQuestion } from "./start-process.ts";
@@ -30,6 +32,7 @@ const TICKING: EveryQuestion = {
 const LATER_MS = parameter("named.start later ms", { smoke: 10, full: 8_000 });
 const STORED = parameter("named.stored agents", { smoke: 2_000, full: 1_000_000 });
 const ACTIVE = parameter("named.stored active", { smoke: 50, full: 30_000 });
+const LOADED = parameter("named.loads agents", { smoke: 100, full: 25_000 });
 const PEAK_AGENTS = parameter("named.peak agents", { smoke: 100, full: 60_000 });
 const BACKLOG_CALLS = parameter("named.backlog calls", { smoke: 4_000, full: 1_000_000 });
 const BACKLOG_MIB = parameter("named.backlog-bytes MiB", { smoke: 8, full: 1_024 });
@@ -174,6 +177,20 @@ function year(action: YearQuestion["action"]): Contestant {
 /** The root of another built clone, whose own `start-process.js` then takes turns with this one. */
 const AGAINST = argument("--against");
 
+function loadsOf(dist: URL): Contestant {
+  return async (measured) => {
+    const { loads, durable } = await withDirectory((dataDir) =>
+      askProcess<LoadsAnswer>("named/loads-process", {
+        dataDir,
+        agents: LOADED,
+        dist: dist.href,
+      } satisfies LoadsQuestion),
+    );
+    measured("loads", loads);
+    measured("durable", durable);
+  };
+}
+
 function startMesh(build?: string): Contestant {
   const program = build && pathToFileURL(join(build, "dist/bench/named/start-process.js"));
   return (measured) =>
@@ -227,6 +244,14 @@ export const NAMED: readonly Bench[] = [
       ...(AGAINST !== undefined && { "the other build": startMesh(AGAINST) }),
       "Node alone": (measured) => start(measured, { laterMs: 0 }),
     },
+  },
+  {
+    name: "named.loads",
+    question:
+      "How fast are stored agents loaded, and how fast are sequential calls that wait for the disk?",
+    metrics: { loads: { unit: "1/s", better: "more" }, durable: { unit: "1/s", better: "more" } },
+    ours: loadsOf(packageUrl("dist")),
+    peers: AGAINST ? { "the other build": loadsOf(pathToFileURL(join(AGAINST, "dist"))) } : {},
   },
   {
     name: "named.stored",

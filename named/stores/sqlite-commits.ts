@@ -27,6 +27,8 @@ export function readCommits(path: string, expected: number): StoreCommits {
       isOlderThanLog: true,
     };
   if (pages.count === 0 && expected !== 0) return { commits: 0, loss: "it is missing or empty" };
+  if (expected !== 0 && pages.page(1).indexOf("SQLite format 3") !== 0)
+    return { commits: 0, loss: "file is not a database" };
   const commits = countIn(pages.page(1));
   // A checkpoint writes the header first, so after a crash in one, the file may be shorter than its header says.
   const mayBeInCheckpoint =
@@ -34,7 +36,10 @@ export function readCommits(path: string, expected: number): StoreCommits {
   if (missingCommits(commits, expected) === 0)
     return {
       commits,
-      loss: !mayBeInCheckpoint && pages.lacksEnd() ? "it has lost its end" : undefined,
+      loss:
+        expected !== 0 && !mayBeInCheckpoint && pages.lacksEnd()
+          ? "it has lost its end"
+          : undefined,
     };
   const loss =
     `it ends at commit ${commits >>> 0}, and the journal has seen commit ${expected >>> 0}, so it or its ` +

@@ -18,10 +18,10 @@ export function isStructural(error: unknown): error is Error {
   return error instanceof StructureError || (error instanceof Error && DAMAGE.test(error.message));
 }
 
-/** MESH_JOURNAL_CORRUPT, for a store that cannot be used as a whole. */
+/** For a store that cannot be used as a whole: MESH_STORE if SQLite cannot read it, and otherwise MESH_JOURNAL_CORRUPT. */
 export function storeDamaged(path: string, reason: string): MeshError {
   return new MeshError(
-    "MESH_JOURNAL_CORRUPT",
+    DAMAGE.test(reason) ? "MESH_STORE" : "MESH_JOURNAL_CORRUPT",
     `the store of named agents, ${path}: ${reason}; nothing was changed. To recover, copy what is intact into a ` +
       "new directory (mesh-30k salvage --to DIR); restore a backup into one (mesh-30k restore BACKUP --data DIR); " +
       "or set the journal aside and start empty (start --fresh, or fresh: true)",

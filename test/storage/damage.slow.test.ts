@@ -124,7 +124,7 @@ test("a store with a damaged log is refused unchanged, and salvage takes its los
   const log = readFileSync(join(dataDir, `${STORE}-wal`));
   log[2000] ^= 1;
   writeFileSync(join(dataDir, `${STORE}-wal`), log);
-  await expect(start(dataDir)).rejects.toThrow(/has seen commit .*salvage/);
+  await expect(start(dataDir, { maxActive: 256 })).rejects.toThrow(/has seen commit .*salvage/);
   const to = join(dataDir, "../salvaged");
   expect(await command(dataDir, "salvage", "--to", to)).toMatchObject({
     agents: 5,
