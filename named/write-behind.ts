@@ -4,10 +4,9 @@ import type { KindEntry } from "./catalog.ts";
 import type { Directory } from "./directory.ts";
 import type { Profiles } from "./loading/profiles.ts";
 import { withState } from "./state/patches.ts";
-import { hasRows, isPatched, readHead } from "./state/record.ts";
+import { bodyWithoutRows, hasRows, isPatched, readHead } from "./state/record.ts";
 import type { ContentsOf } from "./stored-contents.ts";
 import type { StoreAccess, StoredAgent } from "./stores/store.ts";
-import { bodyWithoutRows } from "./stores/trimmed-body.ts";
 import type { RowSnapshots } from "./tables/row-snapshots.ts";
 import { deleteStaleRows } from "./tables/stale-rows.ts";
 import { committed, type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
@@ -257,6 +256,8 @@ export class WriteBehind {
 
   /** A body in the store carries its commit's rows. Once they are saved as rows, a large file would be stored twice. */
   async #trimBody(activation: Activation, saved: number): Promise<void> {
+    // A node of a release up to 0.4.0, which may join at any time, cannot read a trimmed body.
+    if (this.#thread.plan.hasNodes) return;
     const { name, hash, row, snapshot, record, revision, mustCommit } = activation;
     if (
       !snapshot ||

@@ -12,6 +12,9 @@
  * An agent that has had rows in a table has format 2. Its body begins with a u32 length and the writes that the store
  * may lack (`stores/row-writes.ts`), and `schedule bytes` includes both.
  *
+ * Once the store has those rows, it may trim them from a separately stored body. That body begins with a u32 0 and the
+ * u32 length of the writes that it had, because its header, which the journal may have too, still counts them.
+ *
  * Formats 3 and 4 are those two with patches in place of the state (`patches.ts`). The store never has them.
  */
 const FORMAT = 1;
@@ -19,6 +22,9 @@ const FORMAT = 1;
 const [WITH_ROWS, PATCHED] = [1, 2];
 const LAST_FORMAT = FORMAT + WITH_ROWS + PATCHED;
 const ROWS_LENGTH_BYTES = 4;
+const TRIMMED_BYTES = 2 * ROWS_LENGTH_BYTES;
+/** An empty list of row writes. */
+const NO_WRITES = Uint8Array.of(0);
 const FLAGS_AT = 1;
 const NAME_BYTES_AT = 2;
 const VERSION_AT = 4;
@@ -207,13 +213,32 @@ export function withoutBody(record: Buffer): Buffer {
   return head;
 }
 
-/** The inverse of {@link withoutBody}. */
+/** The trimmed body of a whole record, for a store that has its rows. Undefined if trimming saves little. */
+export function bodyWithoutRows(record: Buffer): Buffer | undefined {
+  const rowBytes = rowBytesIn(record);
+  if (rowBytes < record.length / 4) return undefined;
+  const body = Buffer.alloc(TRIMMED_BYTES + record.length - scheduleAt(record));
+  body.writeUInt32LE(rowBytes, ROWS_LENGTH_BYTES);
+  record.copy(body, TRIMMED_BYTES, scheduleAt(record));
+  return body;
+}
+
+/** The inverse of {@link withoutBody}. The body may be trimmed. */
 export function withBody(head: Uint8Array, body: Uint8Array): Buffer {
   const record = Buffer.allocUnsafeSlow(head.length + body.length);
   record.set(head);
   record.set(body, head.length);
   record[FLAGS_AT] &= ~BODY_IN_STORE;
-  return record;
+  if (rowBytesIn(record) !== 0) return record;
+  const rest = record.subarray(head.length + TRIMMED_BYTES);
+  const rowBytes = record.readUInt32LE(head.length + ROWS_LENGTH_BYTES);
+  const scheduleBytes = record.readUInt32LE(SCHEDULE_BYTES_AT) - ROWS_LENGTH_BYTES - rowBytes;
+  return createRecord(
+    readHead(head),
+    rest.subarray(0, scheduleBytes),
+    rest.subarray(scheduleBytes),
+    NO_WRITES,
+  );
 }
 
 /**

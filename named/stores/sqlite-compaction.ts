@@ -10,7 +10,7 @@ import { attempt } from "../../coordination/primitives/values.ts";
 import type { SqliteDatabase } from "../../platform/databases/sqlite.ts";
 import { flushFile, syncDirectory, syncFile } from "../../platform/files/atomic-write.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
-import { hasRows, isKnownFormat, readHead, withBody } from "../state/record.ts";
+import { bodyWithoutRows, hasRows, isKnownFormat, readHead, withBody } from "../state/record.ts";
 import { isDamaged } from "./damage.ts";
 import { FIRST_ROWS } from "./dump.ts";
 import { blobOf, type KeyRange, rangeAfter } from "./ordered-keys.ts";
@@ -21,7 +21,6 @@ import { createUnsynced } from "./sqlite-recovery.ts";
 import { columns, FORMAT, migrate } from "./sqlite-schema.ts";
 import { putAgents, putValue } from "./sqlite-writes.ts";
 import type { StoredAgent } from "./store.ts";
-import { bodyWithoutRows } from "./trimmed-body.ts";
 
 /** A step ends after this many agents or rows, or once it has copied this many bytes. */
 const STEP_ITEMS = 128;

@@ -112,3 +112,21 @@ test("large files are stored once, and a table of them can be browsed", async ()
   const [{ bytes }] = await mesh.named.store.sizes("account", undefined, 1);
   expect(bytes).toBeLessThan(70_001_000);
 });
+
+test("an agent whose last commit was a large file keeps its state, schedule and rows", async () => {
+  const dataDir = temporaryDirectory();
+  const first = await startNamed({ kinds, dataDir });
+  await first.get("account", "a").set({ owner: "ada" });
+  await first.get("account", "a").later("scheduled");
+  await first.get("account", "a").put(1, "x".repeat(2_000_000));
+  await first.named.compact();
+  await first.stop();
+  const [line] = (await commandLine(dataDir, "export")).stdout.split("\n");
+  expect(JSON.parse(line)).toMatchObject({
+    state: { owner: "ada" },
+    schedule: [{ args: ["scheduled"] }],
+  });
+  await using mesh = await startNamed({ kinds, dataDir });
+  await mesh.get("account", "a").put(2, "y");
+  expect(await mesh.get("account", "a").summary()).toBe("ada: 1x,2y");
+});
