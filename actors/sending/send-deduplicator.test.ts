@@ -1,8 +1,11 @@
 // Durable messages are sent exactly once, even if the thread or process dies while their turn is open.
+
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import { CONTROL_EPOCH, Count } from "../../mailbox/layout.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
+import { ShapeTable, shapesBytes } from "../../mailbox/values/shapes.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { bootShard } from "../../runtime/workers/shard-boot.ts";
@@ -315,4 +318,19 @@ describe("a turn whose durable sends overflow", () => {
     expect([process.heard, process.shard.view.gauge.messages]).toEqual([[], 0]);
     expect(process.found().live.messageCount).toBe(0);
   });
+});
+
+test("a send with inline keys is recognized as one that release 0.4.0 encoded with shapes", () => {
+  const shapes = new ShapeTable(new SharedArrayBuffer(shapesBytes(1)), 0);
+  const thread = { codec: new PayloadCodec(shapes), view: { shapes, topology: { named: 1 } } };
+  const deduplicator = new SendDeduplicator(thread, {});
+  const header = { target: TARGET, priority: 1, flags: 0, release: 0 };
+  const message = { word: "first", more: [{ at: new Date(0) }] };
+  const turn = { left: new Map([[deduplicator.digest(header, thread.codec.encode(message)), 1]]) };
+  thread.codec = new PayloadCodec(shapes, undefined, 1024);
+  const length = thread.codec.encode(message);
+  expect(deduplicator.repeats(turn, deduplicator.digest(header, length))).toBe(false);
+  expect(deduplicator.repeatsWithShapes(turn, header, length)).toBe(true);
+  expect(deduplicator.repeatsWithShapes(turn, header, length)).toBe(false);
+  expect(thread.codec.decodeOwn(length)).toEqual(message);
 });

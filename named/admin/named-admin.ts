@@ -172,11 +172,11 @@ export function namedAdmin(
     const { record, fields } = (await store.load([name]))[0] ?? {};
     if (record === undefined) return undefined;
     if (isDamaged(record)) throw agentDamaged(name);
-    const { version, revision, dueMs, isBodyInStore, stateAt } = readHead(record);
+    const { version, revision, dueMs, isBodyInStore } = readHead(record);
     const body = isBodyInStore ? await store.loadBody(name, revision) : undefined;
     if (isDamaged(body)) throw agentDamaged(name);
     const whole = body === undefined ? Buffer.from(record) : withBody(record, body);
-    const bytes = whole.subarray(stateAt);
+    const bytes = whole.subarray(readHead(whole).stateAt);
     const facts = { version, revision, stateBytes: bytes.length };
     let state: Inspection["state"];
     try {

@@ -1,4 +1,7 @@
 // Replacing an agent by an import, and agents with large rows.
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { Catalog } from "../../named/catalog.ts";
 import { StateCodec } from "../../named/state/state-codec.ts";
@@ -129,4 +132,16 @@ test("an agent whose last commit was a large file keeps its state, schedule and 
   await using mesh = await startNamed({ kinds, dataDir });
   await mesh.get("account", "a").put(2, "y");
   expect(await mesh.get("account", "a").summary()).toBe("ada: 1x,2y");
+});
+
+test("the fixture of a restored directory opens, with its staged rows and its trimmed body", async () => {
+  const dataDir = temporaryDirectory();
+  cpSync(new URL("../fixtures/restored", import.meta.url), dataDir, { recursive: true });
+  const frozen = join(dataDir, "frozen", readFileSync(join(dataDir, "restore.pending"), "utf8"));
+  writeFileSync(frozen, gunzipSync(readFileSync(`${frozen}.gz`)));
+  await using mesh = await startNamed({ kinds, dataDir });
+  expect((await commandLine(dataDir, "inspect account:b")).stdout).toContain("bob");
+  expect(await mesh.get("account", "a").summary()).toBe("new: 2n,3n,4n");
+  expect(await mesh.get("account", "b").summary()).toBe("bob: 1x");
+  expect(mesh.status().backups.last.path).toContain("/mnt/backups");
 });
