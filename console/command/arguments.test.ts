@@ -135,6 +135,7 @@ describe("the command table", () => {
       "undo",
       "say",
       "doctor",
+      "set-secret",
       "init",
       "simulate",
       "what-if",

@@ -361,6 +361,8 @@ test("every command has a test case here", () => {
     "browse",
     "check",
     "salvage",
+    // In test/nodes/hosting.service.test.ts.
+    "set-secret",
   ];
   assert.sameMembers([...Object.keys(TOLD), ...separate, ...elsewhere], names);
 });
