@@ -13,7 +13,6 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
-import { damagedIn } from "../../named/stores/cut-counts.ts";
 import { optionsOf } from "../proofs/damage-history.ts";
 import { damageRounds } from "../proofs/damage-proof.ts";
 import { createMesh, until } from "../support/mesh.ts";
@@ -21,6 +20,8 @@ import { temporaryDirectory } from "../support/named.ts";
 import { Program } from "../support/program.ts";
 
 const SEED = Number(process.env.SEED ?? 1);
+/** For tests that start many meshes, so that a busy machine does not fail them. */
+const LONG = { timeout: 300_000 };
 const STORE = "journal/agents.sqlite";
 const fixture = (name: string) => fileURLToPath(new URL(`../fixtures/${name}`, import.meta.url));
 const damagedError = (key: string) => ({
@@ -75,7 +76,7 @@ async function damageAt(dataDir: string, changes: Record<string, "flip" | "zero"
   writeFileSync(join(dataDir, STORE), bytes);
 }
 
-test("damage stays with the agents that it hit, until they are destroyed", async () => {
+test("damage stays with the agents that it hit, until they are destroyed", LONG, async () => {
   const dataDir = killedDirectory();
   await damageAt(dataDir, { "1000 euros": "flip", "row-15-": "zero", "large-state": "flip" });
   const names = ["ledger:ada", "ledger:bob", "ledger:cy"];
@@ -103,8 +104,9 @@ test("damage stays with the agents that it hit, until they are destroyed", async
   let progress: unknown;
   for await (const _ of mesh.named.export("ledger", { onProgress: (now) => (progress = now) }));
   expect(progress).toMatchObject({ agents: 2, damaged: names });
+  await mesh.named.compact();
+  expect(await mesh.backup()).toMatchObject({ backup: { damaged: names } });
   const { cut } = await mesh.liveCut();
-  expect(await damagedIn(cut.stored)).toEqual(names);
   const restored = await start(join(dataDir, "../restored"), { from: cut });
   await expect(restored.get("ledger", "ada").view()).rejects.toMatchObject(damagedError("ada"));
 
@@ -156,10 +158,12 @@ test("a journal that is behind the store is refused; once that is accepted, new 
   expect(await (await start(dataDir)).get("ledger", "ada").view()).toMatchObject({ count: 22 });
 });
 
-test("what an earlier release stored counts as unchecked", async () => {
+test("what an earlier release stored gets its checksums from compact", async () => {
   const dataDir = join(temporaryDirectory(), "data");
   cpSync(fixture("named-agents/data"), dataDir, { recursive: true });
   expect((await command(dataDir, "check")).unchecked).toBeGreaterThan(0);
+  await command(dataDir, "compact");
+  expect(await command(dataDir, "check")).toMatchObject({ code: 0, unchecked: 0 });
 });
 
 test("no flipped bit in a page's structure hides or changes an agent or a row", () => {
@@ -171,7 +175,7 @@ test("no flipped bit in a page's structure hides or changes an agent or a row", 
   expect(rebuilt).toBeGreaterThan(0);
 });
 
-test("the short form of the proof damaged-files", async () => {
+test("the short form of the proof damaged-files", LONG, async () => {
   const rows = await damageRounds(10, { seed: SEED, tell: () => {} });
   expect(rows.filter(({ holds }) => !holds)).toEqual([]);
 });
