@@ -13,9 +13,16 @@ export function systemThreadId(): number {
  * not report it, or the thread has ended.
  */
 export function coreWaitMs(threadId: number): number | undefined {
+  return schedulerTimes(threadId)?.waitMs;
+}
+
+/** The total time for which a thread of this process has run, and its {@link coreWaitMs}, ms. */
+export function schedulerTimes(
+  threadId: number,
+): { readonly runMs: number; readonly waitMs: number } | undefined {
   if (threadId === 0) return undefined;
   const text = attempt(() => readFileSync(`/proc/self/task/${threadId}/schedstat`, "latin1"));
   // The fields are the time on a core and the time in the run queue, in ns, and the number of time slices.
-  const waitedNs = Number(text?.split(" ")[1]);
-  return Number.isFinite(waitedNs) ? waitedNs / 1e6 : undefined;
+  const [runNs, waitNs] = text?.split(" ").map(Number) ?? [];
+  return Number.isFinite(waitNs) ? { runMs: runNs / 1e6, waitMs: waitNs / 1e6 } : undefined;
 }

@@ -47,6 +47,7 @@ import type { DeviceParts } from "./named-devices.ts";
 import { checkStarted } from "./start-check.ts";
 import { AdapterServices } from "./workers/adapter-services.ts";
 import { untilBooted } from "./workers/boot.ts";
+import { contentionMonitor, systemProcessorTimes } from "./workers/contention-monitor.ts";
 import { runDuty } from "./workers/duty.ts";
 import { ShardPool } from "./workers/shard-pool.ts";
 import type { ThreadPool } from "./workers/thread-pool.ts";
@@ -280,6 +281,8 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     logOpen.then(() => withdrawConsents(main.conflicts.inbox)).catch(() => {});
     this.#duty = runDuty(dispatcher, () => main.halted);
     await this.journal?.begin(this.#plan, log, (incident) => incidents.add(incident));
+    const readTimes = systemProcessorTimes(this.#plan.memory.control, this.#plan.threads);
+    const measureContention = contentionMonitor(dispatcher.view, readTimes);
     this.#pool.start();
     this.#watchdog.start();
     const total = main.scale.status().agents;
@@ -295,9 +298,11 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     await checkStarted(dispatcher, () => incidents.list(), this.#signal);
     this.#stopListening = await this.#deviceParts?.listen(log);
     onProgress?.({ ready: total, total });
+    measureContention();
     this.#stopTicker = startTicker(
       () => TICK_MS,
       () => {
+        measureContention();
         main.tick();
         this.nodes?.tick();
       },

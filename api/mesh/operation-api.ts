@@ -230,7 +230,8 @@ export interface CascadeOptions extends Omit<GatherOptions, "quorum"> {
   /**
    * Default "wave".
    *
-   * - `wave`: 98% of the sectors must confirm within 200 ms, or it ends as FAILED_AT_SECTOR and no agent receives it.
+   * - `wave`: 98% of the sectors must confirm in time, or it ends as FAILED_AT_SECTOR and no agent receives it. The
+   *   limit is 200 ms, and longer while the workers are cold or short of processor time.
    * - `parallel`: no confirmation.
    * - `priority-first`: classes D, C, B, A and E in turn, with quorums of .99, .98, .95, .90 and .85. A class that
    *   misses is degraded, and the next still runs. The first acts at T, and each later one as soon as its quorum can,

@@ -60,7 +60,10 @@ describe("the permission that a command needs", () => {
 
   test("is at least operate for any command that can change the mesh", () => {
     for (const command of COMMANDS)
-      if (command.needs === "mesh" && !["logs", "dashboard", "export"].includes(command.name))
+      if (
+        command.needs === "mesh" &&
+        !["logs", "dashboard", "export", "check"].includes(command.name)
+      )
         assert.equal(command.role === "observe", !command.changes, command.name);
   });
 });

@@ -22,9 +22,10 @@ export class ReleaseCalendar {
 
   /**
    * Reserves and returns the latest time from `nowMs` to `dueMs` that has capacity. Returns `dueMs` itself if its own
-   * millisecond has capacity, and `otherwiseMs` if none has.
+   * millisecond has capacity, and `otherwiseMs` if none has. A `slowdown` above 1 divides the capacity.
    */
-  reserve(dueMs: number, nowMs: number, otherwiseMs: number = dueMs): number {
+  reserve(dueMs: number, nowMs: number, otherwiseMs: number = dueMs, slowdown: number = 1): number {
+    const perMs = Math.ceil(this.#perMs / slowdown);
     const due = Math.floor(dueMs);
     const first = Math.max(Math.floor(nowMs), due - SLOTS + 1);
     for (let ms = due; ms >= first; ms--) {
@@ -33,10 +34,10 @@ export class ReleaseCalendar {
         this.#slotTimesMs[slot] = ms;
         this.#taken[slot] = 0;
       }
-      if (this.#taken[slot] >= this.#perMs) continue;
+      if (this.#taken[slot] >= perMs) continue;
       this.#taken[slot]++;
       // Stagger the sends within their millisecond.
-      return ms === due ? dueMs : ms + this.#taken[slot] / (this.#perMs + 1);
+      return ms === due ? dueMs : ms + this.#taken[slot] / (perMs + 1);
     }
     return otherwiseMs;
   }

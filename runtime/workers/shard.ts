@@ -9,6 +9,7 @@ import type { AgentHost } from "../../api/mesh/agent-api.ts";
 import {
   CONTROL_ARRIVAL_F64,
   CONTROL_BOOTED,
+  CONTROL_COLDNESS_F64,
   CONTROL_COMMAND,
   CONTROL_SYSTEM_THREAD_ID,
   CONTROL_THREAD_ID,
@@ -41,8 +42,8 @@ import { isOpen, untilOpen, type WarmUpGate } from "./warmup-gate.ts";
 
 /** A successor delays its warm-up this long, ms: by then it has cleared its backlog and repeated crashes are over. */
 const SETTLED_MS = 3_000;
-/** For this long before a T of named agents, the spare leaves the cores to the workers' own warm-up, ms. */
-const WORKERS_FIRST_MS = 3000;
+/** For this long before a T, the spare leaves the cores to the workers, ms. They send from the operation's start. */
+const WORKERS_FIRST_MS = 5000;
 /** A thread without a turn for this long after its warm-up counts as idle, ms. */
 const IDLE_MS = 1_000;
 
@@ -119,11 +120,7 @@ async function practise(plan: MeshPlan, gate: WarmUpGate): Promise<void> {
     if (isPractised) await shrinkHeap();
   };
   // A failed warm-up is retried when the thread gets its shard, and is logged then.
-  const between = yieldToWorkers(
-    plan,
-    systemClock,
-    plan.topology.named ? WORKERS_FIRST_MS : undefined,
-  );
+  const between = yieldToWorkers(plan, systemClock, WORKERS_FIRST_MS);
   warmUp(plan, isOver, true, between).then(done, () => {});
 }
 
@@ -172,6 +169,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   Atomics.store(control, CONTROL_BOOTED, 0);
   Atomics.store(control, CONTROL_THREAD_ID, threadId);
   Atomics.store(control, CONTROL_SYSTEM_THREAD_ID, systemThreadId());
+  view.controlDoubles[CONTROL_COLDNESS_F64] = isPractised ? 0 : 1;
   const hostOf = (place: number): AgentHost => ({
     thread,
     topology: view.topology,
@@ -215,6 +213,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
       }
       if (isOver() || !isOpen(gate)) return;
       if (startingClusters > 0) await warmUp(plan, isOver, false, yieldToWorkers(plan));
+      if (!isOver()) view.controlDoubles[CONTROL_COLDNESS_F64] = 0;
       await shrinkHeapIfIdle(dispatcher, isOver);
     };
     const warn = (error: unknown): void => log.warn({ error }, "JIT warm-up failed");

@@ -39,9 +39,10 @@ describe("cascades", () => {
 
   test("a wave whose sectors do not confirm in time reaches no agent", async () => {
     await using mesh = await start({ topology: onlyFast(), watchdogMs: 10_000 });
-    mesh.tell("sector-4/cluster-1/agent-1", { do: "block", ms: 900 });
+    // Longer than the limit of a cold mesh on the busiest machine.
+    mesh.tell("sector-4/cluster-1/agent-1", { do: "block", ms: 5000 });
     await pause(50);
-    const result = await mesh.cascade({ payload: { do: "work", ms: 0 }, at: "in 700ms" });
+    const result = await mesh.cascade({ payload: { do: "work", ms: 0 }, at: "in 6s" });
     expect(result).toMatchObject({ status: "FAILED_AT_SECTOR", ready: 0 });
     expect(result.sectors).toMatchObject({ expected: 4, reached: 2 });
     await settled(mesh);

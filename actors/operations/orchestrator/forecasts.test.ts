@@ -1,8 +1,9 @@
-import { assert, test } from "vitest";
+import { assert, describe, test } from "vitest";
 import {
   FLAG_LATENCY_REPORTED,
   FLAG_PROCESSING_MEASURED,
 } from "../../../coordination/registry/registry.ts";
+import { CONTROL_COLDNESS_F64, CONTROL_CONTENTION_F64 } from "../../../mailbox/layout.ts";
 import { planThreads } from "../../../test/support/two-threads.ts";
 import { viewMemory } from "../../thread/memory.ts";
 import { Forecasts } from "./forecasts.ts";
@@ -74,4 +75,68 @@ test("the earliest T leaves the cores time for a large fleet's turns, and more f
   assert.equal(earliestMs(1, { ttlMs: 500 }), 250);
   assert.isBelow(earliestMs(1, { hold: false }), 100);
   assert.isBelow(earliestMs(1, { agents: agents.subarray(0, 300) }), 100);
+});
+
+describe("workers that are cold or short of processor time", () => {
+  function fleet() {
+    const plan = planThreads(
+      { sectors: 32, clustersPerSector: 20, agentsPerCluster: 30, classes: { CLASS_A_EDGE: 1 } },
+      2,
+      1_048_576,
+    );
+    const view = viewMemory(plan, 0, 1);
+    view.registry.flags.fill(FLAG_LATENCY_REPORTED);
+    const forecasts = new Forecasts(plan, view, []);
+    const question = {
+      agents: Int32Array.from({ length: 19_200 }, (_, agent) => agent),
+      nowMs: 0,
+      readyBy: 0.95,
+      weight: 1,
+      payload: null,
+      quorum: 0.9,
+      hold: true,
+      windowMs: 100,
+      ttlMs: Number.POSITIVE_INFINITY,
+    };
+    return {
+      main: view.threadDoubles[0],
+      worker: view.threadDoubles[2],
+      question,
+      earliestMs: (more) => forecasts.earliestQuorumMs({ ...question, ...more }),
+      forecast: (atMs) => forecasts.forecast(question, atMs, 0, new Int32Array()),
+    };
+  }
+
+  test("get a later T, by the time that their work takes longer", () => {
+    const { main, worker, earliestMs, question } = fleet();
+    const few = { agents: question.agents.subarray(0, 10) };
+    const [warmMs, fewMs] = [earliestMs(), earliestMs(few)];
+    main[CONTROL_CONTENTION_F64] = 1;
+    assert.closeTo(earliestMs(), 2 * warmMs, 20);
+    assert.closeTo(earliestMs(few), fewMs + 12, 1);
+    worker[CONTROL_COLDNESS_F64] = 1;
+    assert.closeTo(earliestMs(), 5 * warmMs, 80);
+    main[CONTROL_CONTENTION_F64] = 0;
+    worker[CONTROL_COLDNESS_F64] = 0;
+    assert.equal(earliestMs(), warmMs);
+  });
+
+  test("do not move T past half of the caller's timeout or time to live", () => {
+    const { main, earliestMs } = fleet();
+    const warmMs = earliestMs();
+    main[CONTROL_CONTENTION_F64] = 7;
+    assert.equal(earliestMs({ timeoutMs: 2000 }), 1000);
+    assert.equal(earliestMs({ ttlMs: 3000 }), 1500);
+    assert.equal(earliestMs({ timeoutMs: 700 }), warmMs);
+  });
+
+  test("are forecast to miss a T that warm ones make, and to make the earliest", () => {
+    const { main, forecast } = fleet();
+    const { arrivalMs, quorumProbability } = forecast(undefined);
+    assert.isAbove(quorumProbability, 0.99);
+    main[CONTROL_CONTENTION_F64] = 3;
+    assert.isBelow(forecast(arrivalMs).quorumProbability, 0.01);
+    assert.isBelow(forecast(arrivalMs).expectedReady, 19_200 / 2);
+    assert.isAbove(forecast(undefined).quorumProbability, 0.99);
+  });
 });

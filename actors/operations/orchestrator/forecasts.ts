@@ -11,7 +11,11 @@ import {
   expectedReady,
   quorumProbability,
 } from "../../../coordination/planning/schedule.ts";
-import { remoteWorkMs } from "../../../coordination/planning/worker-capacity.ts";
+import {
+  localWorkMs,
+  remoteWorkMs,
+  WAKE_MS,
+} from "../../../coordination/planning/worker-capacity.ts";
 import { probabilityAt } from "../../../coordination/prediction/margin-curve.ts";
 import type { Load, Predictor } from "../../../coordination/prediction/prediction.ts";
 import { PRESENT, UNCONFIRMED } from "../../../coordination/registry/presence.ts";
@@ -22,6 +26,7 @@ import {
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
+import { workerSlowdown } from "../../thread/slowdown.ts";
 import {
   LeadTimes,
   outstandingWork,
@@ -37,6 +42,9 @@ const DISPATCH_MS = 2;
 const DISPATCH_MS_AN_AGENT = 1e-4;
 /** The part per named agent, all of which get their message at once. */
 const DISPATCH_MS_A_NAMED_AGENT = 5e-3;
+
+/** The most time that is allowed for slow workers, ms. */
+const MAX_WORKER_DELAY_MS = 10_000;
 
 const MEASURED = FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED;
 
@@ -59,6 +67,8 @@ export interface Question extends Pick<OperationPlan, "readyBy" | "weight" | "pa
   readonly windowMs: number;
   /** No turn begins later than this after `nowMs`, ms. */
   readonly ttlMs: number;
+  /** The timeout that the caller has chosen, ms. */
+  readonly timeoutMs?: number | undefined;
 }
 
 /**
@@ -100,6 +110,20 @@ export class Forecasts {
   }
 
   /**
+   * How much later this node's workers get to the last of the agents because they are cold or short of processor time,
+   * ms. It is 0 for warm workers on an idle machine.
+   */
+  workerDelayMs({ agents, hold, payload }: Pick<Question, "agents" | "hold" | "payload">): number {
+    const slowdown = workerSlowdown(this.#view);
+    if (slowdown === 1) return 0;
+    const isAction = hold === true && timedActionOf(this.#view.names, payload) !== undefined;
+    const turnsMs =
+      remoteWorkMs(this.#plan, this.#view, agents) + localWorkMs(this.#plan, this.#view, agents);
+    const workMs = WAKE_MS + dispatchMs(agents.length, isAction) + turnsMs;
+    return Math.min(MAX_WORKER_DELAY_MS, (slowdown - 1) * workMs);
+  }
+
+  /**
    * Predicts the outcome with T at `arrivalMs`, listing at most `limit` skipped agents. `shut` are selected agents that
    * the routes exclude.
    */
@@ -118,6 +142,7 @@ export class Forecasts {
     const unreachable = unroutable(this.#view, shut);
     const slow: (Skip & { readonly wouldNeedMs: number })[] = [];
     const inWindow: number[] = [];
+    const delayMs = this.workerDelayMs(question);
     let byT = 0;
     for (let i = 0; i < agents.length; i++) {
       const isLate = leads[i] > availableMs;
@@ -146,10 +171,11 @@ export class Forecasts {
         inWindow.push(0);
         continue;
       }
-      // It is sent at its lead time, not immediately, so it has only the lead time and the window.
-      const hasMs = isLate ? availableMs : leads[i];
-      byT += isLate ? this.#probabilityReady(agents[i], hasMs, question) : question.readyBy;
-      inWindow.push(this.#probabilityReady(agents[i], hasMs + question.windowMs, question));
+      // It is sent at its lead time, not immediately, so it has only the lead time and the window. Slow workers get to
+      // the agents one after another, and may leave it less.
+      const hasMs = Math.min(leads[i], availableMs - (delayMs * (i + 1)) / agents.length);
+      byT += hasMs < leads[i] ? this.#probabilityReady(agent, hasMs, question) : question.readyBy;
+      inWindow.push(this.#probabilityReady(agent, hasMs + question.windowMs, question));
     }
     const skips = [...unreachable, ...slow.sort((a, b) => b.wouldNeedMs - a.wouldNeedMs)];
     const scheduled = inWindow.length;
@@ -279,6 +305,7 @@ export class Forecasts {
   }
 
   #probabilityReady(agent: number, availableMs: number, question: Question): number {
+    if (availableMs < 0) return 0;
     const { weight, payload, nowMs } = question;
     const leads = this.#leadsOf(agent);
     const action = this.#actionAt(agent);
@@ -331,8 +358,7 @@ export class Forecasts {
     const counted = count > 0 ? machines.subarray(0, count) : leads.slice();
     const trafficMs = deviceSendMs(this.#view, agents, this.#deviceConnections?.());
     const devicesMs = trafficMs > 0 ? trafficMs + DEVICE_MARGIN_MS : 0;
-    const eachMs = this.#action === undefined ? DISPATCH_MS_AN_AGENT : DISPATCH_MS_A_NAMED_AGENT;
-    const dispatchMs = DISPATCH_MS + eachMs * agents.length + devicesMs;
+    const sendMs = dispatchMs(agents.length, this.#action !== undefined) + devicesMs;
     // Even with a quorum of 0, choose a T at which one agent can be READY. Where skips count against the quorum, a T
     // that skips as many agents as it allows would leave no room for one that is late.
     const share = isOfSelected ? 1 : Math.max(quorum, 1 / counted.length);
@@ -340,19 +366,36 @@ export class Forecasts {
     const workMs = hold === true ? remoteWorkMs(this.#plan, this.#view, agents) : 0;
     // A late act is better than an expired one.
     const leastMs = Math.min(workMs, ttlMs / 2);
-    return Math.max(earliestArrivalMs(nowMs, counted, share) + dispatchMs, nowMs + leastMs);
+    const warmMs = Math.max(earliestArrivalMs(nowMs, counted, share) + sendMs, nowMs + leastMs);
+    const latestMs = nowMs + Math.min(ttlMs, question.timeoutMs ?? ttlMs) / 2;
+    return Math.max(warmMs, Math.min(warmMs + this.workerDelayMs(question), latestMs));
   }
+}
+
+/** The overhead of an operation on `agents` agents before lead times count, ms. `isAction`: they are named agents. */
+function dispatchMs(agents: number, isAction: boolean): number {
+  return DISPATCH_MS + agents * (isAction ? DISPATCH_MS_A_NAMED_AGENT : DISPATCH_MS_AN_AGENT);
 }
 
 /** The forecast input for a planned operation and its agents. */
 export function questionOf(
   plan: OperationPlan,
-  { thresholds, windowMs }: GatherSettings,
+  { thresholds, windowMs, timeoutMs, isTimeoutChosen }: GatherSettings,
   agents: Int32Array,
   nowMs: number,
 ): Question {
   const { readyBy, weight, payload, hold, ttlMs } = plan;
-  const quorum = thresholds.requiredReadyRate;
-  const isOfSelected = thresholds.quorumOf === "selected";
-  return { agents, nowMs, readyBy, weight, payload, hold, windowMs, ttlMs, quorum, isOfSelected };
+  return {
+    agents,
+    nowMs,
+    readyBy,
+    weight,
+    payload,
+    hold,
+    windowMs,
+    ttlMs,
+    timeoutMs: isTimeoutChosen ? timeoutMs : undefined,
+    quorum: thresholds.requiredReadyRate,
+    isOfSelected: thresholds.quorumOf === "selected",
+  };
 }

@@ -20,6 +20,7 @@ import { contradicting } from "../../../coordination/safeguards/disagreement.ts"
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { pauseOn } from "../../../platform/promises.ts";
+import { workerSlowdown } from "../../thread/slowdown.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { questionOf } from "./forecasts.ts";
@@ -52,7 +53,7 @@ import { runPhases, type TurnPorts } from "./priority-phases.ts";
 import { type OnCounting, withProgressReports } from "./progress-reports.ts";
 import { readCarried } from "./resumed-operation.ts";
 import type { GatherAbout } from "./scatter-gather.ts";
-import { limitSectorTier } from "./sector-tier.ts";
+import { limitSectorTier, sectorTierMs } from "./sector-tier.ts";
 import { skipStreakLog } from "./skip-streaks.ts";
 import { countSkips, type Skip, skippedBySectors, unroutable } from "./skips.ts";
 
@@ -409,8 +410,15 @@ export class Orchestrator {
       settings.signal?.addEventListener("abort", abort, { once: true });
       // An event loop timer is enough here, rather than the wheel: the timeout concerns only this thread.
       const fail = (): unknown => gathers.failGate(gather);
-      if (attempt.isWave) cancelTier = limitSectorTier(thread.plan, later, fail);
+      if (attempt.isWave)
+        cancelTier = limitSectorTier(thread.plan, later, fail, this.#tierMs(attempt, gatherPlan));
     });
+  }
+
+  #tierMs({ plan, agents }: Attempt, { deadlineMs }: GatherPlan): number {
+    const { thread, forecasts } = this.#ports;
+    const delayMs = forecasts.workerDelayMs({ ...plan, agents });
+    return sectorTierMs(workerSlowdown(thread.view), delayMs, deadlineMs - thread.refreshClock());
   }
 
   #onGatherEnded({ settings }: Attempt, gather: Gather): void {

@@ -3,7 +3,7 @@ import { controlOf } from "../../../mailbox/lanes.ts";
 import { CONTROL_EPOCH, CONTROL_STATE, ThreadState } from "../../../mailbox/layout.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { barePlan } from "../../../runtime/config/bare-plan.ts";
-import { limitSectorTier } from "./sector-tier.ts";
+import { limitSectorTier, sectorTierMs } from "./sector-tier.ts";
 
 const TOPOLOGY = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 1 };
 
@@ -44,11 +44,22 @@ beforeEach(() => {
     controlOf(plan.memory.control, thread)[CONTROL_STATE] = ThreadState.RUNNING;
 });
 
-function begin(): () => void {
-  return limitSectorTier(plan, later, () => {
+function begin(limitMs = sectorTierMs(1, 0, 5000)): () => void {
+  const fail = () => {
     failedMs = nowMs;
-  });
+  };
+  return limitSectorTier(plan, later, fail, limitMs);
 }
+
+test.each([
+  ["grows for slow workers", 2, 450, 5000, 850],
+  ["does not grow beyond the wave's end", 8, 100, 600, 600],
+  ["is never below 200 ms", 2, 10, 50, 200],
+])("the limit %s", (_, slowdown, delayMs, leftMs, limitMs) => {
+  begin(sectorTierMs(slowdown, delayMs, leftMs));
+  passTo(5000);
+  expect(failedMs).toBe(limitMs);
+});
 
 test("sectors time out after 200 ms", () => {
   begin();

@@ -3,16 +3,29 @@ import { CONTROL_EPOCH, CONTROL_STATE, ThreadState } from "../../../mailbox/layo
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { MeshPlan } from "../../thread/memory.ts";
 
-/** How long the sectors of a wave may take to confirm, ms. */
+/** How long the sectors of a wave may take to confirm, if the workers are warm and the machine is idle, ms. */
 const TIER_MS = 200;
 /** How often to check whether a replacement worker is up, ms. */
 const LOOK_MS = 10;
 
 /**
- * Fails a wave if its sectors do not confirm in time. If a worker is lost meanwhile or just before, the timeout
+ * How long the sectors of a wave may take to confirm, ms. It grows with the workers' `slowdown`, and by the `delayMs`
+ * that T allows for them. It does not grow beyond `leftMs`, after which the wave would end as a plain timeout.
+ */
+export function sectorTierMs(slowdown: number, delayMs: number, leftMs: number): number {
+  return Math.max(TIER_MS, Math.min(TIER_MS * slowdown + delayMs, leftMs));
+}
+
+/**
+ * Fails a wave if its sectors do not confirm within `limitMs`. If a worker is lost meanwhile or just before, the timeout
  * restarts once its replacement is up, so that callers need not retry because a thread died. Returns a cancel function.
  */
-export function limitSectorTier(plan: MeshPlan, later: Scheduler, fail: () => void): () => void {
+export function limitSectorTier(
+  plan: MeshPlan,
+  later: Scheduler,
+  fail: () => void,
+  limitMs: number,
+): () => void {
   let seen = workersOf(plan);
   const look = (): void => {
     const { epochs, isComplete } = workersOf(plan);
@@ -21,9 +34,9 @@ export function limitSectorTier(plan: MeshPlan, later: Scheduler, fail: () => vo
       return;
     }
     seen = { epochs, isComplete };
-    cancel = later(isComplete ? TIER_MS : LOOK_MS, look);
+    cancel = later(isComplete ? limitMs : LOOK_MS, look);
   };
-  let cancel = later(TIER_MS, look);
+  let cancel = later(limitMs, look);
   return () => cancel();
 }
 

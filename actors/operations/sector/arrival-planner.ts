@@ -6,15 +6,20 @@ import {
   isDeviceRow,
 } from "../../../coordination/planning/device-traffic.ts";
 import { ReleaseCalendar } from "../../../coordination/planning/release-calendar.ts";
+import { coldnessAfter } from "../../../coordination/planning/slowdown.ts";
 import { StallAllowance } from "../../../coordination/planning/stall-allowance.ts";
-import { remoteSendsPerMs } from "../../../coordination/planning/worker-capacity.ts";
+import {
+  remoteSendsPerMs,
+  SENDS_PER_MS,
+  WAKE_MS,
+} from "../../../coordination/planning/worker-capacity.ts";
 import type { Load, Observation } from "../../../coordination/prediction/prediction.ts";
 import { FLAG_LATENCY_REPORTED } from "../../../coordination/registry/registry.ts";
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
-import { SLOT_FRAME } from "../../../mailbox/layout.ts";
+import { CONTROL_COLDNESS_F64, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import {
   OperationFlag,
   ROW_CONFIDENCE,
@@ -28,15 +33,13 @@ import type { TurnTimings } from "../../hooks.ts";
 import type { PayloadReader } from "../../messaging/payload-reader.ts";
 import type { SharedPayloads } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
+import { contentionOf } from "../../thread/slowdown.ts";
 import { longestStallMs } from "../../thread/stalls.ts";
 import type { TurnRunner } from "../../turns/turn-runner.ts";
 import { KNOWN, LeadTimes, queuedWork, waitsOnlyForWorker } from "./lead-times.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 import { SelfReportedTiming } from "./self-reported-timing.ts";
 import { type TimedAction, timedActionOf } from "./timed-action.ts";
-
-/** Releases per thread and millisecond: about half of its capacity, because each is also answered. */
-const RELEASES_PER_MS = 64;
 
 /** How much earlier a large operation's messages are sent, ms. A short stall then delays no act. */
 const LARGE_MARGIN_MS = 50;
@@ -69,7 +72,7 @@ export class ArrivalPlanner implements TurnTimings {
   // Fractions from the start, so that V8 need not change these objects' layout during the first operation.
   readonly #load: Load = { tMs: 0.5, weight: 0.5, queuedWork: 0.5 };
   readonly #observation: Observation = { tMs: 0.5, weight: 0.5, queuedWork: 0.5, delayMs: 0.5 };
-  readonly #calendar = new ReleaseCalendar(RELEASES_PER_MS);
+  readonly #calendar = new ReleaseCalendar(SENDS_PER_MS);
   readonly #remoteCalendar: ReleaseCalendar;
   #deviceCalendar: ReleaseCalendar | undefined;
   /** The operation that has filled that calendar, which each further device would search in vain. */
@@ -176,19 +179,22 @@ export class ArrivalPlanner implements TurnTimings {
   }
 
   /**
-   * An agent that holds loses nothing by an early message. So a large operation is sent early, by a cold thread even
-   * more so, and a device is sent to at once if there is no time for its margin.
+   * An agent that holds loses nothing by an early message. So a large operation is sent early, by a thread that is cold
+   * or short of processor time even more so, and a device is sent to at once if there is no time for its margin.
    */
   #reserve(part: SectorOperation, agent: number, plannedMs: number): number {
     const { view, plan, nowMs, releases } = this.#thread;
     if (!part.holds) return this.#calendar.reserve(plannedMs, nowMs);
+    const contention = contentionOf(view);
     const dueInMs = Math.max(0, plannedMs - nowMs);
-    const marginMs = part.has(OperationFlag.LARGE) ? Math.min(LARGE_MARGIN_MS, dueInMs) : 0;
+    const idleMarginMs = part.has(OperationFlag.LARGE) ? LARGE_MARGIN_MS : 0;
+    const marginMs = Math.min(idleMarginMs + contention * (idleMarginMs + WAKE_MS), dueInMs);
     const coldMs = this.#coldStart.earlierMs(part.operation, dueInMs, releases.size);
     const dueMs = plannedMs - Math.max(marginMs, coldMs);
     if (!isDeviceRow(view.topology, view.registry, agent)) {
       const isRemote = (view.registry.flags[agent] & FLAG_LATENCY_REPORTED) !== 0;
-      return (isRemote ? this.#remoteCalendar : this.#calendar).reserve(dueMs, nowMs);
+      const calendar = isRemote ? this.#remoteCalendar : this.#calendar;
+      return calendar.reserve(dueMs, nowMs, dueMs, 1 + contention);
     }
     this.#deviceCalendar ??= new ReleaseCalendar(Math.ceil(DEVICES_PER_MS / (plan.threads - 1)));
     const earlyMs = dueMs - (part.arrivalMs - dueMs) / 2 - DEVICE_MARGIN_MS;
@@ -236,7 +242,10 @@ export class ArrivalPlanner implements TurnTimings {
     const { from, to } = this.#leads as LeadTimes;
     const whole = to - from;
     this.#allowance.observe(late, all, 1 - part.readyBy, all / whole);
-    if (all > 0) this.#coldStart.finished(all / whole);
+    this.#coldStart.finished(all / whole);
+    const { controlDoubles } = this.#thread.view;
+    const coldness = controlDoubles[CONTROL_COLDNESS_F64];
+    controlDoubles[CONTROL_COLDNESS_F64] = coldnessAfter(coldness, all / whole);
     this.#reportTooSlow(part);
   }
 

@@ -1,0 +1,60 @@
+/**
+ * How many times as long the workers need as when they are warm and have the cores to themselves. Lead times are
+ * learned from the past, so they know nothing of a compiler that has yet to run, or of a neighbour that has just started.
+ */
+
+/** A cold worker needs this many times as long, mostly because V8's compiler threads take its core. */
+const COLD_SLOWDOWN = 2.5;
+/** The share of its coldness that a worker keeps after a timed operation on all of its agents. */
+const COLDNESS_KEPT = 0.25;
+/** Below this coldness, a worker is warm. */
+const MIN_COLDNESS = 0.1;
+/** Other processes use this many cores on a machine that counts as idle. */
+const IDLE_CORES = 0.25;
+/** Running time that is assumed to have needed no wait, ms. The waits of a nearly idle thread say little. */
+const PRIOR_RUN_MS = 100;
+/** The highest {@link contentionBetween}. On a machine that is still busier, no choice of T is reliable. */
+const MAX_CONTENTION = 7;
+
+/** The processor time used so far, read at `atMs` of a monotonic clock. All times are ms. */
+export interface ProcessorTimes {
+  readonly atMs: number;
+  /** The cores on which this process may run. */
+  readonly cores: number;
+  /** Time for which other processes have used those cores. */
+  readonly othersMs: number;
+  /** Time for which the workers have run, and have waited for a core; 0 if the system does not report it. */
+  readonly runMs: number;
+  readonly waitMs: number;
+}
+
+/**
+ * The time that other processes would add to the work of `workers` busy threads, as a multiple of that work: 0 on an
+ * idle machine, and 1 if the threads get half of the processor time that they would get alone.
+ */
+export function contentionBetween(
+  before: ProcessorTimes,
+  after: ProcessorTimes,
+  workers: number,
+): number {
+  const usedCores = (after.othersMs - before.othersMs) / (after.atMs - before.atMs) - IDLE_CORES;
+  if (!(usedCores > 0)) return 0;
+  // A replaced worker starts counting at 0.
+  const runMs = Math.max(0, after.runMs - before.runMs);
+  const waitMs = Math.max(0, after.waitMs - before.waitMs);
+  // A fair scheduler lets the other processes wait as much as the workers, so they wanted more than they used.
+  const wantedCores = usedCores * (1 + waitMs / (runMs + PRIOR_RUN_MS));
+  const slowdown = (workers + wantedCores) / Math.max(after.cores, workers);
+  return Math.min(MAX_CONTENTION, Math.max(0, slowdown - 1));
+}
+
+/** The slowdown, at least 1, of a worker whose `coldness` is from 0 (warm) to 1 (just started). */
+export function slowdownOf(contention: number, coldness: number): number {
+  return (1 + contention) * (1 + (COLD_SLOWDOWN - 1) * coldness);
+}
+
+/** A worker's coldness after the share `part` of its agents, 0 to 1, has finished a timed operation. */
+export function coldnessAfter(coldness: number, part: number): number {
+  const left = coldness * COLDNESS_KEPT ** part;
+  return left < MIN_COLDNESS ? 0 : left;
+}
