@@ -1,40 +1,42 @@
 // Builds dist/ incrementally: compiles the package and, separately because the browser has different globals, the
-// dashboard; copies the dashboard's static files; writes llms-full.txt; and meanwhile trains the plain-language model.
+// dashboard; bundles the package; copies static files; and writes llms-full.txt.
 // Exits with the first non-zero exit code.
 // Arguments go to the compiler: `--noCheck` skips the type check, which is most of its time.
-import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
-import { copyFileSync, existsSync, readdirSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { copyFileSync, mkdirSync, readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { bundle } from "./bundle.mjs";
+import { buildIfChanged } from "./build-stamp.mjs";
 import { writeFullText } from "./llms-full.mjs";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 const compiler = `${root}node_modules/typescript/bin/tsc`;
+const flags = process.argv.slice(2);
 
-// Training makes millions of short-lived strings, which a larger young generation collects more cheaply.
-const training = once(
-  spawn(process.execPath, ["--max-semi-space-size=64", `${root}scripts/learn-words.mjs`], {
-    stdio: "inherit",
-  }),
-  "exit",
-);
+/** By directory: the files that the package reads at run time, and that the compiler does not copy. */
+const STATIC_FILES = {
+  "console/dashboard": /\.(html|css|svg)$/,
+  "console/grammar": /^(families\.txt|learned\.json\.gz)$/,
+};
 
-for (const project of ["tsconfig.build.json", "console/dashboard/tsconfig.json"]) {
-  const run = spawnSync(process.execPath, [compiler, "-p", project, ...process.argv.slice(2)], {
-    stdio: "inherit",
-    cwd: root,
-  });
-  if (run.status !== 0) process.exitCode ||= run.status ?? 1;
-}
-await bundle();
+process.exitCode = await buildIfChanged(root, flags, build);
 writeFullText();
-for (const name of existsSync(`${root}dist/console/dashboard`)
-  ? readdirSync(`${root}console/dashboard`)
-  : []) {
-  if (/\.(html|css|svg)$/.test(name)) {
-    copyFileSync(`${root}console/dashboard/${name}`, `${root}dist/console/dashboard/${name}`);
+
+async function build() {
+  let exitCode = 0;
+  for (const project of ["tsconfig.build.json", "console/dashboard/tsconfig.json"]) {
+    const run = spawnSync(process.execPath, [compiler, "-p", project, ...flags], {
+      stdio: "inherit",
+      cwd: root,
+    });
+    exitCode ||= run.status ?? 1;
   }
+  // Imported here, so that a build with nothing to do does not load the bundler.
+  const { bundle } = await import("./bundle.mjs");
+  await bundle();
+  for (const [directory, pattern] of Object.entries(STATIC_FILES)) {
+    mkdirSync(`${root}dist/${directory}`, { recursive: true });
+    for (const name of readdirSync(root + directory).filter((each) => pattern.test(each)))
+      copyFileSync(`${root}${directory}/${name}`, `${root}dist/${directory}/${name}`);
+  }
+  return exitCode;
 }
-const [status] = await training;
-process.exitCode ||= status ?? 1;

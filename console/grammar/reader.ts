@@ -1,8 +1,7 @@
 /** The trained natural-language model: spelling, and a sentence's mood, meaning and arguments. */
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import { packageUrl } from "../../platform/package-files.ts";
 import type { Command } from "../command/command.ts";
 import { Classifier, examplesFrom, type Guess, type WrittenClassifier } from "./classifier.ts";
 import { familiesOf } from "./families.ts";
@@ -58,11 +57,9 @@ export class Reader {
     this.#wording = written.wording;
   }
 
-  /** Loads the model trained by the build. A checkout that runs from source finds it in dist/. */
+  /** Loads the model that `scripts/learn-words.mjs` has trained. The build copies it next to this module. */
   static load(): Reader {
-    const file = packageUrl("dist/console/grammar/learned.json.gz");
-    if (!existsSync(file))
-      throw new Error("the plain-language model is not built: run `npm run build`");
+    const file = new URL("./learned.json.gz", import.meta.url);
     return new Reader(JSON.parse(gunzipSync(readFileSync(file)).toString()) as WrittenReader);
   }
 
@@ -73,24 +70,7 @@ export class Reader {
     onStage: (stage: string) => void,
   ): WrittenReader {
     onStage("words (1/4)");
-    const times = new Map<string, number>();
-    for (const [sentence] of phrases)
-      plainTokensOf(tidied(sentence), (word) => {
-        times.set(word, (times.get(word) ?? 0) + 1);
-        return word;
-      });
-    const said = (least: number): readonly string[] =>
-      [...times].filter(([, count]) => count >= least).map(([word]) => word);
-    const spelling = new Spelling(said(RIGHT), said(COMMON));
-    // Many sentences share a command line.
-    const parsed = new Map<string, Meant>();
-    const parse = (line: string): Meant =>
-      getOrCreate(parsed, line, () => meaningOf(line, commands));
-    const trainingExamples = phrases.map(([sentence, ...lines]): TrainingExample => {
-      const tidy = tidied(sentence);
-      const tokens = read(tidy, spelling);
-      return trainingExampleOf(tidy, tokens, lines.map(parse), commands);
-    });
+    const { words, common, trainingExamples } = trainingDataOf(phrases, commands);
     const meant = trainingExamples.filter(({ mood }) => mood !== "nothing");
     const kinds: Repertoire = {};
     for (const { meaning, mood } of meant) addTo(kinds, meaning, mood);
@@ -107,8 +87,8 @@ export class Reader {
     );
     onStage("arguments (4/4)");
     return {
-      words: said(RIGHT).join(" "),
-      common: said(COMMON).join(" "),
+      words: words.join(" "),
+      common: common.join(" "),
       moods: moods.written(),
       meanings: meanings.written(),
       said: kinds,
@@ -161,6 +141,41 @@ export class Reader {
     if (mood === "help") return { args: {}, isPartial: false, said: { tokens, used: new Set() } };
     return this.#fill(sentence, tokens, meaning, parametersOf(meaning, mood, commands));
   }
+}
+
+/** All that training uses of the phrasebook and of the command table. */
+export interface TrainingData {
+  /** The words that count as correctly spelled. */
+  readonly words: readonly string[];
+  /** The words that are candidates for corrections. */
+  readonly common: readonly string[];
+  readonly trainingExamples: readonly TrainingExample[];
+}
+
+/** Tokenizes each sentence, and aligns it with its command line. Throws if a command line cannot be parsed. */
+export function trainingDataOf(
+  phrases: readonly Phrase[],
+  commands: readonly Command[],
+): TrainingData {
+  const times = new Map<string, number>();
+  for (const [sentence] of phrases)
+    plainTokensOf(tidied(sentence), (word) => {
+      times.set(word, (times.get(word) ?? 0) + 1);
+      return word;
+    });
+  const said = (least: number): readonly string[] =>
+    [...times].filter(([, count]) => count >= least).map(([word]) => word);
+  const [words, common] = [said(RIGHT), said(COMMON)];
+  const spelling = new Spelling(words, common);
+  // Many sentences share a command line.
+  const parsed = new Map<string, Meant>();
+  const parse = (line: string): Meant => getOrCreate(parsed, line, () => meaningOf(line, commands));
+  const trainingExamples = phrases.map(([sentence, ...lines]): TrainingExample => {
+    const tidy = tidied(sentence);
+    const tokens = read(tidy, spelling);
+    return trainingExampleOf(tidy, tokens, lines.map(parse), commands);
+  });
+  return { words, common, trainingExamples };
 }
 
 /** Tokenizes, corrects typos and marks rare words. */
