@@ -2,6 +2,7 @@
 
 It answers for every agent of the mesh, and says each second that it is here. docs/remote-agents.md has the subjects.
 """
+
 import json
 import socket
 import sys

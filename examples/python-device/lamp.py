@@ -2,6 +2,7 @@
 
 Usage: JOIN_TOKEN=... python3 lamp.py KEY [URL]
 """
+
 import asyncio
 import json
 import os

@@ -1,4 +1,5 @@
 """The device of the conformance suite. `conformance-device.mjs` does the same."""
+
 import asyncio
 import os
 import sys
@@ -71,8 +72,14 @@ async def main():
         **{action.__name__: action for action in (fail, note, hang, ask, burst, crash, give_up, block)},
     }
     link = await mesh30k.join(
-        url, kind="lamp", key=key, join_token=token, actions=actions, tags={"floor": 2},
-        key_store=mesh30k.FileKeyStore(directory), on_status=on_status,
+        url,
+        kind="lamp",
+        key=key,
+        join_token=token,
+        actions=actions,
+        tags={"floor": 2},
+        key_store=mesh30k.FileKeyStore(directory),
+        on_status=on_status,
     )
     async with link:
         while line := (await asyncio.to_thread(sys.stdin.readline)).strip():

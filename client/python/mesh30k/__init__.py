@@ -1,4 +1,5 @@
 """Joins a Python program to a mesh-30k mesh as a device. Start with `join`."""
+
 from ._errors import JoinError, MeshError
 from ._inbox import Context, TimedAction
 from ._keys import FileKeyStore, KeyStore

@@ -1,4 +1,5 @@
 """A device's calls to named agents."""
+
 import asyncio
 import json
 import logging

@@ -1,4 +1,5 @@
 """One connection to the mesh: the greeting, pings and heartbeats."""
+
 import asyncio
 import json
 import struct

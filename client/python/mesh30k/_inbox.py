@@ -1,4 +1,5 @@
 """Handles a device's messages, each once by its id."""
+
 import asyncio
 import inspect
 import logging

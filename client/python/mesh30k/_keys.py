@@ -1,4 +1,5 @@
 """A device's Ed25519 key, and where it is kept."""
+
 import hashlib
 import os
 import re

@@ -1,4 +1,5 @@
 """Joins a mesh, and stays joined."""
+
 import asyncio
 import json
 import logging
@@ -8,7 +9,7 @@ import secrets
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import suppress
 from ssl import SSLContext
-from typing import Any, Literal
+from typing import Any, Literal, Self
 from urllib.parse import urlsplit
 
 from websockets import connect  # type: ignore[attr-defined, unused-ignore]
@@ -150,7 +151,7 @@ class Link:
         self._task.cancel()
         await asyncio.wait([self._task])
 
-    async def __aenter__(self) -> "Link":
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -169,7 +170,7 @@ class Link:
     async def _run(self, url: str, ssl: SSLContext | None, give_up_ms: float) -> None:
         try:
             await self._reconnect(url, {"ssl": ssl} if ssl else {}, give_up_ms)
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 - `join` or `wait_closed` raises it to the caller.
             self._error = error
             if self._started.is_set() and not self._on_status:
                 _log.error("%s", error)
@@ -229,7 +230,7 @@ class Link:
             case "rotate":
                 try:
                     self._send(type="rekey", **self._identity.begin_rotation(self._challenge))
-                except Exception as error:
+                except Exception as error:  # noqa: BLE001 - a user's key store can raise anything.
                     _log.error("key rotation failed: %s", error)
             case "rekeyed":
                 self._identity.switch()

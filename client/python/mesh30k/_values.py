@@ -1,10 +1,11 @@
 """Converts between Python's values and the tagged JSON of the join protocol."""
+
 import json
 import math
 from array import array
 from base64 import b64decode, b64encode
 from collections.abc import Callable
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 
 from ._errors import MeshError
@@ -13,8 +14,16 @@ Frame = dict[str, Any]
 
 _MAX_DEPTH = 60
 _ARRAYS = {
-    "b": "Int8Array", "B": "Uint8Array", "h": "Int16Array", "H": "Uint16Array", "i": "Int32Array",
-    "I": "Uint32Array", "q": "BigInt64Array", "Q": "BigUint64Array", "f": "Float32Array", "d": "Float64Array",
+    "b": "Int8Array",
+    "B": "Uint8Array",
+    "h": "Int16Array",
+    "H": "Uint16Array",
+    "i": "Int32Array",
+    "I": "Uint32Array",
+    "q": "BigInt64Array",
+    "Q": "BigUint64Array",
+    "f": "Float32Array",
+    "d": "Float64Array",
 }
 _TYPECODES = {name: typecode for typecode, name in _ARRAYS.items()}
 _READERS: dict[str, Callable[[Any], Any]] = {
@@ -69,7 +78,7 @@ def _tagged(value: Any, path: tuple[object, ...]) -> Any:
         case array() if value.typecode in _ARRAYS:
             return _tag(_ARRAYS[value.typecode], b64encode(value.tobytes()).decode())
         case datetime():
-            return _tag("Date", value.astimezone(timezone.utc).isoformat(timespec="milliseconds"))
+            return _tag("Date", value.astimezone(UTC).isoformat(timespec="milliseconds"))
     raise _unsupported(path, f"is of the type {type(value).__name__}, which cannot be sent; send plain data")
 
 
