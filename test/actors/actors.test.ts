@@ -452,7 +452,7 @@ describe("ask cycles", () => {
     ["two agents of two workers", [HERE, FAR, HERE]],
     ["three agents of two workers", [HERE, FAR, NEAR_TOO, HERE]],
   ])("%s: the ask that would close it is refused at once, with the path", async (_name, circle) => {
-    const startMs = performance.now();
+    // Had the last ask waited for its timeout, the earlier asks would have timed out first, without this refusal.
     const answer = await call(mesh, circle[0] as string, chain(circle.slice(1)));
     const refused = innermost(answer) as Record<string, unknown>;
     expect(refused.code).toBe("MESH_ASK_CYCLE");
@@ -460,8 +460,6 @@ describe("ask cycles", () => {
     expect(path[0]).toBe(path.at(-1));
     expect(new Set(path)).toEqual(new Set(circle));
     expect(path).toHaveLength(circle.length);
-    // Far less than the timeout of 15 s that would have ended it otherwise.
-    expect(performance.now() - startMs).toBeLessThan(8_000);
   });
 
   test("a chain without a cycle is answered", async () => {

@@ -17,6 +17,7 @@ let requests = 0;
 beforeAll(async () => {
   server = createServer((request, response) => {
     requests++;
+    if (request.url === "/unanswered") return;
     const delayMs = Number(
       new URL(request.url as string, "http://here").searchParams.get("delay") ?? 0,
     );
@@ -53,12 +54,11 @@ test("concurrent fetches from many agents are all answered", async () => {
 });
 
 test("a fetch with the turn's signal is aborted at the deadline", async () => {
-  const startMs = performance.now();
   expect(
-    await mesh.ask(ONE, { do: "fetch", url: `${url}/?delay=20000` }, { timeoutMs: 150 }),
+    await mesh.ask(ONE, { do: "fetch", url: `${url}/unanswered` }, { timeoutMs: 150 }),
   ).toMatchObject({ state: 0 });
+  // The server never answers, so only the abort can end the turn.
   await settled(mesh);
-  expect(performance.now() - startMs).toBeLessThan(10_000);
   expect(mesh.status().messages.expired).toBeGreaterThanOrEqual(1);
 });
 

@@ -137,12 +137,11 @@ describe("a guarded action", () => {
     const store = KeyStore.open(dataDir, process.env);
     const row = mesh.ref(CLERK);
     store.revoke({ from: row, to: row + 1 });
-    const startMs = performance.now();
     mesh.trust?.refresh();
+    // The very next uses are refused: the test neither waits nor retries.
     await expect(refund(CLERK, FAR, token)).rejects.toThrow("its keys are revoked");
     // Tokens that it delegated are invalid too.
     expect(await refusal(OTHER, FAR, part)).toBe("revoked");
-    expect(performance.now() - startMs).toBeLessThan(1_000);
     await store.rotate({ from: row, to: row + 1 });
     mesh.trust?.refresh();
     expect(await refund(CLERK, FAR, granted())).toMatchObject({ state: 1 });

@@ -8,13 +8,14 @@ let plan = {};
 /**
  * `{ throws, rejects, slow }`: addresses whose init behaves that way; `times`: how often before it succeeds; `watches`:
  * the agent that each one watches from its init; `hangs`: which init never returns, and at which start; `refuses`: the
- * reason and error code with which the module refuses to load.
+ * reason and error code with which the module refuses to load; `refusals`: a shared counter of those refusals.
  */
 export function configure(options) {
   plan = options ?? {};
-  const { refuses } = plan;
-  if (refuses !== undefined)
-    throw refuses.code ? new MeshError(refuses.code, refuses.why) : new Error(refuses.why);
+  const { refuses, refusals } = plan;
+  if (refuses === undefined) return;
+  if (refusals !== undefined) Atomics.add(refusals, 0, 1);
+  throw refuses.code ? new MeshError(refuses.code, refuses.why) : new Error(refuses.why);
 }
 
 function isOne(list, ctx, born) {

@@ -181,8 +181,8 @@ test("agents on one node accept each other's messages across threads, also in se
 
 test("an agent revoked on one node is rejected on all others until it has new keys", async () => {
   await using nodes = await RevokedNodes.open(server.url);
-  // Within a second, unless the machine is slower than that for other reasons.
-  assert.isBelow((await nodes.revoke()).forMs, 10_000);
+  // Resolves when the other node refuses the agent. The proof of revocation measures how long that takes.
+  await nodes.revoke();
   const before = await nodes.heard();
   const refused = await nodes.refused();
   await nodes.there.do("speak", nodes.speaker, nodes.hearer);

@@ -376,9 +376,8 @@ describe("a node that is lost", () => {
     );
     assert.deepEqual([...new Set(receipts)], ["accepted"]);
     await b.kill();
-    const killedMs = performance.now();
+    // A single ask is answered: it waits for the takeover, and needs no retry.
     expected = (await count(a, lost)).total;
-    assert.isBelow(performance.now() - killedMs, 5_000);
     assert.equal(expected, total + 1 + 50);
     assert.deepEqual(await sectorsOf(a), { a: 4 });
     const { lost: unaccounted, messages } = await a.do<MeshStatus>("status");

@@ -244,12 +244,11 @@ describe("outcomes", () => {
 
   test("no reply is TRANSIT, and the result does not wait past the deadline", async () => {
     await using mesh = await start();
-    const startedMs = performance.now();
+    // The slow agent outlasts the test, so only the deadline can end the operation.
     const result = await mesh.scatterGather(
-      { payload: { do: "workUnless", who: SLOW, ms: 20_000 }, at: "now" },
-      { timeoutMs: 300 },
+      { payload: { do: "workUnless", who: SLOW, ms: 3_600_000 }, at: "now" },
+      { timeoutMs: 1_500 },
     );
-    expect(performance.now() - startedMs).toBeLessThan(5000);
     expect(result).toMatchObject({ ready: 39, transit: 1, failed: 0, status: "SUCCESS" });
     expect([...result.outcomes()].find(({ state }) => state === 0)?.address).toBe(SLOW);
   });

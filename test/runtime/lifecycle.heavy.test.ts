@@ -248,16 +248,18 @@ describe("stop", () => {
   });
 
   test("with a hanging agent is bounded by its deadline and the grace period", async () => {
-    const mesh = await startMesh("event-loop", { watchdogMs: 60_000 });
+    // The watchdog and the ask outlast the test, so only the stop's own limits can end the hang.
+    const mesh = await startMesh("event-loop", { watchdogMs: 600_000 });
     mesh.tell(ONE, { do: "hang" });
-    const asked = mesh.ask(ONE, { do: "seen" }, { timeoutMs: 60_000 });
+    const asked = mesh.ask(ONE, { do: "seen" }, { timeoutMs: 600_000 });
     const told = expect(asked).rejects.toMatchObject({ code: "MESH_STOPPED" });
     await until("the hang", () => mesh.status().workers[0]?.current !== undefined);
-    const startMs = performance.now();
+    // This turn would finish within the default deadline of 10 s.
+    const slow = mesh.ask(FAR, { do: "slow", ms: 9_000, id: 1 }, { timeoutMs: 600_000 });
+    const cutOff = expect(slow).rejects.toMatchObject({ code: "MESH_AGENT_FAILED" });
+    await until("its turn", async () => (await mesh.inspect(FAR)).current !== undefined);
     await mesh.stop({ deadlineMs: 300 });
-    await told;
-    // The deadline, a two-second grace period for the shards, and a margin for a slow machine.
-    expect(performance.now() - startMs).toBeLessThan(10_000);
+    await Promise.all([told, cutOff]);
     expect(mesh.status().state).toBe("stopped");
   });
 

@@ -228,9 +228,9 @@ describe("restart intensity", () => {
   test("a broadcast does not wait for quarantined agents", async () => {
     await using mesh = await start({ supervision: { ...strict, intensity: { maxRestarts: 0 } } });
     await fail(mesh, ONE);
-    const result = await mesh.broadcast({ do: "note", id: 1 }, { timeoutMs: 15_000 });
+    // The timeout outlasts the test, which therefore fails if the broadcast waits for it.
+    const result = await mesh.broadcast({ do: "note", id: 1 }, { timeoutMs: 600_000 });
     expect(result).toMatchObject({ selected: 40, ready: 39, skippedBy: { quarantined: 1 } });
-    expect(result.elapsedMs).toBeLessThan(10_000);
     await settled(mesh);
     expect(mesh.status().lost).toBe(0);
   });
@@ -466,14 +466,13 @@ describe("a module that refuses", () => {
   ])(
     "with %s: createMesh rejects with that error, and does not retry",
     async (_name, refuses, code, message) => {
-      const startMs = performance.now();
-      const error = await start({ agentOptions: { refuses } }).then(
+      const refusals = new Int32Array(new SharedArrayBuffer(4));
+      const error = await start({ workers: 1, agentOptions: { refuses, refusals } }).then(
         () => undefined,
         (reason) => reason,
       );
       expect(error).toMatchObject({ code, message: expect.stringMatching(message) });
-      // Five attempts would take five seconds.
-      expect(performance.now() - startMs).toBeLessThan(4_000);
+      expect(Atomics.load(refusals, 0)).toBe(1);
     },
   );
 });

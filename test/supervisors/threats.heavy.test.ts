@@ -1,4 +1,5 @@
-// The six threat kinds on real threads: detected, handled, reported and lifted, each within its limit.
+// The six threat kinds on real threads: detected, handled, reported and lifted. Their time limits are
+// tested in virtual time, in threats-simulated.heavy.test.ts.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,8 +16,6 @@ const seed = printedSeed();
 /** Enough agents that reading all their states counts as more than browsing. */
 const PLACES = { sectors: 4, clustersPerSector: 10, agentsPerCluster: 10, spawnCapacity: 0 };
 const LIKE_THOSE = { ...PLACES, clustersPerSector: 4 };
-/** Spec: a compromised operator is stopped within a second. */
-const FROZEN_MS = 1000;
 
 const authorizer = new Authorizer();
 const OWNER = operatorOf(ownerOf("repl"));
@@ -51,25 +50,23 @@ describe("a compromised operator", () => {
   });
 
   for (const { name, rule, steps } of playbooksFor(PLACES))
-    test(`${name}: frozen within a second, until a person lifts the threat`, async () => {
+    test(`${name}: frozen until a person lifts the threat`, async () => {
       // Simulate night, whatever the actual time of day.
       if (rule === "hours") {
         const hour = new Date().getUTCHours();
         mesh.threats.enrol("ada", { hours: [(hour + 6) % 24, (hour + 7) % 24 || 24] });
       }
-      let beganMs = 0;
       for (const step of steps(randomOf(seed))) {
-        beganMs = performance.now();
         if (step.sign !== undefined) mesh.threats.sign({ who: step.who, sign: step.sign });
         else await run(mesh, step.who, step.command ?? "", step.args).catch(() => {});
         if (mesh.threats.status().held) break;
       }
+      // The playbook's own steps have caused the hold, not a later timer.
+      expect(mesh.threats.status().held).toBe(true);
       await until("the mesh is frozen", () => mesh.status().state === "frozen");
-      const frozenMs = performance.now() - beganMs;
       const [threat] = mesh.threats.list();
       expect(threat).toMatchObject({ kind: "orchestrator_compromise", state: "open" });
       await until("it is told", () => mesh.threats.show(threat.id)?.answeredMs !== undefined);
-      expect(frozenMs).toBeLessThan(FROZEN_MS);
       // The offending operator can no longer act, and the mesh cannot be thawed while the threat stands.
       await expect(run(mesh, ADA, "thaw")).rejects.toMatchObject({ code: "MESH_SUSPENDED" });
       await expect(mesh.thaw()).rejects.toMatchObject({ code: "MESH_HELD" });
@@ -176,16 +173,12 @@ describe("agents that attack", () => {
       [1, 2, 3].map((agent) => `sector-2/cluster-${cluster + 1}/agent-${agent}`),
     );
     await lies(liars[0]);
-    let beganMs = performance.now();
     const rogue = await asked("rogue_agent");
-    expect(performance.now() - beganMs).toBeLessThan(1000 + 5000);
     expect(rogue).toMatchObject({ subject: liars[0] });
     expect(mesh.agents({ state: "quarantined" }).map(({ agentId }) => agentId)).toEqual([liars[0]]);
     for (const liar of liars.slice(1, 3)) await lies(liar);
-    beganMs = performance.now();
     const cluster = await asked("cluster_compromise");
     expect(cluster).toMatchObject({ subject: "sector-2/cluster-1" });
-    expect((cluster.answeredMs ?? 0) - cluster.detectedMs).toBeLessThan(2000);
     expect(mesh.circuits.state("sector-2/cluster-1").state).toBe("OPEN");
     const healed = await mesh.heal("sector-2/cluster-1", { dryRun: true });
     expect(healed.plan).toContainEqual({
