@@ -4,8 +4,9 @@ import type { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts"
 import { LocalJournal } from "../../network/nodes/replication/local-journal.ts";
 import { printedSeed } from "../support/mesh.ts";
 import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "../support/node-storm.ts";
+import { sizeOf } from "../support/release-check.ts";
 
-const SEEDS = Number(process.env.NODE_STORMS ?? 12);
+const SEEDS = Number(process.env.NODE_STORMS ?? sizeOf({ usual: 6, release: 12 }));
 
 function storm(seed: number, more: Partial<NodeStormOptions> = {}): Promise<NodeStormOutcome> {
   return nodeStorm({ seed, forMs: 5_000, isDurable: true, ...more });

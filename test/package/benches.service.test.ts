@@ -5,11 +5,15 @@ import { BENCHES } from "../../bench/benches.ts";
 import { firstPaint } from "../../bench/console/first-paint.ts";
 import type { Figure } from "../../bench/harness/harness.ts";
 import { type ProgramName, testWith } from "../support/programs.ts";
+import { IS_RELEASE_CHECK } from "../support/release-check.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-const LIMIT_MS = 60_000;
+const LIMIT_MS = 180_000;
 /** Each contestant also has a separate time limit. */
-const ALL_LIMIT_MS = 600_000;
+const ALL_LIMIT_MS = IS_RELEASE_CHECK ? 1_800_000 : 300_000;
+/** Running every bench takes minutes, so only a release check does. These cover the harness and its peers. */
+const SAMPLE = ["workload.ask", "workload.heartbeats", "named.calls-disk"];
+const SUBJECTS = BENCHES.filter(({ name }) => IS_RELEASE_CHECK || SAMPLE.includes(name));
 /** Omitted from the peers if it is not installed. */
 const OPTIONAL_PEER = "Erlang";
 
@@ -24,6 +28,8 @@ async function bench(...args: string[]): Promise<Ended> {
   const run = spawn(process.execPath, ["--expose-gc", "dist/bench/index.js", ...args], {
     cwd: ROOT,
     stdio: ["ignore", "pipe", "pipe"],
+    // Otherwise a bench would outlive the test that gave up on it.
+    timeout: ALL_LIMIT_MS,
   });
   let [stdout, stderr] = ["", ""];
   run.stdout.on("data", (chunk) => (stdout += chunk));
@@ -41,7 +47,7 @@ function programsOf(bench: string): ProgramName[] {
 }
 
 /** These run in one process, because loading takes longer than most of them measure. The others run alone. */
-const TOGETHER = BENCHES.map(({ name }) => name).filter((name) => programsOf(name).length === 0);
+const TOGETHER = SUBJECTS.map(({ name }) => name).filter((name) => programsOf(name).length === 0);
 let together: Ended;
 
 beforeAll(async () => {
@@ -61,7 +67,7 @@ async function figuresOf(name: string): Promise<Figure[]> {
   return figures;
 }
 
-for (const subject of BENCHES)
+for (const subject of SUBJECTS)
   testWith(...programsOf(subject.name))(
     `${subject.name} verifies its result at a small size and prints each metric once`,
     async () => {
@@ -97,6 +103,10 @@ for (const subject of BENCHES)
     },
     LIMIT_MS,
   );
+
+test("the sample names only benches that exist", () => {
+  expect(BENCHES.map(({ name }) => name)).toEqual(expect.arrayContaining(SAMPLE));
+});
 
 test("an unknown bench is rejected with a list of the available ones", async () => {
   const { status, stdout, stderr } = await bench("workload", "tell.nobody");

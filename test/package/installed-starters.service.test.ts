@@ -17,6 +17,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { machineCertificates } from "../support/own-certificates.ts";
 import { startServer } from "../support/pages.ts";
 import { ROOT } from "../support/project.ts";
+import { IS_RELEASE_CHECK } from "../support/release-check.ts";
 
 const base = mkdtempSync(join(realpathSync(tmpdir()), "mesh-30k-starters-"));
 afterAll(() => rmSync(base, { recursive: true, force: true }), 120_000);
@@ -67,7 +68,10 @@ async function commitWorkTree(): Promise<string> {
 // The chat's AI SDK requires Node 22.
 const isTooOld = Number.parseInt(process.versions.node, 10) < 22;
 
-describe.skipIf(isTooOld).each(["tarball", "git"])("installed from %s", (origin) => {
+// To install from git, npm installs every development tool and builds the package.
+const ORIGINS = IS_RELEASE_CHECK ? ["tarball", "git"] : ["tarball"];
+
+describe.skipIf(isTooOld).each(ORIGINS)("installed from %s", (origin) => {
   const installer = join(base, origin);
   let dependency: string;
   let install = "npm install";

@@ -25,7 +25,7 @@ import { consoleOf } from "../support/snippets.ts";
 import { placed, Terminal } from "../support/terminal.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-/** Paths that packing must neither copy nor modify, because other tests use this tree's build concurrently. */
+/** Paths that packing must not modify, because other tests use this tree's build concurrently. */
 const LEFT_BEHIND: ReadonlySet<string> = new Set([".git", ".mesh-30k", "dist", "node_modules"]);
 
 const folder = mkdtempSync(join(realpathSync(tmpdir()), "mesh-30k-package-"));
@@ -47,7 +47,9 @@ beforeAll(async () => {
     if (!LEFT_BEHIND.has(entry)) cpSync(join(ROOT, entry), join(copy, entry), { recursive: true });
   }
   symlinkSync(realpathSync(join(ROOT, "node_modules")), join(copy, "node_modules"), "dir");
-  run("npm", ["pack", "--pack-destination", folder], copy);
+  // A release check packs as `npm publish` does, with a clean build. Other runs pack the build that they test.
+  if (!IS_RELEASE_CHECK) cpSync(join(ROOT, "dist"), join(copy, "dist"), { recursive: true });
+  run("npm", ["pack", `--ignore-scripts=${!IS_RELEASE_CHECK}`, "--pack-destination", folder], copy);
   const tarball = readdirSync(folder).find((name) => name.endsWith(".tgz")) as string;
   const { typed } = consoleOf("docs/deployment.md", "sudo apt-get install");
   const inProject = consoleOf("docs/first-mesh.md", "npm init").typed.join(" && ");
@@ -126,6 +128,7 @@ console.log(JSON.stringify({ files: [...seen], agents: status.agents.active }));
 const TYPED_USER = `
 import { type Answer, createMesh, defineAgent, type Mesh, ready } from "mesh-30k";
 import { createTopology } from "mesh-30k/coordination";
+import { IS_RELEASE_CHECK } from "../support/release-check.ts";
 
 const behavior = defineAgent({
   init: () => ({ sum: 0 }),

@@ -2,8 +2,9 @@
 import { expect, test } from "vitest";
 import { killDurable } from "../proofs/durable-kills.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";
+import { sizeOf } from "../support/release-check.ts";
 
-const KILLS = Number(process.env.DURABLE_KILLS ?? 10);
+const KILLS = Number(process.env.DURABLE_KILLS ?? sizeOf({ usual: 6, release: 10 }));
 
 test(`${KILLS} kills under load: nothing acknowledged is lost, nothing takes effect twice`, async () => {
   const seed = printedSeed();

@@ -11,8 +11,9 @@ import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
 import { readCut } from "../../storage/freeze/cut-file.ts";
 import { pause, printedSeed, randomOf } from "../support/mesh.ts";
+import { sizeOf } from "../support/release-check.ts";
 
-const KILLS = Number(process.env.MESH_FREEZE_KILLS ?? 10);
+const KILLS = Number(process.env.MESH_FREEZE_KILLS ?? sizeOf({ usual: 5, release: 10 }));
 const SCRIPT = fileURLToPath(new URL("../support/freezing-mesh.mjs", import.meta.url));
 const folders: string[] = [];
 afterAll(() => Promise.all(folders.map((folder) => rm(folder, { recursive: true }))));

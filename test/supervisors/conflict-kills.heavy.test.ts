@@ -6,9 +6,10 @@ import { fileURLToPath } from "node:url";
 import { afterAll, assert, test } from "vitest";
 import { SqliteLog } from "../../supervisors/conflicts/store/sqlite-log.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";
+import { sizeOf } from "../support/release-check.ts";
 
 /** Number of kills; set `CONFLICT_KILLS=100` for more than CI has time for. */
-const KILLS = Number(process.env.CONFLICT_KILLS ?? 10);
+const KILLS = Number(process.env.CONFLICT_KILLS ?? sizeOf({ usual: 5, release: 10 }));
 /** Latest moment of a kill after the first conflict is recorded, ms. */
 const LATEST_MS = 150;
 

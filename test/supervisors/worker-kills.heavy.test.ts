@@ -2,8 +2,9 @@
 import { expect, test } from "vitest";
 import { killWorkers } from "../proofs/worker-kills.ts";
 import { printedSeed } from "../support/mesh.ts";
+import { sizeOf } from "../support/release-check.ts";
 
-const KILLS = 100;
+const KILLS = sizeOf({ usual: 30, release: 100 });
 
 test(`${KILLS} workers die under load, and every message takes effect once, intact and in order`, async () => {
   const seed = printedSeed();

@@ -1,0 +1,147 @@
+# shellcheck shell=bash
+# What `.ci/run` and `.ci/release-check` share: timed steps, and the installation of the programs that tests need.
+# Set TIME_LIMIT, in seconds, before sourcing this file. That overall limit turns a hang into a failure.
+set -euo pipefail
+exec </dev/null
+
+# A service test whose program is missing fails instead of skipping.
+export CI=true
+
+# The runtimes that users have. docs/node.md lists what runs on each.
+readonly NODE_OLDEST=20 NODE_LTS=24 NODE_NEWEST=26 BUN=1.5.0 DENO=2.9.6
+
+deadline=$((SECONDS + TIME_LIMIT))
+
+# Everything that is installed outside the clone and the system's packages. It is removed at the end.
+tools=$(mktemp -d)
+
+finish() {
+  echo "== the time of each step"
+  cat "$tools/times" || true
+  rm -rf "$tools"
+}
+trap finish EXIT
+
+# step LIMIT COMMAND...: runs the command within LIMIT seconds and within the remaining overall time.
+step() {
+  local limit=$1 left=$((deadline - SECONDS)) from=$SECONDS status=0
+  shift
+  if ((left < 1)); then
+    echo "== no time left for: $*" >&2
+    return 124
+  fi
+  echo "== $*"
+  timeout --kill-after=10 "$((limit < left ? limit : left))" "$@" || status=$?
+  printf '%6d s  %s\n' "$((SECONDS - from))" "${runtime:+$runtime: }$*" >>"$tools/times"
+  if ((status == 0)); then
+    echo "== passed in $((SECONDS - from)) s: $*"
+  elif ((status == 124 || status == 137)); then
+    echo "== stopped after $((SECONDS - from)) s: $*" >&2
+  else
+    echo "== failed with $status after $((SECONDS - from)) s: $*" >&2
+  fi
+  return "$status"
+}
+
+install() {
+  local log status=0
+  log=$(mktemp)
+  step 360 npm ci 2>&1 | tee "$log" || status=$?
+  # Retry only network failures; any other failure would repeat.
+  if ((status != 0)) &&
+    { ((status == 124)) ||
+      grep -qE 'ECONN|ETIMEDOUT|EAI_AGAIN|ENOTFOUND|ERR_SOCKET|ENETUNREACH|E429|E50[0-9]|network' "$log"; }; then
+    echo "== the network failed, trying once more"
+    status=0
+    step 360 npm ci || status=$?
+  fi
+  rm -f "$log"
+  return "$status"
+}
+
+# The dashboard is tested in a real browser. If there is none, install Debian's where permitted.
+browser() {
+  local name
+  for name in "${CHROMIUM:-}" chromium chromium-browser google-chrome-stable google-chrome; do
+    if [[ -n $name ]] && command -v "$name" >/dev/null; then return 0; fi
+  done
+  if ! command -v apt-get >/dev/null || [[ $(id -u) != 0 ]]; then
+    echo "== no browser, and none can be installed here: install chromium, or set CHROMIUM" >&2
+    return 1
+  fi
+  export DEBIAN_FRONTEND=noninteractive
+  step 60 apt-get update -qq
+  step 180 apt-get install -y -qq --no-install-recommends chromium fonts-dejavu-core
+}
+
+# The store, TLS, multi-node meshes, NATS agents and devices are tested against real servers and Python processes.
+# Stop Debian's PostgreSQL package from starting its default cluster.
+servers() {
+  local missing=()
+  [[ -n ${MESH_POSTGRES_BIN:-} ]] || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || missing+=(postgresql-15)
+  [[ -n ${NATS_SERVER:-} ]] || command -v nats-server >/dev/null || missing+=(nats-server)
+  command -v pgbouncer >/dev/null || [[ -x /usr/sbin/pgbouncer ]] || missing+=(pgbouncer)
+  command -v mosquitto >/dev/null || [[ -x /usr/sbin/mosquitto ]] || missing+=(mosquitto)
+  command -v python3 >/dev/null || missing+=(python3)
+  /usr/bin/python3 -c 'import websockets, cryptography, pip, setuptools, wheel' 2>/dev/null ||
+    python3 -c 'import websockets, cryptography, pip, setuptools, wheel' 2>/dev/null ||
+    missing+=(python3-websockets python3-cryptography python3-pip python3-setuptools python3-wheel)
+  command -v curl >/dev/null || missing+=(curl)
+  command -v openssl >/dev/null || missing+=(openssl)
+  command -v ps >/dev/null || missing+=(procps)
+  command -v rclone >/dev/null || missing+=(rclone)
+  command -v strace >/dev/null || missing+=(strace)
+  command -v systemd-analyze >/dev/null || missing+=(systemd)
+  if ((${#missing[@]} == 0)); then return 0; fi
+  if ! command -v apt-get >/dev/null || [[ $(id -u) != 0 ]]; then
+    echo "== not here, and cannot be installed: ${missing[*]}" >&2
+    return 1
+  fi
+  export DEBIAN_FRONTEND=noninteractive
+  mkdir -p /etc/postgresql-common
+  [[ -e /etc/postgresql-common/createcluster.conf ]] ||
+    echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf
+  step 60 apt-get update -qq
+  step 180 apt-get install -y -qq --no-install-recommends "${missing[@]}"
+}
+
+# Uses the Node on the PATH if it has this major version, and otherwise installs one from conda-forge.
+install_node() {
+  local major=$1
+  if [[ $(node --version) == "v$major".* ]]; then return 0; fi
+  if ! command -v micromamba >/dev/null; then
+    echo "== micromamba is missing, which installs Node $major from conda-forge: put it on the PATH" >&2
+    return 1
+  fi
+  step 240 micromamba create --yes --quiet --prefix "$tools/node-$major" --override-channels --channel conda-forge "nodejs=$major"
+}
+
+install_bun_and_deno() {
+  step 240 npm install --prefix "$tools" --no-save --no-audit --no-fund "bun@$BUN" "deno@$DENO"
+}
+export PATH="$tools/node_modules/.bin:$PATH"
+
+# on_node MAJOR LIMIT COMMAND...: a step with that Node first on the PATH.
+on_node() {
+  local major=$1 runtime
+  local -x PATH="$tools/node-$major/bin:$PATH"
+  shift
+  runtime="Node $(node --version)"
+  if [[ $runtime != "Node v$major".* ]]; then
+    echo "== expected Node $major, but found $runtime" >&2
+    return 1
+  fi
+  echo "== on $runtime"
+  step "$@"
+}
+
+# beside A B: runs both in parallel and fails if either does. Neither keeps two cores busy alone.
+beside() {
+  local other status=0
+  "$1" &
+  other=$!
+  "$2" &
+  wait $! || status=$?
+  wait "$other" || status=$?
+  return "$status"
+}
