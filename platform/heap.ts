@@ -24,7 +24,18 @@ export function memoryLimitBytes(): number {
 
 /** What a mesh takes without any agent, MiB. */
 const MESH_MIB = 160;
-/** Active agents get this share of the rest. Messages, garbage and the application need the remainder. */
+/**
+ * The memory to allow for each worker, MiB. An idle one takes about a fifth of this. The rest is for its garbage, its
+ * active agents and the application's modules, which every worker loads.
+ */
+const WORKER_MIB = 128;
+
+/** The number of workers for which this much memory suffices; at least one. */
+export function workersThatFit(memoryBytes: number = memoryLimitBytes()): number {
+  return Math.max(1, Math.floor((memoryBytes / MIB - MESH_MIB) / WORKER_MIB));
+}
+
+/** Active agents get this share of the memory beyond `MESH_MIB`. Messages, garbage and the application need the remainder. */
 const AGENTS_SHARE = 1 / 4;
 const MIN_AGENTS_MIB = 16;
 

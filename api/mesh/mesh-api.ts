@@ -611,7 +611,8 @@ export interface MeshOptions {
    */
   readonly from?: Cut;
   /**
-   * Number of threads that run agents, 1 to 254, and at most one per sector. Default: one per core, within that limit.
+   * Number of threads that run agents, 1 to 254, and at most one per sector. Default: one per core, within that limit,
+   * and at most one for each 128 MiB of the container's or machine's memory beyond the first 160 MiB.
    */
   readonly workers?: number;
   readonly mailbox?: MailboxOptions;

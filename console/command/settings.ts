@@ -179,7 +179,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "number of agents that can be added at run time, in whole clusters per sector (default: as stored in the " +
       "data directory, otherwise a thirtieth of the agents; 0 with --join)",
   ),
-  workers: count(1, 254, "number of worker threads (default: one per core)"),
+  workers: count(1, 254, "number of worker threads (default: one per core, if the memory allows)"),
   agent: {
     ...setting(
       "module whose default export is the agents' behavior, or a kind as JSON (default: agents that replay traces)",

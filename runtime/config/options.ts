@@ -1,4 +1,3 @@
-import { availableParallelism } from "node:os";
 import { resolve as resolvePath } from "node:path";
 import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
@@ -33,6 +32,7 @@ import { completeSupervision } from "../../supervisors/restart.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
 import { type BackupPlan, readBackupPlan } from "./backup-plan.ts";
 import { MAX_CUSTODY_BYTES } from "./custody-size.ts";
+import { defaultWorkers } from "./default-workers.ts";
 import { withNamedRows } from "./named-topology.ts";
 import { defaultPayloadBytes, MAX_PAYLOAD_BYTES } from "./payload-size.ts";
 
@@ -80,7 +80,7 @@ export function readOptions(options: MeshOptions): Settings {
   );
   const whole = (field: keyof MeshOptions, usual: number, min: number, max: number): number =>
     checkWholeNumber(field, options[field] ?? usual, min, max);
-  const wanted = whole("workers", Math.min(availableParallelism(), shape.sectors), 1, 254);
+  const wanted = whole("workers", defaultWorkers(shape.sectors), 1, 254);
   // The user chooses the sectors only of a fixed topology.
   const most = shape.startingClusters === 0 ? shape.sectors : Number.POSITIVE_INFINITY;
   const workers = Math.min(wanted, most);

@@ -194,3 +194,23 @@ test("the manual's service for SD cards keeps its data through a restart and a r
   await serveOnce("write", "7702");
   expect(await serveOnce("read")).toContain("7702");
 }, 120_000);
+
+test.each([
+  { cores: 32, mib: 200, workers: undefined, expected: 1 },
+  { cores: 32, mib: 512, workers: undefined, expected: 2 },
+  { cores: 1, mib: 512, workers: undefined, expected: 1 },
+  { cores: 32, mib: 200, workers: 2, expected: 2 },
+])("the default number of workers suits the cores and the memory: %j", async (given) => {
+  const { node } = projectWith({
+    "container.cjs": `require("node:os").availableParallelism = () => ${given.cores};
+      process.constrainedMemory = () => ${given.mib} * 2 ** 20;
+      require("node:module").syncBuiltinESMExports();`,
+    "kinds.js": KINDS,
+    "app.js": `import { createMesh } from "mesh-30k";
+      const mesh = await createMesh({ kinds: "./kinds.js", workers: ${given.workers}, log: "silent" });
+      console.log(String(mesh.status().workers.length));
+      await mesh.stop();`,
+  });
+  const ended = await node("--require", "./container.cjs", "app.js");
+  expect(ended).toEqual({ code: 0, stdout: `${given.expected}\n`, stderr: "" });
+});

@@ -1,6 +1,5 @@
 /** The life cycle of a mesh under `start`, from boot to shutdown. */
 
-import { availableParallelism } from "node:os";
 import { basename, join } from "node:path";
 import type { Cut } from "../../../api/mesh/cut.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
@@ -9,6 +8,7 @@ import { defaultDataWaitMs, notifyReady, whenFree } from "../../../platform/depl
 import { Deferred, withDeadline } from "../../../platform/promises.ts";
 import { rootSecretFault } from "../../../platform/trust/keys/root-proof.ts";
 import { unlessAborted } from "../../../platform/until-aborted.ts";
+import { defaultWorkers } from "../../../runtime/config/default-workers.ts";
 import { countStates } from "../../../storage/freeze/cut-states.ts";
 import { renderReload } from "../../catalog/repair/reload-command.ts";
 import { type FrontEnd, say } from "../../command/front-end.ts";
@@ -100,7 +100,7 @@ export async function runMesh(
   function openSocket(mesh: Promise<Mesh>, authorizer: Authorizer): Promise<Control> {
     const { data, sectors, clusters, agents } = settings;
     const { env, commands } = frontEnd;
-    const workers = Math.min(settings.workers ?? availableParallelism(), sectors);
+    const workers = Math.min(settings.workers ?? defaultWorkers(sectors), sectors);
     const size = { sectors, clustersPerSector: clusters, agentsPerCluster: agents, workers };
     return openControl({ data, env, commands, size, mesh, authorizer });
   }
