@@ -6,7 +6,8 @@ import { isRefusal } from "../api/actor/refusal.ts";
 const SAMPLE_MS = 10;
 /** A device accepts any action name, so the number of its counters and the length of their names are limited. */
 const [MAX_DEVICE_ACTIONS, MAX_NAME_LENGTH] = [32, 64];
-const OTHER_ACTIONS = "(other)";
+/** The name under which the actions beyond those limits are counted. */
+export const OTHER_ACTIONS = "(other)";
 
 /** Upper bounds of the buckets of durations, ms. */
 export const DURATION_BOUNDS_MS: readonly number[] = [1, 5, 25, 100, 500, 2500, 10_000, 60_000];
@@ -30,6 +31,14 @@ export interface ActionReport {
   /** The number of recent failures minus the calls without a failure since then; 0 if the action is healthy. */
   readonly excessFailures: number;
   readonly lastFailure: ActionFailure | undefined;
+}
+
+/** What a worker reports of all its actions. */
+export interface WorkerReport {
+  /** The worker's incarnation. A successor has a higher one, and counts from zero. */
+  readonly epoch: number;
+  /** The actions that have been called, by the index of their kind. */
+  readonly kinds: readonly (readonly ActionReport[])[];
 }
 
 /** An error of an action, other than a deliberate refusal. `atMs` is in ms of the mesh clock. */

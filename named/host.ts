@@ -15,11 +15,11 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import { thrownMessage } from "../api/actor/error-details.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology/topology.ts";
+import type { WorkerReport } from "./action-counters.ts";
 import type { Activation } from "./activation.ts";
 import { detailsOf, printedProgress } from "./admin/agent-details.ts";
 import { Catalog } from "./catalog.ts";
 import type { Directory } from "./directory.ts";
-import type { WorkerReport } from "./kind-activity.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
 import { checkKeys } from "./queries/key-checks.ts";
 import { needsNewerIndex } from "./queries/newer-index.ts";
@@ -229,7 +229,7 @@ export class NamedHost implements NamedRouter {
         .filter(([, { calls, errors }]) => calls + errors > 0)
         .map(([action, each]) => each.report(action, this.#parts.thread.context.nowMs)),
     );
-    return { kinds };
+    return { epoch: this.#parts.thread.context.epoch, kinds };
   }
 
   beginStop(): void {

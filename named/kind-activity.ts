@@ -1,17 +1,13 @@
 import type { ActionActivity, KindActivity } from "../api/named/named-agents.ts";
 import { namedRowsOf } from "../coordination/topology/topology.ts";
-import { type ActionReport, DURATION_BOUNDS_MS } from "./action-counters.ts";
+import { type ActionReport, DURATION_BOUNDS_MS, type WorkerReport } from "./action-counters.ts";
+import { ActionTotals } from "./action-totals.ts";
 import type { MainParts } from "./main.ts";
 
 /** Time that a worker gets to report, ms. */
 const REPORT_MS = 800;
 /** An action is reported as failing once its recent failures outnumber its other calls by this many. */
 const FAILING_FROM = 5;
-
-/** A worker's actions that have been called, by the index of their kind. */
-export interface WorkerReport {
-  readonly kinds: readonly (readonly ActionReport[])[];
-}
 
 /**
  * Collects the activity of each kind. `targets` maps each worker to a coordinator on it. `subscribers` and `watches`
@@ -25,8 +21,7 @@ export type ReadActivity = (
 
 /** Adds up the counters of this node's workers. */
 export function activityReader({ main, table, kinds: outline }: MainParts): ReadActivity {
-  /** Each worker's latest report, which is used again if the worker is blocked and does not answer. */
-  const latest = new Map<number, WorkerReport>();
+  const totals = new ActionTotals();
 
   function backlogsOf(kinds: number): Float64Array {
     const { topology, registry } = main.thread.view;
@@ -49,12 +44,12 @@ export function activityReader({ main, table, kinds: outline }: MainParts): Read
           .ask(target, { verb: "count-calls" }, REPORT_MS)
           .catch(() => undefined);
         if (report !== undefined && "kinds" in Object(report))
-          latest.set(worker, report as WorkerReport);
+          totals.record(worker, report as WorkerReport, kinds);
       }),
     );
     const backlogs = backlogsOf(kinds.length);
     return kinds.map(({ name, actions, remote }, i) => {
-      const reports = [...latest.values()].flatMap((report) => report.kinds[i] ?? []);
+      const reports = totals.reportsOf(i);
       const names = remote
         ? [...new Set(reports.map(({ action }) => action))].sort()
         : Object.keys(actions);

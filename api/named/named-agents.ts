@@ -54,7 +54,10 @@ export interface KindCounts {
   readonly stored: number;
 }
 
-/** The calls of one action on this node. A worker that restarts counts from zero. */
+/**
+ * The calls of one action since this node started. No count ever falls. When a worker is replaced, the calls that it
+ * handled since the last reading are not counted.
+ */
 export interface ActionActivity {
   readonly name: string;
   readonly calls: number;
