@@ -132,6 +132,7 @@ describe("the snippets of README and docs/", () => {
     const fake = new FakeMesh();
     fake.status_ = {
       store: { reachable: true, waiting: 0, lost: 0 },
+      journal: { state: "failing" },
       nodes: { connected: true, copied: true, unhosted: 0, nodes: [] },
     } as never;
     const named = {
