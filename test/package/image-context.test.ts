@@ -1,0 +1,12 @@
+// An image is shared more widely than the data, so no copy of the agents' states may enter it.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { COPIES_OF_STATES, isIgnored } from "../support/docker-ignore.ts";
+import { ROOT } from "../support/project.ts";
+
+test("the image of mesh-30k takes in its source, and no backup", () => {
+  const text = readFileSync(join(ROOT, "deploy/Dockerfile.dockerignore"), "utf8");
+  expect(COPIES_OF_STATES.filter((path) => !isIgnored(text, path))).toEqual([]);
+  expect(isIgnored(text, "runtime/backups/backup-files.ts")).toBe(false);
+});
