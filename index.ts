@@ -209,7 +209,7 @@ export type { ActorResource, Belonging } from "./mailbox/actor-resource.ts";
 export type { ValueMode } from "./mailbox/values/value-modes.ts";
 export type * from "./network/web/api.ts";
 export { attachMesh } from "./network/web/attach-mesh.ts";
-export { notifyReady } from "./platform/deploys.ts";
+export { isReady, notifyReady } from "./platform/deploys.ts";
 export { type AskLlmOptions, askLlm } from "./runtime/ask-llm.ts";
 export {
   type AgentChange,

@@ -14,6 +14,7 @@ import type { TLSSocket } from "node:tls";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { JOIN_PATH } from "../api/protocol/frames.ts";
 import { systemClock } from "../platform/clock.ts";
+import { isReady } from "../platform/deploys.ts";
 import { guardOpenFiles } from "../platform/files/open-files.ts";
 import { A2aHttp, type A2aPlace, a2aPlaceOf } from "./a2a/a2a-http.ts";
 import { argumentsSchema, type Command, type MeshCommand } from "./command/command.ts";
@@ -324,7 +325,7 @@ export class HttpServer {
     const status = this.#mesh && statusDocument(this.#mesh.status());
     const state = status?.state ?? "starting";
     const outage = status?.nodes?.outage;
-    const ready = state === "running" && outage === undefined;
+    const ready = this.#mesh !== undefined && isReady(this.#mesh);
     sendJson(response, ready ? 200 : 503, { ready, state, mode: status?.mode, outage });
   }
 

@@ -1,5 +1,6 @@
-/** Cooperation with pm2 and systemd. */
+/** Cooperation with pm2, systemd and load balancers. */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Mesh } from "../api/mesh/mesh-api.ts";
 
 /** `pm2 reload` starts the new process before it stops the old one. */
 const PM2_WAIT_MS = 60_000;
@@ -17,6 +18,18 @@ export async function notifyReady(): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     execFile("systemd-notify", ["--ready"], (error) => (error ? reject(error) : resolve()));
   });
+}
+
+/**
+ * Whether a load balancer should send requests to this process: the mesh is running, and this node can serve. It is
+ * false while a node has lost its database, for example. `/readyz` of `mesh-30k start` gives the same answer.
+ *
+ * @example
+ * app.get("/readyz", (_request, response) => response.sendStatus(isReady(mesh) ? 200 : 503));
+ */
+export function isReady(mesh: Pick<Mesh, "status">): boolean {
+  const { state, nodes } = mesh.status();
+  return state === "running" && nodes?.outage === undefined;
 }
 
 /** How long a start waits for its data directory by default, ms. */

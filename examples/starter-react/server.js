@@ -3,24 +3,25 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { resolve } from "node:path";
 import express from "express";
-import { attachMesh, createMesh, meshMetrics, notifyReady } from "mesh-30k";
+import { attachMesh, createMesh, isReady, meshMetrics, notifyReady } from "mesh-30k";
 // The workers load the kinds. This import lets `node --watch` see their changes.
 import "./kinds.js";
 
 const { HOST = "127.0.0.1", PORT = 3000, METRICS_PORT, MESH_DATA = ".mesh-30k" } = process.env;
+const { DATABASE_URL } = process.env;
 const mesh = await createMesh({
   kinds: new URL("./kinds.js", import.meta.url),
   dataDir: MESH_DATA,
   log: "warn",
+  // With a PostgreSQL database, the agents are stored there: the disk need not last, and instances may overlap.
+  ...(DATABASE_URL && { store: DATABASE_URL, nodes: {} }),
 });
 // A call creates an agent, and a watch does not.
 for (const key of ["porch", "hall", "attic"]) await mesh.get("lamp", key).status();
 
 const app = express();
 const server = createServer(app);
-app.get("/readyz", (_request, response) =>
-  response.sendStatus(mesh.status().state === "running" ? 200 : 503),
-);
+app.get("/readyz", (_request, response) => response.sendStatus(isReady(mesh) ? 200 : 503));
 if (process.argv.includes("--built")) app.use(express.static("dist"));
 else {
   const vite = await import("vite");

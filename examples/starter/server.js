@@ -1,21 +1,23 @@
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
-import { attachMesh, createMesh, meshMetrics, notifyReady } from "mesh-30k";
+import { attachMesh, createMesh, isReady, meshMetrics, notifyReady } from "mesh-30k";
 // The workers load the kinds. This import lets `node --watch` see their changes.
 import "./kinds.js";
 
 const { HOST = "127.0.0.1", PORT = 3000, METRICS_PORT, MESH_DATA = ".mesh-30k" } = process.env;
+const { DATABASE_URL } = process.env;
 const mesh = await createMesh({
   kinds: new URL("./kinds.js", import.meta.url),
   dataDir: MESH_DATA,
   log: "warn",
+  // With a PostgreSQL database, the agents are stored there: the disk need not last, and instances may overlap.
+  ...(DATABASE_URL && { store: DATABASE_URL, nodes: {} }),
 });
 // A call creates an agent, and a watch does not.
 for (const key of ["porch", "hall", "attic"]) await mesh.get("lamp", key).status();
 const server = createServer(async (request, response) => {
-  if (request.url === "/readyz")
-    return response.writeHead(mesh.status().state === "running" ? 200 : 503).end();
+  if (request.url === "/readyz") return response.writeHead(isReady(mesh) ? 200 : 503).end();
   response.setHeader("content-type", "text/html; charset=utf-8");
   response.end(await readFile(new URL("./index.html", import.meta.url)));
 });

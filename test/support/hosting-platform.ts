@@ -41,7 +41,7 @@ export class HostingPlatform {
     this.#edit(
       "server.js",
       /(createMesh\(\{.*?)\n\}\);/s,
-      "$1 store: process.env.DATABASE_URL, nodes: {}, remoteKinds: { sensor: {} }, ...JSON.parse(process.argv[2]) });",
+      "$1 remoteKinds: { sensor: {} }, ...JSON.parse(process.argv[2]) });",
     );
     this.#edit(
       "server.js",

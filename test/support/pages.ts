@@ -8,8 +8,10 @@ export const textOf = (page, selector) =>
   expect.poll(() => page.textContent(selector), { timeout: 40_000 });
 
 /** Runs `program` with these arguments, and resolves when it has printed its URL. `stop` resolves with its exit code. */
-export async function startServer(args, cwd, PORT = 0, program = process.execPath) {
-  const child = spawn(program, args, { cwd, env: { ...process.env, PORT } });
+export async function startServer(args, cwd, PORT = 0, program = process.execPath, variables = {}) {
+  // A starter would use the developer's own database.
+  const env = { ...process.env, DATABASE_URL: "", PORT, ...variables };
+  const child = spawn(program, args, { cwd, env });
   const ended = once(child, "close");
   const end = async (signal) => child.kill(signal) && (await ended)[0];
   let [said, talk] = ["", ""];
