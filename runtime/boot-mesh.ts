@@ -6,6 +6,7 @@ import { isReadyMade } from "./config/agent-modules.ts";
 import { withNamedRows, withRowsOf } from "./config/named-topology.ts";
 import { readOptions, type Settings } from "./config/options.ts";
 import { hasKinds } from "./config/remote-kinds.ts";
+import { warnOfStoreWithoutNodes } from "./config/store-warning.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
 import { warmUpForecasts } from "./forecast-warmup.ts";
 import { endUnusedThreads, startThreads } from "./workers/thread-pool.ts";
@@ -77,6 +78,7 @@ async function start(given: MeshOptions, settings: Settings): Promise<Mesh> {
     await mesh.stop({ deadlineMs: 0 }).catch(() => {});
     throw error;
   }
+  warnOfStoreWithoutNodes(options);
   // A forecast would pass its empty payload to `weigh`.
   if (behaviors.every(({ weigh }) => weigh === undefined)) warmUpForecasts(mesh);
   return mesh;

@@ -658,9 +658,13 @@ export interface MeshOptions {
    */
   readonly dataDir?: string;
   /**
-   * A PostgreSQL database, such as `postgres://user@host/database`. It keeps the named agents and the conflict log,
-   * instead of SQLite in the data directory. With `nodes`, a new mesh also keeps its leases and journal copies there.
-   * The start rejects with MESH_STORE if the database is unreachable.
+   * A PostgreSQL database, such as `postgres://user@host/database`. The start rejects with MESH_STORE if it is
+   * unreachable.
+   *
+   * - With `nodes`, even `nodes: {}`, it keeps the named agents and the conflict log. A new mesh also keeps its leases
+   *   and journal copies there, so the data directory need not last.
+   * - Without `nodes`, it keeps only the conflict log. **The named agents stay in the data directory**, and a mesh with
+   *   kinds warns with MESH_STORE_WITHOUT_NODES.
    */
   readonly store?: string | StoreOptions;
   /**
@@ -692,9 +696,10 @@ export interface MeshOptions {
    */
   readonly trust?: TrustLevel;
   /**
-   * Runs the mesh across several processes, on one or more machines. NATS carries their messages, and PostgreSQL
-   * (`store`) or else JetStream keeps what they share. Each node runs some sectors and takes over those of a node that
-   * dies. All nodes must have the same topology and fixed agents (docs/multi-node.md).
+   * Runs the mesh across several processes, on one or more machines. PostgreSQL (`store`) or else JetStream keeps
+   * what they share. NATS carries their messages if `join` is set, and otherwise PostgreSQL does. Each node runs some
+   * sectors and takes over those of a node that dies. All nodes must have the same topology and fixed agents
+   * (docs/multi-node.md).
    *
    * Named agents on several nodes require both `store` and `dataDir`.
    */

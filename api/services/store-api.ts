@@ -1,5 +1,5 @@
 /**
- * A PostgreSQL database for the named agents and the conflict log, which several nodes can share.
+ * A PostgreSQL database for the conflict log, which several nodes can share. With `nodes`, it also keeps the named agents.
  *
  * Requires PostgreSQL 13 or later. Each node appends conflicts to its own hash chain, anchored by
  * `conflicts-store.head` in its data directory. Their order across nodes is that of the database's counter.

@@ -77,6 +77,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     ...(await actionLines(mesh)),
     ...journalLines(mesh),
     ...storeLines(mesh, nowMs),
+    ...localAgentLines(mesh),
     ...storedStateLines(mesh, nowMs),
     ...keyLines(mesh, nowMs),
     kpiLine(mesh),
@@ -274,6 +275,15 @@ function storeLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
     `unreachable for ${formatDuration(nowMs - trouble.sinceMs)}, ` +
     `${formatNumber(waiting)} entries queued, ${formatNumber(lost)} dropped: ${trouble.error}`;
   return [checkLine("store", "critical", found, "status --json")];
+}
+
+/** Empty unless a mesh with kinds has a database, which its owner may expect to keep the agents, but no `nodes`. */
+function localAgentLines(mesh: Mesh): readonly HealthLine[] {
+  const { store, nodes } = mesh.status();
+  if (mesh.named === undefined || store?.kind !== "postgres" || nodes !== undefined) return [];
+  const place = mesh.dataDir === undefined ? "in memory" : "on the local disk";
+  const found = `${place}, not in the database, because store is set without nodes; set \`nodes: {}\` (start --join store)`;
+  return [checkLine("named agents", "attention", found)];
 }
 
 /** Empty while every snapshot can be saved and restored. */

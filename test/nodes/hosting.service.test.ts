@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, vi } from "vitest";
 import { NatsServer } from "../../bench/harness/nats-server.ts";
+import { healthOf } from "../../console/reports/health.ts";
 import { createMesh } from "../../dist/index.js";
 import manifest from "../../package.json" with { type: "json" };
 import { host } from "../proofs/hosting-proof.ts";
@@ -112,6 +113,42 @@ test("a full stop switches to NATS, and another topology is refused", async () =
   const second = await start(nodes);
   expect(second.nodes.status().messaging).toBe("nats");
   expect(await second.get("account", "a").entries()).toEqual([1]);
+});
+
+test("nodes with the same host name and process id get different names", async () => {
+  const nodes = { mesh: "names", leaseMs: 4_000 };
+  await start(nodes);
+  const second = await start(nodes);
+  const names = () => new Set(second.nodes.status().nodes.map(({ name }) => name)).size;
+  await expect.poll(names, { timeout: 90_000 }).toBe(2);
+});
+
+test("a store without nodes warns at each start and in health that the agents are on the disk", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  async function complaintsOf(nodes, options) {
+    warn.mockClear();
+    const mesh = await start(nodes, options);
+    const { lines } = await healthOf(mesh, Date.now());
+    await mesh.stop();
+    return {
+      warnings: warn.mock.calls
+        .filter(([, details]) => details?.code === "MESH_STORE_WITHOUT_NODES")
+        .map(([text]) => text),
+      lines: lines.filter(({ name }) => name === "named agents"),
+    };
+  }
+
+  const dataDir = newDirectory();
+  const found = expect.stringMatching(/on the local disk.*nodes: \{\}/);
+  for (let starts = 0; starts < 2; starts++)
+    expect(await complaintsOf(undefined, { dataDir })).toMatchObject({
+      warnings: [found],
+      lines: [{ grade: "attention", found }],
+    });
+  const none = { warnings: [], lines: [] };
+  expect(await complaintsOf({ mesh: "warnings" }, {})).toEqual(none);
+  expect(await complaintsOf(undefined, { store: undefined })).toEqual(none);
 });
 
 test("a pooler that cannot listen is refused, with the fix", async () => {
