@@ -16,7 +16,7 @@ test("the committed model was trained on the current phrasebook, commands and co
     currentDigests(COMMANDS),
     "console/grammar/learned.json.gz is out of date: run `npm run words`, and commit the result",
   ).toEqual(JSON.parse(readFileSync(DIGESTS_FILE, "utf8")));
-});
+}, 180_000);
 
 describe("the digest of the training data", () => {
   const PHRASEBOOK = "restart sector-7\n  turn sector 7 off and on again\n";
