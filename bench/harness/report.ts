@@ -1,10 +1,14 @@
 import { cpus, totalmem } from "node:os";
 import type { Bench, Figure, Metric } from "./harness.ts";
 
-/** One line of `--json`. */
-export function jsonLine(figure: Figure): string {
-  return JSON.stringify(figure);
+/** A format whose rows can be printed one at a time. Each text includes its line ends. */
+export interface Report {
+  readonly heading: string;
+  row(figure: Figure): string;
 }
+
+/** The format of `--json`. */
+export const JSON_LINES: Report = { heading: "", row: (figure) => `${JSON.stringify(figure)}\n` };
 
 /** Describes the machine, to be printed with the figures. */
 export function machine(): string {
@@ -16,29 +20,43 @@ export function machine(): string {
 }
 
 /** A text table: median, extremes, goal, and each peer with the ratio to it. */
-export function table(benches: readonly Bench[], figures: readonly Figure[]): string {
-  const rows = figures.map((figure) => row(metricOf(benches, figure), figure));
-  const lines = [HEADINGS, ...rows];
-  const widths = HEADINGS.map((_, column) =>
-    Math.max(...lines.map((cells) => cells[column].length)),
-  );
-  const padded = lines.map((cells) =>
-    cells
-      .map((cell, i) => (NUMBER_COLUMNS.has(i) ? cell.padStart(widths[i]) : cell.padEnd(widths[i])))
-      .join("  ")
-      .trimEnd(),
-  );
-  return `${padded.join("\n")}\n`;
+export function textTable(benches: readonly Bench[]): Report {
+  // The widths are needed before the first figure, so they come from what the benches declare.
+  const metrics = benches.flatMap((bench) => Object.entries(bench.metrics));
+  const widths = [
+    Math.max(...benches.map(({ name }) => name.length)),
+    Math.max(...metrics.map(([name]) => name.length)),
+    AMOUNT_WIDTH,
+    AMOUNT_WIDTH,
+    AMOUNT_WIDTH,
+    0,
+    Math.max(...metrics.map(([, metric]) => goal(metric, metric.goal ?? 0).length)),
+    0,
+  ].map((width, column) => Math.max(width, HEADINGS[column].length));
+  const line = (cells: readonly string[]): string => {
+    const padded = cells.map((cell, i) =>
+      NUMBER_COLUMNS.has(i) ? cell.padStart(widths[i]) : cell.padEnd(widths[i]),
+    );
+    return `${padded.join("  ").trimEnd()}\n`;
+  };
+  return {
+    heading: `${machine()}\n\n${line(HEADINGS)}`,
+    row: (figure) => line(row(metricOf(benches, figure), figure)),
+  };
 }
 
 /** The same rows as a Markdown table. */
-export function markdown(benches: readonly Bench[], figures: readonly Figure[]): string {
-  const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
+export function markdownTable(benches: readonly Bench[]): Report {
+  const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |\n`;
   const rule = HEADINGS.map((_, i) => (NUMBER_COLUMNS.has(i) ? "---:" : "---"));
-  const rows = figures.map((figure) => row(metricOf(benches, figure), figure));
-  return `${[HEADINGS, rule, ...rows].map(line).join("\n")}\n`;
+  return {
+    heading: `${machine()}\n\n${line(HEADINGS)}${line(rule)}`,
+    row: (figure) => line(row(metricOf(benches, figure), figure)),
+  };
 }
 
+/** Fits an amount such as "1.23 M/s" or "0.0123 ms". */
+const AMOUNT_WIDTH = 9;
 const HEADINGS = [
   "bench",
   "metric",

@@ -9,15 +9,16 @@ import type { FrontEnd } from "../command/front-end.ts";
 import { onStopSignals } from "../command/stop-signals.ts";
 import { ConsoleError, EXIT } from "../terminal/exit.ts";
 
-/** `bench [NAME…] [--json] [--smoke]`. */
+/** `bench [NAME… | --all] [--json] [--smoke]`. */
 export const benchCommand: FrontEndCommand = frontEndCommand({
   name: "bench",
   help: "Run the benchmarks. All arguments are passed to them unchanged.",
   details:
-    "Without a name, runs all benchmarks. --json prints one line per metric, and --smoke runs at a small size. " +
-    "The benchmarks are in the repository, not in the npm package.",
+    "Without a name, runs an overview that takes about a minute; --all runs every benchmark. " +
+    "--json prints one line per metric, and --smoke runs at a small size. " +
+    "The benchmarks are in the repository, not in the package.",
   parameters: {},
-  examples: ["bench", "bench workload.ring --json", "bench --smoke"],
+  examples: ["bench", "bench workload.ring --json", "bench --all --smoke"],
   raw: true,
   run: (frontEnd, _, words) => runBenches(frontEnd, words),
   render: () => "",
