@@ -6,6 +6,8 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { Person, type Surroundings } from "../../test/support/person.ts";
 import type { StatusDocument } from "../reports/status.ts";
 import { COMMANDS } from "./commands.ts";
+import { readConfig } from "./start/config.ts";
+import { firstScreen } from "./start/first-screen.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 const SMALL = ["--sectors", "3", "--clusters", "2", "--agents", "4"];
@@ -36,6 +38,38 @@ async function started(...words: string[]): Promise<Person> {
   await person.hears(/mesh ready/);
   return person;
 }
+
+describe("the first screen of the prompt", () => {
+  const DEMO = /These are demo agents/;
+
+  test("introduces the demo agents, and each of its three suggestions works", async () => {
+    const person = someone({ terminal: true });
+    const ended = person.run("start", ...SMALL);
+    running.push({ person, ended });
+    await person.hears(/mesh> /);
+    assert.match(person.talk, DEMO);
+    const suggestions = person.talk.match(/(?<=^ {2})\S.*?(?= {2})/gm) ?? [];
+    assert.lengthOf(suggestions, 3);
+
+    const guest = someone();
+    guest.stdin.end(`${suggestions.join("\n")}\n`);
+    assert.equal(await guest.run("attach"), 0, guest.talk);
+    assert.include(guest.out, "node runtime init DIR");
+  });
+
+  test.each([
+    ["agent", "./agent.js"],
+    ["kinds", "./kinds.js"],
+    ["remoteKinds", "lamp"],
+  ])("does not call the agents of %s a demo", (setting, value) => {
+    const flags = { [setting]: value };
+    writeFileSync(join(cwd, value), "");
+    const { settings } = readConfig({ flags, env: {}, cwd, file: undefined, beside: false });
+    assert.deepEqual(firstScreen(settings), [
+      "help lists commands; .exit or Ctrl-D stops this mesh",
+    ]);
+  });
+});
 
 describe("exit codes", () => {
   const cases: [string[], number, RegExp][] = [

@@ -42,6 +42,7 @@ import { createStyle } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 import { AuditLog } from "../audit/audit-log.ts";
 import type { ClientPlan, ClientServer } from "./client-server.ts";
+import { firstScreen } from "./first-screen.ts";
 import { joinLines } from "./join-lines.ts";
 import { meshOptions } from "./mesh-options.ts";
 import { runLines } from "./run-lines.ts";
@@ -239,7 +240,7 @@ export async function runMesh(
 
   /** Runs the REPL. Resolves only if the end of the REPL should stop the mesh. */
   async function converse(repl: Repl): Promise<void> {
-    if (typed) tell("help lists commands; .exit or Ctrl-D stops this mesh");
+    if (typed) for (const line of firstScreen(settings)) tell(line);
     await repl.run();
     if (typed) return;
     // The end of piped input stops the mesh, unless --for is set. /dev/null does not count as piped input.

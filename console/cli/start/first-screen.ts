@@ -1,0 +1,17 @@
+/** The lines that `start` prints on a terminal before its first prompt. */
+import { hasOnlyKinds, type Settings } from "../../command/settings.ts";
+
+const DEMO = [
+  "",
+  "These are demo agents, which replay measured latencies. Three things to type:",
+  "  cascade sync    makes them act at one moment",
+  "  agents --slow   lists the slow ones",
+  "  help init       shows how to start a project with your own agents",
+  "",
+];
+
+/** Introduces the demo agents if the mesh runs them, and says how to get help and how to leave. */
+export function firstScreen(settings: Settings): readonly string[] {
+  const isDemo = settings.agent === undefined && !hasOnlyKinds(settings);
+  return [...(isDemo ? DEMO : []), "help lists commands; .exit or Ctrl-D stops this mesh"];
+}
