@@ -8,6 +8,7 @@ import { text } from "../command/values.ts";
 import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { listedDependency, ownDependency } from "./own-dependency.ts";
+import { linkInto, packInto } from "./own-package.ts";
 
 /** The files of each project, under `examples/`, and what its package.json has besides. */
 const KINDS = ["starter/kinds.js", "starter/kinds.test.js"];
@@ -62,7 +63,9 @@ export const initCommand: FrontEndCommand = frontEndCommand({
   name: "init",
   help: "Write a small project: a stored agent, a server, a web page, a test and a Dockerfile.",
   details:
-    "Overwrites nothing, and installs nothing. An existing package.json, Dockerfile, AGENTS.md or ignore file is kept as it is.",
+    "Run it in a shell, not at the prompt. In a clone, type `node runtime init DIR`: the project then gets the package " +
+    "as a tarball, and runs at once through a link to the clone. Your agents are in the project's kinds.js. " +
+    "Overwrites no code, and downloads nothing. An existing package.json, Dockerfile, AGENTS.md or ignore file is kept as it is.",
   parameters: {
     directory: {
       schema: text("the path of a directory").optional(),
@@ -74,17 +77,25 @@ export const initCommand: FrontEndCommand = frontEndCommand({
     chat: flagOption("write a chat with a language model, in React and on the AI SDK"),
   },
   examples: ["init", "init lamps", "init lamps --react", "init assistant --chat"],
-  run: ({ cwd }, args) => {
+  run: ({ cwd, env }, args) => {
     const directory = resolve(cwd, args.directory ?? ".");
     try {
       const { manifest, sources, dockerfile } = args.chat ? CHAT : args.react ? REACT : PLAIN;
-      const files = writeProject(directory, sources, dockerfile, manifest);
-      const packages = files.includes("package.json") ? [] : packagesToAdd(directory, manifest);
-      return {
-        directory,
-        files,
-        next: `${["npm install", ...packages].join(" ")} && node --test && node --watch server.js`,
-      };
+      assertRoomFor(directory, sources);
+      mkdirSync(directory, { recursive: true });
+      // First, so that a failure leaves no files that would make the next `init` refuse.
+      const { dependency, tarball } = providePackage(directory, env);
+      const files = writeProject(directory, sources, dockerfile, manifest, dependency);
+      const packages = files.includes("package.json")
+        ? []
+        : packagesToAdd(directory, manifest, dependency);
+      const steps = ["node --test", "node --watch server.js"];
+      // The link is all that the plain project needs.
+      const isReady =
+        tarball !== undefined && packages.length === 0 && !("dependencies" in manifest);
+      if (!isReady) steps.unshift(["npm install", ...packages].join(" "));
+      if (tarball !== undefined) files.push(tarball);
+      return { directory, files, next: steps.join(" && ") };
     } catch (error) {
       throw new ConsoleError("CONSOLE_INIT", `init: ${directory}: ${errorMessageOf(error)}`);
     }
@@ -94,20 +105,35 @@ export const initCommand: FrontEndCommand = frontEndCommand({
     `next, in that directory: ${next}`,
 });
 
-/** The arguments of `npm install` that complete a package.json which `init` has kept. */
-function packagesToAdd(directory: string, more: Partial<typeof REACT.manifest>): string[] {
-  const names = Object.keys({ ...more.dependencies, ...more.devDependencies });
-  if (listedDependency(directory) !== undefined) return names;
-  return [...names, `"mesh-30k@${ownDependency(directory)}"`];
+/** How a project gets mesh-30k. */
+interface Provided {
+  /** The entry for its package.json. */
+  readonly dependency: string;
+  /** The file that was written into the project, if there was no other source to name. */
+  readonly tarball?: string;
 }
 
-/** Returns the names of the files that it wrote. */
-function writeProject(
+function providePackage(directory: string, env: NodeJS.ProcessEnv): Provided {
+  const dependency = listedDependency(directory) ?? ownDependency(directory);
+  if (dependency !== undefined) return { dependency };
+  const tarball = packInto(directory, env);
+  linkInto(directory);
+  return { dependency: `file:${tarball}`, tarball };
+}
+
+/** The arguments of `npm install` that complete a package.json which `init` has kept. */
+function packagesToAdd(
   directory: string,
-  sources: string[],
-  dockerfile: string,
   more: Partial<typeof REACT.manifest>,
+  dependency: string,
 ): string[] {
+  const names = Object.keys({ ...more.dependencies, ...more.devDependencies });
+  if (listedDependency(directory) !== undefined) return names;
+  return [...names, `"mesh-30k@${dependency}"`];
+}
+
+/** Throws if the directory has files that conflict with the project. */
+function assertRoomFor(directory: string, sources: string[]): void {
   const exists = (name: string): boolean => existsSync(join(directory, name));
   const taken = sources.map((path) => basename(path)).filter(exists);
   if (taken.length > 0)
@@ -117,6 +143,16 @@ function writeProject(
     JSON.parse(readFileSync(join(directory, "package.json"), "utf8")).type !== "module"
   )
     throw new Error('its package.json lacks "type": "module"; run: npm pkg set type=module');
+}
+
+/** Returns the names of the files that it wrote. */
+function writeProject(
+  directory: string,
+  sources: string[],
+  dockerfile: string,
+  more: Partial<typeof REACT.manifest>,
+  dependency: string,
+): string[] {
   const manifest = {
     private: true,
     type: "module",
@@ -126,7 +162,7 @@ function writeProject(
       test: "node --test",
       ...more.scripts,
     },
-    dependencies: { "mesh-30k": ownDependency(directory), ...more.dependencies },
+    dependencies: { "mesh-30k": dependency, ...more.dependencies },
     devDependencies: more.devDependencies,
   };
   const files = [
@@ -137,8 +173,7 @@ function writeProject(
     ["package.json", `${JSON.stringify(manifest, null, 2)}\n`],
     [".gitignore", "node_modules/\n.mesh-30k/\ndist/\n.env*\n"],
     [".dockerignore", "node_modules\n.mesh-30k\ndist\n.git\n.env*\n*.jsonl\n"],
-  ].filter(([name]) => !exists(name));
-  mkdirSync(directory, { recursive: true });
+  ].filter(([name]) => !existsSync(join(directory, name)));
   for (const [name, content] of files)
     writeFileSync(join(directory, name), content, { flag: "wx" });
   return files.map(([name]) => name);

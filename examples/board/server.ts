@@ -1,5 +1,5 @@
 // A kanban board with logins, members, presence, cursors and optimistic moves. In this directory:
-//   npm install mesh-30k zod fastify react react-dom vite @vitejs/plugin-react tsx
+//   npm install /path/to/mesh-30k.tgz zod fastify react react-dom vite @vitejs/plugin-react tsx
 //   npx tsx server.ts
 import react from "@vitejs/plugin-react";
 import Fastify from "fastify";

@@ -30,8 +30,8 @@ test("both MCP configurations reach the mesh, over stdio and HTTP", async () => 
     .filter(({ language }) => language === "json")
     .map(({ text }) => JSON.parse(text).mcpServers.mesh);
   const project = mkdtempSync(join(folder, "project-"));
-  mkdirSync(join(project, "node_modules/.bin"), { recursive: true });
-  symlinkSync(BIN, join(project, "node_modules/.bin/mesh-30k"));
+  mkdirSync(join(project, "node_modules"), { recursive: true });
+  symlinkSync(join(BIN, "../.."), join(project, "node_modules/mesh-30k"));
   const size = ["--sectors", "1", "--clusters", "1", "--agents", "2", "--workers", "1"];
   const mesh = spawn(process.execPath, [BIN, "start", ...size, "--http", "127.0.0.1:0"], {
     cwd: project,
