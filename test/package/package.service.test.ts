@@ -59,7 +59,7 @@ beforeAll(async () => {
   const quick = "--prefer-offline --no-audit --no-fund";
   const places = {
     "/opt/mesh": project,
-    "npm install mesh-30k": `${traces} ${quick} ${join(folder, tarball)}`,
+    "npm install /path/to/mesh-30k.tgz": `${traces} ${quick} ${join(folder, tarball)}`,
   };
   // npm finds its settings and packages in the home directory.
   await using terminal = new Terminal(folder, places, {
