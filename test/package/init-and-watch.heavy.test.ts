@@ -1,25 +1,29 @@
 // The first minutes of a project: `init`, and `start --kinds --watch`.
+
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { temporaryDirectory } from "../support/named.ts";
 import { Program } from "../support/program.ts";
-import { ROOT } from "../support/project.ts";
+import { MANIFEST, ROOT } from "../support/project.ts";
 import { blocksOf, fileName } from "../support/snippets.ts";
 
 const run = (cwd, ...words) => new Program(cwd, words, "nothing").ended;
 
 test("init writes the kinds that the guide shows, and keeps an existing package.json", async () => {
   const cwd = temporaryDirectory();
-  writeFileSync(join(cwd, "package.json"), '{"type":"module"}');
+  writeFileSync(join(cwd, "package.json"), MANIFEST);
   expect((await run(cwd, "init")).code).toBe(0);
   const shown = blocksOf("docs/first-mesh.md").find((block) => fileName(block) === "kinds.js");
   expect(`// kinds.js\n${readFileSync(join(cwd, "kinds.js"))}`).toBe(shown.text);
-  expect(readFileSync(join(cwd, "package.json"), "utf8")).toBe('{"type":"module"}');
+  expect(readFileSync(join(cwd, "package.json"), "utf8")).toBe(MANIFEST);
 });
 
 test("init points a coding assistant to llms.txt, and keeps an existing AGENTS.md", async () => {
   const cwd = temporaryDirectory();
+  mkdirSync(join(cwd, "chat"));
+  for (const directory of [".", "chat"])
+    writeFileSync(join(cwd, directory, "package.json"), MANIFEST);
   expect((await run(cwd, "init", "chat", "--chat")).code).toBe(0);
   const notes = readFileSync(join(cwd, "chat/AGENTS.md"), "utf8");
   expect(notes).toContain("`node_modules/mesh-30k/llms.txt`");

@@ -8,6 +8,12 @@ import { onTestFinished } from "vitest";
 
 export const ROOT: string = fileURLToPath(new URL("../../", import.meta.url));
 
+/** A package.json that lists the package, so that `init` does not spend seconds on packing it. */
+export const MANIFEST: string = JSON.stringify({
+  type: "module",
+  dependencies: { "mesh-30k": `file:${ROOT}` },
+});
+
 /** How a process ended; `code` is null when it had to be killed. */
 export interface Ended {
   readonly code: number | null;
@@ -28,7 +34,7 @@ export function projectWith(files: Readonly<Record<string, string>>): Project {
   mkdirSync(join(directory, "node_modules"));
   symlinkSync(ROOT, join(directory, "node_modules/mesh-30k"));
   symlinkSync(join(ROOT, "node_modules/@types"), join(directory, "node_modules/@types"));
-  for (const [name, text] of Object.entries({ "package.json": '{"type":"module"}', ...files })) {
+  for (const [name, text] of Object.entries({ "package.json": MANIFEST, ...files })) {
     mkdirSync(dirname(join(directory, name)), { recursive: true });
     writeFileSync(join(directory, name), text);
   }
