@@ -17,6 +17,8 @@ const EACH: TestProjectInlineConfiguration["test"] = {
   server: { deps: { external: [/\/dist\//] } },
   setupFiles: ["test/support/property-seed.ts"],
   testTimeout: 60_000,
+  // By default `expect.poll` gives up after a second, which a busy machine can exceed.
+  expect: { poll: { timeout: 20_000 } },
   // Hooks remove servers and their thousands of files, on a disk that may be busy.
   hookTimeout: 60_000,
 };

@@ -83,9 +83,10 @@ servers() {
   command -v pgbouncer >/dev/null || [[ -x /usr/sbin/pgbouncer ]] || missing+=(pgbouncer)
   command -v mosquitto >/dev/null || [[ -x /usr/sbin/mosquitto ]] || missing+=(mosquitto)
   command -v python3 >/dev/null || missing+=(python3)
-  /usr/bin/python3 -c 'import websockets, cryptography, pip, setuptools, wheel' 2>/dev/null ||
-    python3 -c 'import websockets, cryptography, pip, setuptools, wheel' 2>/dev/null ||
+  /usr/bin/python3 -c 'import websockets, cryptography, setuptools, wheel, pip' 2>/dev/null ||
+    python3 -c 'import websockets, cryptography, setuptools, wheel, pip' 2>/dev/null ||
     missing+=(python3-websockets python3-cryptography python3-pip python3-setuptools python3-wheel)
+  python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
   command -v curl >/dev/null || missing+=(curl)
   command -v openssl >/dev/null || missing+=(openssl)
   command -v ps >/dev/null || missing+=(procps)
