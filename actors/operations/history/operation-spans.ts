@@ -69,6 +69,8 @@ function addTierSpans(
 ): void {
   const sectors = new Map<string, Tier>();
   const clusters = new Map<string, Tier>();
+  /** By cluster: the earliest send to one of its agents that get a span. */
+  const firstSentMs = new Map<string, number>();
 
   function sectorSpan(hop: SectorHop): Tier {
     const known = sectors.get(hop.address);
@@ -86,7 +88,9 @@ function addTierSpans(
   function clusterSpan(hop: ClusterHop, above: SectorHop, sector: Tier): Tier {
     const known = clusters.get(hop.address);
     if (known !== undefined) return known;
-    const startMs = above.plannedMs ?? above.takenMs ?? record.createdMs;
+    const plannedMs = above.plannedMs ?? above.takenMs ?? record.createdMs;
+    // A sector can send to its first clusters before it has planned the last.
+    const startMs = Math.min(plannedMs, firstSentMs.get(hop.address) ?? plannedMs);
     const endMs = Math.max(startMs, hop.actedMs ?? hop.foldedMs ?? sector.endMs);
     const tier = open(spanOf("mesh cluster", hop, startMs), sector.context, endMs);
     telemetry.event(tier.span, "last answer", hop.foldedMs);
@@ -115,6 +119,10 @@ function addTierSpans(
 
   const tiers = tiersOf(record, topology);
   const { paths } = slowestPaths(record, tiers, topology, undefined, MAX_AGENT_SPANS);
+  for (const { cluster, sentMs } of paths) {
+    if (sentMs === undefined) continue;
+    firstSentMs.set(cluster.address, Math.min(sentMs, firstSentMs.get(cluster.address) ?? sentMs));
+  }
   for (const path of paths) addAgentSpan(path);
   for (const { hop, clusters: below } of tiers) {
     if (!sectors.has(hop.address) && sectors.size >= MAX_SECTOR_SPANS) continue;
