@@ -203,6 +203,8 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
       // Not awaited, because the gate may open meanwhile.
       if (!isOpen(gate)) shrinkHeapIfIdle(dispatcher, () => isOver() || isOpen(gate));
       await untilOpen(gate);
+      // A stop also ends that wait, and must not load the warm-up's code.
+      if (!isOpen(gate)) return;
       const { named, startingClusters } = view.topology;
       if (named > 0) {
         // It goes on while an operation waits for its T, which is often the only idle time before the first.
