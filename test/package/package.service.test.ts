@@ -21,6 +21,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, assert, beforeAll, describe, onTestFinished, test, vi } from "vitest";
 import { machineCertificates } from "../support/own-certificates.ts";
 import { startServer } from "../support/pages.ts";
+import { IS_RELEASE_CHECK } from "../support/release-check.ts";
 import { consoleOf } from "../support/snippets.ts";
 import { placed, Terminal } from "../support/terminal.ts";
 
@@ -128,7 +129,6 @@ console.log(JSON.stringify({ files: [...seen], agents: status.agents.active }));
 const TYPED_USER = `
 import { type Answer, createMesh, defineAgent, type Mesh, ready } from "mesh-30k";
 import { createTopology } from "mesh-30k/coordination";
-import { IS_RELEASE_CHECK } from "../support/release-check.ts";
 
 const behavior = defineAgent({
   init: () => ({ sum: 0 }),
