@@ -11,6 +11,7 @@ import { untilAborted } from "../../platform/until-aborted.ts";
 import { allowedKeys } from "../access/allowed-keys.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { MainParts, NamedMain } from "../main.ts";
+import { UNCONFIRMED_JOURNAL } from "../stores/unconfirmed-journal.ts";
 import { hasUser, userOf } from "../users.ts";
 import { anyValueOf, meets, parseWhere, rangesOf } from "./conditions.ts";
 import { checkedField, decodeFields, indexedKind, scalarOf } from "./fields.ts";
@@ -99,6 +100,10 @@ export async function visibleMatches(
   return inOrder(current, query);
 }
 
+function unwritten(kind: string, reason: string): MeshError {
+  return new MeshError("MESH_STORE", `the index of ${kind} cannot be written: ${reason}`);
+}
+
 /** Resolves when the store has the index fields of every worker. Rejects as `find` does. */
 export async function syncIndex(
   { main, store }: MainParts,
@@ -122,15 +127,14 @@ export async function syncIndex(
         waitMs: partial ? 0 : Math.min(WAIT_MS, leftMs()),
       } as const;
       progress = (await main.requests.ask(target, request, ANSWER_MS)) as typeof progress;
-      if (progress?.storeError !== undefined)
-        throw new MeshError(
-          "MESH_STORE",
-          `the index of ${kind} cannot be written: ${progress.storeError}`,
-        );
-      if (progress !== undefined && (progress.isComplete || partial)) return;
+      if (progress?.storeError !== undefined) {
+        // An unconfirmed journal passes, so ask again. The worker answers after its next attempt to write.
+        if (progress.storeError !== UNCONFIRMED_JOURNAL) throw unwritten(kind, progress.storeError);
+      } else if (progress !== undefined && (progress.isComplete || partial)) return;
       // Probe the store, so that an outage rejects the query now. The worker would only keep waiting for the store.
       await store.names(kind, undefined, 1);
     } while (leftMs() > 0 && signal?.aborted !== true && main.isRunning);
+    if (progress?.storeError !== undefined) throw unwritten(kind, progress.storeError);
     if (progress === undefined)
       throw new MeshError(
         "MESH_SECTOR_SILENT",

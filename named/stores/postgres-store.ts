@@ -43,6 +43,7 @@ import type {
   StoredAgent,
   Swap,
 } from "./store.ts";
+import { UNCONFIRMED_JOURNAL } from "./unconfirmed-journal.ts";
 
 /** Timeout of a statement, and the longest wait for the connections to close, ms. */
 const STATEMENT_MS = 60_000;
@@ -141,10 +142,7 @@ export class PostgresStore implements AgentStore, SharedStore {
     // The store must not get ahead of the journal's shared copy: a sector's next holder continues from that copy, and
     // would repeat calls whose effects are already stored.
     if (this.#options.isCopied?.() === false)
-      throw new MeshError(
-        "MESH_STORE",
-        "the shared store has not confirmed this node's journal yet",
-      );
+      throw new MeshError("MESH_STORE", UNCONFIRMED_JOURNAL);
     const { sectors } = this.#options;
     const columns = saveColumnsOf(agents, sectors);
     const owned = await this.#write(SQL.save, columns[0] as number[], columns);
