@@ -22,6 +22,7 @@ import { NAMED } from "./named/index.ts";
 import { NODE_BENCHES } from "./nodes/index.ts";
 import { linkTell } from "./nodes/link-tell.ts";
 import { arrival } from "./operations/arrival.ts";
+import { firstCascade, firstCascadeBusy } from "./operations/first-cascade.ts";
 import { operations } from "./operations/operations.ts";
 import { punctuality } from "./operations/punctuality.ts";
 import { release } from "./operations/release.ts";
@@ -44,6 +45,8 @@ export const BENCHES: readonly Bench[] = [
   values,
   release,
   punctuality,
+  firstCascade,
+  firstCascadeBusy,
   actAtT,
   reconnect,
   operations,
