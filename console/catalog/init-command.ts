@@ -58,6 +58,18 @@ const CHAT = {
   },
 };
 
+const DOCKER_IGNORE = `node_modules
+**/.mesh-30k
+dist
+.git
+.env*
+# Backups, exports and frozen files have the agents' states. A backup is a directory that is named after its time.
+backups
+**/????-??-??T??-??-??.???Z*
+**/*.mesh
+*.jsonl
+`;
+
 /** `init [DIRECTORY] [--react] [--chat]`. Fails with CONSOLE_INIT. */
 export const initCommand: FrontEndCommand = frontEndCommand({
   name: "init",
@@ -172,7 +184,7 @@ function writeProject(
     ]),
     ["package.json", `${JSON.stringify(manifest, null, 2)}\n`],
     [".gitignore", "node_modules/\n.mesh-30k/\ndist/\n.env*\n"],
-    [".dockerignore", "node_modules\n.mesh-30k\ndist\n.git\n.env*\n*.jsonl\n"],
+    [".dockerignore", DOCKER_IGNORE],
   ].filter(([name]) => !existsSync(join(directory, name)));
   for (const [name, content] of files)
     writeFileSync(join(directory, name), content, { flag: "wx" });

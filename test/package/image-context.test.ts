@@ -3,10 +3,18 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { COPIES_OF_STATES, isIgnored } from "../support/docker-ignore.ts";
-import { ROOT } from "../support/project.ts";
+import { projectWith, ROOT } from "../support/project.ts";
 
 test("the image of mesh-30k takes in its source, and no backup", () => {
   const text = readFileSync(join(ROOT, "deploy/Dockerfile.dockerignore"), "utf8");
   expect(COPIES_OF_STATES.filter((path) => !isIgnored(text, path))).toEqual([]);
   expect(isIgnored(text, "runtime/backups/backup-files.ts")).toBe(false);
+});
+
+test("the image of a starter takes in its source, and no backup", async () => {
+  const { directory, node } = projectWith({});
+  expect(await node(join(ROOT, "runtime/index.js"), "init")).toMatchObject({ code: 0 });
+  const text = readFileSync(join(directory, ".dockerignore"), "utf8");
+  expect(COPIES_OF_STATES.filter((path) => !isIgnored(text, path))).toEqual([]);
+  expect(isIgnored(text, "kinds.js")).toBe(false);
 });
