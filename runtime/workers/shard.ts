@@ -6,6 +6,7 @@ import { describeError, type ErrorDetails } from "../../api/actor/error-details.
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { AgentHost } from "../../api/mesh/agent-api.ts";
+import { controlDoublesOf } from "../../mailbox/lanes.ts";
 import {
   CONTROL_ARRIVAL_F64,
   CONTROL_BOOTED,
@@ -44,6 +45,8 @@ import { isOpen, untilOpen, type WarmUpGate } from "./warmup-gate.ts";
 const SETTLED_MS = 3_000;
 /** For this long before a T, the spare leaves the cores to the workers, ms. They send from the operation's start. */
 const WORKERS_FIRST_MS = 5000;
+/** The workers count as this cold during the spare's warm-up: its compiler jobs keep running after it has paused. */
+const SPARE_COLDNESS = 0.6;
 /** A thread without a turn for this long after its warm-up counts as idle, ms. */
 const IDLE_MS = 1_000;
 
@@ -115,13 +118,17 @@ async function practise(plan: MeshPlan, gate: WarmUpGate): Promise<void> {
   const isOver = (): boolean => isNeeded || !isOpen(gate);
   if (plan.topology.named) await untilCalm(plan, isOver);
   if (isOver()) return;
-  const done = async (): Promise<void> => {
+  const mainControl = controlDoublesOf(plan.memory.control, 0);
+  mainControl[CONTROL_COLDNESS_F64] = SPARE_COLDNESS;
+  try {
+    await warmUp(plan, isOver, true, yieldToWorkers(plan, systemClock, WORKERS_FIRST_MS));
     isPractised = !isOver();
     if (isPractised) await shrinkHeap();
-  };
-  // A failed warm-up is retried when the thread gets its shard, and is logged then.
-  const between = yieldToWorkers(plan, systemClock, WORKERS_FIRST_MS);
-  warmUp(plan, isOver, true, between).then(done, () => {});
+  } catch {
+    // A failed warm-up is retried when the thread gets its shard, and is logged then.
+  } finally {
+    mainControl[CONTROL_COLDNESS_F64] = 0;
+  }
 }
 
 /**

@@ -674,7 +674,9 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   /** At T: holding agents act, and the sector reports its progress to main. */
   #arrive(slot: number): void {
     const part = this.#partOf(slot);
-    const { nowMs, releases } = this.#thread;
+    const { releases } = this.#thread;
+    // The acts of the sectors before this one have taken time, which its own acts must be charged with.
+    const nowMs = this.#thread.refreshClock();
     if (this.#gates.takeWallStep(part)) {
       part.arrivalTimer = releases.schedule(nowMs + MOVE_MS, this.#onArrival, slot);
       return;
@@ -707,7 +709,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       else this.#act(part, bit);
     }
     if (part.has(OperationFlag.HEDGE)) this.#hedges.begin(part);
-    if (batched.length > 0) this.batch.add(part, batched);
+    // A sector's report takes longer than its acts, so in a large operation the other sectors act first.
+    if (batched.length > 0 || part.has(OperationFlag.LARGE)) this.batch.add(part, batched);
     else this.#afterArrival(part);
   }
 
