@@ -42,6 +42,8 @@ export async function bootNode(given: MeshOptions, boot: Boot): Promise<Mesh> {
   const settings = readOptions(given);
   const { mesh } = readNodeOptions(given.nodes as NodeOptions, true);
   const plan = settings.store as StorePlan;
+  const isRestored =
+    settings.dataDir !== undefined && pendingSnapshot(settings.dataDir) !== undefined;
   const found = await MeshDatabase.use(plan, mesh, async (database) => {
     const noTables = await migrateIfAllowed(database);
     if (noTables && readRemoteKinds(given).some(({ joinToken, mqtt }) => !joinToken && !mqtt))
@@ -51,11 +53,18 @@ export async function bootNode(given: MeshOptions, boot: Boot): Promise<Mesh> {
     const options = await withSecrets(given, settings, database);
     const [row] = await database.query(SQL.mesh);
     const meshId = row?.shared_store === "postgres" ? (row.id as string) : undefined;
-    return { options, meshId, earlier: await earlierSize(database, settings) };
+    // Beside a running node, a restored start joins it or is refused.
+    const replacesMesh =
+      isRestored && (await database.shape()) !== undefined && !(await database.runningNode());
+    return { options, meshId, replacesMesh, earlier: await earlierSize(database, settings) };
   });
   if (found === undefined) return boot(given);
-  const isRestored =
-    settings.dataDir !== undefined && pendingSnapshot(settings.dataDir) !== undefined;
+  if (found.replacesMesh)
+    process.emitWarning(
+      `this start returns the mesh named ${mesh} in store ${plan.shown} to the backup that was restored into ${settings.dataDir}. ` +
+        "Its later changes are set aside",
+      { code: "MESH_STORE_RESTORED" },
+    );
   if (settings.fresh || isRestored || given.from !== undefined) return boot(found.options);
   const start = { ...found, settings, boot };
   if (found.earlier === undefined) return bootWith(topologySize(settings.topology), start);

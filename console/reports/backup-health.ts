@@ -1,4 +1,6 @@
 /** The line `backups` of `health`. */
+import { existsSync } from "node:fs";
+import { sep } from "node:path";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import {
@@ -11,7 +13,10 @@ import {
 } from "../terminal/format.ts";
 import { type KeptCopies, keptCopies } from "./kept-copies.ts";
 
-/** Asks for attention if a scheduled backup has failed or is an hour late, or without a schedule if none is under a day old. */
+/**
+ * Asks for attention if a scheduled backup has failed, is an hour late or was lost with a data directory. Without a
+ * schedule, it does so if no backup is under a day old.
+ */
 export async function backupLine(
   mesh: Mesh,
   nowMs: number,
@@ -31,14 +36,19 @@ export async function backupLine(
   // Without any backup, measure from the start, so that a mesh under a day old gets no warning.
   const ageMs = newestMs > 0 ? nowMs - newestMs : uptimeMs;
   const isLate = schedule === undefined ? ageMs > DAY_MS : nowMs > schedule.dueMs + HOUR_MS;
+  // The nodes share the record of a backup, but not the disk that has it.
+  const isOnOwnDisk = schedule?.to.startsWith(`${mesh.dataDir}${sep}`) === true;
+  const isGone = isOnOwnDisk && last !== undefined && !existsSync(last.path);
   const found = present([
+    isGone && "the last backup is not on this disk: set backups.to to a disk that lasts",
     failure && `the scheduled backup failed: ${failure}`,
     last && `the last is ${formatDuration(Math.max(0, nowMs - last.takenMs))} old, in ${last.path}`,
     schedule && describeNext(schedule.dueMs - nowMs),
     copies && `${last ? "in the data directory, " : ""}${describeCopies(copies, nowMs)}`,
   ]);
   const fix = copies === undefined ? "backup --to DIR" : "backup";
-  return checkLine("backups", isLate || failure ? "attention" : "ok", found.join("; "), fix);
+  const grade = isLate || isGone || failure ? "attention" : "ok";
+  return checkLine("backups", grade, found.join("; "), fix);
 }
 
 function describeNext(inMs: number): string {

@@ -24,7 +24,7 @@ export function silenceOf(nodes: NodesStatus | undefined): Silence {
 /** Appends to a page a warning about nodes whose data may be missing. */
 export function renderSilence(page: string, { silent }: Silence, style: Style): string {
   if (silent === undefined) return page;
-  return `${page}\n${style.red(`${silent.join("; ")}: their data is missing`)}`;
+  return `${page}\n${style.red(`${silent.join("; ")}: this answer leaves them out`)}`;
 }
 
 /** Why this node cannot serve. */

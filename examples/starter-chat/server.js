@@ -14,7 +14,7 @@ const mesh = await createMesh({
   dataDir: MESH_DATA,
   log: "warn",
   // With a PostgreSQL database, the agents are stored there: the disk need not last, and instances may overlap.
-  ...(DATABASE_URL && { store: DATABASE_URL, nodes: {} }),
+  ...(DATABASE_URL !== undefined && { store: DATABASE_URL, nodes: {} }),
 });
 
 /** The user whose session a token is. */

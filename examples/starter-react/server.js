@@ -14,7 +14,7 @@ const mesh = await createMesh({
   dataDir: MESH_DATA,
   log: "warn",
   // With a PostgreSQL database, the agents are stored there: the disk need not last, and instances may overlap.
-  ...(DATABASE_URL && { store: DATABASE_URL, nodes: {} }),
+  ...(DATABASE_URL !== undefined && { store: DATABASE_URL, nodes: {} }),
 });
 // A call creates an agent, and a watch does not.
 for (const key of ["porch", "hall", "attic"]) await mesh.get("lamp", key).status();

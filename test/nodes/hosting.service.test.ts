@@ -1,6 +1,6 @@
 // Nodes on PostgreSQL alone, whose disks do not last.
 import { spawnSync } from "node:child_process";
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, vi } from "vitest";
@@ -9,6 +9,7 @@ import { healthOf } from "../../console/reports/health.ts";
 import { createMesh } from "../../dist/index.js";
 import manifest from "../../package.json" with { type: "json" };
 import { host } from "../proofs/hosting-proof.ts";
+import { commandLine } from "../support/embedded.ts";
 import { HostingPlatform } from "../support/hosting-platform.ts";
 import { until } from "../support/mesh.ts";
 import { startPgBouncer } from "../support/pgbouncer.ts";
@@ -45,6 +46,13 @@ async function start(nodes, options = {}) {
   return mesh;
 }
 
+/** Returns a function that lists the codes of the process's warnings from now on. */
+function recordWarnings() {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  return () => warn.mock.calls.map(([, details]) => details?.code);
+}
+
 test("the starter loses nothing in a deploy, a database restart, and a kill with new options", async () => {
   const events = ["deploy", "database restart", "kill all"];
   // Longer than the defaults, so that a busy machine adds no crash.
@@ -71,7 +79,9 @@ test("a generated secret gives way to a given one, and that only to set-secret",
   await expect(start(given)).rejects.toThrow(/stop all its nodes first/);
   // Without time to stop, the state is only in the signed copy of the journal.
   await first.stop({ deadlineMs: 0 });
+  const warnings = recordWarnings();
   const second = await start(given);
+  expect(warnings()).toContain("MESH_SECRET_REPLACED");
   await second.get("account", "a").add(2);
   await second.stop({ deadlineMs: 0 });
   for (const other of [generated, next]) await expect(start(other)).rejects.toThrow(/set-secret/);
@@ -149,6 +159,40 @@ test("a store without nodes warns at each start and in health that the agents ar
   const none = { warnings: [], lines: [] };
   expect(await complaintsOf({ mesh: "warnings" }, {})).toEqual(none);
   expect(await complaintsOf(undefined, { store: undefined })).toEqual(none);
+});
+
+test("a restored start warns only if the database has a mesh that it returns to the backup", async () => {
+  const first = await start({ mesh: "restored" });
+  await first.get("account", "a").add(1);
+  const { backup } = await first.backup({ to: newDirectory() });
+  await first.get("account", "a").add(2);
+  await first.stop();
+  const warnings = recordWarnings();
+  async function entriesAfterRestore(mesh) {
+    const dataDir = newDirectory();
+    await commandLine(dataDir, `restore ${backup.path}`);
+    return (await start({ mesh }, { dataDir })).get("account", "a").entries();
+  }
+  expect(await entriesAfterRestore("rehearsal")).toEqual([1]);
+  expect(warnings()).not.toContain("MESH_STORE_RESTORED");
+  expect(await entriesAfterRestore("restored")).toEqual([1]);
+  expect(warnings()).toContain("MESH_STORE_RESTORED");
+});
+
+test("health asks for attention if the last backup went with its node's disk", async () => {
+  const [nodes, dataDir] = [{ mesh: "backups" }, newDirectory()];
+  const backups = { cron: "0 0 29 2 *" };
+  const lineOf = async (mesh) =>
+    (await healthOf(mesh, Date.now())).lines.find(({ name }) => name === "backups");
+  const first = await start(nodes, { dataDir, backups });
+  await first.backup();
+  expect(await lineOf(first)).toMatchObject({ grade: "ok" });
+  await first.stop();
+  rmSync(dataDir, { recursive: true });
+  expect(await lineOf(await start(nodes, { backups }))).toMatchObject({
+    grade: "attention",
+    found: expect.stringContaining("set backups.to"),
+  });
 });
 
 test("a pooler that cannot listen is refused, with the fix", async () => {

@@ -10,7 +10,7 @@ export const textOf = (page, selector) =>
 /** Runs `program` with these arguments, and resolves when it has printed its URL. `stop` resolves with its exit code. */
 export async function startServer(args, cwd, PORT = 0, program = process.execPath, variables = {}) {
   // A starter would use the developer's own database.
-  const env = { ...process.env, DATABASE_URL: "", PORT, ...variables };
+  const env = { ...process.env, DATABASE_URL: undefined, PORT, ...variables };
   const child = spawn(program, args, { cwd, env });
   const ended = once(child, "close");
   const end = async (signal) => child.kill(signal) && (await ended)[0];

@@ -191,7 +191,14 @@ async function register(node: Application, database: MeshDatabase): Promise<Shar
   }
   await checkMessaging(row);
   if (row.id !== ownId) await checkJoiningNode(row, hasBucket);
-  if (row.owner !== owner) await replaceOwner(database, row.owner as string, signer);
+  if (row.owner !== owner) {
+    await replaceOwner(database, row.owner as string, signer);
+    process.emitWarning(
+      `store ${plan.shown} had a mesh named ${mesh} with another join secret, keys or trust level, which this node's have replaced. ` +
+        "Its other nodes now need the same. If this is another environment's database, stop this node",
+      { code: "MESH_SECRET_REPLACED" },
+    );
+  }
   if (ownId === undefined) files?.replace(ID_FILE, Buffer.from(row.id as string));
   if (wanted !== undefined && wanted !== row.shared_store) await move(wanted);
   return wanted ?? (row.shared_store as SharedStoreKind);

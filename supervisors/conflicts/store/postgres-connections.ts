@@ -211,7 +211,8 @@ const ERROR_TEXTS: Readonly<Record<string, string>> = {
   ENOTFOUND: "the host name could not be resolved",
   EAI_AGAIN: "the host name could not be resolved",
   "3D000": "the database does not exist",
-  "53300": "the server has too many connections (max_connections)",
+  "53300":
+    "the server has too many connections (max_connections, or the CONNECTION LIMIT of the role or database)",
   "57014": TOO_LATE,
   "55P03": TOO_LATE,
   "57P03": "the server is starting or shutting down",
