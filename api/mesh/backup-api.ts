@@ -75,8 +75,10 @@ export interface BackupSchedule {
 
 /** What a mesh knows about its backups. Times are in ms since the epoch. */
 export interface BackupStatus {
-  /** The latest backup, on any node and in any directory. */
-  readonly last?: { readonly takenMs: number; readonly path: string } | undefined;
+  /** The latest backup, on any node and in any directory. `hasDamage` is set if it has damaged agents. */
+  readonly last?:
+    | { readonly takenMs: number; readonly path: string; readonly hasDamage?: true }
+    | undefined;
   /** Only with the option `backups`: its directory, and when the next backup is due. */
   readonly schedule?: { readonly to: string; readonly dueMs: number } | undefined;
   /** Why the latest scheduled backup failed or was incomplete; absent once one has succeeded. */

@@ -60,6 +60,8 @@ export interface Frozen {
   /** Workers that have not paused yet; each pauses when its current turn yields. */
   readonly late: readonly LateWorker[];
   readonly file?: string;
+  /** Set during the short pause for a backup or a live snapshot, which ends without a thaw. */
+  readonly isForSnapshot?: true;
 }
 
 /** A worker that the freeze has not reached. */

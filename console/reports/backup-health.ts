@@ -1,5 +1,5 @@
 /** The line `backups` of `health`. */
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { sep } from "node:path";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
@@ -14,8 +14,8 @@ import {
 import { type KeptCopies, keptCopies } from "./kept-copies.ts";
 
 /**
- * Asks for attention if a scheduled backup has failed, is an hour late or was lost with a data directory. Without a
- * schedule, it does so if no backup is under a day old.
+ * Asks for attention if the last backup has damaged agents, or if a scheduled one has failed, is an hour late or is gone.
+ * Without a schedule, it does so if no backup is under a day old.
  */
 export async function backupLine(
   mesh: Mesh,
@@ -38,17 +38,28 @@ export async function backupLine(
   const isLate = schedule === undefined ? ageMs > DAY_MS : nowMs > schedule.dueMs + HOUR_MS;
   // The nodes share the record of a backup, but not the disk that has it.
   const isOnOwnDisk = schedule?.to.startsWith(`${mesh.dataDir}${sep}`) === true;
-  const isGone = isOnOwnDisk && last !== undefined && !existsSync(last.path);
+  const isExpected = isOnOwnDisk || (schedule && last?.path.startsWith(schedule.to + sep));
+  const isGone = isExpected && last !== undefined && !existsSync(last.path);
   const found = present([
-    isGone && "the last backup is not on this disk: set backups.to to a disk that lasts",
+    isGone &&
+      "the last backup is gone: set backups.to to a disk that lasts, and check that it is mounted",
+    last?.hasDamage && "the last backup has damaged agents",
     failure && `the scheduled backup failed: ${failure}`,
     last && `the last is ${formatDuration(Math.max(0, nowMs - last.takenMs))} old, in ${last.path}`,
+    last && isOnSameDisk(last.path, mesh.dataDir) && "that is the data directory's disk",
     schedule && describeNext(schedule.dueMs - nowMs),
     copies && `${last ? "in the data directory, " : ""}${describeCopies(copies, nowMs)}`,
   ]);
+  if (last?.hasDamage) return checkLine("backups", "attention", found.join("; "), "check");
   const fix = copies === undefined ? "backup --to DIR" : "backup";
   const grade = isLate || isGone || failure ? "attention" : "ok";
   return checkLine("backups", grade, found.join("; "), fix);
+}
+
+/** A disk that is not mounted leaves its directory on the system's disk. */
+function isOnSameDisk(path: string, dataDir: string | undefined): boolean {
+  if (dataDir === undefined || !existsSync(path) || !existsSync(dataDir)) return false;
+  return statSync(path).dev === statSync(dataDir).dev;
 }
 
 function describeNext(inMs: number): string {

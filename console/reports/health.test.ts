@@ -333,6 +333,13 @@ test("unresponsive nodes are critical, and lost nodes whose sectors have failed 
   assert.equal((await nodeLine({ connected: false }))[0], "critical");
 });
 
+test("the pause for a backup needs no action", async () => {
+  const made = wellMesh();
+  status({ frozen: [{ ...frozen("all"), isForSnapshot: true }] })(made);
+  const { lines } = await checkUp(made);
+  assert.deepInclude(lines[0], { name: "mesh", grade: "ok" });
+});
+
 describe("backups", () => {
   const named = (hoursAgo: number): string =>
     new Date(NOW_MS - hoursAgo * HOUR_MS).toISOString().replaceAll(":", "-");

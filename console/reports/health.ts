@@ -104,6 +104,7 @@ function modeLine(mesh: Mesh): HealthLine {
   const share =
     agents.total === 0 ? "no agent" : `${formatShare(agents.active, agents.total)} of the agents`;
   const active = `${mode}, ${share} active${degraded}`;
+  if (frozen[0]?.isForSnapshot) return checkLine("mesh", "ok", `${mode}, paused for a snapshot`);
   if (frozen.length > 0) {
     const scopes = frozen.slice(0, NAMED).map(({ scope }) => scope);
     const fix = frozen[0].scope === "all" ? "thaw" : `thaw ${frozen[0].scope}`;

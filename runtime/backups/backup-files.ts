@@ -153,7 +153,10 @@ export async function pruneBackups(latest: Backup, keep: number): Promise<void> 
       UNFINISHED.test(`${basename(path)}.part`),
   );
   // Damaged backups go first, or they could displace the last one from before the damage.
-  others.sort((a, b) => Number("damaged" in a) - Number("damaged" in b));
+  // Next go those that a wrong clock has dated after the latest, which would otherwise stay the newest.
+  const rankOf = ({ damaged, takenMs }: Backup): number =>
+    damaged !== undefined ? 2 : Number(takenMs > latest.takenMs);
+  others.sort((a, b) => rankOf(a) - rankOf(b));
   for (const { path } of others.slice(keep - 1)) {
     // Renamed first, so that a backup under its final name is always complete.
     await rename(path, `${path}.part`);
@@ -169,7 +172,8 @@ async function readManifest(path: string): Promise<Manifest> {
     if (size > MAX_MANIFEST_BYTES) throw new Error(`${size} bytes exceed the limit`);
     sealed = JSON.parse(await readFile(file, "utf8"));
   } catch (error) {
-    throw broken(path, `expected a ${MANIFEST}: ${thrownMessage(error, 500)}`);
+    const hint = "name one backup, as `backup list --to DIR` shows them";
+    throw broken(path, `expected a ${MANIFEST}: ${thrownMessage(error, 500)}; ${hint}`);
   }
   const { manifest, sha256 } = sealed;
   if (manifest === undefined || sealOf(manifest) !== sha256)

@@ -47,8 +47,8 @@ export function writeBackupRecord(dataDir: string, record: BackupRecord): void {
   replaceFile(join(dataDir, FILE), Buffer.from(JSON.stringify(record)));
 }
 
-/** A damaged record says that a backup is overdue, and so the next one replaces it. */
-function readBackupRecord(dataDir: string): BackupRecord {
+/** The record in a data directory. A damaged one says that a backup is overdue, and so the next backup replaces it. */
+export function readBackupRecord(dataDir: string): BackupRecord {
   const record = attempt(() => JSON.parse(readIfPresent(join(dataDir, FILE)) ?? "{}"));
   const isValid =
     record instanceof Object &&

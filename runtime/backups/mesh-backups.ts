@@ -155,7 +155,8 @@ export class MeshBackups {
       // The temporary copy of the stored agents would fill the disk until it is collected. A frozen mesh keeps its own.
       () => stoodMs > 0 && closeChunks(snapshot.cut.stored),
     );
-    const last = { takenMs: backup.takenMs, path: backup.path };
+    const { takenMs, path, damaged } = backup;
+    const last = { takenMs, path, ...(damaged && { hasDamage: true as const }) };
     await this.#records
       .updateBackupRecord(() => ({ last }))
       .catch((error) => this.#warnUnrecorded(error));

@@ -101,7 +101,9 @@ export class Freezer {
 
   /** What is frozen: the whole mesh first, then parts of it. */
   get frozen(): readonly Frozen[] {
-    return this.#frozen === undefined ? this.parts.list() : [this.#frozen, ...this.parts.list()];
+    if (this.#frozen === undefined) return this.parts.list();
+    const isForSnapshot = this.#liveSnapshot?.isKept === false;
+    return [{ ...this.#frozen, ...(isForSnapshot && { isForSnapshot }) }, ...this.parts.list()];
   }
 
   /** Whether the whole mesh is paused, by a freeze or for a live cut. */

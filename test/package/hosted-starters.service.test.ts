@@ -58,6 +58,9 @@ for (const [name, { write, read, stored }] of Object.entries(STARTERS))
       return { origin, readiness, stop };
     }
 
+    await expect(
+      startServer(["server.js", "--built"], directory, 0, process.execPath, { DATABASE_URL: "" }),
+    ).rejects.toThrow(/store/);
     const first = await deploy();
     expect((await write(first.origin)).status).toBe(200);
     expect(await first.stop()).toBe(0);

@@ -14,6 +14,7 @@ import {
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { meshMetrics } from "../../dist/index.js";
+import { pruneBackups, writeBackup } from "../../dist/runtime/backups/backup-files.js";
 import { commandLine } from "../support/embedded.ts";
 import { until } from "../support/mesh.ts";
 import { kindsModule, startNamed, temporaryDirectory } from "../support/named.ts";
@@ -119,6 +120,26 @@ test("keep deletes only this mesh's scheduled backups, also after a restore", as
     second,
     third,
   ]);
+});
+
+test("a backup from a clock that was ahead does not outlive the later ones", async () => {
+  const { start, command, to, dataDir } = newApp();
+  const mesh = await start({ backups: { to, cron: "0 0 29 2 *" } });
+  async function backUp(aheadMs) {
+    const { cut } = await mesh.liveCut();
+    const dated = { ...cut, takenMs: cut.takenMs + aheadMs };
+    return writeBackup(to, { cut: dated, scheduledBy: { id: "mesh", dataDir } });
+  }
+  await backUp(30 * 86_400_000);
+  const [earlier, latest] = [await backUp(0), await backUp(1000)];
+  await pruneBackups(latest, 2);
+  const manual = (await mesh.backup()).backup;
+  await mesh.stop();
+  // Without the mesh, only its record says where the backups are.
+  const { backups } = JSON.parse(await command("backup list --json"));
+  expect(backups.map(({ path }) => path).sort()).toEqual(
+    [earlier.path, latest.path, manual.path].sort(),
+  );
 });
 
 test("health and the metrics know a backup on another disk, and a schedule that fails", async () => {

@@ -106,6 +106,10 @@ test("damage stays with the agents that it hit, until they are destroyed", LONG,
   expect(progress).toMatchObject({ agents: 2, damaged: names });
   await mesh.named.compact();
   expect(await mesh.backup()).toMatchObject({ backup: { damaged: names } });
+  expect(await command(dataDir, "health")).toMatchObject({
+    code: 1,
+    todo: expect.arrayContaining(["check"]),
+  });
   const { cut } = await mesh.liveCut();
   const restored = await start(join(dataDir, "../restored"), { from: cut });
   await expect(restored.get("ledger", "ada").view()).rejects.toMatchObject(damagedError("ada"));

@@ -1,10 +1,11 @@
 /** `backup` and `restore`: save and restore a mesh snapshot with its conflict log. */
 
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import type { Backup, BackupResult } from "../../../api/mesh/backup-api.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { backupsOf } from "../../../platform/files/data-paths.ts";
 import { listBackups } from "../../../runtime/backups/backup-files.ts";
+import { readBackupRecord } from "../../../runtime/backups/backup-record.ts";
 import {
   type FrontEndCommand,
   frontEndCommand,
@@ -72,7 +73,7 @@ export const backupCommand: MeshCommand = meshCommand({
     return stop === true ? backUpAndStop(mesh, folder, tell) : backUp(mesh, folder, tell);
   },
   withoutMesh: (dataDir, { action, to }) =>
-    action === "list" ? listOf(folderOf(dataDir, to)) : undefined,
+    action === "list" ? listOf(folderOf(dataDir, to ?? scheduledFolderOf(dataDir))) : undefined,
   render: renderOutcome,
 });
 
@@ -112,6 +113,12 @@ async function backUpAndStop(mesh: Mesh, folder: string, tell: Tell): Promise<Ou
 
 async function listOf(folder: string): Promise<Outcome> {
   return { backups: await listBackups(folder) };
+}
+
+/** A stopped mesh's options are unknown, but one with a schedule has recorded where its last backup went. */
+function scheduledFolderOf(dataDir: string): string | undefined {
+  const { id, last } = readBackupRecord(dataDir);
+  return id === undefined || last === undefined ? undefined : dirname(last.path);
 }
 
 function folderOf(dataDir: string | undefined, to: string | undefined): string {

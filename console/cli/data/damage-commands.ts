@@ -54,7 +54,7 @@ export const checkCommand: MeshCommand = meshCommand({
   render(report, style) {
     const { hasStore, agents, rows, unchecked, damaged, problems } = report;
     const stored = hasStore
-      ? `, ${formatCount(agents, "stored agent")} and ${formatCount(rows, "row")}`
+      ? `, which has the latest changes, and the store (${formatCount(agents, "agent")}, ${formatCount(rows, "row")})`
       : "";
     return present([
       `Checked the journal${stored}: ${hasDamage(report) ? style.red("found damage") : style.green("no damage")}`,
