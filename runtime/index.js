@@ -4,8 +4,10 @@ import { existsSync, readFileSync } from "node:fs";
 
 const built = new URL("../dist/console/cli/main.js", import.meta.url);
 const source = new URL("../console/cli/main.ts", import.meta.url);
-const wantSource =
-  process.env.MESH_SOURCE === "1" || (!existsSync(built) && Boolean(process.features.typescript));
+// The source needs its dependencies too, which a fresh clone lacks.
+const canRunSource =
+  Boolean(process.features.typescript) && existsSync(new URL("../node_modules", import.meta.url));
+const wantSource = process.env.MESH_SOURCE === "1" || (!existsSync(built) && canRunSource);
 const entry = wantSource ? source : built;
 
 const { engines } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8"));

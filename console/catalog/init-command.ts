@@ -8,7 +8,7 @@ import { text } from "../command/values.ts";
 import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { listedDependency, ownDependency } from "./own-dependency.ts";
-import { linkInto, packInto } from "./own-package.ts";
+import { linkInto, ownRoot, packInto } from "./own-package.ts";
 
 /** The files of each project, under `examples/`, and what its package.json has besides. */
 const KINDS = ["starter/kinds.js", "starter/kinds.test.js"];
@@ -146,6 +146,8 @@ function packagesToAdd(
 
 /** Throws if the directory has files that conflict with the project. */
 function assertRoomFor(directory: string, sources: string[]): void {
+  if (directory === ownRoot())
+    throw new Error("it is mesh-30k's own directory; name a new one, as in: init ../lamps");
   const exists = (name: string): boolean => existsSync(join(directory, name));
   const taken = sources.map((path) => basename(path)).filter(exists);
   if (taken.length > 0)

@@ -45,7 +45,8 @@ export function linkInto(directory: string): void {
   if (!IS_WINDOWS && !isTaken(command)) symlinkSync("../mesh-30k/runtime/index.js", command);
 }
 
-function ownRoot(): string {
+/** The directory of the package that is running. */
+export function ownRoot(): string {
   return resolve(fileURLToPath(packageUrl("")));
 }
 

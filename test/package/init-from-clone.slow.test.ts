@@ -1,5 +1,5 @@
-import { execFile } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { execFile, spawnSync } from "node:child_process";
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -50,4 +50,23 @@ test("without npm, init names the fix and writes no file", async () => {
     stderr: expect.stringContaining("check that npm is on the PATH"),
   });
   expect(existsSync(project) ? readdirSync(project) : []).toEqual([]);
+});
+
+test("init does not write into the clone itself", () => {
+  const { status, stderr } = spawnSync(process.execPath, ["runtime", "init"], {
+    cwd: ROOT,
+    encoding: "utf8",
+  });
+  expect([status === 0, stderr]).toEqual([false, expect.stringContaining("init ../lamps")]);
+});
+
+test("a clone without its install says to run npm ci", () => {
+  const clone = mkdtempSync(join(tmpdir(), "mesh-clone-"));
+  for (const file of ["package.json", "runtime/index.js", "console/cli/main.ts"])
+    cpSync(join(ROOT, file), join(clone, file));
+  const { status, stderr } = spawnSync(process.execPath, ["runtime", "start"], {
+    cwd: clone,
+    encoding: "utf8",
+  });
+  expect([status, stderr]).toEqual([69, expect.stringContaining("npm ci")]);
 });
