@@ -10,6 +10,9 @@ const INTEGRATION = [
   "testing/simulator/simulation.test.ts",
 ];
 
+/** Several nodes under a steady load, which they cannot keep up with on less than two cores. */
+const DEPLOYS = ["test/nodes/{nodes-deploys,hosting}.service.test.ts"];
+
 const EACH: TestProjectInlineConfiguration["test"] = {
   // Processes, not threads: a test that starts worker threads then owns its process.
   pool: "forks",
@@ -77,7 +80,25 @@ const config: ViteUserConfig = {
           sequence: { groupOrder: 1 },
         },
       },
-      { test: { ...EACH, name: "services", include: ["test/*/*.service.test.ts"] } },
+      {
+        test: {
+          ...EACH,
+          name: "services",
+          include: ["test/*/*.service.test.ts"],
+          exclude: DEPLOYS,
+          maxWorkers: 2,
+          sequence: { groupOrder: 2 },
+        },
+      },
+      {
+        test: {
+          ...EACH,
+          name: "deploys",
+          include: DEPLOYS,
+          maxWorkers: 1,
+          sequence: { groupOrder: 3 },
+        },
+      },
     ],
   },
 };
