@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { get } from "node:https";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
@@ -32,6 +32,17 @@ const variables = {
   ...Object.fromEntries(container.env.map(({ name, value }) => [name, value ?? ""])),
 };
 
+/** Node may be where only root can reach it. Copies it with the libraries of its own installation, and returns its path. */
+function copyNode(to) {
+  for (const name of ["bin", "lib"]) mkdirSync(join(to, name), { mode: 0o755 });
+  const own = dirname(process.execPath);
+  const { stdout } = spawnSync("ldd", [process.execPath], { encoding: "utf8" });
+  for (const [, library] of (stdout ?? "").matchAll(/=> (\/\S+)/g))
+    if (library.startsWith(`${own}/`)) copyFileSync(library, join(to, "lib", basename(library)));
+  copyFileSync(process.execPath, join(to, "bin/node"));
+  return join(to, "bin/node");
+}
+
 test("no variable of the image or the pod overrides a key of the config file", () => {
   const keys = Object.keys(parse(file.replaceAll(/^# (?=[a-z-]+: )/gm, "")));
   expect(keys).toContain("join-key");
@@ -51,9 +62,7 @@ test("the pod starts on an empty volume of root with secrets of root, and again 
   const { runAsUser: uid, runAsGroup: gid, fsGroup } = pod.securityContext;
   const root = temporaryDirectory();
   chmodSync(root, 0o711);
-  // Node itself may be where only root can reach it.
-  const node = join(root, "node");
-  copyFileSync(process.execPath, node);
+  const node = copyNode(root);
   const cli = pathOf("runtime/index.js");
   const canRead = spawnSync("test", ["-r", cli], { uid, gid }).status === 0;
   skip(!canRead, `needs a checkout that user ${uid} can read`);

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { afterAll, assert, beforeAll, describe } from "vitest";
 import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type {
@@ -329,6 +330,12 @@ describe("two nodes", () => {
   });
 
   test("keep running without the server, and catch up when it returns empty", async () => {
+    // Without the server, a node reaches only the sectors that it runs now.
+    await until("the sectors are shared", async () =>
+      isDeepStrictEqual(await sectorsOf(a), { a: 2, b: 2 }),
+    );
+    [inA, inB] = [await agentOf("a"), await agentOf("b")];
+    await count(a, inA);
     const before = await count(b, inB);
     await server.kill(true);
     await until(
