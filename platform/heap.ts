@@ -48,23 +48,12 @@ export function activeAgentBytes(
   return Math.min(allBytes / workers, getHeapStatistics().heap_size_limit);
 }
 
-/**
- * A runaway agent can fill a heap of this size before the watchdog notices, MiB. Node then allows 16 MiB more to end the
- * worker. On Node 24 one collection of a large young generation exceeds that, and V8 aborts the whole process.
- */
-const SMALL_HEAP_MIB = 1024;
-
-/**
- * The limit of each worker's young generation, MiB: 96 or 24, halved until all of them suit the machine, to 12 at least.
- * It is 12 if the heap's limit is small.
- */
+/** The limit of each worker's young generation, MiB: 96 or 24, halved until all of them suit the machine, to 12 at least. */
 export function youngGenerationMib(
   workers: number,
   memoryBytes: number,
   hasFixedAgents = true,
-  heapLimitBytes: number = getHeapStatistics().heap_size_limit,
 ): number {
-  if (heapLimitBytes < SMALL_HEAP_MIB * MIB) return MIN_YOUNG_MIB;
   const share = (memoryBytes / MIB - RESERVED_MIB) / 4 / workers;
   let young = hasFixedAgents ? MAX_YOUNG_MIB : NAMED_YOUNG_MIB;
   while (young > share && young > MIN_YOUNG_MIB) young /= 2;
