@@ -1,4 +1,5 @@
 import type { TellOptions } from "../api/actor/context.ts";
+import type { Conflict, ConflictDetail } from "../api/actor/result.ts";
 
 /** The options of a durable call that may take the fast path, which knows them by identity. */
 export const DURABLE_CALL: TellOptions = { durable: true };
@@ -21,6 +22,16 @@ export class Postponed {
 
   constructor(first: unknown) {
     this.first = first;
+  }
+}
+
+/** What a turn returns to answer CONFLICT if it has already counted and logged that conflict. */
+export class ReportedConflict implements Conflict {
+  readonly state = -1;
+  readonly conflict: ConflictDetail;
+
+  constructor(conflict: ConflictDetail) {
+    this.conflict = conflict;
   }
 }
 

@@ -42,6 +42,7 @@ export class SlotEnvelope implements Envelope {
   readonly messageId: string;
   readonly lamport: number;
   declare readonly operation?: OperationEnvelope;
+  declare readonly isTask?: true;
   readonly #thread: ThreadContext;
   readonly #capabilityGuard: CapabilityGuard;
   readonly #slot: number;
@@ -72,6 +73,8 @@ export class SlotEnvelope implements Envelope {
     this.messageId = operation?.id ?? messageIdOf(topology, source, this.sequence);
     this.lamport = thread.lamport;
     if (operation !== undefined) this.operation = operation;
+    if (frameKind(type) === FrameKind.ASK && (frameFlags(type) & FrameFlag.TASK) !== 0)
+      this.isTask = true;
     this.#thread = thread;
     this.#capabilityGuard = capabilityGuard;
     this.#slot = slot;

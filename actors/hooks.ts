@@ -202,6 +202,13 @@ export interface OperationTurns {
 export interface ConflictSink {
   /** Reports that the agent's turn for the message in `slot` ended in this conflict. */
   note(agent: number, slot: number, detail: ConflictDetail): void;
+  /** The same for the named agent, device or service `name`. `message` is the call without its header. */
+  noteCall(
+    agent: number,
+    slot: number,
+    detail: ConflictDetail,
+    call: { readonly name: string; readonly message: unknown },
+  ): void;
   /** Reports a message that was refused before it was sent; `agent` is its target. */
   unsent(
     agent: number,

@@ -1,5 +1,6 @@
 /** What both entry points of `mesh-30k/client` export unchanged. */
 export { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
+export { type ConflictDetail, conflict } from "../api/actor/result.ts";
 export type { DeviceKind } from "../api/named/devices.ts";
 export type { SubscribeOptions, Subscription } from "../api/named/events.ts";
 export type { Kind } from "../api/named/kind.ts";

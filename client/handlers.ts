@@ -1,5 +1,7 @@
 /** Chooses the user's functions for a message. */
+
 import { MeshError } from "../api/actor/errors.ts";
+import { isConflict } from "../api/actor/result.ts";
 import type { MessageFrame } from "../api/protocol/frames.ts";
 import type { AgentOptions, DeviceContext } from "./api.ts";
 
@@ -31,6 +33,7 @@ export function stepsOf(agent: AgentOptions, frame: MessageFrame): Steps {
     return {
       async prepare(ctx) {
         const prepared = await prepare(ctx);
+        if (isConflict(prepared)) return prepared;
         ctx.signal.throwIfAborted();
         return action.act(ctx, prepared as never);
       },

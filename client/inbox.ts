@@ -1,5 +1,7 @@
 /** Handles one agent's messages, each once by its id, and measures the profile that its heartbeats carry. */
+
 import { MeshError } from "../api/actor/errors.ts";
+import { asDetail, type Conflict, isConflict } from "../api/actor/result.ts";
 import type { ActedFrame, DeviceFrame, MessageFrame } from "../api/protocol/frames.ts";
 import type { HeartbeatRecord } from "../api/protocol/heartbeat.ts";
 import { reviveValues } from "../api/protocol/typed-json.ts";
@@ -163,6 +165,7 @@ export class DeviceInbox {
       const prepared = steps.prepare && (await this.#prepare(() => run(steps.prepare)));
       const processingMs = clock.nowMs() - fromMs;
       if (this.#durationsMs.push(processingMs) > SAMPLES) this.#durationsMs.shift();
+      if (isConflict(prepared)) return this.#answerConflict(open, prepared);
       const value = steps.isLocal ? undefined : prepared;
       // Without T or a preparation, the report of the act says it all.
       if (steps.prepare || (frame.at !== undefined && !frame.skipReady))
@@ -172,6 +175,7 @@ export class DeviceInbox {
       const beganMs = clock.nowMs();
       const result = await run(steps.act, prepared);
       throwIfCancelled(open);
+      if (isConflict(result)) return this.#answerConflict(open, result);
       this.#report(open, { type: "acted", agent, id, at: beganMs, value: result });
     } catch (error) {
       this.#fail(open, error);
@@ -201,6 +205,14 @@ export class DeviceInbox {
       open.frame.at === undefined ? undefined : this.#outlet.after(REPORT_DELAY_MS, send);
     if (cancel === undefined) send();
     else open.report = send;
+  }
+
+  #answerConflict(open: OpenMessage, result: Conflict): void {
+    const { agent, id } = open.frame;
+    const conflict = asDetail(result.conflict);
+    const error = { code: "MESH_CONFLICT", message: conflict.type };
+    this.#answer(open, this.#outlet.encode({ type: "failed", agent, id, error, conflict }));
+    this.#finish(open);
   }
 
   #fail(open: OpenMessage, error: unknown): void {

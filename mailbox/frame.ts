@@ -82,6 +82,8 @@ export const FrameFlag = {
   FAILED: 16,
   /** The target could not take the message: the payload of this ANSWER is the reason. */
   REFUSED: 32,
+  /** An ASK that is a delegated task, which its agent may hand back. It shares the bit of REFUSED, which no ASK has. */
+  TASK: 32,
   /** Delivered before, to a thread that died. */
   REDELIVERED: 64,
   /** An ASK that is a liveness probe. The runtime answers it in the agent's turn without calling the handler. */

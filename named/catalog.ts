@@ -1,6 +1,8 @@
 import { isKindName, MAX_KIND_BYTES } from "../actors/thread/names.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { RefusalError } from "../api/actor/refusal.ts";
+import { isConflict } from "../api/actor/result.ts";
+import { ConflictError } from "../api/named/conflict-error.ts";
 import { isGenerator, isKind, type Kind } from "../api/named/kind.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
@@ -204,6 +206,7 @@ function phasesOf(label: string, prepare: ActionFunction, act: ActionFunction): 
     act,
     async prepare(ctx, ...args) {
       const prepared = await prepare(ctx, ...args);
+      if (isConflict(prepared)) throw new ConflictError(prepared.conflict);
       if (Reflect.get(ctx, "isUnchanged")) return prepared;
       const text = `${label}: prepare may be repeated or never followed by act, so it must not change the state or schedule, or send one-way calls; return the data, and do that in act`;
       throw new MeshError("MESH_READ_ONLY", text);

@@ -1,4 +1,4 @@
-import type { LetterOwners } from "../actors/inspection/dead-letters.ts";
+import { isOwner, type LetterOwners } from "../actors/inspection/dead-letters.ts";
 import { coordinatorOfName } from "../actors/thread/addresses.ts";
 import { NameTable } from "../actors/thread/name-table.ts";
 import { MeshError, MeshStoppedError } from "../api/actor/errors.ts";
@@ -318,9 +318,13 @@ export class NamedClient implements NamedAgents {
     this.#onFeature = handler;
   }
 
-  /** Durably deletes this node's dead letters of calls to these agents, and resolves to their number. */
+  /**
+   * Durably deletes this node's dead letters of calls to these agents, and their quarantined data. Resolves to the
+   * number of letters.
+   */
   async deleteLetters(owners: LetterOwners): Promise<number> {
     const { main, store } = this.#parts;
+    await main.conflicts.quarantine.erase((agent) => isOwner(owners, agent));
     const calls = main.deadLetterStore.deleteOf(owners);
     if (calls.length === 0) return 0;
     // The journal gets the deletions when main's cycle commits.

@@ -29,6 +29,9 @@ export interface NamedMain {
   };
   readonly listeners: Pick<MeshListeners, "on">;
   readonly deadLetterStore: Pick<DeadLetterStore, "deleteOf">;
+  readonly conflicts: {
+    readonly quarantine: { erase(isErased: (agent: string) => boolean): Promise<void> };
+  };
   readonly isRunning: boolean;
   readonly orchestrator: Pick<Orchestrator, "forecast">;
   readonly requests: Pick<ControlSender, "ask">;

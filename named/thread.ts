@@ -1,7 +1,7 @@
 import type { ActorLifecycle } from "../actors/actor-lifecycle.ts";
 import type { CellTable } from "../actors/cell-table.ts";
 import type { Checkpoints } from "../actors/checkpoints.ts";
-import type { Cycle, Hooks, SupervisorHooks } from "../actors/hooks.ts";
+import type { ConflictSink, Cycle, Hooks, SupervisorHooks } from "../actors/hooks.ts";
 import type { DeadLetterRouter } from "../actors/messaging/dead-letter-router.ts";
 import type { Inbox } from "../actors/messaging/inbox.ts";
 import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
@@ -25,7 +25,7 @@ import type { ScheduleClock } from "./schedules/schedule-table.ts";
 /** The parts of a worker thread that named agents run on. */
 export interface ThreadParts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "bind" | "cycle" | "supervisor">;
+  readonly hooks: Pick<Hooks, "bind" | "conflicts" | "cycle" | "supervisor">;
   readonly cells: CellTable;
   readonly inbox: Inbox;
   readonly spans: Spans;
@@ -51,6 +51,7 @@ export interface NamedThread
   readonly context: ThreadContext;
   readonly cycle: Cycle;
   readonly supervisor: SupervisorHooks;
+  readonly conflicts: ConflictSink;
   /** See {@link wheelScheduler}. */
   readonly later: Scheduler;
 }
@@ -73,6 +74,7 @@ export function namedThread(parts: ThreadParts): NamedThread {
     later,
     cycle: hooks.cycle,
     supervisor: hooks.supervisor,
+    conflicts: hooks.conflicts,
   };
 }
 

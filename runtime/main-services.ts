@@ -7,6 +7,7 @@ import { MeshRoutes } from "../actors/operations/orchestrator/mesh-routes.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
 import { ScatterGather } from "../actors/operations/orchestrator/scatter-gather.ts";
 import { resolve } from "../actors/resolve.ts";
+import { coordinatorOfName, isName } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { MainSink } from "../actors/thread/main-sink.ts";
 import { viewMemory } from "../actors/thread/memory.ts";
@@ -315,7 +316,10 @@ export class MainServices {
         outbox.signal(view.topology.orchestrator, target, signal);
         thread.nudge();
       },
-      tell: (to, message, priority) => this.tell(to, message, { priority, durable: !!dataDir }),
+      tell: (to, message, priority) => {
+        const target = isName(view, to) ? coordinatorOfName(view.topology, to) : to;
+        return this.tell(target, message, { priority, durable: !!dataDir });
+      },
       resend: (operation, agent, promised) => {
         thread.refreshClock();
         return this.operations.resends.resend(operation, agent, promised);

@@ -6,15 +6,19 @@ import { removeArgumentsOf } from "../named/transfer/call-arguments.ts";
 import type { TransferPorts } from "../named/transfer/ports.ts";
 import { PAGE_AGENTS } from "../named/transfer/selection.ts";
 import { agentTransfer } from "../named/transfer/transfer.ts";
+import { systemClock } from "../platform/clock.ts";
 import type { StoppedJournal } from "../storage/journal/stopped-journal.ts";
+import { quarantineEraser } from "../supervisors/conflicts/quarantine-eraser.ts";
+import { openLog } from "../supervisors/conflicts/store/log-client.ts";
 
 /**
  * Like `AgentTransfer.destroy`, and also deletes the agents' waiting calls. The next start would otherwise create the
- * agents again, and repeat the steps of their open runs, whose histories are gone.
+ * agents again, and repeat the steps of their open runs, whose histories are gone. Their quarantined data is erased.
  */
 export async function destroyStopped(
   ports: TransferPorts,
   journal: Pick<StoppedJournal, "calls" | "deleteCalls">,
+  dataDir: string,
   selection: string,
   options: DestroyOptions | undefined,
 ): Promise<number> {
@@ -22,6 +26,12 @@ export async function destroyStopped(
   const callsOf = (name: string) => calls.get(name) ?? [];
   // These are left for the end, because each write reads the whole journal.
   const withCalls = new Set<string>();
+  const log = await openLog({ dataDir }, { onOpen() {}, onLink() {} });
+  const erase = quarantineEraser(
+    log,
+    (note) => log.append([note]),
+    () => systemClock.nowMs(),
+  );
 
   async function destroy(name: string): Promise<boolean> {
     if (!calls.has(name)) return ports.destroy(name);
@@ -30,6 +40,7 @@ export async function destroyStopped(
   }
 
   async function deleteLetters(owners: LetterOwners): Promise<number> {
+    await erase((agent) => isOwner(owners, agent));
     const candidates = "names" in owners ? owners.names : [...calls.keys()];
     const names = candidates.filter((name) => calls.has(name) && isOwner(owners, name));
     for (const name of names) withCalls.add(name);
@@ -49,5 +60,6 @@ export async function destroyStopped(
     if (deleted.length > 0) journal.deleteCalls(deleted);
     for (let at = 0; at < names.length; at += PAGE_AGENTS)
       await Promise.all(names.slice(at, at + PAGE_AGENTS).map((name) => ports.destroy(name)));
+    await log.close();
   }
 }

@@ -65,7 +65,7 @@ export async function withStoppedDirectory<T>(
         },
         destroy(selection, options) {
           isChanged ||= !options?.dryRun;
-          return destroyStopped(ports, journal, selection, options);
+          return destroyStopped(ports, journal, dataDir, selection, options);
         },
         find: ports.find,
         deadLetters: () => journal.read().deadLetters,

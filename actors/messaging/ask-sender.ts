@@ -28,6 +28,11 @@ function keepSettlers(resolve: typeof resolveLast, reject: typeof rejectLast): v
   rejectLast = reject;
 }
 
+/** The options of an ask, and whether it is a delegated task. */
+export interface TaskAskOptions extends AskOptions {
+  readonly isTask?: boolean;
+}
+
 /** The collaborators of {@link AskSender}. */
 export interface AskSenderParts {
   readonly thread: ThreadContext;
@@ -61,7 +66,7 @@ export class AskSender {
     asker: number,
     target: number,
     message: unknown,
-    options: AskOptions | undefined,
+    options: TaskAskOptions | undefined,
     cell: AgentCell | undefined,
     tag: number | undefined,
     onOpen?: (ask: number) => void,
@@ -108,7 +113,9 @@ export class AskSender {
       id = this.#asks.open(waiting, edge, nowMs, deadlineMs, resolve, reject, target);
       onOpen?.(id);
       const outbox = this.#outbox;
-      const sequence = outbox.ask(asker, target, sent, priority, id, expiresMs, cell, edge, tag);
+      const sequence = options?.isTask
+        ? outbox.askTask(asker, target, sent, priority, id, expiresMs, cell, edge, tag)
+        : outbox.ask(asker, target, sent, priority, id, expiresMs, cell, edge, tag);
       if (signal !== undefined) this.#abortWith(signal, id, asker, target, sequence, nowMs);
       if (cycle !== undefined) this.#refuseCycle(id, { asker, target, edge }, sequence, nowMs);
       if (expiresMs !== deadlineMs) this.#expireAt(expiresMs, id, target, sequence);

@@ -184,6 +184,7 @@ export class Outbox {
     const cause = cell === undefined ? 0 : cell.slot;
     if (
       priority === DEFAULT_PRIORITY &&
+      this.#prepared.flags === 0 &&
       this.#fast.send(FrameKind.ASK, source, target, message, cause, tag, id, deadlineMs, edge + 1)
     ) {
       this.#countSent();
@@ -212,6 +213,16 @@ export class Outbox {
   expedite(target: number, call: unknown, priority: number = DEFAULT_PRIORITY): void {
     const nameHash = nameHashOf(this.#thread.view.topology, target, call);
     this.#backlog.expedite(queueOf(target, priority, nameHash));
+  }
+
+  /** Like {@link ask}, for a delegated task. */
+  askTask(...args: Parameters<Outbox["ask"]>): number {
+    this.#prepared.flags = FrameFlag.TASK;
+    try {
+      return this.ask(...args);
+    } finally {
+      this.#prepared.flags = 0;
+    }
   }
 
   /** Sends a liveness probe through an agent's mailbox; the answer settles this thread's ask `id`. */

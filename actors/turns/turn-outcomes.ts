@@ -12,7 +12,7 @@ import type { BehaviorSwap } from "../behavior-swap.ts";
 import { type AgentCell, forgetTurn } from "../cell.ts";
 import type { Checkpoints } from "../checkpoints.ts";
 import { SnapshotError } from "../checkpoints.ts";
-import { Commit, DURABLE_CALL, type PendingSend, Postponed } from "../commit.ts";
+import { Commit, DURABLE_CALL, type PendingSend, Postponed, ReportedConflict } from "../commit.ts";
 import type { Hooks } from "../hooks.ts";
 import type { DeadLetterRouter } from "../messaging/dead-letter-router.ts";
 import { failureText, MAX_REASON } from "../messaging/failure-text.ts";
@@ -194,7 +194,11 @@ export class TurnOutcomes {
     }
     const { registry } = view;
     observeOutcome(registry, cell.self, true);
-    if (result.state === -1 && !operations.isHedge(slot, cell.self)) {
+    if (
+      result.state === -1 &&
+      !(returned instanceof ReportedConflict) &&
+      !operations.isHedge(slot, cell.self)
+    ) {
       counters.counts[Count.CONFLICTS]++;
       this.#hooks.conflicts.note(cell.self, slot, result.conflict);
     }

@@ -138,6 +138,8 @@ export interface Envelope {
   readonly granted: readonly string[];
   /** The operation that the message belongs to; absent for other messages. */
   readonly operation?: OperationEnvelope;
+  /** Present if the message is a task of `delegate`. */
+  readonly isTask?: true;
 }
 
 /** Metadata that an agent receives with the payload of a multi-agent operation. */

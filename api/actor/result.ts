@@ -31,6 +31,9 @@ export interface Transit {
 /** Maximum length of a conflict type that is converted from a non-string value. */
 const MAX_TYPE = 200;
 
+/** Identifies a conflict even when an agent module has imported another copy of this package. */
+const BRAND = Symbol.for("mesh-30k.conflict");
+
 const READY_WITHOUT_VALUE: Ready<undefined> = Object.freeze({ state: 1, value: undefined });
 
 /** READY: the message was handled. The optional value is the answer to an `ask`. */
@@ -40,9 +43,17 @@ export function ready<Value>(value?: Value): Ready<Value | undefined> {
   return value === undefined ? READY_WITHOUT_VALUE : { state: 1, value };
 }
 
-/** CONFLICT: the message was understood, but contradicts what this agent knows. */
+/**
+ * CONFLICT: the message was understood, but contradicts what this agent knows. An action that returns it is rolled back,
+ * and its call rejects with MESH_CONFLICT, whose `data` is the detail.
+ */
 export function conflict(detail: ConflictDetail): Conflict {
-  return { state: -1, conflict: detail };
+  return Object.defineProperty({ state: -1 as const, conflict: detail }, BRAND, { value: true });
+}
+
+/** Whether an action's result was made by {@link conflict}. An object that only has the same fields was not. */
+export function isConflict(value: unknown): value is Conflict {
+  return typeof value === "object" && value !== null && BRAND in value;
 }
 
 /** Converts a handler's return value to a result: undefined is READY without a value. TypeError if it is invalid. */
@@ -57,7 +68,7 @@ export function asResult(returned: unknown): Result {
 }
 
 /** Ensures that the detail has a string `type`: plain JavaScript behaviors can return anything. */
-function asDetail(detail: ConflictDetail): ConflictDetail {
+export function asDetail(detail: ConflictDetail): ConflictDetail {
   if (typeof detail !== "object" || detail === null) return { type: typeNamed(detail) };
   return typeof detail.type === "string" ? detail : { ...detail, type: typeNamed(detail.type) };
 }

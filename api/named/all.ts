@@ -95,6 +95,8 @@ export interface AllResult<Value> {
   /** Agents that ran and committed the action ÷ selected, 0 to 1; 1 if the kind has no agents. */
   readonly coverage: number;
   readonly quorum: QuorumDecision;
+  /** What the quorum says to do; the same as `quorum.decision`. */
+  readonly decision: QuorumDecision["decision"];
   /** The results of the agents that are ready, by key. */
   readonly values: ReadonlyMap<string, Value>;
   /** Every selected agent, by key. */
@@ -102,6 +104,8 @@ export interface AllResult<Value> {
   readonly selected: number;
   readonly ready: number;
   readonly failed: number;
+  /** Those of `failed` that answered CONFLICT. Their error has the code MESH_CONFLICT, and the detail as its `data`. */
+  readonly conflict: number;
   readonly transit: number;
   readonly skipped: number;
   readonly skippedBy: Readonly<Partial<Record<AllSkipReason, number>>>;

@@ -1,5 +1,7 @@
 /** Joined agents: named agents whose behavior runs on a device. All times here are of the mesh clock. */
+
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
+import type { ConflictDetail } from "../actor/result.ts";
 import type { CallTicket } from "./client-port.ts";
 import type { Kind } from "./kind.ts";
 import type { MqttOptions } from "./mqtt.ts";
@@ -99,6 +101,12 @@ export interface DeviceError {
   readonly code?: string | undefined;
   /** Where it was thrown, as lines of a JavaScript stack. */
   readonly stack?: string | undefined;
+  /** Set if the answer is CONFLICT. The caller then gets MESH_CONFLICT instead of this error. */
+  readonly conflict?: ConflictDetail | undefined;
+  /** The message was refused before any work began, so a task returns to the queue. */
+  readonly notBegun?: boolean | undefined;
+  /** With `notBegun`: for how long the agent asks to be sent no task, ms. */
+  readonly retryAfterMs?: number | undefined;
 }
 
 /** The estimate of a device's clock. */

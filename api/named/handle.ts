@@ -1,4 +1,5 @@
 import type { Priority } from "../actor/context.ts";
+import type { Conflict } from "../actor/result.ts";
 import type { Forecast } from "../operation/prediction.ts";
 import type { AllForecastOptions, AllOptions, AllResult } from "./all.ts";
 import type { Kind } from "./kind.ts";
@@ -76,8 +77,10 @@ export type ArgumentsOf<Action> = Action extends (ctx: never, ...args: infer Arg
       ? Args
       : never;
 
-/** The value that a call of an action resolves to. */
-export type ResultOf<Action> = Action extends (...args: never[]) => infer Result
+/** The value that a call of an action resolves to. A conflict is none, because the call rejects. */
+export type ResultOf<Action> = Exclude<ReturnOf<Action>, Conflict>;
+
+type ReturnOf<Action> = Action extends (...args: never[]) => infer Result
   ? Awaited<Result>
   : Action extends { run(...args: never[]): infer Result }
     ? Awaited<Result>

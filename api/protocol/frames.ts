@@ -2,6 +2,7 @@
  * The JSON frames of the join protocol (docs/join-protocol.md). The client bundles this folder, so it imports nothing
  * of the runtime or of Node. Times are ms of the device's monotonic clock.
  */
+import type { ConflictDetail } from "../../coordination/conflicts/conflict.ts";
 
 /** The version that `hello` and `welcome` carry. */
 export const PROTOCOL_VERSION = 1;
@@ -143,6 +144,8 @@ export interface FailedFrame {
   readonly agent: number;
   readonly id: string;
   readonly error: WireError;
+  /** Makes the answer CONFLICT. A mesh that does not know this field reports `error`. */
+  readonly conflict?: ConflictDetail | undefined;
 }
 
 /** Calls an action of a named agent. */

@@ -62,6 +62,10 @@ const ERROR: Rule = {
     typeof value.message === "string" &&
     [value.name, value.code].every(optional(ID).test),
 };
+const CONFLICT: Rule = {
+  expected: `an object whose type is a string of at most ${MAX_ID_LENGTH} characters`,
+  test: (value) => isRecord(value) && ID.test(value.type),
+};
 const TICKET: Rule = {
   expected: "{ session, number, settled }, a string and two whole numbers",
   test: (value) =>
@@ -88,7 +92,7 @@ const FIELDS: Record<DeviceFrame["type"], Record<string, Rule>> = {
   leave: { agent: AGENT },
   ready: { agent: AGENT, id: ID, processingMs: optional(number("ms from 0 up", 0)) },
   acted: { agent: AGENT, id: ID, at: number("a time in ms", -Number.MAX_SAFE_INTEGER) },
-  failed: { agent: AGENT, id: ID, error: ERROR },
+  failed: { agent: AGENT, id: ID, error: ERROR, conflict: optional(CONFLICT) },
   call: {
     agent: AGENT,
     id: ID,

@@ -10,6 +10,7 @@ import type {
   Resolution,
   ResolutionStep,
 } from "../../coordination/conflicts/conflict-entry.ts";
+import type { ConflictDetail } from "../actor/result.ts";
 import type {
   Conflict,
   ConflictFilter,
@@ -125,6 +126,8 @@ export interface QuarantinedItem {
 
 /** A quarantined item with its data. */
 export interface QuarantinedData extends QuarantinedItem {
+  /** Only for a named agent, a device or a service, whose conflict's values are not in the log. */
+  readonly detail?: ConflictDetail;
   readonly value: unknown;
   /** The agent that reported the conflict; `messageId` is the message that it was handling. */
   readonly agent: string;

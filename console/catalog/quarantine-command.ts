@@ -102,7 +102,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       SIZE: { right: ({ bytes }) => formatBytes(bytes) },
     });
   if ("data" in outcome) {
-    const { conflictId, atMs, bytes, agent, messageId, value } = outcome.data;
+    const { conflictId, atMs, bytes, agent, messageId, value, detail } = outcome.data;
     const pairs: Fact[] = [
       ["conflict", conflictId],
       ["since", formatMoment(atMs)],
@@ -111,6 +111,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       ["message", escapeControls(messageId)],
       ["value", whole(value)],
     ];
+    if (detail !== undefined) pairs.push(["detail", whole(detail)]);
     return facts(pairs, style);
   }
   if ("discarded" in outcome) {

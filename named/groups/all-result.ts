@@ -10,9 +10,11 @@ import type { Skip } from "../../actors/operations/orchestrator/skips.ts";
 import { ProgressMap } from "../../actors/operations/sector/sector-progress.ts";
 import { describeError } from "../../api/actor/error-details.ts";
 import { dataOf, isRefusal } from "../../api/actor/refusal.ts";
+import type { ConflictDetail } from "../../api/actor/result.ts";
 import type { GatherResult, SkipReason } from "../../api/mesh/operation-api.ts";
 import type { AllOutcome, AllResult, AllSkipReason } from "../../api/named/all.ts";
 import { type ErrorReply, errorIn, type LargeReply } from "../../api/named/call.ts";
+import { CONFLICT_CODE, ConflictError } from "../../api/named/conflict-error.ts";
 import {
   decideQuorum,
   type QuorumDecision,
@@ -49,6 +51,15 @@ export function failedOutcome(cause: unknown): AllOutcome<never> {
   return { status: "failed", error: Object.defineProperty(error, "cause", { value: cause }) };
 }
 
+/** The outcome of an agent in CONFLICT. `detail` is undefined beyond the number of details that an operation keeps. */
+function conflictOutcome(detail: ConflictDetail | undefined): AllOutcome<never> {
+  if (detail !== undefined) return failedOutcome(new ConflictError(detail));
+  return {
+    status: "failed",
+    error: { code: CONFLICT_CODE, message: "the agent answered CONFLICT" },
+  };
+}
+
 /**
  * The outcomes of the agents that an operation was sent to. The outcome of a ready agent is built only when it is read.
  */
@@ -64,12 +75,18 @@ export class RowOutcomes {
     this.#roster = roster;
     this.#gather = gather;
     this.#values = gather.values as AgentValues;
-    const isAllReady = this.#values.size === roster.size && gather.counts.failed === 0;
+    const isAllReady =
+      this.#values.size === roster.size && gather.counts.failed + gather.counts.conflict === 0;
     if (isAllReady && skips.length === 0) return;
     const reasons = new Map(skips.map(({ agent, reason }) => [agent, reason]));
+    const conflicts = new Map(gather.conflicts.map(({ agent, detail }) => [agent, detail]));
     for (const [sector, { rows }] of roster.sectors.entries()) {
       const share = gather.shares.get(sector);
-      for (const row of rows) this.#classify(row, share, reasons.get(row));
+      for (const row of rows) {
+        if (share?.has(ProgressMap.CONFLICT, row % share.agents) === true)
+          this.#others.set(row, conflictOutcome(conflicts.get(row)));
+        else this.#classify(row, share, reasons.get(row));
+      }
     }
   }
 
@@ -101,7 +118,7 @@ export class RowOutcomes {
       const message = "the agent crashed or could not be given the call";
       others.set(
         row,
-        has(ProgressMap.FAILED) || has(ProgressMap.CONFLICT)
+        has(ProgressMap.FAILED)
           ? { status: "failed", error: { code: "MESH_AGENT_FAILED", message } }
           : TRANSIT,
       );
@@ -168,14 +185,17 @@ export function allResult(
 ): AllResult<unknown> {
   const counts = { ready: rows?.ready ?? 0, failed: 0, transit: 0, skipped: 0 };
   const skippedBy: Partial<Record<AllSkipReason, number>> = {};
+  let conflict = 0;
   for (const outcome of [...unsent.values(), ...(rows?.others ?? [])]) {
     if (outcome !== undefined) counts[outcome.status]++;
+    if (outcome?.status === "failed" && outcome.error.code === CONFLICT_CODE) conflict++;
     if (outcome?.status === "skipped")
       skippedBy[outcome.reason] = (skippedBy[outcome.reason] ?? 0) + 1;
   }
   const { ready, failed, transit, skipped } = counts;
   const selected = ready + failed + transit + skipped;
-  const tally = { addressed: Math.max(1, selected - skipped), ready, conflict: 0, failed, skipped };
+  const addressed = Math.max(1, selected - skipped);
+  const tally = { addressed, ready, conflict, failed: failed - conflict, skipped };
   const quorum = selected === 0 ? NO_AGENTS : decideQuorum(tally, thresholds);
   let values: Map<string, unknown> | undefined;
   let outcomes: Outcomes | undefined;
@@ -184,6 +204,7 @@ export function allResult(
     status: quorum.achieved ? "SUCCESS" : "PARTIAL",
     coverage: selected === 0 ? 1 : ready / selected,
     quorum,
+    decision: quorum.decision,
     get values() {
       if (values !== undefined) return values;
       values = new Map();
@@ -200,6 +221,7 @@ export function allResult(
     },
     selected,
     ...counts,
+    conflict,
     skippedBy,
     elapsedMs,
     operationId: operation?.operationId,

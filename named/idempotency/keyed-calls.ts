@@ -6,6 +6,7 @@
 import { createHash } from "node:crypto";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
+import { isConflict } from "../../api/actor/result.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
 import type { HeaderFields } from "../calls/call-header.ts";
@@ -116,7 +117,7 @@ export function onceByKey(
       throw new MeshError("MESH_CLIENT_LIMIT", text);
     }
     const result = await action(ctx, ...args);
-    if (isRefusal(result)) return result;
+    if (isRefusal(result) || isConflict(result)) return result;
     transaction.isUnchangedCall = isRunCall === true && transaction.hasOnlyRead(codec);
     if (transaction.isUnchangedCall) return result;
     for (const old of expired) table.delete(old);

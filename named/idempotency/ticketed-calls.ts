@@ -6,6 +6,7 @@
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
+import { isConflict } from "../../api/actor/result.ts";
 import type { CallTicket } from "../../api/named/client-port.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { wallNowMs } from "../../platform/clock.ts";
@@ -116,7 +117,7 @@ export function onceByTicket(
     if (run === undefined || run.isRepeat) refuseIfLate(book, own, isOneWay);
     const { session, number, settled } = own;
     const store = (result: unknown): unknown => {
-      if (isRefusal(result)) return result;
+      if (isRefusal(result) || isConflict(result)) return result;
       // A call that changed nothing is safe to run again, so its result is not stored.
       if (transaction.hasOnlyRead(parts.codec)) return result;
       const atMs = wallNowMs(ctx.clock);

@@ -1,8 +1,9 @@
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
-import { ready } from "../../api/actor/result.ts";
+import { isConflict, ready } from "../../api/actor/result.ts";
 import { actionOf, argumentsOf, type Call, isCall } from "../../api/named/call.ts";
+import { ConflictError } from "../../api/named/conflict-error.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { Count, SLOT_DEATHS, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
@@ -11,6 +12,7 @@ import { admits, forbiddenCall } from "../access/rule.ts";
 import type { ActionCounters } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
 import { storedArgumentsOf } from "../arguments/worker-arguments.ts";
+import { reportConflict } from "../call-conflicts.ts";
 import { fieldsOf, headerOf, notFound, withoutHeader } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS, errorReply, mayBeBuiltIn, resultReply } from "../calls/calls.ts";
 import type { LargeResults } from "../calls/large-results.ts";
@@ -170,7 +172,7 @@ export class ConcurrentReads {
       const isStored = storedArgumentsOf(message) !== undefined;
       if (isStored)
         message = await this.#parts.largeArguments.load(message).finally(() => thawed(thread));
-      reply = isStored && during.isOver ? TOO_LATE : this.#run(message, activation, during);
+      reply = isStored && during.isOver ? TOO_LATE : this.#run(slot, message, activation, during);
       if (reply instanceof Promise)
         reply = await withDeadline(reply, CALL_TIMEOUT_MS, late, later).finally(() =>
           thawed(thread),
@@ -192,7 +194,7 @@ export class ConcurrentReads {
   }
 
   /** Returns the reply, or a promise of it. */
-  #run(message: Call, activation: Activation, during: Transaction): unknown {
+  #run(slot: number, message: Call, activation: Activation, during: Transaction): unknown {
     const { thread, results } = this.#parts;
     const call = withoutHeader(message);
     const header = headerOf(message);
@@ -210,12 +212,14 @@ export class ConcurrentReads {
     const endSample = counters.begin(thread.context);
     const fail = (error: unknown): never => {
       counters.fail(activation.name, error, thread.context.nowMs);
+      reportConflict(thread, { self: activation.row, slot }, activation.name, call, error);
       endSample?.();
       throw error;
     };
     const replyFor = (result: unknown): unknown => {
       if (result === COMMIT_LOST) return TOO_LATE;
       if (isRefusal(result)) throw result;
+      if (isConflict(result)) throw new ConflictError(result.conflict);
       const place = activation.subscribers?.place;
       const reply = thread.replyRouter.copyOf(results.fit(resultReply(result, place), place));
       endSample?.();

@@ -1,18 +1,22 @@
 import type { AgentCell } from "../../actors/cell.ts";
+import { ReportedConflict } from "../../actors/commit.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
 import { deadlineError } from "../../api/actor/errors.ts";
 import { refuse } from "../../api/actor/refusal.ts";
-import { ready } from "../../api/actor/result.ts";
+import { type ConflictDetail, ready } from "../../api/actor/result.ts";
+import { ConflictError } from "../../api/named/conflict-error.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { keyOfName } from "../../api/named/name.ts";
+import { notBegun } from "../../api/operation/not-begun.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import { OperationFlag, ROW_RELEASE_ERROR } from "../../mailbox/operation-frame.ts";
 import { countDeviceCall } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
+import { reportConflict } from "../call-conflicts.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
-import { UNLOADED } from "../calls/protocol.ts";
+import { UNLOADED, Verb } from "../calls/protocol.ts";
 import type { NamedThread } from "../thread.ts";
 import { isCallOf, isForEarlierAgent, slotDelivery } from "./deliveries.ts";
 import type { DeviceRows } from "./device-rows.ts";
@@ -347,8 +351,15 @@ export class DeviceTurns implements TimerTarget {
       wait.cell.extras?.controller?.signal.aborted === true ||
       this.#dueMs(wait) <= this.#thread.context.nowMs ||
       this.#isAborted(wait) ||
-      this.#isLeftBehind(wait)
+      this.#isLeftBehind(wait) ||
+      this.#isUnsentTask(wait)
     );
+  }
+
+  /** Whether the message is a task that its offline device was never sent, so that another agent can take it. */
+  #isUnsentTask(wait: Wait): boolean {
+    if (!isTask(wait) || (frameFlags(wait.type) & FrameFlag.REDELIVERED) !== 0) return false;
+    return wait.message.sends === 0 && !this.#parts.rows.isOnline(wait.activation.row);
   }
 
   #isAborted({ part, isCalled }: Pick<Wait, "part" | "isCalled">): boolean {
@@ -392,7 +403,12 @@ export class DeviceTurns implements TimerTarget {
       part.devices++;
       return undefined;
     }
-    if (message.error !== undefined) return this.#failure(wait, message.error);
+    const { error } = message;
+    if (error?.conflict !== undefined)
+      return this.#conflict(wait, new ConflictError(error.conflict));
+    if (error?.notBegun === true && isTask(wait))
+      return notBegun(error.message, error.retryAfterMs);
+    if (error !== undefined) return this.#failure(wait, error);
     if (isActing) cell.remote.actedAt(message.actedMs);
     return this.#success(wait, message.value);
   }
@@ -423,11 +439,24 @@ export class DeviceTurns implements TimerTarget {
         "MESH_ABORTED",
         "the operation had ended or been cancelled, so the device was not sent this call",
       );
+    if (this.#isUnsentTask(wait)) return notBegun(`${activation.name} is offline`);
     const why = this.#isLeftBehind(wait)
       ? "is offline, and the mesh is stopping"
       : `has not answered for ${activation.kind?.idleMs} ms (idleMs)`;
     const message = `${activation.name} ${why}`;
     return this.#failure(wait, { code: "MESH_DEVICE_OFFLINE", message });
+  }
+
+  #conflict(wait: Wait, error: ConflictError): unknown {
+    const { activation, cell, message, isCalled, type } = wait;
+    const { name } = activation;
+    const { action, args = [], payload } = message.delivery;
+    const call = action === undefined ? [name, Verb.MESSAGE, payload] : [name, action, ...args];
+    reportConflict(this.#thread, cell, name, call, error);
+    if (frameKind(type) === FrameKind.TELL) return error;
+    if (!isCalled || frameKind(type) !== FrameKind.ASK)
+      return new ReportedConflict(error.data as ConflictDetail);
+    return ready(errorReply(error, this.#thread.plan.maxPayloadBytes));
   }
 
   #success(wait: Wait, value: unknown): unknown {
@@ -476,6 +505,10 @@ function topicError(
   if (wrong === undefined) return undefined;
   const message = `${wrong === action ? "action" : "key"}: expected one level of an MQTT topic, without /, + and #, got ${JSON.stringify(wrong)}`;
   return { code: "MESH_INVALID_OPTION", message };
+}
+
+function isTask({ type }: Wait): boolean {
+  return frameKind(type) === FrameKind.ASK && (frameFlags(type) & FrameFlag.TASK) !== 0;
 }
 
 function isAnswered({ message, part, isActing }: Wait): boolean {

@@ -5,11 +5,13 @@ import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { isRefusal, RefusalError } from "../../api/actor/refusal.ts";
-import { ready } from "../../api/actor/result.ts";
+import { isConflict, ready } from "../../api/actor/result.ts";
 import { type Call, isWake } from "../../api/named/call.ts";
+import { ConflictError } from "../../api/named/conflict-error.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
+import { operationConflict, reportConflict } from "../call-conflicts.ts";
 import { fieldsOf } from "../calls/call-header.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
 import type { LargeResults } from "../calls/large-results.ts";
@@ -183,9 +185,11 @@ export class ActionOutcomes {
     transaction.whenCommitted(() => this.setListed(activation, activation.exists));
   }
 
-  /** Commits, or rolls back if `result` is a refusal or cannot be sent. */
+  /** Commits, or rolls back if `result` is a refusal or a conflict, or cannot be sent. */
   commitAction(transaction: Transaction, message: Call, result: unknown): TurnResult {
     if (isRefusal(result)) return this.fail(transaction, message, result);
+    if (isConflict(result))
+      return this.fail(transaction, message, new ConflictError(result.conflict));
     const { run, activation, isDestroying } = transaction;
     if (run !== undefined || activation.runs !== undefined || isDestroying) {
       try {
@@ -303,6 +307,14 @@ export class ActionOutcomes {
     transaction.progress?.end(transaction);
     activation.usedMs = this.#thread.context.nowMs;
     this.observeError(activation, transaction.action, cell, error);
+    if (isRefusal(error))
+      reportConflict(
+        this.#thread,
+        cell,
+        activation.name,
+        this.#callIn(transaction, message),
+        error,
+      );
     if (transaction.hasLocal) this.#parts.onLocal(activation.name);
     for (const [id, unstored] of transaction.largeArguments ?? [])
       if (unstored === undefined) this.#parts.largeArguments.release(id);
@@ -320,6 +332,13 @@ export class ActionOutcomes {
     if (this.frameKind(cell) === FrameKind.TELL)
       this.log(activation, message, error, "a one-way call failed, and is a dead letter");
     return this.read(activation, cell, this.errorOutcome(cell, error));
+  }
+
+  /** The turn's call, addressed to its agent by name. For a wake, that is the scheduled call. */
+  #callIn({ activation, scheduled }: Transaction, message: Call): Call {
+    if (scheduled === undefined) return [activation.name, ...message.slice(1)] as unknown as Call;
+    const { action, args } = scheduled.call;
+    return [activation.name, action, ...(this.#parts.codec.decode(args) as unknown[])];
   }
 
   /**
@@ -347,8 +366,7 @@ export class ActionOutcomes {
     // reordered.
     const schedule = withFirst(next.schedule, call);
     const nowMs = wallNowMs(this.#thread.ports.clock);
-    const args = this.#parts.codec.decode(call.args) as unknown[];
-    const letter: Call = [activation.name, call.action, ...args];
+    const letter = this.#callIn(transaction, [activation.name]);
     const isStored = run?.log !== undefined;
     let fate: Fate = "dead letter";
     if (run === undefined || !needsOperator(run, error)) {
@@ -406,6 +424,8 @@ export class ActionOutcomes {
 
   /** An error as the answer of an ask, or as the refusal of any other message. */
   errorOutcome(cell: AgentCell, error: unknown): TurnAnswer {
+    const conflict = operationConflict(this.#thread, cell, error);
+    if (conflict !== undefined) return conflict;
     const reply = errorReply(error, this.#thread.plan.maxPayloadBytes);
     if (this.frameKind(cell) === FrameKind.ASK) return ready(reply);
     const { code, name, message } = describeError(error);

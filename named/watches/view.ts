@@ -1,7 +1,9 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
+import { isConflict } from "../../api/actor/result.ts";
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
+import { ConflictError } from "../../api/named/conflict-error.ts";
 import type { CallOrigin } from "../../api/named/kind-context.ts";
 import { type Edit, EditType, withoutAppends } from "../../api/protocol/edits.ts";
 import { diffValues } from "../../api/protocol/value-diff.ts";
@@ -81,6 +83,7 @@ export class WatchView {
   succeed(result: unknown): ViewReport {
     try {
       if (isRefusal(result)) throw result;
+      if (isConflict(result)) throw new ConflictError(result.conflict);
       const value = this.#retain(result, 0);
       const edits = this.#editsTo(value);
       const bytes = edits.length > 0 && new Uint8Array(encodeResult(this.#thread, edits));

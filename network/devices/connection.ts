@@ -463,7 +463,7 @@ export class JoinConnection implements DeviceConnection, Joiner {
       case "failed": {
         const { message, name, code, stack } = frame.error;
         const frames = typeof stack === "string" ? stack.slice(0, MAX_STACK_LENGTH) : undefined;
-        link.failed(frame.id, { message, name, code, stack: frames });
+        link.failed(frame.id, { message, name, code, stack: frames, conflict: frame.conflict });
         return;
       }
       case "call":

@@ -24,6 +24,11 @@ export function isRetryableStatus(status: number): boolean {
   return status >= 500 && status <= 599 ? !PERMANENT_5XX.has(status) : RETRYABLE_4XX.has(status);
 }
 
+/** Whether a status is taken to mean that the server has not begun the request: 429 and 503. */
+export function isBusyStatus(status: number): boolean {
+  return status === 429 || status === 503;
+}
+
 /** Whether a request that failed without a usable response is worth retrying. */
 export function isRetryableError(error: unknown): boolean {
   return !codesOf(error).some((code) => code === TOO_LONG || code === PROXY_REFUSED);

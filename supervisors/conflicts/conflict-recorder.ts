@@ -93,6 +93,14 @@ export class ConflictRecorder {
     return { count, bytes: this.#bytes };
   }
 
+  /** Whether quarantined data of an agent that `isWanted` accepts waits to be written. */
+  isWaitingWith(isWanted: (agent: string) => boolean): boolean {
+    return this.#waiting.some(
+      ({ append: { entry, data } }) =>
+        data !== undefined && entry.kind === "conflict" && isWanted(entry.record.agent),
+    );
+  }
+
   /**
    * Queues an entry. `done` is called when it is recorded, or with an error: MESH_CONFLICTS_FULL if the buffer is full,
    * MESH_UNRECORDABLE if its content is rejected, or MESH_STOPPED if the mesh stops first.

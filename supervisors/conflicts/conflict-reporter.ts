@@ -27,6 +27,8 @@ export interface ConflictReport {
   /** What the operation required, by name. */
   readonly requires?: readonly string[];
   readonly message?: unknown;
+  /** `kind:key`, if the conflict is the answer of a named agent, a device or a service. */
+  readonly name?: string;
   /** Why details or message are missing. */
   readonly missing?: string;
   /** The agent in conflict, if it is on another thread. The report is then sent in the sender's name. */
@@ -70,6 +72,15 @@ export class ConflictReporter implements ConflictSink {
 
   note(agent: number, slot: number, detail: ConflictDetail): void {
     this.#record(agent, this.#factsOf(agent, slot, detail), this.#messageOf(slot));
+  }
+
+  noteCall(
+    agent: number,
+    slot: number,
+    detail: ConflictDetail,
+    { name, message }: { readonly name: string; readonly message: unknown },
+  ): void {
+    this.#record(agent, { ...this.#factsOf(agent, slot, detail), name }, { message });
   }
 
   unsent(

@@ -37,7 +37,7 @@ import type { ConflictReport } from "./conflict-reporter.ts";
 import { type ConflictReviews, reviewedConflict } from "./conflict-reviews.ts";
 import type { InboxPorts } from "./human-inbox.ts";
 import type { QuarantineStore } from "./quarantine-store.ts";
-import { recordableDetail } from "./recordable.ts";
+import { recordableDetail, withoutValues } from "./recordable.ts";
 import { type Finding, ORDERED_PRIORITY } from "./strategies/conflict-resolver.ts";
 
 /** Maximum concurrent automatic strategies. Conflicts escalated to the sector may use twice as many. */
@@ -87,8 +87,12 @@ export class ConflictService implements Conflicts {
   receive(agent: number, item: ConflictReport): void {
     this.#reported += 1 + (item.unnamed ?? 0);
     const { quarantine, recorder } = this.#ports;
-    const held = quarantine.take(item.detail, item.message, "message" in item);
-    const { detail, leftOut } = recordableDetail(item.detail);
+    const { name } = item;
+    const isErasable = name !== undefined;
+    const held = quarantine.take(item.detail, item.message, "message" in item, isErasable);
+    const { detail, leftOut } = recordableDetail(
+      isErasable ? withoutValues(item.detail) : item.detail,
+    );
     const missing = [
       ...(item.missing === undefined ? [] : [item.missing]),
       ...leftOut,
@@ -97,14 +101,14 @@ export class ConflictService implements Conflicts {
     const record: ConflictRecord = {
       ...this.#recordOf(agent, { ...item, detail }),
       ...(missing.length > 0 && { missing: missing.join("; ") }),
-      // A strategy would mistake the truncated data for the whole.
-      ...(leftOut.length > 0 && { strategy: STRATEGIES.HUMAN_REVIEW }),
+      // A strategy would mistake the truncated data for the whole, or repeat a call whose caller has the answer.
+      ...((leftOut.length > 0 || isErasable) && { strategy: STRATEGIES.HUMAN_REVIEW }),
     };
     const data = held !== undefined && "data" in held ? { data: held.data } : {};
     recorder.add({ entry: { kind: "conflict", record }, ...data }, (error) => {
       if (error === undefined) this.#onRecorded(record);
     });
-    if (record.priority >= SECTOR_PRIORITY) this.#escalate(record);
+    if (record.priority >= SECTOR_PRIORITY) this.#escalate(record, agent);
   }
 
   #recordOf(agent: number, item: ConflictReport): ConflictRecord {
@@ -119,7 +123,7 @@ export class ConflictService implements Conflicts {
     return {
       conflictId: `conflict-${newId()}`,
       atMs,
-      agent: addressOf(topology, agent),
+      agent: item.name ?? addressOf(topology, agent),
       messageId,
       via: item.via,
       priority,
@@ -137,10 +141,10 @@ export class ConflictService implements Conflicts {
     };
   }
 
-  #escalate(record: ConflictRecord): void {
+  #escalate(record: ConflictRecord, agent: number): void {
     const { topology, incidents } = this.#ports;
     this.#escalated++;
-    const sector = sectorOf(topology, indexOfAddress(topology, record.agent));
+    const sector = sectorOf(topology, agent);
     const recipients = sector >= 0 ? [sectorAddress(sector)] : [];
     if (record.priority >= MESH_PRIORITY || sector < 0) recipients.push("orchestrator");
     for (const to of recipients) {
@@ -412,9 +416,13 @@ function summaryOf({ conflictId, type, priority, agent }: ConflictRecord): strin
   return `${type} of priority ${priority} at ${agent} (${conflictId})`;
 }
 
-/** Whether a conflict is a corrupt message from an agent. An operation's payload comes from the mesh itself. */
+/**
+ * Whether a conflict is a corrupt message from an agent. An operation's payload comes from the mesh itself, and the
+ * answer of an action is no evidence against its caller.
+ */
 function isDamaged(record: ConflictRecord): record is ConflictRecord & { readonly source: string } {
-  const { type, source, operationId } = record;
+  const { type, agent, source, operationId } = record;
+  if (agent.includes(":")) return false;
   return type === "HASH_MISMATCH" && source !== undefined && operationId === undefined;
 }
 

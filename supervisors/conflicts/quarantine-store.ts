@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import type { Priority } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
@@ -15,6 +16,7 @@ import {
   writeValue,
 } from "../../coordination/conflicts/written-value.ts";
 import type { InboxPorts } from "./human-inbox.ts";
+import { type EraseQuarantined, quarantineEraser } from "./quarantine-eraser.ts";
 import { ORDERED_PRIORITY } from "./strategies/conflict-resolver.ts";
 
 /** Default limits of the quarantine. */
@@ -22,6 +24,8 @@ const MAX_COUNT = 10_000;
 const MAX_BYTES = 128 * 1024 * 1024;
 /** Eviction of resolved conflicts' data starts when the quarantine is within this fraction of a limit. */
 const ROOM_AT_ONCE = 0.05;
+/** How long an erasure waits for conflicts that are not in the log yet, ms. */
+const SETTLE_MS = 5000;
 const DEFAULT_LIMIT = 100;
 
 /** Dependencies of {@link QuarantineStore}. */
@@ -35,6 +39,10 @@ export interface QuarantinePorts extends Omit<InboxPorts, "newId"> {
 interface Content {
   readonly value: unknown;
   readonly isMessage: boolean;
+  /** The whole detail, if the log has it without its values. */
+  readonly detail?: ConflictDetail;
+  /** Keeps the data's hash, which stays in the log, from confirming a guess after the data is erased. */
+  readonly salt?: string;
 }
 
 type Found = Omit<QuarantinedData, "value"> & { readonly content: Content };
@@ -45,6 +53,7 @@ export class QuarantineStore implements Quarantine {
   readonly #maxCount: number;
   /** Conflicts whose data is being released or discarded. */
   readonly #claimed = new Set<string>();
+  readonly #erase: EraseQuarantined;
   #held = 0;
   #bytes = 0;
   #rejectedCount = 0;
@@ -53,6 +62,7 @@ export class QuarantineStore implements Quarantine {
   constructor(ports: QuarantinePorts) {
     this.#ports = ports;
     this.#maxCount = ports.maxCount ?? MAX_COUNT;
+    this.#erase = quarantineEraser(ports.log, (note) => ports.recorder.record(note), ports.nowMs);
   }
 
   /** Recounts the stored and pending data, because accepted data may be dropped while the log cannot be written. */
@@ -64,16 +74,24 @@ export class QuarantineStore implements Quarantine {
     this.#bytes = held.bytes + waiting.bytes;
   }
 
-  /** The serialized data to quarantine for a conflict, or the reason why none is kept. */
+  /**
+   * The serialized data to quarantine for a conflict, or the reason why none is kept. With `withDetail`, the data
+   * includes the detail.
+   */
   take(
     detail: ConflictDetail,
     message: unknown,
     hasMessage: boolean,
+    withDetail = false,
   ): { readonly data: string } | { readonly missing: string } | undefined {
-    const isMessage = detail.conflictingData === undefined;
-    if (isMessage && !hasMessage) return undefined;
-    const value = isMessage ? message : detail.conflictingData;
-    const content: Content = { value: value ?? null, isMessage };
+    const { conflictingData, ...rest } = detail;
+    const isMessage = conflictingData === undefined && hasMessage;
+    if (conflictingData === undefined && !hasMessage && !withDetail) return undefined;
+    const content: Content = {
+      value: (isMessage ? message : conflictingData) ?? null,
+      isMessage,
+      ...(withDetail && { detail: rest, salt: randomBytes(16).toString("base64url") }),
+    };
     const why = whyUnwritable(content);
     if (why !== undefined) return { missing: `its data cannot be quarantined: ${why}` };
     const data = writeValue(content);
@@ -102,7 +120,7 @@ export class QuarantineStore implements Quarantine {
     const found = await this.#find(conflictId);
     if (found === undefined) return undefined;
     const { content, ...facts } = found;
-    return { ...facts, value: content.value };
+    return { ...facts, value: content.value, ...(content.detail && { detail: content.detail }) };
   }
 
   async release(
@@ -131,6 +149,18 @@ export class QuarantineStore implements Quarantine {
     const { by = "operator", reason = "discarded" } = options;
     const discard = (found: Found) => this.#end(found, "discarded", by, reason).then(() => true);
     return (await this.#withClaim(conflictId, discard)) ?? false;
+  }
+
+  /** Erases the data of the agents that `isErased` accepts. Rejects if the log cannot be read or written. */
+  async erase(isErased: (agent: string) => boolean): Promise<void> {
+    if (this.#held === 0) return;
+    const { recorder } = this.#ports;
+    await recorder.settle(SETTLE_MS);
+    if (recorder.isWaitingWith(isErased)) {
+      const text = "the conflict log cannot be written, so quarantined data could not be erased";
+      throw new MeshError("MESH_CONFLICT_LOG", text);
+    }
+    if ((await this.#erase(isErased)).length > 0) await this.resetCounts();
   }
 
   /** Runs `act` with a claim on a conflict's data. The second of two concurrent callers finds nothing. */

@@ -1,7 +1,9 @@
 /** Makes agent-supplied values safe for the log, so that one unwritable entry cannot block the others. */
+
 import type { ConflictDetail } from "../../coordination/conflicts/conflict.ts";
 import type { LogEntry } from "../../coordination/conflicts/conflict-entry.ts";
 import { whyUnwritable } from "../../coordination/conflicts/written-value.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 
 /** Nesting levels of an entry around a value in its record or resolution. */
 const AROUND = 2;
@@ -37,6 +39,12 @@ export function recordableDetail(detail: ConflictDetail): {
     else leftOut.push(`${name} cannot be recorded: ${why}`);
   }
   return { detail: kept as unknown as ConflictDetail, leftOut };
+}
+
+/** The detail without the fields that hold or describe a user's data, which must not enter the permanent log. */
+export function withoutValues(detail: ConflictDetail): ConflictDetail {
+  const { type, divergenceDepth, affectsAgentCount } = detail;
+  return { type, ...defined({ divergenceDepth, affectsAgentCount }) };
 }
 
 function whyNot(kind: string | undefined, value: unknown): string | undefined {

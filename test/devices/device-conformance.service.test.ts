@@ -118,6 +118,15 @@ describe.each([
       expect(notes).toEqual(["begin late", "end late", "begin next", "end next"]);
     });
 
+  test("answers CONFLICT", async () => {
+    const { lamp, says } = await start();
+    await says("online");
+    await expect(lamp().disagree(2)).rejects.toMatchObject({
+      code: "MESH_CONFLICT",
+      data: { type: "DATA_CONTRADICTION", expected: 1, received: 2 },
+    });
+  });
+
   test("prepares, and then acts at T", async () => {
     const { key, says } = await start();
     await says("online");

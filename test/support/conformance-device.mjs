@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileKeyStore, joinMesh } from "../../dist/client/node.js";
+import { conflict, fileKeyStore, joinMesh } from "../../dist/client/node.js";
 
 const [url, key, joinToken, directory] = process.argv.slice(2);
 const say = (line) => console.log(line);
@@ -11,6 +11,7 @@ const actions = {
   unsendable: () => ({ inner: () => {} }),
   large: () => "x".repeat(300_000),
   fail: () => Promise.reject(Object.assign(new Error("too hot"), { code: "TOO_HOT" })),
+  disagree: (_, received) => conflict({ type: "DATA_CONTRADICTION", expected: 1, received }),
   fade: { prepare: (_, to) => [to, Date.now()], act: (_, prepared) => [...prepared, Date.now()] },
   async note(_, text, delayMs = 0) {
     say(`begin ${text}`);

@@ -19,6 +19,10 @@ def fail(ctx):
     raise mesh30k.MeshError("TOO_HOT", "too hot")
 
 
+def disagree(ctx, received):
+    return mesh30k.Conflict("DATA_CONTRADICTION", expected=1, received=received)
+
+
 def note(ctx, text, delay_ms=0):
     say(f"begin {text}")
     time.sleep(delay_ms / 1000)
@@ -69,7 +73,7 @@ async def main():
             act=lambda ctx, prepared: [*prepared, time.time() * 1000],
         ),
         "reboot": lambda ctx: os._exit(10),
-        **{action.__name__: action for action in (fail, note, hang, ask, burst, crash, give_up, block)},
+        **{action.__name__: action for action in (fail, disagree, note, hang, ask, burst, crash, give_up, block)},
     }
     link = await mesh30k.join(
         url,

@@ -12,3 +12,11 @@ class JoinError(MeshError):
     def __init__(self, reason: str, message: str) -> None:
         super().__init__("MESH_UNREACHABLE" if reason == "unreachable" else "MESH_JOIN_REFUSED", message)
         self.reason = reason
+
+
+class Conflict(MeshError):
+    """Return or raise it in an action to answer CONFLICT. `detail` has JSON values, such as `expected` and `received`."""
+
+    def __init__(self, type: str, **detail: object) -> None:
+        super().__init__("MESH_CONFLICT", type)
+        self.detail = {"type": type, **detail}

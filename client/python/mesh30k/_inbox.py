@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._clock import now_ms
-from ._errors import MeshError
+from ._errors import Conflict, MeshError
 from ._outbox import Outbox
 from ._values import Frame, decode, encode
 
@@ -121,7 +121,11 @@ class Inbox:
             while message in self._queue[1:]:
                 message.changed.clear()
                 await message.changed.wait()
-            await self._run_steps(message)
+            try:
+                await self._run_steps(message)
+            except Conflict as conflict:
+                details = {"code": conflict.code, "message": str(conflict)}
+                self._answer(message, type="failed", error=details, conflict=conflict.detail)
         except (Exception, asyncio.CancelledError) as error:
             # Otherwise a CancelledError is the handler's own, and fails its message like any other error.
             if message.task.cancelling():
@@ -182,7 +186,10 @@ class Inbox:
                 self._blocking = thread
             result = await asyncio.shield(thread)
         # In its own task, which the program may cancel without cancelling the message.
-        return await asyncio.ensure_future(result) if inspect.isawaitable(result) else result
+        value = await asyncio.ensure_future(result) if inspect.isawaitable(result) else result
+        if isinstance(value, Conflict):
+            raise value
+        return value
 
     async def _wait(self, message: _Message, step: str, handler: Callable[..., Any] | None) -> float:
         """Waits for the time of a step and until its handler may run, and returns the time. Raises MESH_EXPIRED."""

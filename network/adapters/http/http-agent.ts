@@ -7,7 +7,7 @@ import type { AgentHost, HttpAgentOptions } from "../../../api/mesh/agent-api.ts
 import { retryAfterMs } from "../../../platform/back-off.ts";
 import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import { HttpPool, type HttpReply, originOf } from "../../../platform/http/http-pool.ts";
-import { isRetryableError } from "../../../platform/http/http-retry.ts";
+import { isBusyStatus, isRetryableError, wasNeverSent } from "../../../platform/http/http-retry.ts";
 import { KindOptions, REQUEST_OPTIONS } from "../../../platform/kind-options.ts";
 import { RemoteAgents, type Systems } from "../shared/remote-agents.ts";
 import type { Heard, RemoteRequest, RemoteTransport } from "../shared/remote-turns.ts";
@@ -66,7 +66,7 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
       if (!isRetryableError(error)) throw error;
       agents.missed(ctx);
       const { message, code } = error as NodeJS.ErrnoException;
-      return { kind: "retry", why: message || String(code) };
+      return { kind: "retry", why: message || String(code), notBegun: wasNeverSent(error) };
     }
     const heardMs = ctx.clock.nowMs();
     agents.reached(ctx);
@@ -76,7 +76,7 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
     const waitMs = retryAfterMs(reply.retryAfter, ctx.clock.nowMs());
     // Under load most requests get 429, repeatedly. They are waiting, so this does not count as a failure.
     const kind = reply.status === TOO_MANY ? "transit" : outcome.kind;
-    return { kind, why: `status ${reply.status}`, waitMs };
+    return { kind, why: `status ${reply.status}`, waitMs, notBegun: isBusyStatus(reply.status) };
   }
 
   const transport: RemoteTransport = {

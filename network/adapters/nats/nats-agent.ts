@@ -7,6 +7,7 @@ import type { ActorContext } from "../../../api/actor/context.ts";
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { AgentHost, NatsAgentOptions } from "../../../api/mesh/agent-api.ts";
 import { classifyResponse } from "../../../platform/http/http-answer.ts";
+import { isBusyStatus } from "../../../platform/http/http-retry.ts";
 import { KindOptions, REQUEST_OPTIONS } from "../../../platform/kind-options.ts";
 import { withoutLogin } from "../../../platform/nats-login.ts";
 import { refuseWebSocket, requireNatsClient } from "../../../platform/nats-transport.ts";
@@ -92,7 +93,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
     async attempt({ body, isRepeated }, ctx) {
       if (presence?.isHere(ctx) === false) {
         const silence = `no presence announcement on ${prefix}.here for ${presenceMs} ms`;
-        return { kind: "away", why: line.trouble ?? silence };
+        return { kind: "away", why: line.trouble ?? silence, notBegun: true };
       }
       const subject = `${prefix}.ask.${placeOf(ctx.address)}`;
       const sentMs = ctx.clock.nowMs();
@@ -104,7 +105,11 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
       if (outcome.kind === "result")
         return { ...outcome, sentMs, heardMs: ctx.clock.nowMs(), isRepeated };
       const why = outcome.kind === "refused" ? outcome.why : `status ${reply.status}`;
-      return { kind: outcome.kind, why: `${subject}: ${why}` };
+      return {
+        kind: outcome.kind,
+        why: `${subject}: ${why}`,
+        notBegun: isBusyStatus(reply.status),
+      };
     },
   };
   return defineAgent<null, unknown, unknown>({

@@ -16,7 +16,7 @@ import { untilAborted } from "../../../platform/until-aborted.ts";
 export type NatsReply =
   | { readonly kind: "reply"; readonly status: number; readonly body: string }
   /** There is no server or no subscriber, which is not the agent's fault. */
-  | { readonly kind: "away"; readonly why: string }
+  | { readonly kind: "away"; readonly why: string; readonly notBegun?: true }
   /** There is a subscriber, but it did not answer. */
   | { readonly kind: "silent"; readonly why: string }
   | { readonly kind: "refused"; readonly why: string };
@@ -82,7 +82,7 @@ export class NatsClient {
     const connection = this.#connection;
     const up = this.#up?.signal;
     if (connection === undefined || up === undefined)
-      return { kind: "away", why: this.#disconnectReason };
+      return { kind: "away", why: this.#disconnectReason, notBegun: true };
     const bytes = Buffer.from(body);
     const most = connection.info?.max_payload ?? 1024 * 1024;
     if (bytes.length > most) {
@@ -97,7 +97,7 @@ export class NatsClient {
       if (up.aborted) return { kind: "away", why: this.#disconnectReason };
       const { cause, name } = error as Error;
       if (name === "NoResponders" || (cause as Error | undefined)?.name === "NoResponders")
-        return { kind: "away", why: `no responders on ${subject}` };
+        return { kind: "away", why: `no responders on ${subject}`, notBegun: true };
       if (name === "TimeoutError")
         return { kind: "silent", why: `no answer at ${subject} within ${timeoutMs} ms` };
       return { kind: "silent", why: errorText(error) };

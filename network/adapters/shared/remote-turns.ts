@@ -2,6 +2,7 @@ import type { Behavior } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { type Result, ready } from "../../../api/actor/result.ts";
+import { notBegun } from "../../../api/operation/not-begun.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { type BackOff, backOffMs } from "../../../platform/back-off.ts";
 import { withCollections } from "../../../platform/json-collections.ts";
@@ -24,6 +25,8 @@ export type Heard =
       readonly kind: "refused" | "retry" | "transit" | "away";
       readonly why: string;
       readonly waitMs?: number | undefined;
+      /** The remote system has not begun the request: there was no connection, or it said that it is busy. */
+      readonly notBegun?: boolean;
     };
 
 /** One request. `isRepeated`: an earlier attempt may have reached the remote system. */
@@ -124,6 +127,9 @@ async function send(
     const name = transport.nameOf?.(ctx);
     const why = name ? `${name}: ${heard.why}` : heard.why;
     if (heard.kind === "refused") throw new MeshError("MESH_REMOTE_REFUSED", why);
+    // Once an attempt may have begun, only this agent can repeat it safely.
+    if (heard.notBegun && attempt === 1 && ctx.envelope.isTask && !ctx.envelope.redelivered)
+      throw notBegun(why, heard.waitMs);
     if (heard.kind === "retry") failed++;
     if (heard.kind === "transit") polls++;
     if (!isBound && transport.isSpent(failed, polls)) {

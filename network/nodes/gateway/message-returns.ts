@@ -12,7 +12,8 @@ import type { RemoteRepliesParts } from "./remote-replies.ts";
 /** Flags of a message whose completion must be reported. */
 export const PROMISED: number = FrameFlag.RECEIPT | FrameFlag.DURABLE;
 /** Flags that a message keeps when it returns to a local agent. */
-const KEPT_FLAGS = FrameFlag.VOLATILE | FrameFlag.PROBE | FrameFlag.REDELIVERED | PROMISED;
+const KEPT_FLAGS =
+  FrameFlag.VOLATILE | FrameFlag.PROBE | FrameFlag.TASK | FrameFlag.REDELIVERED | PROMISED;
 
 type ReturnParts = RemoteRepliesParts & { readonly hooks: Pick<Hooks, "inbox"> };
 

@@ -58,7 +58,7 @@ export const MAX_MESSAGE_BYTES: number = 400 * 1024;
 
 /** The frame flags that keep their meaning on another node. */
 export const CARRIED: number =
-  FrameFlag.NOTHING | FrameFlag.NUMBER | FrameFlag.VOLATILE | FrameFlag.PROBE;
+  FrameFlag.NOTHING | FrameFlag.NUMBER | FrameFlag.VOLATILE | FrameFlag.PROBE | FrameFlag.TASK;
 
 /** One sector's part: the addressed agents, and their progress if the part was started elsewhere. */
 export type ShareTuple = readonly [

@@ -258,7 +258,10 @@ export class SqliteLog extends SqlLog<false> implements ConflictFile {
   }
 
   drop(conflictIds: readonly string[]): void {
+    // Overwrite the data and empty the WAL, because `compact` does not rewrite this file after a `destroy`.
+    this.#sql("PRAGMA secure_delete = ON").get();
     for (const id of conflictIds) this.#sql("DELETE FROM held WHERE conflict_id = ?").run(id);
+    this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
   }
 
   verify({ signers, head: noted }: LogExpectation = {}): Verification {
