@@ -155,6 +155,7 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#hooks.supervisor.clearFailures(agent);
     this.#parts.contextIntegrity.forget(agent);
     this.#thread.remotes.reset(agent);
+    view.lastErrors.clear(agent);
     seedProfile(view.registry, agent, view.topology.classOf[agent]);
     return this.#start(agent, this.#behaviorOf(agent));
   }

@@ -480,6 +480,7 @@ export class Directory {
     this.#byRow[row] = undefined;
     this.#byQuickHash.delete(quickHashOf(activation.name));
     this.#parts.table.unbind(row);
+    this.#thread.view.lastErrors.clear(row);
     this.#parts.onEnd(activation);
   }
 

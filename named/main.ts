@@ -1,5 +1,6 @@
 import type { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
+import type { MeshRoutes } from "../actors/operations/orchestrator/mesh-routes.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
 import type { TaskOptions } from "../actors/operations/tasks/delegations.ts";
@@ -33,6 +34,7 @@ export interface NamedMain {
     readonly quarantine: { erase(isErased: (agent: string) => boolean): Promise<void> };
   };
   readonly isRunning: boolean;
+  readonly route: Pick<MeshRoutes, "names">;
   readonly orchestrator: Pick<Orchestrator, "forecast">;
   readonly requests: Pick<ControlSender, "ask">;
   readonly dispatcher: { readonly outbox: Pick<Outbox, "unsent" | "expedite">; cycle(): boolean };

@@ -1,4 +1,3 @@
-import { isName, rowAddressOf } from "../actors/thread/addresses.ts";
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import { withNames } from "../named/admin/named-access.ts";
 import type { NamedClient } from "../named/client.ts";
@@ -60,17 +59,14 @@ export function localServices(
     reports: {
       kpis: () => main.kpis(),
       incidents: () => incidents.list(),
+      listAgents: async (filter = {}) => main.reader.list(filter),
       meshStatus: (local) => local,
     },
     freezer: main.freezer,
-    healer: {
-      heal: async (target = "auto", options) => {
-        if (!isName(view, target)) return adminActions.heal(target, options);
-        return { ...(await adminActions.heal(rowAddressOf(view, target), options)), target };
-      },
-    },
+    healer: { heal: (target = "auto", options) => adminActions.heal(target, options) },
     events: main.listeners,
     admin: adminActions,
+    agentRows: main.reader,
     modes: guards.modes,
     incidents,
     scores: operations.scores,

@@ -3,6 +3,7 @@ import { Incidents } from "../actors/inspection/incidents.ts";
 import { StatusReader } from "../actors/inspection/status.ts";
 import { isEnclosing } from "../actors/messaging/capability-guard.ts";
 import { ControlSender } from "../actors/messaging/control-sender.ts";
+import { AvoidedNames } from "../actors/operations/orchestrator/avoided-names.ts";
 import { MeshRoutes } from "../actors/operations/orchestrator/mesh-routes.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
 import { ScatterGather } from "../actors/operations/orchestrator/scatter-gather.ts";
@@ -42,6 +43,7 @@ import { Scaling } from "../supervisors/scaling/scaling.ts";
 import type { ShardIncident } from "../supervisors/supervision-tree.ts";
 import { WorkerSupervisor } from "../supervisors/worker-supervisor.ts";
 import { approvalFrom, preserverIn } from "./approvals.ts";
+import { avoidedNamesFile } from "./avoided-names-file.ts";
 import { deadLetterHost } from "./dead-letter-host.ts";
 import { Dispatcher } from "./dispatch/dispatcher.ts";
 import { type Ingress, openIngress } from "./ingress.ts";
@@ -134,8 +136,10 @@ export class MainServices {
       onPopulation: () => this.scale.population.learned(),
     });
     const routes = new RouteTable(view.routes, view.topology);
-    this.route = new MeshRoutes(routes, capabilities, () => clock.nowMs());
-    // With several nodes, the routes come from the shared configuration instead.
+    // With several nodes, the routes come from the shared configuration instead of a file or a cut.
+    const file = dataDir === undefined || this.nodes ? undefined : avoidedNamesFile(dataDir);
+    const avoidedNames = view.names && new AvoidedNames(view, view.names, file);
+    this.route = new MeshRoutes(routes, capabilities, () => clock.nowMs(), avoidedNames);
     if (from !== undefined && !isShared) this.route.adopt(from.routes);
     const isRunning = (): boolean => this.isRunning;
     this.operations = new MainOperations(outside, {
@@ -402,6 +406,7 @@ export class MainServices {
     this.operations.followWallClock();
     this.deadLetterStore.tick();
     this.conflicts.tick();
+    void this.route.names?.locateElsewhere();
     this.#monitor.tick();
   }
 

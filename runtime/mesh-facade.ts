@@ -10,9 +10,11 @@ import type { BackupResult } from "../api/mesh/backup-api.ts";
 import type { Cut, LiveCut } from "../api/mesh/cut.ts";
 import type {
   AgentFilter,
+  AgentListFilter,
   BroadcastOptions,
   BroadcastResult,
   Inspection,
+  ListedAgent,
   Mesh,
   MeshEvents,
 } from "../api/mesh/mesh-api.ts";
@@ -194,6 +196,10 @@ export abstract class MeshFacade {
 
   agents(filter?: AgentFilter): readonly AgentImpedance[] {
     return this.#mainServices.reader.agents(filter);
+  }
+
+  listAgents(filter?: AgentListFilter): Promise<readonly ListedAgent[]> {
+    return this.#services.reports.listAgents(filter);
   }
 
   clusters(sector: string): readonly ClusterSummary[] {

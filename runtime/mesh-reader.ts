@@ -1,9 +1,10 @@
 import type { StatusReader } from "../actors/inspection/status.ts";
 import { knownBitOf } from "../actors/operations/orchestrator/mesh-routes.ts";
 import { type Selector, selectAgents } from "../actors/operations/orchestrator/selection.ts";
+import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadView } from "../actors/thread/memory.ts";
 import { UnknownActorError } from "../api/actor/errors.ts";
-import type { AgentFilter, Mesh } from "../api/mesh/mesh-api.ts";
+import type { AgentFilter, AgentListFilter, ListedAgent, Mesh } from "../api/mesh/mesh-api.ts";
 import type { AgentImpedance } from "../coordination/registry/agent-impedance.ts";
 import { VACANT_SLOT } from "../coordination/registry/agent-state.ts";
 import type { CapabilityTable } from "../coordination/registry/capability.ts";
@@ -14,11 +15,14 @@ import {
   type SectorSummary,
 } from "../coordination/registry/summary.ts";
 import { findBestAgents } from "../coordination/routing/routing.ts";
-import { addressOf, indexOfAddress } from "../coordination/topology/address.ts";
-import { sectorOf } from "../coordination/topology/topology.ts";
+import { indexOfAddress, sectorAddress } from "../coordination/topology/address.ts";
+import { isNamedRow, sectorOf } from "../coordination/topology/topology.ts";
+import type { AgentRows } from "../network/nodes/services/local-services.ts";
 
 /** Read-only registry queries. */
-export type MeshReader = Pick<Mesh, "agents" | "clusters" | "sectors" | "findBestAgents">;
+export interface MeshReader
+  extends Pick<Mesh, "agents" | "clusters" | "sectors" | "findBestAgents">,
+    AgentRows {}
 
 /** The queries on main. They use shared memory only, so they do not slow the agents. */
 export function meshReader(
@@ -40,6 +44,20 @@ export function meshReader(
     agents(filter: AgentFilter = {}): readonly AgentImpedance[] {
       const rows = rowsOf(filter.within ?? filter.capability ?? filter.class);
       return statusReader.agents(filter, capabilities, rows);
+    },
+
+    hasNamed: names !== undefined,
+
+    list(filter: AgentListFilter, isWanted): readonly ListedAgent[] {
+      const all = [...rowsOf(filter.within ?? filter.capability ?? filter.class)];
+      if (isWanted === undefined) return statusReader.listAgents(filter, capabilities, all);
+      const wanted = Array.from({ length: topology.sectors }, (_, sector) =>
+        [false, true].map((isNamed) => isWanted(sectorAddress(sector), isNamed)),
+      );
+      const rows = all.filter(
+        (row) => wanted[sectorOf(topology, row)][Number(isNamedRow(topology, row))],
+      );
+      return statusReader.listAgents(filter, capabilities, rows);
     },
 
     /** Summaries of a sector's non-empty clusters. Throws UnknownActorError when `sector` is not in the mesh. */
@@ -70,7 +88,7 @@ export function meshReader(
       const bit = knownBitOf(capabilities, capability);
       const isRoutable = (row: number): boolean => routes.isRoutable(row, bit);
       const best = findBestAgents(registry, topology, bit, count, maxImpedance, isRoutable);
-      return best.map((index) => addressOf(topology, index));
+      return best.map((index) => addressIn(view, index));
     },
   };
 }

@@ -1,4 +1,8 @@
-import { countFreeNamedRows, countIsolated } from "../actors/inspection/agent-counts.ts";
+import {
+  countExpectedInactive,
+  countFreeNamedRows,
+  countIsolated,
+} from "../actors/inspection/agent-counts.ts";
 import type { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../actors/inspection/incidents.ts";
 import type { StatusReader } from "../actors/inspection/status.ts";
@@ -57,7 +61,10 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
       const { agents, messages } = statusReader.read(state, main.stats());
       // A free row is capacity. Otherwise one quarantined agent would be an outage while few others are loaded.
       const free = countFreeNamedRows(thread.view);
-      const availability = (agents.active + free) / (agents.total + free);
+      // But no free row stands in for a device or a service.
+      const unreachable = agents.offline > 0 ? countExpectedInactive(thread.view).unreachable : 0;
+      const reachable = Math.max(0, 1 - unreachable / Math.max(1, agents.total));
+      const availability = Math.min(reachable, (agents.active + free) / (agents.total + free));
       scores.tick(clock.nowMs(), availability, messages.conflicts);
       const [background, normal, high] = messages.shed;
       const { total } = deadLetterStore.summary();
@@ -65,7 +72,7 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
       const traffic = { sent: messages.sent, shed: background + normal + high, dropped };
       stalls.tick(clock.nowMs(), state !== "running" || freezer.frozen.length > 0);
       if (main.state() !== "running") return;
-      statusReader.sampleScores();
+      statusReader.sample();
       const active = Math.min(agents.total, agents.active + (nodes?.inTransit() ?? 0));
       guards.tick(active + free, agents.total + free, traffic);
     },

@@ -180,6 +180,7 @@ export class Heartbeats implements Probes, TimerTarget {
     };
     const onAnswer = (probe: Probe | undefined): void => {
       this.#unanswered.clear(cell.self);
+      view.remoteSigns.probedMs[cell.self] = ports.clock.nowMs();
       this.#observe(cell.self, probe, sentMs);
     };
     try {

@@ -138,6 +138,7 @@ export class ProbeRetries implements TimerTarget {
       const failure = "TRANSIENT_NETWORK";
       this.#parts.supervisionTree.reportIncident({ agent, text, decision, failure, escalated });
     }
+    view.lastErrors.set(agent, why ?? "a probe was not answered", nowMs);
     const { patience } = MODES[view.routes.mode].limits;
     const waitMs = retryWaitMs(silence.missed, ports.random.next()) * patience;
     wheel.schedule(nowMs + waitMs, this, agent);

@@ -140,6 +140,7 @@ export class SupervisionTree implements SupervisorHooks {
   }
 
   reportIncident({ agent, text, decision, failure, escalated = false }: DetectedFault): void {
+    this.#thread.view.lastErrors.set(agent, text, this.#thread.nowMs);
     this.#unreported.push({
       atMs: this.#thread.nowMs,
       subject: agent,
@@ -361,6 +362,8 @@ export class SupervisionTree implements SupervisorHooks {
     delayMs: number,
     thrown?: Thrown,
   ): void {
+    if (decision !== "continue")
+      this.#thread.view.lastErrors.set(subject, error, this.#thread.nowMs);
     // A character takes up to three bytes.
     const room = (this.#thread.plan.maxPayloadBytes - INCIDENT_BYTES) / (thrown ? 6 : 3);
     this.#unreported.push({

@@ -1,12 +1,12 @@
 import type { AgentCounts } from "../../api/services/live-api.ts";
+import { downReason } from "../../coordination/registry/agent-health.ts";
 import {
   ACTIVE,
   DEGRADED,
   QUARANTINED,
-  STOPPED,
   VACANT_SLOT,
 } from "../../coordination/registry/agent-state.ts";
-import { PRESENT, reportedState } from "../../coordination/registry/presence.ts";
+import { reportedState } from "../../coordination/registry/presence.ts";
 import { FLAG_DEGRADED } from "../../coordination/registry/registry.ts";
 import { HEALTHY_ACTIVE_RATE } from "../../coordination/registry/summary.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
@@ -72,16 +72,20 @@ export function countFreeNamedRows({ registry, topology }: ThreadView): number {
   return free;
 }
 
-/** Counts the agents that are not active through no fault of the mesh: they stopped themselves, or their device is offline. */
-export function countExpectedInactive(view: ThreadView): number {
-  const { state, presence, stoppedItself } = view.registry;
-  let inactive = 0;
+/** Counts the agents that are not active through no fault of the mesh: their remote system is down, or they stopped themselves. */
+export function countExpectedInactive(view: ThreadView): {
+  readonly unreachable: number;
+  readonly finished: number;
+} {
+  const { registry } = view;
+  const counts = { unreachable: 0, finished: 0 };
   for (let row = 0; row < view.topology.agents; row++) {
-    const isAway = state[row] === ACTIVE && presence[row] !== PRESENT;
-    const hasFinished = state[row] === STOPPED && stoppedItself[row] !== 0;
-    if ((isAway || hasFinished) && isMember(view, row)) inactive++;
+    const reason = downReason(registry, row);
+    if (reason === undefined || !isMember(view, row)) continue;
+    if (reason === "unreachable") counts.unreachable++;
+    else if (reason === "stopped" && registry.stoppedItself[row] !== 0) counts.finished++;
   }
-  return inactive;
+  return counts;
 }
 
 /** Whether an inactive agent counts as a member. A joining agent that is not up yet does not count as missing. */

@@ -1,7 +1,20 @@
 import type { Clock } from "../../api/actor/ports.ts";
-import type { AgentFilter, Inspection, MeshStatus, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import type {
+  AgentFilter,
+  AgentListFilter,
+  Inspection,
+  ListedAgent,
+  MeshStatus,
+  WorkerStatus,
+} from "../../api/mesh/mesh-api.ts";
 import type { Peers } from "../../api/mesh/peers.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import {
+  type AgentHealth,
+  downReason,
+  severityOf,
+} from "../../coordination/registry/agent-health.ts";
 import {
   type AgentImpedance,
   readRow,
@@ -36,6 +49,7 @@ import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { MeshPlan, ThreadView } from "../thread/memory.ts";
 import { countAgents, countFailingSectors } from "./agent-counts.ts";
+import { StateTimes } from "./state-times.ts";
 
 /** A turn shown as "blocked" has run longer than this, ms. */
 const BLOCKED_MS = 200;
@@ -53,6 +67,7 @@ export class StatusReader {
   readonly #clock: Clock;
   readonly #startedMs: number;
   readonly #lasting: LastingScores;
+  readonly #stateTimes: StateTimes;
   readonly #peers: Peers;
   readonly #counts = new Float64Array(COUNT_COUNT);
 
@@ -64,10 +79,12 @@ export class StatusReader {
     this.#clock = ports.clock;
     this.#startedMs = ports.clock.nowMs();
     this.#lasting = new LastingScores(view.topology.agents);
+    this.#stateTimes = new StateTimes(view);
   }
 
-  /** Samples the impedance scores; called about once a second while the mesh runs. */
-  sampleScores(): void {
+  /** Samples the agents' scores and states; called about once a second while the mesh runs. */
+  sample(): void {
+    this.#stateTimes.sample(this.#clock.nowMs());
     this.#lasting.sample(this.#view.registry.score);
   }
 
@@ -196,6 +213,7 @@ export class StatusReader {
       kind: kindOf(topology, index),
       worker: this.workerOf(index),
       impedance: this.#row(index, capabilities),
+      ...(index < topology.agents && this.troubleOf(index)),
       restarts: registry.restarts[index],
       generation: registry.generation[index],
       handled:
@@ -231,15 +249,64 @@ export class StatusReader {
     capabilities: CapabilityTable,
     candidates: Iterable<number>,
   ): readonly AgentImpedance[] {
-    const { registry } = this.#view;
-    const found = [...candidates].filter((index) => matches(filter, registry, capabilities, index));
-    if (filter.slow === true) {
+    return this.#find(filter, capabilities, candidates).map((row) => this.#row(row, capabilities));
+  }
+
+  /** Like {@link agents}, with their health. */
+  listAgents(
+    filter: AgentListFilter,
+    capabilities: CapabilityTable,
+    candidates: Iterable<number>,
+  ): readonly ListedAgent[] {
+    const { registry, routes } = this.#view;
+    return this.#find(filter, capabilities, candidates).map((row) => ({
+      ...this.#row(row, capabilities),
+      ...this.healthOf(row),
+      isAvoided: routes.isAvoided(row),
+      isMeasured: totalDelayOf(registry, row) !== undefined,
+    }));
+  }
+
+  healthOf(row: number): AgentHealth {
+    const { registry, lastErrors } = this.#view;
+    return {
+      ...defined({ downReason: downReason(registry, row), lastError: lastErrors.of(row) }),
+      stateSinceMs: this.#stateTimes.sinceMs(row, this.#clock.nowMs()),
+    };
+  }
+
+  /** The `health` member of a report on one agent; empty if the agent is up and has had no error. */
+  troubleOf(row: number): { readonly health?: AgentHealth } {
+    const health = this.healthOf(row);
+    return health.downReason === undefined && health.lastError === undefined ? {} : { health };
+  }
+
+  #find(
+    filter: AgentListFilter,
+    capabilities: CapabilityTable,
+    candidates: Iterable<number>,
+  ): readonly number[] {
+    const { registry, remoteSigns, lastErrors } = this.#view;
+    const isRemote = (row: number): boolean =>
+      remoteSigns.hasRemote[row] === 1 || downReason(registry, row) === "unreachable";
+    const found = [...candidates].filter(
+      (row) =>
+        matches(filter, registry, capabilities, row) && (filter.remote !== true || isRemote(row)),
+    );
+    if (filter.slow === true || filter.worst === true) {
+      const nowMs = this.#clock.nowMs();
       // Read once: workers write these columns while the sort runs.
-      const delays = new Float64Array(registry.state.length);
-      for (const index of found) delays[index] = totalDelayOf(registry, index) ?? -1;
-      found.sort((a, b) => delays[b] - delays[a]);
+      const ranks = new Float64Array(registry.state.length);
+      for (const row of found) {
+        const delayMs = totalDelayOf(registry, row) ?? -1;
+        const isDown = downReason(registry, row) !== undefined;
+        ranks[row] = filter.worst
+          ? severityOf(isDown, nowMs - lastErrors.timeOf(row), delayMs)
+          : delayMs;
+      }
+      found.sort((a, b) => ranks[b] - ranks[a]);
     }
-    return found.slice(0, filter.limit ?? 100).map((index) => this.#row(index, capabilities));
+    return found.slice(0, filter.limit ?? 100);
   }
 
   #row(index: number, capabilities: CapabilityTable): AgentImpedance {

@@ -13,6 +13,11 @@ import {
   registryBytes,
 } from "../../coordination/registry/registry.ts";
 import {
+  createRemoteSigns,
+  type RemoteSigns,
+  remoteSignsBytes,
+} from "../../coordination/registry/remote-signs.ts";
+import {
   type ClusterSummaries,
   clusterSummariesBytes,
   createClusterSummaries,
@@ -60,6 +65,7 @@ import { ShapeTable, shapesBytes } from "../../mailbox/values/shapes.ts";
 import type { ValueMode } from "../../mailbox/values/value-modes.ts";
 import { scratchFile } from "../../platform/files/scratch-file.ts";
 import type { TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
+import { LastErrors, lastErrorsBytes } from "./last-errors.ts";
 import { NameTable } from "./name-table.ts";
 import { RoleTable, roleTableBytes } from "./role-table.ts";
 import { gatesBytes, WaveGates } from "./wave-gate.ts";
@@ -126,6 +132,8 @@ export interface MeshMemory {
   readonly custody: readonly SharedArrayBuffer[];
   readonly overflow: OverflowMemory;
   readonly registry: SharedArrayBuffer;
+  readonly remoteSigns: SharedArrayBuffer;
+  readonly lastErrors: SharedArrayBuffer;
   readonly clusters: SharedArrayBuffer;
   readonly sectors: SharedArrayBuffer;
   readonly waits: SharedArrayBuffer;
@@ -186,6 +194,8 @@ export function createMemory(
     ),
     overflow: createOverflowMemory(threads, topology.rows, overflow),
     registry,
+    remoteSigns: new SharedArrayBuffer(remoteSignsBytes(topology.rows)),
+    lastErrors: new SharedArrayBuffer(lastErrorsBytes(agents)),
     clusters: new SharedArrayBuffer(clusterSummariesBytes(topology)),
     sectors: new SharedArrayBuffer(sectorSummariesBytes(topology)),
     waits: new SharedArrayBuffer(waitGraphBytes(waitGraphSize(topology, threads))),
@@ -229,6 +239,8 @@ export interface ThreadView {
   readonly custodyWords: readonly Int32Array[];
   readonly custodyBytes: readonly Uint8Array[];
   readonly registry: Registry;
+  readonly remoteSigns: RemoteSigns;
+  readonly lastErrors: LastErrors;
   readonly clusters: ClusterSummaries;
   readonly sectors: SectorSummaries;
   readonly waits: WaitGraph;
@@ -278,6 +290,8 @@ export function viewMemory(plan: MeshPlan, thread: number, epoch: number): Threa
     custodyWords: memory.custody.map((buffer) => new Int32Array(buffer)),
     custodyBytes: memory.custody.map((buffer) => new Uint8Array(buffer)),
     registry,
+    remoteSigns: createRemoteSigns(memory.remoteSigns, topology.rows),
+    lastErrors: new LastErrors(memory.lastErrors, topology.agents),
     clusters: createClusterSummaries(memory.clusters, topology),
     sectors: createSectorSummaries(memory.sectors, topology),
     waits: new WaitGraph(memory.waits, waitGraphSize(topology, plan.threads), thread),

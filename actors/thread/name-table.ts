@@ -84,6 +84,12 @@ export class NameTable {
     return this.peersTakeLargeValues;
   }
 
+  /** False while a node of version 0.4.0 or earlier has joined, which cannot route around a name. */
+  get peersAvoidNames(): boolean {
+    const protocol = this.#words[this.#words.length - 1];
+    return protocol === 0 || protocol > 4;
+  }
+
   /** Sets the lowest `protocol` among the nodes. It is the last word, and 0 without nodes. */
   setPeerProtocol(protocol: number): void {
     this.#words[this.#words.length - 1] = protocol;

@@ -5,6 +5,7 @@ import {
   FLAG_PROCESSING_MEASURED,
   type Registry,
 } from "../../coordination/registry/registry.ts";
+import type { RemoteSigns } from "../../coordination/registry/remote-signs.ts";
 
 /** A larger reported queue depth is cut to this. */
 const MAX_QUEUE_DEPTH = 0xffff;
@@ -14,8 +15,10 @@ export class RemoteSystems {
   /** In the heap, so a replacement worker measures them again. */
   readonly clocks: RemoteClocks = new RemoteClocks();
   readonly #registry: Registry;
+  readonly #signs: RemoteSigns;
 
-  constructor(registry: Registry) {
+  constructor(registry: Registry, signs: RemoteSigns) {
+    this.#signs = signs;
     this.#registry = registry;
   }
 
@@ -26,6 +29,7 @@ export class RemoteSystems {
 
   setPresence(row: number, presence: PresenceCode): void {
     this.#registry.presence[row] = presence;
+    this.#signs.hasRemote[row] = 1;
   }
 
   /** Records the messages that wait at the remote system. NaN and negative values count as 0. */
@@ -36,7 +40,8 @@ export class RemoteSystems {
   /** Forgets all about a row's remote system. */
   reset(row: number): void {
     this.clocks.reset(row);
-    this.setPresence(row, PRESENT);
+    this.#registry.presence[row] = PRESENT;
+    this.#signs.hasRemote[row] = 0;
     this.setQueueDepth(row, 0);
   }
 }

@@ -1,6 +1,7 @@
 import type { RemoteClockReading } from "../../coordination/clocks/remote-clocks.ts";
 import type { Kpis } from "../../coordination/kpis/kpis.ts";
 import type { PredictorKind } from "../../coordination/prediction/prediction.ts";
+import type { AgentHealth } from "../../coordination/registry/agent-health.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
 import type {
   ClusterSummary,
@@ -169,6 +170,8 @@ export interface WorkerStatus {
 
 /** Everything `inspect` shows of one address (agent, cluster, sector or orchestrator). */
 export interface Inspection {
+  /** Present if the agent is down or has had an error. */
+  readonly health?: AgentHealth;
   readonly address: string;
   readonly kind: "agent" | "lead" | "coordinator" | "orchestrator" | "spawned";
   readonly worker: string;
@@ -295,6 +298,22 @@ export interface AgentFilter {
   readonly limit?: number;
 }
 
+/** Which agents `mesh.listAgents` lists. */
+export interface AgentListFilter extends AgentFilter {
+  /** Worst first: agents that are down, then those with an error in the last five minutes, then the slowest. */
+  readonly worst?: boolean;
+  /** Only agents that stand for a device, a service or an adapter's remote system. */
+  readonly remote?: boolean;
+}
+
+/** An agent's row of the registry, with its health. */
+export interface ListedAgent extends AgentImpedance, AgentHealth {
+  /** Whether operations and tasks are routed around it, for a reason other than a circuit breaker. */
+  readonly isAvoided: boolean;
+  /** False while its times are only those that its class assumes. */
+  readonly isMeasured: boolean;
+}
+
 /** Events of `mesh.on`. */
 export interface MeshEvents {
   incident: Incident;
@@ -418,6 +437,11 @@ export interface Mesh extends AsyncDisposable {
   /** What an agent is processing and what blocks it: its message, pending asks, and a blocked worker's stack. */
   why(address: string): Promise<Why>;
   agents(filter?: AgentFilter): readonly AgentImpedance[];
+  /**
+   * Like `agents`, with each agent's health: why it is down, since when, and its last error. On several nodes it also
+   * has the names of the other nodes' agents. Rejects with InvalidOptionError for an unknown selection.
+   */
+  listAgents(filter?: AgentListFilter): Promise<readonly ListedAgent[]>;
   clusters(sector: string): readonly ClusterSummary[];
   sectors(): readonly SectorSummary[];
   findBestAgents(capability: string, count: number, maxImpedance?: number): readonly string[];

@@ -20,7 +20,7 @@ export interface ActorAccess extends Pick<Mesh, "tell" | "inspect" | "why" | "re
 }
 
 /** Figures and incidents. */
-export interface MeshReports extends Pick<Mesh, "kpis" | "incidents"> {
+export interface MeshReports extends Pick<Mesh, "kpis" | "incidents" | "listAgents"> {
   /** The status of the whole mesh, given the status of this node. */
   meshStatus(local: MeshStatus): MeshStatus;
 }

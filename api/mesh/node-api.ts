@@ -228,6 +228,8 @@ export interface SharedConfig {
   readonly passing: string | null;
   /** Targets that traffic is routed around. */
   readonly avoided: readonly AvoidedRoute[];
+  /** Avoided named agents. They are listed separately, because version 0.4.0 cannot apply a name in `avoided`. */
+  readonly avoidedNames?: readonly AvoidedRoute[];
   /** Parts that are isolated for a threat, enforced by the node that runs their sector. */
   readonly isolated: readonly IsolatedPart[];
   /** Parts that are frozen separately from the whole mesh, enforced by the node that runs their sector. */

@@ -343,13 +343,14 @@ export interface PipelineResult<Value = unknown> {
 /**
  * Which agents traffic is routed around. Those agents keep running.
  *
- * A `tell` or `ask` to an avoided agent's address is still delivered. Routes are kept in a frozen file, but not across
- * an ordinary restart.
+ * A `tell` or `ask` to an avoided agent's address is still delivered. A name (`kind:key`) stays avoided until it is
+ * allowed, also when its agent is unloaded or a mesh with a data directory restarts. Other routes are kept in a frozen
+ * file, but not across an ordinary restart.
  */
 export interface Routes {
   /**
-   * Excludes `target`, an address or a class, from operations, delegations and samples. With `capability`, which
-   * requires a class, excludes it for that capability only. InvalidOptionError for any other target.
+   * Excludes `target`, an address, a name or a class, from operations, delegations and samples. With `capability`,
+   * which requires a class, excludes it for that capability only. InvalidOptionError for any other target.
    */
   avoid(target: string, options?: { readonly capability?: string; readonly reason?: string }): void;
   /** Undoes `avoid`; true if the target was avoided. */

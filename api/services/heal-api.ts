@@ -2,6 +2,8 @@
 export type HealProblem =
   /** An agent should be running and is not: it waits for a restart, or has not started. */
   | "offline"
+  /** An agent's device or service does not answer. */
+  | "unreachable"
   /** An agent has stopped and will not restart automatically. */
   | "stopped"
   /** An agent is quarantined. */
@@ -21,7 +23,8 @@ export type HealProblem =
 
 /**
  * What `heal` does about a problem. `none`: an operator must decide. `leave-open`: the breaker is above the healed
- * target (heal its own address to close it), or is held open for a threat (lift the threat).
+ * target (heal its own address to close it), or is held open for a threat (lift the threat). `check-remote`: the fault
+ * is outside the mesh, which uses the device or service again once it answers.
  */
 export type HealRemedy =
   | "restart"
@@ -31,6 +34,7 @@ export type HealRemedy =
   | "bring-home"
   | "reset-circuit"
   | "leave-open"
+  | "check-remote"
   | "none";
 
 /** One problem and its remedy. */
@@ -39,6 +43,8 @@ export interface HealFinding {
   readonly subject: string;
   readonly problem: HealProblem;
   readonly remedy: HealRemedy;
+  /** For `unreachable`: the agent's last error, if it has one. */
+  readonly error?: string;
 }
 
 /** Options of `mesh.heal`. */

@@ -14,6 +14,8 @@ export interface ModeStatus {
   readonly activeRate: number;
   /** Share of the agents for which circuit breakers refuse traffic, as of the last check; absent when it is 0. */
   readonly isolatedRate?: number;
+  /** Agents whose device or service is down. They lower `activeRate`, but do not restrict the mode. Absent when 0. */
+  readonly unreachable?: number;
   /** An operator set the mode, and it stays until an operator changes it. */
   readonly forced: boolean;
   /** Operations that wait for a better mode. */

@@ -1,3 +1,4 @@
+import type { AgentHealth } from "../../coordination/registry/agent-health.ts";
 import type { OperationalState } from "../../coordination/registry/agent-state.ts";
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 
@@ -8,6 +9,8 @@ export interface Why {
   readonly state: OperationalState;
   /** For an agent whose device is offline: its last heartbeat, ms since the epoch. */
   readonly lastHeardMs?: number;
+  /** Present if the agent is down or has had an error. */
+  readonly health?: AgentHealth;
   readonly worker: string;
   /** False if the agent's worker did not answer, because it is blocked or being replaced. */
   readonly workerAnswers: boolean;

@@ -15,7 +15,10 @@ export const ABSENT = 2;
 /** Code of a presence, 0–2. */
 export type PresenceCode = typeof PRESENT | typeof UNCONFIRMED | typeof ABSENT;
 
-/** A row's state code as it is reported: OFFLINE for a running agent whose remote system is not present. */
+/**
+ * A row's state code as it is reported: OFFLINE for a running agent whose remote system is not present. It is the form
+ * of `downReason` for loops over all rows: ACTIVE or DEGRADED exactly if that finds no reason.
+ */
 export function reportedState({ state, presence }: Registry, row: number): number {
   const code = state[row];
   return presence[row] !== PRESENT && (code === ACTIVE || code === DEGRADED) ? OFFLINE : code;

@@ -59,6 +59,26 @@ describe("the profile of an agent", () => {
     expect(registry.processingMs[0]).toBeCloseTo(400, 0);
   });
 
+  test.each([
+    [57, 2_000],
+    [2_000, 57],
+    [100, 200],
+    [200, 100],
+    [0.01, 30],
+  ])("follows a change from %d to %d ms within five samples", (before, after) => {
+    for (let sample = 0; sample < 200; sample++)
+      observeProcessing(registry, 0, before * (0.9 + (sample % 5) / 20));
+    for (let sample = 0; sample < 5; sample++) observeProcessing(registry, 0, after);
+    expect(registry.processingMs[0]).toBeCloseTo(after, 1);
+  });
+
+  test("takes neither four outliers nor the largest of five for a change", () => {
+    for (const ms of [10, 10, 900, 900, 900, 900, 10]) observeProcessing(registry, 0, ms);
+    expect(registry.processingMs[0]).toBeLessThan(15);
+    for (const ms of [50, 50, 50, 50, 3_600_000]) observeProcessing(registry, 0, ms);
+    expect(registry.processingMs[0]).toBe(50);
+  });
+
   test("has no spread left after a long constant", () => {
     for (let sample = 0; sample < 300; sample++) observeLatency(registry, 0, 50);
     expect(registry.latencyMs[0]).toBeCloseTo(50, 3);

@@ -4,11 +4,12 @@
  *
  * - Centre: moves toward each sample by at most an eighth of the spread. Distant samples therefore count only by their
  *   side, as in a median, and close ones settle it without jitter.
- * - Spread: the mean absolute deviation over about 16 samples, each clipped. A one-hour outlier cannot spoil it, while
- *   a real shift is followed within a few dozen samples.
+ * - Spread: the mean absolute deviation over about 16 samples, each clipped. A one-hour outlier cannot spoil it.
+ * - Shift: after five consecutive samples far to one side, both start again from those (`shift-detector.ts`).
  *
  * Call these functions only on the thread that owns the row.
  */
+
 import { IMPEDANCE_CLASSES } from "../topology/impedance-class.ts";
 import {
   FLAG_LATENCY_MEASURED,
@@ -16,6 +17,7 @@ import {
   FLAG_PROCESSING_MEASURED,
   type Registry,
 } from "./registry.ts";
+import type { ShiftDetector } from "./shift-detector.ts";
 import { timingClass } from "./timing-class.ts";
 
 /** Largest step of the centre, as a share of the spread. */
@@ -74,7 +76,7 @@ export function observeLatency(registry: Registry, row: number, ms: number): voi
   if ((flags & FLAG_LATENCY_REPORTED) !== 0) return;
   registry.flags[row] = flags | FLAG_LATENCY_MEASURED;
   const first = (flags & FLAG_LATENCY_MEASURED) === 0;
-  observe(registry.latencyMs, registry.latencySpreadMs, row, ms, first);
+  observe(registry.latencyMs, registry.latencySpreadMs, registry.shifts.latency, row, ms, first);
 }
 
 /**
@@ -86,7 +88,7 @@ export function reportLatency(registry: Registry, row: number, ms: number): void
   const flags = registry.flags[row];
   const first = (flags & FLAG_LATENCY_REPORTED) === 0;
   registry.flags[row] = flags | FLAG_LATENCY_REPORTED | FLAG_LATENCY_MEASURED;
-  observe(registry.latencyMs, registry.latencySpreadMs, row, ms, first);
+  observe(registry.latencyMs, registry.latencySpreadMs, registry.shifts.latency, row, ms, first);
 }
 
 /** Records the time taken to handle one message, ms; otherwise like {@link observeLatency}. */
@@ -95,7 +97,14 @@ export function observeProcessing(registry: Registry, row: number, ms: number): 
   const flags = registry.flags[row];
   registry.flags[row] = flags | FLAG_PROCESSING_MEASURED;
   const first = (flags & FLAG_PROCESSING_MEASURED) === 0;
-  observe(registry.processingMs, registry.processingSpreadMs, row, ms, first);
+  observe(
+    registry.processingMs,
+    registry.processingSpreadMs,
+    registry.shifts.processing,
+    row,
+    ms,
+    first,
+  );
 }
 
 /** Records a message's time from its sender to the agent's thread, ms, excluding any wait for a busy thread. */
@@ -146,17 +155,19 @@ function learnOutcome(registry: Registry, row: number, ok: boolean): void {
 function observe(
   centres: Float32Array,
   spreads: Float32Array,
+  shifts: ShiftDetector,
   row: number,
   ms: number,
   first: boolean,
 ): void {
   const sample = Math.min(ms, LONGEST_MS);
-  if (first) {
-    centres[row] = sample;
-    spreads[row] = sample * FIRST_SPREAD;
+  const spread = spreads[row];
+  if (first || shifts.endsShift(row, sample, centres[row], spread)) {
+    centres[row] = first ? sample : shifts.levelOf(row);
+    spreads[row] = centres[row] * FIRST_SPREAD;
+    shifts.reset(row);
     return;
   }
-  const spread = spreads[row];
   const deviation = sample - centres[row];
   const distance = Math.abs(deviation);
   const step = spread * CENTRE_STEP;

@@ -12,13 +12,15 @@ describe("registry", () => {
 
   test("every column of the layout is a field, and every field a column", () => {
     const registry = createRegistry(new SharedArrayBuffer(registryBytes(10)), 10);
-    const fields = Object.keys(registry).filter((name) => name !== "rows" && name !== "unused");
+    const fields = Object.keys(registry).filter(
+      (name) => !["rows", "unused", "shifts"].includes(name),
+    );
     expect(fields.sort()).toEqual(Object.keys(REGISTRY_LAYOUT).sort());
   });
 
   test("no two columns share a cache line", () => {
     const buffer = new SharedArrayBuffer(registryBytes(1));
-    const { rows, unused: _, ...columns } = createRegistry(buffer, 1);
+    const { rows, unused: _, shifts: __, ...columns } = createRegistry(buffer, 1);
     const offsets = Object.values(columns).map((column) => column.byteOffset);
     expect(rows).toBe(1);
     expect(new Set(offsets).size).toBe(Object.keys(REGISTRY_LAYOUT).length);

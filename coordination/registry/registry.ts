@@ -3,7 +3,9 @@
  * its row. Any thread may read it at any time without a lock. A reader may see a row in mid-update, so the columns of
  * one row are only roughly consistent.
  */
+
 import { type Columns, columnViews, tableBytes } from "../primitives/columns.ts";
+import { ShiftDetector } from "./shift-detector.ts";
 
 /** The registry's columns. Each starts on a new cache line. */
 export const REGISTRY_LAYOUT = {
@@ -88,6 +90,8 @@ export interface Registry extends Columns<typeof REGISTRY_LAYOUT> {
   readonly rows: number;
   /** One word, not a column: how many rows at the end have never been used. See {@link rowsInUse}. */
   readonly unused: Int32Array;
+  /** Not shared: each thread watches the samples of its own rows. */
+  readonly shifts: { readonly latency: ShiftDetector; readonly processing: ShiftDetector };
 }
 
 /** The score is above 800: slow. */
@@ -133,6 +137,7 @@ export function useRows({ rows, unused }: Registry, end: number): void {
 export function createRegistry(buffer: ArrayBufferLike, rows: number): Registry {
   const columns = columnViews(REGISTRY_LAYOUT, buffer, rows);
   const unused = new Int32Array(buffer, tableBytes(REGISTRY_LAYOUT, rows), 1);
+  const shifts = { latency: new ShiftDetector(rows), processing: new ShiftDetector(rows) };
   // The copy has a hidden class, which all registries share, so field access needs no lookup.
-  return Object.freeze({ rows, unused, ...columns });
+  return Object.freeze({ rows, unused, shifts, ...columns });
 }

@@ -124,6 +124,7 @@ export class RouteMarks {
   readonly #classes: Uint8Array;
   readonly #homes: Int32Array;
   readonly #spawnBase: number;
+  #isNameAvoided: ((row: number) => boolean) | undefined;
 
   /** RangeError when the buffer is shorter than {@link routesBytes}. */
   constructor(buffer: ArrayBufferLike, topology: Topology, classes: Uint8Array) {
@@ -159,6 +160,12 @@ export class RouteMarks {
     Atomics.store(this.words, EVER, 1);
   }
 
+  /** Makes this thread's routing also avoid the rows for which `isAvoided` is true. Main only, as it chooses the agents. */
+  avoidByName(isAvoided: ((row: number) => boolean) | undefined): void {
+    this.#isNameAvoided = isAvoided;
+    if (isAvoided !== undefined) this.noteAvoiding();
+  }
+
   /** Whether the keys of this row's agent are revoked. */
   isRevoked(row: number): boolean {
     return (this.marks[row] & RouteMark.REVOKED) !== 0;
@@ -182,6 +189,7 @@ export class RouteMarks {
 
   /** Whether traffic is routed around this row's agent for a reason other than a breaker or revoked keys. */
   isAvoided(row: number): boolean {
+    if (this.#isNameAvoided?.(row) === true) return true;
     return (
       (this.marks[row] & ~SKIP_MARKS) !== 0 || (this.words[0] & (1 << this.#classes[row])) !== 0
     );
@@ -189,7 +197,7 @@ export class RouteMarks {
 
   /** Whether traffic may go to this row or, given a capability bit (0–63), traffic for that capability. O(1). */
   isRoutable(row: number, capabilityBit = -1): boolean {
-    if (this.marks[row] !== 0) return false;
+    if (this.marks[row] !== 0 || this.#isNameAvoided?.(row) === true) return false;
     if (row >= this.#spawnBase && (this.marks[this.homeOf(row)] & CIRCUIT_MARKS) !== 0)
       return false;
     const index = this.#classes[row];

@@ -59,6 +59,11 @@ export interface BreakerPorts {
   readonly probe: (place: CircuitPlace, probe: number) => void;
   /** Which agents are failing. Without it the counts decide alone. */
   readonly agents?: FailingAgents;
+  /**
+   * Whether one of the rows [from, to) has an agent that shares no fate with its neighbours, and has not been failing
+   * since `sinceMs`. A breaker with default thresholds does not cut it off.
+   */
+  readonly hasBystander?: (from: number, to: number, sinceMs: number) => boolean;
   /** Whether this node controls the global breaker. In a multi-node mesh only one does. Default: true. */
   readonly isLeader?: () => boolean;
 }
@@ -140,7 +145,11 @@ export class BreakerTree {
     const { agents } = this.#ports;
     if (agents === undefined) return true;
     const windowStartMs = nowMs - this.#settings.windowMs;
-    if (place.level === "global") return this.#areMostSectorsOpen(agents, windowStartMs);
+    if (place.level === "global")
+      return (
+        this.#areMostSectorsOpen(agents, windowStartMs) &&
+        this.#ports.hasBystander?.(0, this.#topology.agents, windowStartMs) !== true
+      );
     const { agentsPerCluster, agentsPerSector } = this.#topology;
     const size = place.level === "cluster" ? agentsPerCluster : agentsPerSector;
     const { state, sinceMs } = this.circuit(place);
@@ -149,7 +158,8 @@ export class BreakerTree {
     const startMs = isTrial ? sinceMs : windowStartMs;
     const { failing, used, all } = agents.count(from, from + size, startMs);
     // A trial admits only a few agents, so judge it by those.
-    return isMostlyFailing(failing, used, isTrial ? used : all);
+    if (!isMostlyFailing(failing, used, isTrial ? used : all)) return false;
+    return this.#ports.hasBystander?.(from, from + size, startMs) !== true;
   }
 
   /** The mesh is judged by its sectors, because other nodes report open circuits and not failing agents. */

@@ -15,16 +15,18 @@ export function isMostlyFailing(failing: number, used: number, all: number): boo
   return failing >= FAILING_OF_USED * used && failing > FAILING_OF_ALL * all;
 }
 
+type Rows = Pick<Registry, "handled" | "state">;
+
 /** Tracks a topology's agents in constant memory. Reads no clock: the caller passes times in ms. */
 export class FailingAgents {
-  readonly #registry: Pick<Registry, "handled" | "state">;
+  readonly #registry: Rows;
   readonly #seenHandled: Uint32Array;
   readonly #usedMs: Float64Array;
   readonly #failedMs: Float64Array;
   readonly #missedProbeMs: Float64Array;
   readonly #handledAtFailure: Uint32Array;
 
-  constructor(registry: Pick<Registry, "handled" | "state">, agents: number) {
+  constructor(registry: Rows, agents: number) {
     this.#registry = registry;
     this.#seenHandled = registry.handled.slice(0, agents);
     this.#usedMs = new Float64Array(agents).fill(Number.NEGATIVE_INFINITY);
@@ -56,6 +58,22 @@ export class FailingAgents {
     if (agent < this.#missedProbeMs.length) this.#missedProbeMs[agent] = nowMs;
   }
 
+  /** When the agent last missed a probe, ms; −Infinity if it never has. */
+  missedProbeMs(agent: number): number {
+    return this.#missedProbeMs[agent] ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** Whether the agent has failed since `sinceMs`, and has not finished a turn since. */
+  isFailing(agent: number, sinceMs: number): boolean {
+    const { handled } = this.#registry;
+    return this.#failedMs[agent] >= sinceMs && handled[agent] === this.#handledAtFailure[agent];
+  }
+
+  /** Records that the agent works again without having had a turn: it has answered a probe. */
+  recovered(agent: number): void {
+    this.#failedMs[agent] = Number.NEGATIVE_INFINITY;
+  }
+
   /**
    * Counts the agents of the rows [from, to): all, those used since `sinceMs`, and those of them that are failing.
    * Probes reach idle agents too, so all count as used where one has missed a probe.
@@ -71,7 +89,7 @@ export class FailingAgents {
       const hasFailed = this.#failedMs[agent] >= sinceMs;
       const hadTurn = this.#usedMs[agent] >= sinceMs || handled[agent] !== this.#seenHandled[agent];
       if (hasFailed || hadTurn) counts.used++;
-      if (hasFailed && handled[agent] === this.#handledAtFailure[agent]) counts.failing++;
+      if (this.isFailing(agent, sinceMs)) counts.failing++;
     }
     if (isProbed) counts.used = counts.all;
     return counts;

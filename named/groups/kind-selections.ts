@@ -66,6 +66,9 @@ export class KindSelections implements NamedSelections {
     this.#main = main;
     this.#list = kindLister(table, main.thread.view.topology, main.thread.ports.clock);
     this.#kinds = kinds;
+    if (main.route.names !== undefined)
+      main.route.names.listSector = (kind, sector) =>
+        this.#listThere({ verb: "list-named", kind, sector, from: 0 });
   }
 
   rowsOf(selection: string, isLocal: boolean): Int32Array | undefined {
@@ -196,6 +199,9 @@ export class KindSelections implements NamedSelections {
 
   async #listThere(request: ListNamedRequest): Promise<Listed> {
     const { agents, listedMs } = await this.#request(request);
+    // The end of a lease lists no agents.
+    if (request.lease?.ms !== 0)
+      this.#main.route.names?.noteListing(request.kind, request.sector, agents);
     const rows = agents.map(([row]) => row);
     return { agents: { rows, keys: agents.map(([, name]) => keyOfName(name)) }, listedMs };
   }

@@ -478,6 +478,7 @@ export class DeviceTurns implements TimerTarget {
   }
 
   #failure(wait: Wait, { message, name = "Error", code, stack }: DeviceError): unknown {
+    this.#thread.view.lastErrors.set(wait.activation.row, message, this.#thread.context.nowMs);
     if (!wait.isCalled || frameKind(wait.type) !== FrameKind.ASK)
       return refuse(String(code || name || "Error").slice(0, 100), message);
     const error = Object.assign(new Error(message), { name }, code !== undefined && { code });

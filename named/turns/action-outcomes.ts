@@ -2,7 +2,7 @@ import type { AgentCell } from "../../actors/cell.ts";
 import { deadlineOf } from "../../actors/current-message.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
-import { describeError, summaryOf } from "../../api/actor/error-details.ts";
+import { describeError, summaryOf, thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { isRefusal, RefusalError } from "../../api/actor/refusal.ts";
 import { isConflict, ready } from "../../api/actor/result.ts";
@@ -490,7 +490,9 @@ export class ActionOutcomes {
     error: unknown,
   ): void {
     const counters = kind?.counters.get(action as string);
-    counters?.fail(name, error, this.#thread.context.nowMs);
+    const { nowMs } = this.#thread.context;
+    counters?.fail(name, error, nowMs);
+    if (!isRefusal(error)) this.#thread.view.lastErrors.set(row, thrownMessage(error, 200), nowMs);
     // Raise only the failure count. The error goes to the caller, and must not lower the agent's reliability score.
     if (counters !== undefined) this.#thread.view.registry.failed[row]++;
     this.#thread.spans.failTurn(cell, error);

@@ -22,6 +22,7 @@ import { inboxTakeover } from "./services/inbox-takeover.ts";
 import type { LocalServices } from "./services/local-services.ts";
 import type { NodeClient } from "./services/node-client.ts";
 import { distributedPeers } from "./services/peers.ts";
+import { routesConfig } from "./services/routes.ts";
 
 export type { LocalServices, NodeEndpoint, NodeEndpointPorts };
 
@@ -294,7 +295,7 @@ function cutStartOf(cut: Cut): CutStart {
     config: {
       mode: guards?.mode ?? "FULL",
       forced: guards?.mode !== undefined,
-      avoided: routes,
+      ...routesConfig(routes),
       isolated: isolatedIn(cut),
     },
   };

@@ -1,17 +1,20 @@
 import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
-import { addressIn } from "../../actors/thread/addresses.ts";
+import { addressIn, isName, rowIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { DeadLetters, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { HealFinding } from "../../api/services/heal-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import { downReason } from "../../coordination/registry/agent-health.ts";
 import {
   isUp,
   QUARANTINED,
   STOPPED,
   VACANT_SLOT,
 } from "../../coordination/registry/agent-state.ts";
-import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import { splitAtClusters } from "../../coordination/topology/growth-plan.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology/topology.ts";
 import type { MeshCircuits } from "../safeguards/circuits.ts";
@@ -66,8 +69,30 @@ export function threadOfWorker(
   throw new UnknownActorError(given, `worker-1 to worker-${threads - 1}`);
 }
 
-/** Parses a target: `auto`, a case-insensitive address or `worker-1`. Throws UnknownActorError for anything else. */
+/** The scope of `kind:key` or `kind:*`, which have no breakers of their own. */
+function namedScope(view: ThreadView, target: string): HealScope {
+  const { topology, placement, names } = view;
+  const isKind = keyOfName(target) === "*";
+  const rows = isKind ? names?.rowsOfKind(kindOfName(target)) : [rowIn(view, target)];
+  if (rows === undefined || rows[0] === -1)
+    throw new UnknownActorError(
+      target,
+      isKind ? "a kind of this mesh" : "a named agent that is active",
+    );
+  return {
+    target,
+    ranges: rows.map((row) => ({ from: row, to: row + 1 })),
+    threads: new Set(rows.map((row) => placement[row]).filter((thread) => thread !== 0)),
+    places: rows.map((row) => addressOf(topology, row)),
+  };
+}
+
+/**
+ * Parses a target: `auto`, a case-insensitive address, a name, `kind:*` or `worker-1`. Throws UnknownActorError for
+ * anything else.
+ */
 export function scopeOf({ view, plan }: ThreadContext, given: string): HealScope {
+  if (isName(view, given)) return namedScope(view, given);
   const { topology, placement } = view;
   const target = given.toLowerCase();
   const all = selectRange(topology, "orchestrator");
@@ -109,7 +134,7 @@ export function diagnose(ports: ExaminationPorts, scope: HealScope): Diagnosis {
   const sick: AgentRange[] = [];
   for (const part of scope.ranges.flatMap((range) => splitAtClusters(view.topology, range))) {
     const found = examineCluster(view, part, away.has(view.placement[part.from]));
-    if (found.length > 0) sick.push(part);
+    if (found.some(({ remedy }) => remedy !== "check-remote")) sick.push(part);
     findings.push(...found);
   }
   const { circuits, left } = examineBreakers(ports.circuits(), scope);
@@ -142,6 +167,17 @@ function examineCluster(
   }
   for (let agent = from; agent < to; agent++) {
     const state = registry.state[agent];
+    if (downReason(registry, agent) === "unreachable") {
+      const error = view.lastErrors.of(agent)?.message;
+      const subject = addressIn(view, agent);
+      findings.push({
+        subject,
+        problem: "unreachable",
+        remedy: "check-remote",
+        ...defined({ error }),
+      });
+      continue;
+    }
     if (isUp(state) || state === VACANT_SLOT) continue;
     if (isAway && state !== QUARANTINED && state !== STOPPED) continue;
     findings.push(findingOf(addressIn(view, agent), state));

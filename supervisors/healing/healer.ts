@@ -171,10 +171,13 @@ export async function heal(
     for (const { subject, problem, remedy } of findings) {
       // Findings without a remedy and open breakers do not count as failures here.
       if (remedy === "none" || problem === "circuit-open" || failed.has(subject)) continue;
-      failed.set(subject, `is still ${problem}`);
+      if (problem !== "unreachable") failed.set(subject, `is still ${problem}`);
     }
     await closeHealthyBreakers(circuits);
     // Added last, so that these do not keep the other breakers from closing.
+    for (const { subject, problem, error } of findings)
+      if (problem === "unreachable")
+        failed.set(subject, `is unreachable${error === undefined ? "" : `: ${error}`}`);
     for (const address of left) {
       const threat = ports.circuits().heldFor(address);
       const hold = threat === undefined ? "" : `, held for ${threat}`;
@@ -231,5 +234,6 @@ export async function heal(
 }
 
 function scopeKind(target: string): "agent" | "cluster" | "sector" {
+  if (target.includes(":")) return "agent";
   return target.includes("/agent-") ? "agent" : target.includes("/cluster-") ? "cluster" : "sector";
 }

@@ -45,6 +45,7 @@ export async function readWhy(
     state: operationalState(reportedState(registry, index)),
     ...(registry.presence[index] !== PRESENT &&
       registry.lastHeartbeatMs[index] > 0 && { lastHeardMs: registry.lastHeartbeatMs[index] }),
+    ...status.troubleOf(index),
     worker: status.workerOf(index),
     workerAnswers: answers,
     ...(current !== undefined && {

@@ -1,4 +1,5 @@
 import { isSilent } from "../../actors/messaging/silent-agents.ts";
+import { rowIn } from "../../actors/thread/addresses.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { CircuitBreakerMessage } from "../../api/actor/message.ts";
 import type { CutCircuit } from "../../api/mesh/cut.ts";
@@ -13,13 +14,9 @@ import {
   type CircuitPlace,
 } from "../../coordination/safeguards/breaker-tree.ts";
 import { FailingAgents } from "../../coordination/safeguards/failing-agents.ts";
-import {
-  addressOf,
-  clusterAddress,
-  indexOfAddress,
-  sectorAddress,
-} from "../../coordination/topology/address.ts";
+import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
+import { RemoteEvidence } from "./remote-evidence.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";
 
 /** Time that a probed agent has to answer, ms. */
@@ -42,6 +39,7 @@ export class MeshCircuits implements Circuits {
   readonly #ports: SafeguardPorts;
   readonly #tree: BreakerTree;
   readonly #agents: FailingAgents;
+  readonly #remotes: RemoteEvidence;
   /** While HALF_OPEN, one agent in this many is let through. */
   readonly #stride: number;
   #rotation = 0;
@@ -58,6 +56,10 @@ export class MeshCircuits implements Circuits {
     const { topology, registry } = ports.thread.view;
     const agents = new FailingAgents(registry, topology.agents);
     this.#agents = agents;
+    const windowMs = ports.breakers.windowMs ?? BREAKER_SETTINGS.windowMs;
+    const remotes = new RemoteEvidence(ports.thread.view, agents, windowMs);
+    this.#remotes = remotes;
+    const hasBystander = remotes.hasBystander.bind(remotes);
     const onChange = (change: CircuitChange): void => this.#changed(change);
     const probe = (place: CircuitPlace, id: number): void => {
       const isHeld = this.#held.has(this.#addressOf(place));
@@ -65,7 +67,11 @@ export class MeshCircuits implements Circuits {
       probed.then((ok) => this.#tree.probed(place, id, ok, this.#ports.nowMs()));
     };
     const isLeader = (): boolean => ports.peers.isLeader();
-    this.#tree = new BreakerTree(topology, { onChange, probe, agents, isLeader }, ports.breakers);
+    this.#tree = new BreakerTree(
+      topology,
+      { onChange, probe, agents, hasBystander, isLeader },
+      ports.breakers,
+    );
   }
 
   /** Counts a failure, or forwards it to the node that runs its sector. True when it was counted here. */
@@ -87,9 +93,12 @@ export class MeshCircuits implements Circuits {
     if (of === "agent") {
       this.#agents.failed(index, nowMs, handled);
       if (missedProbe) this.#agents.missedProbe(index, nowMs);
+      this.#remotes.agentFailed(index, nowMs);
       this.#tree.fail(index, nowMs, reason);
-    } else if (of === "cluster") this.#tree.failCluster(index, nowMs, reason);
-    else {
+    } else if (of === "cluster") {
+      this.#remotes.clusterFailed(index, nowMs);
+      this.#tree.failCluster(index, nowMs, reason);
+    } else {
       const sector = { level: "sector", index } as const;
       if (!this.#tree.isFailing(sector, nowMs)) return false;
       this.#tree.trip(sector, nowMs, reason);
@@ -183,6 +192,13 @@ export class MeshCircuits implements Circuits {
   /** Probes and closes the breakers that are due; called about once a second. */
   tick(): void {
     this.#agents.sample(this.#ports.nowMs());
+    this.#remotes.noteGoodProbes();
+    for (const place of this.#tree.list()) {
+      const address = this.#addressOf(place);
+      if (this.#held.has(address) || this.#manuallyOpened.has(address)) continue;
+      if (this.#remotes.isRefuted(place, this.#tree.circuit(place).sinceMs))
+        this.#tree.reset(place, this.#ports.nowMs(), "a probe was answered");
+    }
     this.#tree.tick(this.#ports.nowMs());
   }
 
@@ -219,7 +235,7 @@ export class MeshCircuits implements Circuits {
 
   #placeOf(address: string, ofAgents = false): CircuitPlace {
     const { topology } = this.#ports.thread.view;
-    const index = indexOfAddress(topology, address);
+    const index = rowIn(this.#ports.thread.view, address);
     const kind = index < 0 ? undefined : kindOf(topology, index);
     if (kind === "orchestrator") return { level: "global", index: 0 };
     if (kind === "coordinator") return { level: "sector", index: sectorOf(topology, index) };

@@ -1,5 +1,6 @@
 import {
   countExpectedInactive,
+  countFreeNamedRows,
   countIsolated,
   isMember,
 } from "../../actors/inspection/agent-counts.ts";
@@ -27,6 +28,7 @@ const MAX_APPROVALS = 64;
 const WIDE_SHARE = 0.5;
 /** In this mode and worse ones, operators are alerted and the state is saved. */
 const SEVERE = rankOf("DEGRADED_SEVERE");
+const ALL_ACTIVE = { unreachable: 0, finished: 0 } as const;
 
 /** The operating mode, on main. It follows the share of active agents and enforces each mode's restrictions. */
 export class MeshModes implements Modes {
@@ -36,6 +38,7 @@ export class MeshModes implements Modes {
   #sinceMs: number;
   #activeRate = 1;
   #isolatedRate = 0;
+  #unreachable = 0;
   #agents: number;
   /** The work that waits for a better mode, in order: the function that ends its wait, and its priority. */
   readonly #queue = new Map<() => void, number>();
@@ -61,11 +64,18 @@ export class MeshModes implements Modes {
 
   /** Updates the mode from the current counts; called about once a second. */
   tick(active: number, total: number): void {
-    this.#activeRate = total > 0 ? active / total : 0;
+    const { view } = this.#ports.thread;
+    // A free row is capacity, which keeps one failed agent among few loaded ones from restricting the mesh. It is no
+    // agent, so the reported share leaves it out.
+    const free = countFreeNamedRows(view);
+    this.#activeRate =
+      total > free ? Math.max(0, active - free) / (total - free) : Number(total > 0);
     this.#agents = total;
-    this.#isolatedRate = total > 0 ? countIsolated(this.#ports.thread.view) / total : 0;
+    this.#isolatedRate = total > 0 ? countIsolated(view) / total : 0;
     // Restricting the mesh would not bring back an agent that has stopped itself, or whose device is offline.
-    const well = active < total ? active + countExpectedInactive(this.#ports.thread.view) : active;
+    const { unreachable, finished } = active < total ? countExpectedInactive(view) : ALL_ACTIVE;
+    const well = Math.min(total, active + unreachable + finished);
+    this.#unreachable = unreachable;
     const from = this.mode;
     const isDue =
       !this.#forced &&
@@ -79,17 +89,22 @@ export class MeshModes implements Modes {
     const rank = rankOf(this.mode);
     return {
       mode: this.mode,
-      description:
-        this.#isolatedRate > WIDE_SHARE
-          ? "Circuit breakers refuse most traffic"
-          : MODES[rank].description,
+      description: this.#describe(rank),
       restrictions: restrictionsOf(rank),
       sinceMs: this.#sinceMs,
       activeRate: this.#activeRate,
       ...(this.#isolatedRate > 0 && { isolatedRate: this.#isolatedRate }),
+      ...(this.#unreachable > 0 && { unreachable: this.#unreachable }),
       forced: this.#forced,
       queued: this.#queue.size,
     };
+  }
+
+  #describe(rank: number): string {
+    if (this.#isolatedRate > WIDE_SHARE) return "Circuit breakers refuse most traffic";
+    if (rank === 0 && this.#unreachable > 0)
+      return "No restrictions, but some agents are unreachable";
+    return MODES[rank].description;
   }
 
   async set(mode: OperatingMode): Promise<ModeStatus> {

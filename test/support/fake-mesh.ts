@@ -192,6 +192,11 @@ export class FakeMesh {
     return fitting.slice(0, filter.limit ?? 100);
   }
 
+  async listAgents(filter: Parameters<Mesh["agents"]>[0] = {}) {
+    const health = { stateSinceMs: 0, isAvoided: false, isMeasured: true };
+    return this.agents(filter).map((row) => ({ ...row, ...health }));
+  }
+
   /** Resolves a message target: like the mesh, it refuses leads and coordinators. */
   select(selection: string): readonly number[] {
     const address = selection === "all" ? "orchestrator" : selection;

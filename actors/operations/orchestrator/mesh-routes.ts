@@ -3,14 +3,23 @@ import type { AvoidedRoute, Routes } from "../../../api/mesh/operation-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import type { CapabilityTable } from "../../../coordination/registry/capability.ts";
 import type { RouteTable } from "../../../coordination/routing/routes.ts";
+import type { AvoidedNames } from "./avoided-names.ts";
 
 /** Implements `mesh.route` over the route table, translating capability names to bits. */
 export class MeshRoutes implements Routes {
+  /** Undefined in a mesh without named agents. */
+  readonly names: AvoidedNames | undefined;
   readonly #table: RouteTable;
   readonly #capabilities: CapabilityTable;
   readonly #nowMs: () => number;
 
-  constructor(table: RouteTable, capabilities: CapabilityTable, nowMs: () => number) {
+  constructor(
+    table: RouteTable,
+    capabilities: CapabilityTable,
+    nowMs: () => number,
+    names?: AvoidedNames,
+  ) {
+    this.names = names;
     this.#table = table;
     this.#capabilities = capabilities;
     this.#nowMs = nowMs;
@@ -22,6 +31,12 @@ export class MeshRoutes implements Routes {
   ): void {
     const { capability, reason } = options;
     const capabilityBit = this.#bitOf(capability);
+    const names = this.#namesFor(target, capability);
+    if (names !== undefined) {
+      names.check(target);
+      names.add({ target, sinceMs: this.#nowMs(), ...defined({ reason }) });
+      return;
+    }
     try {
       this.#table.avoid(target, this.#nowMs(), defined({ capabilityBit, reason }));
     } catch (error) {
@@ -32,7 +47,8 @@ export class MeshRoutes implements Routes {
   }
 
   allow(target: string, options: { readonly capability?: string } = {}): boolean {
-    return this.#table.allow(target, this.#bitOf(options.capability));
+    const names = this.#namesFor(target, options.capability);
+    return names?.remove(target) ?? this.#table.allow(target, this.#bitOf(options.capability));
   }
 
   /** Routes around the source of a conflict until {@link release}, regardless of `avoid` and `allow`. */
@@ -46,12 +62,15 @@ export class MeshRoutes implements Routes {
   }
 
   list(): readonly AvoidedRoute[] {
-    return this.#table.list().map(({ target, capabilityBit, reason, sinceMs, conflictId }) => ({
-      target,
-      sinceMs,
-      ...(capabilityBit !== undefined && { capability: this.#capabilities.names[capabilityBit] }),
-      ...defined({ reason, conflictId }),
-    }));
+    const places = this.#table
+      .list()
+      .map(({ target, capabilityBit, reason, sinceMs, conflictId }) => ({
+        target,
+        sinceMs,
+        ...(capabilityBit !== undefined && { capability: this.#capabilities.names[capabilityBit] }),
+        ...defined({ reason, conflictId }),
+      }));
+    return [...places, ...(this.names?.list() ?? [])];
   }
 
   revoked(): readonly string[] {
@@ -63,11 +82,18 @@ export class MeshRoutes implements Routes {
    * skipped: the conflict log restores them.
    */
   adopt(routes: readonly AvoidedRoute[]): void {
-    for (const { target, capability, reason, conflictId } of routes) {
+    for (const { target, capability, reason, conflictId, sinceMs } of routes) {
       if (conflictId !== undefined) continue;
       if (capability !== undefined && this.#capabilities.bitOf(capability) < 0) continue;
-      this.avoid(target, defined({ capability, reason }));
+      // A name is not checked: its kind may not be loaded yet, or be known only to another node.
+      if (target.includes(":")) this.names?.add({ target, sinceMs, ...defined({ reason }) });
+      else this.avoid(target, defined({ capability, reason }));
     }
+  }
+
+  /** The table of names, if the target is one. With a capability it is not, because only a class can have that. */
+  #namesFor(target: string, capability: string | undefined): AvoidedNames | undefined {
+    return capability === undefined && String(target).includes(":") ? this.names : undefined;
   }
 
   #bitOf(capability: string | undefined): number | undefined {

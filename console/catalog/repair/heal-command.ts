@@ -1,4 +1,5 @@
 /** `heal`: finds problems, reports its plan, repairs them, and checks the result. */
+
 import type { HealFinding, HealRemedy, HealResult } from "../../../api/services/heal-api.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
@@ -6,6 +7,7 @@ import { flagOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { formatCount, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
+import { escapeControls } from "../../terminal/text-width.ts";
 
 /** What was done. With `--dry-run`, the plan and the operations it would affect. */
 type Healing = HealResult & Partial<OperationsMet>;
@@ -22,11 +24,12 @@ const REMEDIES: Readonly<Record<HealRemedy, readonly [verb: string, advice: stri
   "bring-home": ["return to their own lead", "return it to its own lead"],
   "reset-circuit": ["reset", "reset it"],
   "leave-open": ["leave open", "left open: heal it by address, or lift its threat"],
+  "check-remote": ["check outside the mesh", "check its device or service"],
   none: ["handle manually", "needs manual action: see dead-letters"],
 };
 
 /** Remedies that take no action. */
-const LEFT: ReadonlySet<HealRemedy> = new Set(["wait", "leave-open", "none"]);
+const LEFT: ReadonlySet<HealRemedy> = new Set(["wait", "leave-open", "check-remote", "none"]);
 
 /** `heal [auto|sector-12|sector-12/cluster-3|…/agent-4|worker-1] [--dry-run]`. */
 export const healCommand: MeshCommand = meshCommand({
@@ -34,12 +37,12 @@ export const healCommand: MeshCommand = meshCommand({
   help: "Find problems, repair them, and check the result.",
   details:
     "Restarts stopped and offline agents, replaces quarantined agents and blocked or abandoned workers, returns " +
-    "adopted clusters to their own lead, and resets circuit breakers. Each agent must then complete a turn. Exit " +
-    "code 1 if anything is still unhealthy.",
+    "adopted clusters to their own lead, and resets circuit breakers. Each agent must then complete a turn. A " +
+    "device or service that does not answer is reported, because the mesh cannot repair it. Exit code 1 if anything is still unhealthy.",
   parameters: {
     target: {
       schema: text("auto, an address or a worker such as worker-1").optional(),
-      help: "auto (default: everything), an address, or a worker such as worker-1",
+      help: "auto (default: everything), an address, a name such as lamp:porch or lamp:*, or a worker such as worker-1",
       place: "positional",
       complete: "worker",
     },
@@ -72,7 +75,8 @@ export function renderHealing(result: Healing, style: Style): string {
   if (result.healthy) lines.push(`${name} restored to ${style.green("HEALTHY")}`);
   else {
     lines.push(`${name} is ${style.red("NOT HEALTHY")}:`);
-    for (const { subject, why } of result.failed.slice(0, SHOWN)) lines.push(`- ${subject} ${why}`);
+    for (const { subject, why } of result.failed.slice(0, SHOWN))
+      lines.push(`- ${subject} ${escapeControls(why)}`);
     if (result.failed.length > SHOWN) lines.push(`- ${more(result.failed.length)}`);
   }
   return lines.join("\n");

@@ -45,11 +45,16 @@ export const modeCommand: MeshCommand = meshCommand({
 
 function renderMode(status: ModeStatus, style: Style): string {
   const { mode, description, restrictions, sinceMs, activeRate, forced, queued } = status;
-  const { isolatedRate: isolated } = status;
+  const { isolatedRate: isolated, unreachable } = status;
   const pairs: Fact[] = [
     ["Mode", `${styleState(mode, style)}: ${description}`],
     ["Since", `${formatMoment(sinceMs)}${forced ? ", set by an operator" : ""}`],
     ["Active agents", `${(activeRate * 100).toFixed(1)}%`],
+    [
+      "Unreachable",
+      unreachable !== undefined &&
+        `${formatNumber(unreachable)}; offline devices and services do not restrict the mode`,
+    ],
     ["Behind open circuits", isolated !== undefined && `${(isolated * 100).toFixed(1)}%`],
     ["Restrictions", restrictions.join("\n") || "none"],
     ["Operations waiting", formatNumber(queued)],

@@ -8,7 +8,7 @@ import type { AskOptions, TellOptions } from "../../../api/actor/context.ts";
 import type { ReceiptStatus } from "../../../api/actor/receipt.ts";
 import type { RefusalReason } from "../../../api/actor/refusal.ts";
 import type { Answer } from "../../../api/actor/result.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { AgentListFilter, ListedAgent, Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { CircuitFailure } from "../../../api/services/circuit-failure.ts";
 import type { Decision, InboxItem } from "../../../api/services/conflict-api.ts";
 import type { FreezeResult, Frozen, ThawResult } from "../../../api/services/freeze-api.ts";
@@ -57,6 +57,8 @@ export interface Calls {
   inspect: Mesh["inspect"];
   why: Mesh["why"];
   heal(target: string, dryRun: boolean): HealResult;
+
+  "agents.list"(filter: AgentListFilter): readonly ListedAgent[];
 
   "child.ask"(
     address: string,

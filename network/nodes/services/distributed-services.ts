@@ -3,6 +3,7 @@ import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import { callConfirmer } from "../replication/confirmed-calls.ts";
 import { distributedActors, localRoles } from "./actors.ts";
+import { distributedAgentList } from "./agent-lists.ts";
 import { type DistributedCircuits, distributedCircuits } from "./circuits.ts";
 import { distributedConflicts } from "./conflicts.ts";
 import { distributedDeadLetters } from "./dead-letters.ts";
@@ -79,6 +80,7 @@ export function distributedServices(ports: DistributedPorts): DistributedService
     reports: {
       kpis: () => gossip.kpis(),
       incidents: () => gossip.incidents(),
+      listAgents: distributedAgentList(local, nodes, ports.clock),
       meshStatus: (status) =>
         nodes.member ? { ...gossip.status(status), nodes: nodes.member.status() } : status,
     },

@@ -9,7 +9,7 @@ const PLAN_MS = 3_000;
 const HEAL_MS = 300_000;
 
 /** The name of a worker as seen from another node. */
-const REMOTE_WORKER = /^([^/]+)\/(worker-\d+)$/;
+const REMOTE_WORKER = /^([^/:]+)\/(worker-\d+)$/;
 
 /** Heals the whole mesh. Each node repairs its own sectors and workers, and the calling node merges the results. */
 export function distributedHealer(
@@ -44,8 +44,8 @@ export function distributedHealer(
     async heal(given = "auto", { dryRun, onPlan } = {}) {
       const { name, others } = nodes;
       const [, named, worker] = REMOTE_WORKER.exec(given) ?? [];
-      const target = worker ?? given.toLowerCase();
-      const isMeshWide = WHOLE_MESH.has(target);
+      const target = worker ?? (given.includes(":") ? given : given.toLowerCase());
+      const isMeshWide = WHOLE_MESH.has(target) || target.endsWith(":*");
       const targets = isMeshWide
         ? [name, ...others]
         : [named ?? nodes.remoteHostOf(target) ?? name];

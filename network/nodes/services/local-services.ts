@@ -7,7 +7,7 @@ import type { MeshRoutes } from "../../../actors/operations/orchestrator/mesh-ro
 import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import type { MeshTasks } from "../../../actors/operations/tasks/mesh-tasks.ts";
 import type { Cut } from "../../../api/mesh/cut.ts";
-import type { MeshStatus } from "../../../api/mesh/mesh-api.ts";
+import type { AgentListFilter, ListedAgent, MeshStatus } from "../../../api/mesh/mesh-api.ts";
 import type { MeshListeners } from "../../../api/mesh/mesh-listeners.ts";
 import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
 import type { ReloadOptions, ReloadResult } from "../../../api/services/reload-api.ts";
@@ -35,6 +35,17 @@ export interface LocalReloads {
   ): Promise<readonly ReloadResult[]>;
 }
 
+/** Lists the agents that this node's registry has. */
+export interface AgentRows {
+  /** Whether the mesh has named agents. */
+  readonly hasNamed: boolean;
+  /** `isWanted` chooses, for each sector's address, whether to list its named agents and whether its others. */
+  list(
+    filter: AgentListFilter,
+    isWanted?: (sector: string, isNamed: boolean) => boolean,
+  ): readonly ListedAgent[];
+}
+
 /** The services of this node alone: all that the distributed services use of the runtime. */
 export interface LocalServices extends MeshServices {
   readonly circuits: MeshCircuits;
@@ -48,6 +59,7 @@ export interface LocalServices extends MeshServices {
   readonly reloads: LocalReloads;
   readonly events: MeshListeners;
   readonly admin: Pick<AdminActions, "rowsOf" | "inspect">;
+  readonly agentRows: AgentRows;
   readonly modes: MeshModes;
   readonly incidents: Incidents;
   readonly scores: KpiRecorder;

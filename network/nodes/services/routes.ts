@@ -29,12 +29,13 @@ export function distributedRoutes(
     change: (avoided: readonly AvoidedRoute[]) => readonly AvoidedRoute[],
   ): void {
     nodes.joined
-      .updateConfig((config) => ({ avoided: change(config.avoided) }))
+      .updateConfig((config) => routesConfig(change(routesIn(config))))
       .catch(logFailure(log, "warn", "could not publish the avoided routes to the other nodes"));
   }
 
   return {
-    applyConfig({ avoided }: SharedConfig): void {
+    applyConfig(config: SharedConfig): void {
+      const avoided = routesIn(config);
       const before = applied;
       applied = avoided;
       for (const { target, ...options } of before)
@@ -53,7 +54,7 @@ export function distributedRoutes(
 
     allow(target: string, options: Options = {}): boolean {
       const allowed = local.allow(target, options);
-      if (has(nodes.joined.config.avoided, target, options))
+      if (has(routesIn(nodes.joined.config), target, options))
         updateConfig((avoided) => without(avoided, target, options));
       return allowed;
     },
@@ -61,6 +62,20 @@ export function distributedRoutes(
     list: () => local.list(),
     revoked: () => local.revoked(),
   };
+}
+
+/** The members of the shared configuration that hold these routes. */
+export function routesConfig(
+  routes: readonly AvoidedRoute[],
+): Required<Pick<SharedConfig, "avoided" | "avoidedNames">> {
+  return {
+    avoided: routes.filter(({ target }) => !target.includes(":")),
+    avoidedNames: routes.filter(({ target }) => target.includes(":")),
+  };
+}
+
+function routesIn({ avoided, avoidedNames = [] }: SharedConfig): readonly AvoidedRoute[] {
+  return [...avoided, ...avoidedNames];
 }
 
 function isSame(route: AvoidedRoute, target: string, options: Options): boolean {

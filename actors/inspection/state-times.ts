@@ -1,0 +1,42 @@
+import { downReason } from "../../coordination/registry/agent-health.ts";
+import type { ThreadView } from "../thread/memory.ts";
+
+/** What a sample keeps of a row. Zero means that it has not been sampled. */
+const UP = 1;
+const DOWN = 2;
+
+/** Since when each agent has been up or down, to within the second between two samples. On main. */
+export class StateTimes {
+  readonly #view: ThreadView;
+  readonly #states: Uint8Array;
+  /** For a named row: the hash of the name that was in it. */
+  readonly #hashes: Int32Array;
+  readonly #sinceMs: Float64Array;
+
+  constructor(view: ThreadView) {
+    const { agents } = view.topology;
+    this.#view = view;
+    this.#states = new Uint8Array(agents);
+    this.#hashes = new Int32Array(agents);
+    this.#sinceMs = new Float64Array(agents);
+  }
+
+  /** Notes the changes of all rows; call it about once a second. */
+  sample(nowMs: number): void {
+    for (let row = 0; row < this.#states.length; row++) this.sinceMs(row, nowMs);
+  }
+
+  /** When a row's agent last went up or down, ms. A change that no sample has seen yet counts from `nowMs`. */
+  sinceMs(row: number, nowMs: number): number {
+    const { registry, names } = this.#view;
+    if (row >= this.#states.length) return nowMs;
+    const state = downReason(registry, row) === undefined ? UP : DOWN;
+    const hash = names !== undefined && names.kindOf(row) >= 0 ? names.hashAt(row) : 0;
+    if (state !== this.#states[row] || hash !== this.#hashes[row]) {
+      this.#states[row] = state;
+      this.#hashes[row] = hash;
+      this.#sinceMs[row] = nowMs;
+    }
+    return this.#sinceMs[row];
+  }
+}

@@ -1,0 +1,58 @@
+/**
+ * Each agent's most recent error, as one line of text in shared memory, so that listings show it while workers hang.
+ *
+ *   ├ time, f64 per agent ┼ length, u8 per agent ┼ text, MAX_ERROR_BYTES per agent ┤
+ *
+ * Any thread may write. The text is only for display, so a read that overlaps a write is not guarded against.
+ */
+import type { LastError } from "../../coordination/registry/agent-health.ts";
+
+/** Bytes of UTF-8 that are kept of an error. */
+const MAX_ERROR_BYTES = 160;
+const HEAD_BYTES = Float64Array.BYTES_PER_ELEMENT + 1;
+
+/** Bytes of the shared memory of {@link LastErrors}. Only the pages of agents that have failed are touched. */
+export function lastErrorsBytes(agents: number): number {
+  return agents * (HEAD_BYTES + MAX_ERROR_BYTES);
+}
+
+/** One thread's view of the last errors of the topology's agents. Other rows have none. */
+export class LastErrors {
+  readonly #atMs: Float64Array;
+  readonly #lengths: Uint8Array;
+  readonly #texts: Buffer;
+
+  constructor(memory: SharedArrayBuffer, agents: number) {
+    this.#atMs = new Float64Array(memory, 0, agents);
+    this.#lengths = new Uint8Array(memory, this.#atMs.byteLength, agents);
+    this.#texts = Buffer.from(memory, agents * HEAD_BYTES);
+  }
+
+  /** Records the first line of `text` as a row's last error, at `atMs` of the mesh clock. */
+  set(row: number, text: string, atMs: number): void {
+    if (row < 0 || row >= this.#atMs.length) return;
+    const [line] = text.slice(0, MAX_ERROR_BYTES).split("\n", 1);
+    this.#lengths[row] = this.#texts.write(line, row * MAX_ERROR_BYTES, MAX_ERROR_BYTES);
+    this.#atMs[row] = atMs;
+  }
+
+  /** Undefined if the row's agent has had no error. */
+  of(row: number): LastError | undefined {
+    if (!(this.#lengths[row] > 0)) return undefined;
+    const from = row * MAX_ERROR_BYTES;
+    const message = this.#texts.toString("utf8", from, from + this.#lengths[row]);
+    return { message, atMs: this.#atMs[row] };
+  }
+
+  /** When a row's last error happened, ms; −Infinity if there was none. */
+  timeOf(row: number): number {
+    return this.#lengths[row] > 0 ? this.#atMs[row] : Number.NEGATIVE_INFINITY;
+  }
+
+  /** Erases a row's error, because its agent has left. */
+  clear(row: number): void {
+    if (!(this.#lengths[row] > 0)) return;
+    this.#lengths[row] = 0;
+    this.#texts.fill(0, row * MAX_ERROR_BYTES, (row + 1) * MAX_ERROR_BYTES);
+  }
+}

@@ -1,0 +1,60 @@
+/** Whether an agent is up, and why not. Every report and safeguard asks here, so that they agree. */
+import { ACTIVE, DEGRADED, isOver, NOT_STARTED, QUARANTINED, STARTING } from "./agent-state.ts";
+import { PRESENT } from "./presence.ts";
+import type { Registry } from "./registry.ts";
+
+/**
+ * Why an agent is not up.
+ *
+ * - `unreachable`: its device or service does not answer. The mesh cannot repair that.
+ * - `quarantined`, `stopped`: it stays down until an operator or its supervisor acts.
+ * - `restarting`: it has failed or lost its worker, and will be restarted.
+ * - `starting`: its `init` has not finished.
+ */
+export type DownReason = "unreachable" | "quarantined" | "stopped" | "restarting" | "starting";
+
+/** An agent's most recent error. */
+export interface LastError {
+  /** The error's first line, cut to 160 bytes. It may contain text from users or remote systems. */
+  readonly message: string;
+  /** When it happened, ms of the mesh clock. */
+  readonly atMs: number;
+}
+
+type Rows = Pick<Registry, "state" | "presence">;
+
+/** Why the agent in a row is not up; undefined if it is. A vacant row counts as stopped. */
+export function downReason({ state, presence }: Rows, row: number): DownReason | undefined {
+  const code = state[row];
+  if (isOver(code)) return code === QUARANTINED ? "quarantined" : "stopped";
+  // This comes before the agent's own state, because unanswered probes also make it restart.
+  if (presence[row] !== PRESENT) return "unreachable";
+  if (code === ACTIVE || code === DEGRADED) return undefined;
+  return code === STARTING || code === NOT_STARTED ? "starting" : "restarting";
+}
+
+/** An agent's health, as listings show it. */
+export interface AgentHealth {
+  /** Absent while it is up. */
+  readonly downReason?: DownReason;
+  /** Since when it has been up or down, ms of the mesh clock, to within a second. At most the time since the start. */
+  readonly stateSinceMs: number;
+  /** Absent if it has had none since it was loaded. It stays after the agent has recovered. */
+  readonly lastError?: LastError;
+}
+
+/** An error counts as recent for this long, ms. */
+const RECENT_ERROR_MS = 300_000;
+/** More than any delay, ms, so that a worse condition outranks all delays. */
+const CONDITION_STEP = 1e12;
+
+/**
+ * Ranks agents for a list with the worst first: those that are down, then those with a recent error, and then the
+ * slowest. `errorAgeMs` is Infinity without an error. Higher is worse.
+ */
+export function severityOf(isDown: boolean, errorAgeMs: number, delayMs: number): number {
+  if (isDown) return 2 * CONDITION_STEP;
+  return (
+    (errorAgeMs < RECENT_ERROR_MS ? CONDITION_STEP : 0) + Math.min(delayMs, CONDITION_STEP - 1)
+  );
+}

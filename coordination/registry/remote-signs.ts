@@ -1,0 +1,22 @@
+/** What the breakers know of the remote systems behind agents. Only an agent's own thread writes its row. */
+import { type Columns, columnViews, tableBytes } from "../primitives/columns.ts";
+
+const LAYOUT = {
+  /** When a probe of the agent was last answered, ms of the mesh clock; 0 if none was. */
+  probedMs: "f64",
+  /** 1 if the agent reports the presence of a remote system. */
+  hasRemote: "u8",
+} as const;
+
+/** The columns, by row of the registry. */
+export type RemoteSigns = Columns<typeof LAYOUT>;
+
+/** Bytes of the table for `rows` rows. */
+export function remoteSignsBytes(rows: number): number {
+  return tableBytes(LAYOUT, rows);
+}
+
+/** One thread's view of the table. Throws RangeError if the buffer is too small. */
+export function createRemoteSigns(buffer: ArrayBufferLike, rows: number): RemoteSigns {
+  return columnViews(LAYOUT, buffer, rows);
+}

@@ -1,0 +1,56 @@
+import type { Clock } from "../../../api/actor/ports.ts";
+import type { AgentListFilter, ListedAgent, Mesh } from "../../../api/mesh/mesh-api.ts";
+import { severityOf } from "../../../coordination/registry/agent-health.ts";
+import { totalDelayMs } from "../../../coordination/registry/agent-impedance.ts";
+import type { LocalServices } from "./local-services.ts";
+import { answered, type NodeClient } from "./node-client.ts";
+
+/** How long a list waits for another node, ms. After that, it shows that node's agents as they were last gossiped. */
+const LIST_MS = 1_000;
+
+/**
+ * `mesh.listAgents` on several nodes. Gossip carries neither names nor errors, so each node lists its own named agents,
+ * and for `worst` or `remote` all its agents. Other rows are this node's, which include the latency to their node.
+ */
+export function distributedAgentList(
+  { agentRows }: LocalServices,
+  nodes: NodeClient,
+  clock: Clock,
+): Mesh["listAgents"] {
+  const isListedByHost = ({ worst, remote }: AgentListFilter, isNamed: boolean): boolean =>
+    isNamed || worst === true || remote === true;
+  nodes.handle({
+    "agents.list": (filter) =>
+      agentRows.list(filter, (sector, isNamed) => {
+        return nodes.hostOf(sector) === nodes.name && isListedByHost(filter, isNamed);
+      }),
+  });
+
+  return async function listAgents(filter = {}): Promise<readonly ListedAgent[]> {
+    if (!isListedByHost(filter, agentRows.hasNamed)) return agentRows.list(filter);
+    const answers = answered(await nodes.askOthers("agents.list", [filter], LIST_MS));
+    const hosts = new Set(answers.map(({ node }) => node));
+    const own = agentRows.list(filter, (sector, isNamed) => {
+      return !(hosts.has(nodes.hostOf(sector) ?? "") && isListedByHost(filter, isNamed));
+    });
+    const all = [...own, ...answers.flatMap(({ value }) => value)];
+    const rankOf = rankFor(filter, clock.nowMs());
+    return all.sort((a, b) => rankOf(b) - rankOf(a)).slice(0, filter.limit ?? 100);
+  };
+}
+
+/** The order of a list, highest first. */
+function rankFor({ worst, slow }: AgentListFilter, nowMs: number): (row: ListedAgent) => number {
+  const delayOf = (row: ListedAgent): number =>
+    row.isMeasured
+      ? totalDelayMs(row.currentLatencyMs, row.currentProcessingMs, row.currentQueueDepth)
+      : -1;
+  if (worst === true)
+    return (row) =>
+      severityOf(
+        row.downReason !== undefined,
+        nowMs - (row.lastError?.atMs ?? -Infinity),
+        delayOf(row),
+      );
+  return slow === true ? delayOf : ({ sectorId }) => -Number(sectorId.slice("sector-".length));
+}
