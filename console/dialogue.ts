@@ -8,6 +8,7 @@
 import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { AvoidedRoute } from "../api/mesh/operation-api.ts";
+import { isRecord } from "../coordination/primitives/values.ts";
 import { type IncidentReport, isIncidentReport } from "./catalog/observe/incident-command.ts";
 import type { WhyReport } from "./catalog/observe/why-command.ts";
 import { notUnderstood } from "./catalog/say-command.ts";
@@ -20,6 +21,7 @@ import { writtenCommand } from "./command/written-command.ts";
 import { LanguageModelError } from "./grammar/language-model.ts";
 import { mayForbid } from "./grammar/negation-guard.ts";
 import { replyIn } from "./grammar/reply.ts";
+import { StandIns } from "./grammar/stand-ins.ts";
 import {
   keepingState,
   topicOf,
@@ -27,6 +29,7 @@ import {
   understand,
   understandEach,
 } from "./grammar/understand.ts";
+import type { Concern } from "./reports/concerns.ts";
 import { type PlaceReport, suspectsOf } from "./reports/place-report.ts";
 import { errorMessageOf } from "./terminal/exit.ts";
 import type { AgentRow } from "./terminal/row.ts";
@@ -35,6 +38,8 @@ import type { Style } from "./terminal/style.ts";
 /** What a conversation needs from its front end. */
 export interface DialoguePorts {
   readonly commands: readonly Command[];
+  /** The names of the mesh's kinds, by which names are recognized in a sentence. */
+  readonly kinds?: readonly string[];
   readonly style: Style;
   readonly print: (text: string) => void;
   /**
@@ -57,14 +62,15 @@ const SHALL_I = "Shall I do this?";
 const BETWEEN = /(?:\s*[;,]\s*(?:and\s+)?(?:then\s+)?|\s+and\s+then\s+|\s+and\s+|\s+then\s+)/i;
 /** Quotes, flags and addresses mark a line as a typed command. */
 const AS_TYPED = /["'`]|\s--|\b(?:sector|worker)-\d/;
-/** A command whose first argument is `kind:key`. The grammar knows no names, and would read their keys as words. */
+/** A command whose first argument is `kind:key`. It is meant as typed, whatever words its key has. */
 const NAMED_ARGUMENT = /^\S+\s+(?:\$?['"])?[\p{L}_$][\p{L}\p{N}_$-]*:(?!\s)/u;
 /** Maximum number of agents named in an offer. */
 const MAX_NAMED = 10;
 
-/** One conversation. Remembers the last sector or cluster mentioned, its slow agents, and the pending offer. */
+/** One conversation. Remembers the last place or kind mentioned, its agents in trouble, and the pending offer. */
 export class Dialogue {
   readonly #ports: DialoguePorts;
+  readonly #standIns: StandIns;
   #offered: readonly Call[] = [];
   #place: string | undefined;
   #agents: readonly string[] = [];
@@ -79,6 +85,7 @@ export class Dialogue {
     // Leave out commands that are not available in a REPL, such as `start`.
     const commands = ports.commands.filter(isForRepl);
     this.#ports = { ...ports, commands };
+    this.#standIns = new StandIns(ports.kinds ?? []);
   }
 
   /** True while an offer awaits confirmation. */
@@ -139,6 +146,7 @@ export class Dialogue {
   async take(sentence: string): Promise<number> {
     const offered = this.#offered;
     this.#offered = [];
+    this.#standIns.clear();
     const reply = replyIn(sentence);
     this.#mayForbid = mayForbid(reply?.rest ?? sentence);
     if (offered.length > 0 && this.#asksAboutOffer(reply?.rest ?? sentence)) {
@@ -238,10 +246,10 @@ export class Dialogue {
   async #handleSentence(sentence: string): Promise<number> {
     const meanings = this.#interpretations(sentence);
     if (meanings.length > 0) return this.#follow(meanings);
-    const { commands, style, print } = this.#ports;
+    const { style, print } = this.#ports;
     const proposal = await this.#proposed(sentence);
     if (proposal !== undefined) return this.#follow([proposal]);
-    print(notUnderstood(understand(sentence, commands), style));
+    print(notUnderstood(this.#read(sentence), style));
     return 1;
   }
 
@@ -339,13 +347,17 @@ export class Dialogue {
       this.#question = SHALL_I;
       return;
     }
-    if (call.command.name !== "status" || !isPlaceReport(data)) {
+    const { concerns = [] } = (isRecord(data) ? data : {}) as { concerns?: readonly Concern[] };
+    if (call.command.name !== "status" || !(isPlaceReport(data) || concerns.length > 0)) {
       this.#rememberNamed(call.args);
       if (call.command.name === "agents") this.#agents = listedIn(data).slice(0, MAX_NAMED);
       return;
     }
-    this.#place = data.target;
-    const suspects = suspectsOf(data, MAX_NAMED);
+    this.#place = call.args.target === undefined ? undefined : (data as PlaceReport).target;
+    const suspects =
+      concerns.length > 0
+        ? concerns.slice(0, MAX_NAMED).map(({ address, what }) => ({ address, reason: what }))
+        : suspectsOf(data as PlaceReport, MAX_NAMED);
     this.#agents = suspects.map(({ address }) => address);
     const route = this.#ports.commands.find(({ name }) => name === "route");
     if (route === undefined) return;
@@ -359,10 +371,10 @@ export class Dialogue {
   /** Makes the command's target the only referent of "it". */
   #rememberNamed(args: Call["args"]): void {
     const affected = Array.isArray(args.agents) ? args.agents.map(String) : [targetOf(args)];
-    const isAgents = affected.every((name) => name.includes("/agent-"));
+    const isAgents = affected.every((name) => name.includes("/agent-") || /:(?!\*$)/.test(name));
     if (isAgents) this.#agents = affected;
     if (isAgents && affected.length === 1) this.#place = undefined;
-    if (isAgents || !affected[0]?.startsWith("sector-") || affected[0] === this.#place) return;
+    if (isAgents || !/^sector-|:\*$/.test(affected[0] ?? "") || affected[0] === this.#place) return;
     [this.#place] = affected;
     this.#agents = [];
   }
@@ -372,7 +384,7 @@ export class Dialogue {
    * that takes a single agent is repeated for each agent.
    */
   #meaningsOf(sentence: string): readonly Understanding[] {
-    const agents = this.#agents.join(" and ");
+    const agents = this.#agents.map((agent) => this.#standIns.of(agent)).join(" and ");
     // Resolve pronouns first: "what they're stuck on" also parses without them, but with another meaning.
     const they = this.#interpretWithName(
       agents,
@@ -386,8 +398,8 @@ export class Dialogue {
     if (isOpen && there !== undefined && there.command === together?.command) return [there];
     const meaning = together ?? there;
     if (meaning !== undefined) return [meaning];
-    const each = understandEach(sentence, this.#ports.commands);
-    if (each.length > 0) return each;
+    const each = understandEach(this.#standIns.hide(sentence), this.#ports.commands);
+    if (each.length > 0) return each.map((one) => this.#standIns.reveal(one));
     const apart = this.#interpretPerAgent(sentence);
     if (apart.length > 1) return apart;
     const meant = this.#lacking(this.#place ?? "", sentence);
@@ -402,17 +414,25 @@ export class Dialogue {
     return meanings.every((meaning) => meaning !== undefined) ? meanings : [];
   }
 
+  #read(sentence: string): Understanding {
+    return this.#standIns.read(sentence, (said) => understand(said, this.#ports.commands));
+  }
+
   #understood(sentence: string): Understanding | undefined {
     const { commands } = this.#ports;
-    const meaning = understand(sentence, commands);
+    const meaning = this.#read(sentence);
     // "Restart it" reads like a typed command once "it" is replaced by an address.
     return meaning.understood ? keepingState(meaning, sentence, commands) : undefined;
   }
 
   /** Interprets a sentence with `name` in place of its pronouns. This never turns "leave it" into a command. */
   #interpretWithName(name: string, sentence: string, pronouns: RegExp): Understanding | undefined {
-    const said = sentence.replaceAll(/\bthey're\b/gi, "they are").replaceAll(pronouns, name);
-    const meaning = name === "" || said === sentence ? undefined : this.#understood(said);
+    const said = this.#standIns
+      .hide(sentence)
+      .replaceAll(/\bthey're\b/gi, "they are")
+      .replaceAll(pronouns, this.#standIns.of(name));
+    const meaning =
+      name === "" || said === this.#standIns.hide(sentence) ? undefined : this.#understood(said);
     if (meaning?.changes !== true) return meaning;
     const ordered = [topicOf(sentence), this.#understood(sentence)?.command];
     return ordered.includes(meaning.command) ? meaning : undefined;
@@ -433,20 +453,27 @@ export class Dialogue {
   /** Interprets a sentence that lacks only a target, such as "route around", by appending `name`. */
   #lacking(name: string, sentence: string): Understanding | undefined {
     const topic = name === "" || STATEMENT.test(sentence) ? undefined : topicOf(sentence);
-    const meaning = topic && this.#understood(`${sentence} ${name}`);
+    const meaning = topic && this.#understood(`${sentence} ${this.#standIns.of(name)}`);
     return meaning && meaning.command === topic ? meaning : undefined;
   }
 
   /**
    * Offers the fix for misassigned tasks: stop routing the capability to the agent class, reassign its current tasks,
-   * and allow again the agents that were avoided for being stuck.
+   * and allow again the agents that were avoided for being stuck. Other overdue tasks are only reassigned.
    */
-  async #offerFixes({ rootCauses }: WhyReport): Promise<void> {
+  async #offerFixes({ rootCauses, overdue = [] }: WhyReport): Promise<void> {
     const { commands } = this.#ports;
     const [route, reassign] = ["route", "reassign"].map((wanted) =>
       commands.find(({ name }) => name === wanted),
     );
-    if (rootCauses.length === 0 || route === undefined || reassign === undefined) return;
+    if (route === undefined || reassign === undefined) return;
+    if (rootCauses.length === 0) {
+      const agents = [...new Set(overdue.map(({ agent }) => agent))];
+      if (agents.length === 0) return;
+      this.#question = `Shall I reassign the ${overdue.length === 1 ? "task" : "tasks"}?`;
+      this.#offered = [{ command: reassign, args: { agents } }];
+      return;
+    }
     const routes = await this.#avoided(route);
     const stuck = [...new Set(rootCauses.flatMap(({ agents }) => agents))];
     const avoided = routes.filter(({ target }) => stuck.includes(target));

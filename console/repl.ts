@@ -73,6 +73,7 @@ export class Repl {
     this.#history = new History(historyPath(frontEnd.env));
     this.#dialogue = new Dialogue({
       commands: frontEnd.commands,
+      kinds: line.size.kinds ?? [],
       style: styleOf(frontEnd),
       print: (text) => print(frontEnd, text),
       perform: (call, order) => this.#performCall(call, order),

@@ -1,7 +1,7 @@
 /** Commands about agents: inspect, agents, restart, kill. */
 
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { Inspection, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Inspection, ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import {
   IMPEDANCE_CLASSES,
@@ -16,7 +16,7 @@ import { renderInspection } from "../reports/inspection.ts";
 import { usageError } from "../terminal/exit.ts";
 import { formatCount, present } from "../terminal/format.ts";
 import { typedAddress } from "../terminal/names.ts";
-import { type AgentRow, agentColumns } from "../terminal/row.ts";
+import { listedColumns } from "../terminal/row.ts";
 import { tableOf } from "../terminal/table.ts";
 
 const STATES = ["active", "degraded", "offline", "quarantined"] as const;
@@ -79,12 +79,15 @@ export const agentsCommand: MeshCommand = meshCommand({
     stored: flagOption("list the names of a kind's stored agents instead"),
     after: textOption("name", "the name of an agent", "with --stored: continue after this name"),
     slow: flagOption("slowest first"),
+    worst: flagOption("down first, then failing, then slowest"),
+    remote: flagOption("only devices, services and adapters' agents"),
     limit: countOption(1, 10_000_000, "maximum number of agents to list (default: 100)"),
   },
   examples: [
     "agents --slow --limit 10",
     "agents --class gpu --state degraded --within sector-7",
     "agents 'lamp:*' --stored",
+    "agents 'service:*' --worst",
   ],
   changes: false,
   check: ({ within, stored, after, limit, ...filters }, refuse) => {
@@ -95,14 +98,15 @@ export const agentsCommand: MeshCommand = meshCommand({
       "a kind and no other filter, as in `agents 'lamp:*' --stored --after lamp:porch`";
     refuse(`stored: expected ${expected}`, "stored");
   },
-  run: async ({ mesh }, args): Promise<readonly AgentRow[] | StoredPage> => {
-    const { class: word, state, capability, within, slow, limit } = args;
+  run: async ({ mesh }, args): Promise<readonly ListedAgent[] | StoredPage> => {
+    const { class: word, state, capability, within, slow, worst, remote, limit } = args;
     if (args.stored === true) return storedPage(mesh, within as string, args.after, limit ?? 100);
     const filter = defined({ class: CLASS_OF_WORD.get(word ?? ""), state, capability, within });
-    return mesh.agents({ ...filter, ...(slow === true && { slow }), limit: limit ?? 100 });
+    return mesh.listAgents({ ...filter, ...defined({ slow, worst, remote }), limit: limit ?? 100 });
   },
   render: (data, style) => {
-    if (!("names" in data)) return tableOf(data, "no agents match", style, agentColumns(style));
+    if (!("names" in data))
+      return tableOf(data, "no agents match", style, listedColumns(data, style));
     const more = data.more && style.dim(`more: --after ${typedAddress(data.names.at(-1) ?? "")}`);
     return present([...data.names, more]).join("\n") || "no agents are stored";
   },

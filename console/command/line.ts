@@ -121,7 +121,9 @@ function performOnMesh(
 /** The size of a running mesh. */
 export function sizeOf(mesh: Mesh): Size {
   const { sectors, startingClusters: clustersPerSector, agentsPerCluster } = mesh.topology;
-  return { sectors, clustersPerSector, agentsPerCluster, workers: mesh.status().workers.length };
+  const kinds = mesh.named?.kinds.map(({ name }) => name);
+  const workers = mesh.status().workers.length;
+  return { sectors, clustersPerSector, agentsPerCluster, workers, ...(kinds && { kinds }) };
 }
 
 /** A connection to a mesh in this process. */

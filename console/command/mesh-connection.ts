@@ -4,6 +4,8 @@ export interface Size {
   readonly clustersPerSector: number;
   readonly agentsPerCluster: number;
   readonly workers: number;
+  /** The names of its kinds; absent if it has none. */
+  readonly kinds?: readonly string[];
 }
 
 /** The input and output of a command, in the process of its user. Await each call before the next. */

@@ -14,7 +14,7 @@ const SELECTED_BY: Readonly<Record<string, string>> = {
   delegate: "to",
 };
 /** Commands whose effect stays with a row, which a named agent leaves when it is unloaded. */
-const OF_ROWS: readonly string[] = ["freeze", "thaw", "route", "circuits"];
+const OF_ROWS: readonly string[] = ["freeze", "thaw"];
 
 /**
  * The arguments with a message for `kind:*` turned into a call of its agents. Throws UsageError if the command does not

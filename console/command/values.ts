@@ -15,6 +15,7 @@ import {
   readListenAddress,
 } from "../process/listen-address.ts";
 import { formatNumber } from "../terminal/format.ts";
+import { NAME } from "../terminal/names.ts";
 
 /** A schema that accepts text or the parsed value, and otherwise reports what it expected. */
 export type ValueType<T = unknown> = z.ZodType<T>;
@@ -251,6 +252,14 @@ export function group(): ValueType<string> {
       if (sector === undefined) return whole?.toLowerCase();
       return cluster === undefined ? `sector-${sector}` : `sector-${sector}/cluster-${cluster}`;
     },
+  );
+}
+
+/** Like {@link group}, and also reads a kind (`lamp:*`) or a named agent (`lamp:porch`). */
+export function groupOrName(): ValueType<string> {
+  const place = group();
+  return value("sector-7, sector-7/cluster-4, lamp:* or lamp:porch", { type: "string" }, (raw) =>
+    typeof raw === "string" && NAME.test(raw) ? raw : place.safeParse(raw).data,
   );
 }
 

@@ -17,6 +17,7 @@ import { openData } from "./panels/panel-data.ts";
 import { openDevices } from "./panels/panel-devices.ts";
 import { EventsPanel } from "./panels/panel-events.ts";
 import { openFind } from "./panels/panel-find.ts";
+import { openFleet } from "./panels/panel-fleet.ts";
 import { openKinds } from "./panels/panel-kinds.ts";
 import { showKpis } from "./panels/panel-kpis.ts";
 import { openLists } from "./panels/panel-lists.ts";
@@ -120,6 +121,8 @@ function openDashboard(session: DashboardSession): void {
     });
     viewSwitch.offer("breaker", session.commandNamed("circuits") !== undefined);
     openSearch(size, find);
+    nowMs = size.nowMs;
+    openFleet(session, find, () => nowMs);
     if (size.kinds === undefined) return;
     showKinds = openKinds();
     const browse = openData(session, openRuns(session));

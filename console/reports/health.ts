@@ -21,6 +21,7 @@ import {
 } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { backupLine } from "./backup-health.ts";
+import { describeDown } from "./concerns.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 import { describeOutage } from "./silent-nodes.ts";
 import { statusDocument } from "./status.ts";
@@ -70,6 +71,7 @@ const SCALE = " (impedance, 0 to 1,000)";
 export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport> {
   const lines = [
     modeLine(mesh),
+    ...(await unreachableLines(mesh)),
     threatLine(mesh),
     breakerLine(mesh),
     ...nodeLines(mesh),
@@ -111,10 +113,26 @@ function modeLine(mesh: Mesh): HealthLine {
     return checkLine("mesh", "attention", `${active}; frozen: ${scopes.join(", ")}`, fix);
   }
   const found = `${active}; ${formatNumber(sectors.healthy)} of ${formatNumber(sectors.total)} sectors healthy`;
-  const unhealthy = sickestSector(mesh);
+  // A named agent is in its sector by chance, and a device or service that is down is no incident of that sector.
+  const isOfSector = mesh.named === undefined || sectors.healthy < sectors.total;
+  const unhealthy = isOfSector ? sickestSector(mesh) : undefined;
   const fix = unhealthy === undefined ? "agents --state offline" : `incident ${unhealthy}`;
   if (agents.active < AVAILABLE * agents.total) return checkLine("mesh", "critical", found, fix);
   return checkLine("mesh", sectors.healthy < sectors.total ? "attention" : "ok", found, fix);
+}
+
+/** Empty while every device and service answers. */
+async function unreachableLines(mesh: Mesh): Promise<readonly HealthLine[]> {
+  const { offline } = mesh.status().agents;
+  if (offline === 0) return [];
+  const rows = await mesh.listAgents({ state: "offline", remote: true, limit: offline });
+  const down = rows.filter(({ downReason }) => downReason === "unreachable");
+  if (down.length === 0) return [];
+  const named = down
+    .slice(0, NAMED)
+    .map((row) => `${shownAddress(row.agentId)} is ${firstLine(describeDown(row))}`);
+  const found = `${formatNumber(down.length)} down: ${named.join("; ")}`;
+  return [checkLine("devices and services", "attention", found, "agents --remote --worst")];
 }
 
 function sickestSector(mesh: Mesh): string | undefined {

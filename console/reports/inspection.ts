@@ -33,9 +33,14 @@ export function renderInspection(found: Inspection, style: Style): string {
     ["own state", ownState(found, style)],
     ...detailFacts(found),
     ["incidents", incidentLines(found.incidents, style)],
-    ["last error", exception && escapeLines(formatError(exception))],
+    ["last error", exception ? escapeLines(formatError(exception)) : lastErrorOf(found)],
   ];
   return facts(pairs, style);
+}
+
+function lastErrorOf({ health }: Inspection): string | undefined {
+  const error = health?.lastError;
+  return error && `${formatMoment(error.atMs)} ${escapeControls(error.message)}`;
 }
 
 function storedFacts({ named }: Inspection): Fact[] {
@@ -99,8 +104,10 @@ function incidentLines(incidents: readonly Incident[], style: Style): string {
 
 function rowFacts(found: Inspection, style: Style): Fact[] {
   const row = found.impedance;
+  const { downReason, stateSinceMs } = found.health ?? {};
   return [
     ["state", styleState(row.operationalState, style)],
+    ["down", downReason && `${downReason} since ${formatMoment(stateSinceMs)}`],
     ["current message", currentOf(found, style)],
     ["waits on", found.current?.waitsOn.join(" → ") || "nothing"],
     ["queue", `${formatNumber(found.queue.depth)} messages, ${formatBytes(found.queue.bytes)}`],

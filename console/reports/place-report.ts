@@ -1,4 +1,5 @@
 /** Status report of one sector or cluster: figures, anomalies and a recommendation. */
+
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
@@ -7,11 +8,14 @@ import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts
 import { type Style, styleState } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
+import {
+  type Concern,
+  concernLines,
+  isUnusuallySlow,
+  recommendationFor,
+  SLOW_SCORE,
+} from "./concerns.ts";
 
-/** Agents with a higher impedance score (0–1000) count as slow. */
-const SLOW_SCORE = 500;
-/** A slow agent stands out only above this multiple of its usual score: some agents are always slow. */
-const UNUSUAL = 1.5;
 /** Maximum slow agents considered. */
 const MAX_SLOW = 50;
 /** Maximum freezes and breakers shown in the text report. */
@@ -43,6 +47,8 @@ export interface PlaceReport {
   readonly overdue: readonly { readonly address: string; readonly sinceMs: number }[];
   /** Freezes and breakers that keep work from the target or a part of it, each with a command that helps. */
   readonly barriers: readonly Barrier[];
+  /** Its named agents, devices and services that need attention; absent if there are none. */
+  readonly concerns?: readonly Concern[];
   readonly recommendation: string | null;
 }
 
@@ -65,10 +71,7 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
   const slow = mesh
     // Active agents only: quarantined and offline ones get no traffic and are reported separately.
     .agents({ within: target, state: "active", slow: true, limit: total })
-    .filter(
-      ({ impedanceScore, usualScore }) =>
-        impedanceScore > Math.max(SLOW_SCORE, UNUSUAL * usualScore),
-    )
+    .filter(isUnusuallySlow)
     .slice(0, MAX_SLOW);
   const notable = byFrequency(slow.map(({ clusterId }) => clusterId)).map(([cluster, count]) => ({
     cluster,
@@ -93,6 +96,12 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
     barriers: barriersOf(mesh, target),
     recommendation: recommend({ notable, overdue, target }, inQuarantine),
   };
+}
+
+/** Adds concerns to a report. They are about single agents, so their recommendation replaces that for a cluster. */
+export function withConcerns(report: PlaceReport, concerns: readonly Concern[]): PlaceReport {
+  if (concerns.length === 0) return report;
+  return { ...report, concerns, recommendation: recommendationFor(concerns) };
 }
 
 function clustersOf(mesh: Mesh, target: string): readonly ClusterSummary[] {
@@ -236,6 +245,7 @@ export function renderPlace(report: PlaceReport, style: Style): string {
       `- Overdue: ${formatCount(overdue.length, "agent")} with delegated tasks, for up to ${longest}`,
     );
   }
+  lines.push(...concernLines(report.concerns ?? [], style));
   for (const { what, command } of barriers.slice(0, MAX_BARRIERS))
     lines.push(`- ${style.yellow(escapeControls(what))} (${style.cyan(command)})`);
   if (barriers.length > MAX_BARRIERS)

@@ -11,6 +11,7 @@ import {
   present,
 } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
+import { type Concern, concernLines, recommendationFor } from "./concerns.ts";
 import { type KindTable, kindLines } from "./kind-counts.ts";
 import { describeOutage } from "./silent-nodes.ts";
 
@@ -25,10 +26,17 @@ export interface StatusDocument extends Omit<MeshStatus, "workers" | "lastCascad
   readonly workerDetails: readonly WorkerStatus[];
   /** Named agents by kind; absent without kinds. */
   readonly kinds?: KindTable;
+  /** The named agents, devices and services that need attention, and what to do; absent if there are none. */
+  readonly concerns?: readonly Concern[];
+  readonly recommendation?: string | null;
 }
 
 /** Builds the status document, with defaults for fields that the mesh has not reported. */
-export function statusDocument(status: MeshStatus, kinds?: KindTable): StatusDocument {
+export function statusDocument(
+  status: MeshStatus,
+  kinds?: KindTable,
+  concerns: readonly Concern[] = [],
+): StatusDocument {
   const { agents, sectors, workers, ...rest } = status;
   return {
     agents,
@@ -41,6 +49,7 @@ export function statusDocument(status: MeshStatus, kinds?: KindTable): StatusDoc
     workers: workers.length,
     workerDetails: workers,
     ...(kinds !== undefined && { kinds }),
+    ...(concerns.length > 0 && { concerns, recommendation: recommendationFor(concerns) }),
   };
 }
 
@@ -74,7 +83,12 @@ export function renderStatus(status: StatusDocument, style: Style): string {
     ...nodeLines(status, style),
     ...threatLine(status, style),
   ];
-  return box("MESH-30K STATUS", present(lines), style);
+  const { concerns = [], recommendation } = status;
+  return present([
+    box("MESH-30K STATUS", present(lines), style),
+    ...concernLines(concerns, style),
+    typeof recommendation === "string" && `Recommendation: ${recommendation}`,
+  ]).join("\n");
 }
 
 /** Empty while all breakers are closed. */

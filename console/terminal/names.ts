@@ -8,7 +8,18 @@ export const NAME: RegExp = /^[\p{L}_$][\p{L}\p{N}_$-]*:/u;
 /** The members of commands' data that hold addresses. */
 const ADDRESS_FIELDS: ReadonlySet<string> = new Set([
   ...["address", "agent", "agentId", "agents", "examples", "from", "killed", "names"],
-  ...["sender", "subject", "target", "to", "tried", "waitsOn", "within"],
+  ...[
+    "allowed",
+    "avoided",
+    "released",
+    "sender",
+    "subject",
+    "target",
+    "to",
+    "tried",
+    "waitsOn",
+    "within",
+  ],
 ]);
 /** The members that hold users' values, which have their own escaping. */
 const VALUE_FIELDS: ReadonlySet<string> = new Set(["message", "value"]);

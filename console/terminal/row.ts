@@ -1,11 +1,12 @@
 /** Renders rows of the agent registry. */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
 import { totalDelayMs } from "../../coordination/registry/agent-impedance.ts";
-import { formatMs, formatNumber, formatRatio } from "./format.ts";
+import { formatMoment, formatMs, formatNumber, formatRatio } from "./format.ts";
 import { shownAddress } from "./names.ts";
 import { type Style, styleState } from "./style.ts";
 import type { Columns } from "./table.ts";
+import { escapeControls } from "./text-width.ts";
 
 /** A row of the registry. */
 export type AgentRow = ReturnType<Mesh["agents"]>[number];
@@ -28,6 +29,18 @@ export function agentColumns(style: Style): Columns<AgentRow> {
     TOTAL: { right: (row) => formatMs(delayOf(row)) },
     RELIABILITY: { right: (row) => formatRatio(row.reliabilityScore) },
     DRIFT: { right: (row) => formatRatio(row.driftCoefficient) },
+  };
+}
+
+/** The columns of a list of agents. Those for health appear only if an agent is down or has had an error. */
+export function listedColumns(rows: readonly ListedAgent[], style: Style): Columns<ListedAgent> {
+  if (rows.every((row) => row.downReason === undefined && row.lastError === undefined))
+    return agentColumns(style);
+  return {
+    ...agentColumns(style),
+    DOWN: ({ downReason, stateSinceMs }) =>
+      downReason === undefined ? "–" : `${downReason} since ${formatMoment(stateSinceMs)}`,
+    "LAST ERROR": ({ lastError }) => escapeControls(lastError?.message ?? "–"),
   };
 }
 

@@ -7,9 +7,16 @@ import {
   choiceOption,
   countOption,
 } from "../../command/parameters.ts";
-import { group } from "../../command/values.ts";
+import { group, groupOrName } from "../../command/values.ts";
+import { concernsOf } from "../../reports/concerns.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
-import { type PlaceReport, placeReport, renderPlace } from "../../reports/place-report.ts";
+import { type NameReport, nameReport, renderNameReport } from "../../reports/name-report.ts";
+import {
+  type PlaceReport,
+  placeReport,
+  renderPlace,
+  withConcerns,
+} from "../../reports/place-report.ts";
 import { renderStatus, type StatusDocument, statusDocument } from "../../reports/status.ts";
 import { showTop } from "../../reports/top.ts";
 import {
@@ -26,21 +33,27 @@ import { renderTree, type TreeNode, treeOf } from "../../reports/tree.ts";
 /** `status [target]`: the status box of the mesh, or a report on one sector or cluster. */
 export const statusCommand: MeshCommand = meshCommand({
   name: "status",
-  help: "Show the status of the mesh, a sector or a cluster: agents, impedance, conflicts, anomalies.",
+  help: "Show the status of the mesh, a sector, a cluster or a kind: agents, impedance, conflicts, anomalies.",
   parameters: {
     target: addressArgument(
-      group().optional(),
-      "a sector or cluster; 7 and 7/4 also work (default: the whole mesh)",
+      groupOrName().optional(),
+      "a sector or cluster (7 and 7/4 also work), a kind such as service:*, or a named agent (default: the whole mesh)",
     ),
   },
-  examples: ["status", "status --json", "status sector-7"],
+  examples: ["status", "status --json", "status sector-7", "status 'service:*'"],
   changes: false,
-  run: async ({ mesh }, { target }): Promise<StatusDocument | PlaceReport> =>
-    target === undefined || target === "orchestrator"
-      ? statusDocument(mesh.status(), await kindsOf(mesh))
-      : placeReport(mesh, target),
-  render: (data, style) =>
-    "target" in data ? renderPlace(data, style) : renderStatus(data, style),
+  run: async ({ mesh }, { target }): Promise<StatusDocument | PlaceReport | NameReport> => {
+    if (target === undefined || target === "orchestrator") {
+      const [kinds, concerns] = await Promise.all([kindsOf(mesh), concernsOf(mesh)]);
+      return statusDocument(mesh.status(), kinds, concerns);
+    }
+    if (target.includes(":")) return nameReport(mesh, target);
+    return withConcerns(placeReport(mesh, target), await concernsOf(mesh, target));
+  },
+  render: (data, style) => {
+    if (!("target" in data)) return renderStatus(data, style);
+    return "notable" in data ? renderPlace(data, style) : renderNameReport(data, style);
+  },
 });
 
 /** `tree`: sectors, clusters and agents with their health. */

@@ -1,11 +1,19 @@
 /** `why`: shows what agents are processing and what is blocking them. */
+
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { ClassRecord, Misassignment } from "../../../api/mesh/task-api.ts";
+import type { ClassRecord, Misassignment, OpenTask } from "../../../api/mesh/task-api.ts";
 import type { Why } from "../../../api/services/why-api.ts";
+import type { AgentHealth } from "../../../coordination/registry/agent-health.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";
-import { formatCount, formatDuration, formatMoment, formatNumber } from "../../terminal/format.ts";
+import {
+  formatCount,
+  formatDuration,
+  formatMoment,
+  formatNumber,
+  present,
+} from "../../terminal/format.ts";
 import { type Style, styleState } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
@@ -17,6 +25,8 @@ export interface WhyReport {
   readonly agents: readonly Why[];
   /** Classes of these agents that are assigned work which they do not finish. */
   readonly rootCauses: readonly Misassignment[];
+  /** Their delegated tasks that are overdue; absent if there are none. */
+  readonly overdue?: readonly OpenTask[];
 }
 
 /** `why <agent[,agent…]>`. */
@@ -39,7 +49,9 @@ export const whyCommand: MeshCommand = meshCommand({
   run: async ({ mesh }, { agents: given }): Promise<WhyReport> => {
     const agents = rejoined(mesh, given);
     const causes = mesh.tasks.misassigned();
+    const overdue = mesh.tasks.list().filter((task) => task.overdue && agents.includes(task.agent));
     return {
+      ...(overdue.length > 0 && { overdue }),
       agents: await Promise.all(agents.map((address) => mesh.why(address))),
       rootCauses: causes
         .map((cause) => ({ ...cause, agents: cause.agents.filter((one) => agents.includes(one)) }))
@@ -79,6 +91,14 @@ function recordLine({ agentClass, agents, finished, meanMs, overdue }: ClassReco
   return `${agentClass}: ${able}, ${formatNumber(finished)} finished${mean}, ${formatNumber(overdue)} overdue`;
 }
 
+function healthLines({ downReason, stateSinceMs, lastError }: AgentHealth): string[] {
+  return present([
+    downReason && `- Down: ${downReason} since ${formatMoment(stateSinceMs)}`,
+    lastError &&
+      `- Last error, at ${formatMoment(lastError.atMs)}: ${escapeControls(lastError.message)}`,
+  ]);
+}
+
 function renderWhy(why: Why, style: Style): string {
   const { current, waitedFor, queue, blockedBy } = why;
   if (why.unloaded) return `${style.bold(why.address)} is unloaded; its next call activates it`;
@@ -87,6 +107,7 @@ function renderWhy(why: Why, style: Style): string {
   ];
   if (why.lastHeardMs !== undefined)
     lines.push(`- Its device is offline; last heartbeat at ${formatMoment(why.lastHeardMs)}`);
+  if (why.health !== undefined) lines.push(...healthLines(why.health));
   if (current === undefined) lines.push("- Idle: no message in progress");
   else {
     const how = current.suspended ? "suspended in await, not blocking its thread" : "running";

@@ -4,7 +4,7 @@ import type { Reassignment, ReassignResult } from "../../../api/mesh/task-api.ts
 import { defined } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument, durationOption } from "../../command/parameters.ts";
-import { words } from "../../command/values.ts";
+import { addresses } from "../../command/values.ts";
 import { DAY_MS, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 
@@ -22,8 +22,8 @@ export const reassignCommand: MeshCommand = meshCommand({
     "stays where it is. Exit code 1 if a task did not finish.",
   parameters: {
     agents: addressArgument(
-      words("addresses of agents, separated by commas", MAX_AGENTS),
-      "addresses such as sector-7/cluster-4/agent-12, separated by commas",
+      addresses(MAX_AGENTS),
+      "addresses such as sector-7/cluster-4/agent-12 or service:auth, separated by commas",
     ),
     timeout: durationOption(1, DAY_MS, "how long to wait for the tasks (default: 60s)"),
   },

@@ -37,13 +37,14 @@ export const routeCommand: MeshCommand = meshCommand({
   name: "route",
   help: "Route operations, delegations and selections around an agent or class, or stop doing so.",
   details:
-    "Avoided agents keep running. allow exits with code 1 if the target was not avoided, or if a conflict still " +
+    "Avoided agents keep running. A name stays avoided across unloads and restarts. " +
+    "allow exits with code 1 if the target was not avoided, or if a conflict still " +
     "keeps it avoided.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), avoid or allow"),
     target: addressArgument(
       text("an address or an impedance class").optional(),
-      "an address or an impedance class",
+      "an address, a name such as service:auth, or an impedance class",
     ),
     capability: textOption(
       "name",
@@ -60,6 +61,7 @@ export const routeCommand: MeshCommand = meshCommand({
     "route avoid sector-7/cluster-4/agent-12 --reason 'impedance 847ms'",
     "route avoid CLASS_E_LOCAL --capability inference",
     "route allow sector-7/cluster-4/agent-12",
+    "route avoid service:auth",
     "route list",
   ],
   changes: ({ action }) => action === "avoid" || action === "allow",

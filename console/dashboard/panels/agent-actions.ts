@@ -39,7 +39,9 @@ export function showActions(
   // For `restart`, the key * means all agents of the kind.
   restart.hidden = !session.mayRun("restart") || /^[^:]+:\*$/.test(address);
   restart.onclick = () => askRestart();
-  route.hidden = !session.mayRun("route") || !address.startsWith("sector-") || isName(address);
+  route.hidden =
+    !session.mayRun("route") ||
+    !(isName(address) ? !address.endsWith(":*") : address.startsWith("sector-"));
   route.textContent = isAvoided ? "Restore routing…" : "Route around…";
   route.onclick = () => (isAvoided ? askAllow(address) : askAvoid(address));
   byId("agent-actions").hidden = address === "orchestrator" || (restart.hidden && route.hidden);
@@ -91,7 +93,7 @@ export function showActions(
         ),
         labelled("reason", reason),
         radiusOf(session, "route", { action: "avoid", target }),
-        commandLine(`route avoid ${target}`),
+        commandLine(`route avoid ${quoted(target)}`),
       ],
       act: async () => {
         const why = reason.value.trim();
@@ -107,7 +109,7 @@ export function showActions(
       confirm: "Restore routing",
       body: [
         paragraph("Operations, delegations and selections include it again."),
-        commandLine(`route allow ${target}`),
+        commandLine(`route allow ${quoted(target)}`),
       ],
       act: async () => {
         const args = { action: "allow", target };

@@ -132,7 +132,7 @@ function routingNotes(
   routes: readonly AvoidedRoute[],
 ): HTMLElement[] {
   const covers = ({ target }: AvoidedRoute): boolean =>
-    `${address}/`.startsWith(`${target}/`) || (kind === "agent" && target === impedance.agentClass);
+    (target.includes(":") ? address === target : `${address}/`.startsWith(`${target}/`)) || (kind === "agent" && target === impedance.agentClass);
   return routes.filter(covers).map(({ target, capability, reason }) => {
     const scope = target === address ? "" : ` with all of ${target}`;
     const only = capability === undefined ? "" : ` for ${capability}`;

@@ -1,0 +1,85 @@
+/**
+ * Lets the grammar read sentences about named agents. It knows only fixed addresses, and would read a key as words. So
+ * each name is replaced with the address of an agent that no mesh has, each kind with that of a sector, and the names
+ * are put back into the result.
+ */
+import type { Understanding } from "./understand.ts";
+
+/** The number of the first sector that stands for something. No mesh has so many sectors. */
+const FIRST_SECTOR = 900_001;
+const STAND_IN = /sector-9\d{5}(?:\/cluster-1\/agent-1)?/g;
+/** The commands for which a kind's plain word, as in "the services", may mean that kind. They carry no free text. */
+const TAKES_KIND: ReadonlySet<string | null> = new Set(["status", "agents", "top", "heal"]);
+
+/** The stand-ins of one conversation. */
+export class StandIns {
+  readonly #kinds: readonly string[];
+  /** Matches a name in a sentence, without the punctuation after it. */
+  readonly #namePattern: RegExp;
+  /** The names that have a stand-in, in the order of their sectors. */
+  #names: string[] = [];
+
+  /** `kinds` are the names of the mesh's kinds. */
+  constructor(kinds: readonly string[]) {
+    this.#kinds = kinds;
+    const anyKind = kinds.map(escaped).join("|") || "(?!)";
+    const name = String.raw`(?<![\p{L}\p{N}_$-])(?:${anyKind}):[^\s"]+?(?=[.,;?!]*(?:[\s"]|$))`;
+    this.#namePattern = new RegExp(name, "gu");
+  }
+
+  /** The stand-in of a name, valid until {@link clear}. Any other address is returned as it is. */
+  of(address: string): string {
+    if (!address.includes(":")) return address;
+    if (!this.#names.includes(address)) this.#names.push(address);
+    const sector = `sector-${FIRST_SECTOR + this.#names.indexOf(address)}`;
+    return address.endsWith(":*") ? sector : `${sector}/cluster-1/agent-1`;
+  }
+
+  /** Forgets all stand-ins. Call it between sentences. */
+  clear(): void {
+    this.#names = [];
+  }
+
+  /** The sentence with stand-ins in place of its names. */
+  hide(sentence: string): string {
+    return sentence.replaceAll(this.#namePattern, (name) => this.of(name));
+  }
+
+  /** An interpretation with names in place of its stand-ins. */
+  reveal(meaning: Understanding): Understanding {
+    if (this.#names.length === 0) return meaning;
+    const args = Object.entries(meaning.arguments).map(([name, value]) => [
+      name,
+      Array.isArray(value) ? value.map((item) => this.#revealed(item)) : this.#revealed(value),
+    ]);
+    const nearest = meaning.nearest.map((line) => this.#revealed(line));
+    return { ...meaning, arguments: Object.fromEntries(args), nearest };
+  }
+
+  /** Interprets a sentence that may mention agents or a kind, by passing it to `understand` with stand-ins. */
+  read(sentence: string, understand: (sentence: string) => Understanding): Understanding {
+    const hidden = this.hide(sentence);
+    for (const kind of hidden === sentence ? this.#kinds : []) {
+      const word = String.raw`(?<=^|\s)(?:(?:the|my|our|all) )*${escaped(kind)}(?:e?s)?(?=[\s.,;?!]|$)`;
+      const said = sentence.replace(new RegExp(word, "iu"), () => this.of(`${kind}:*`));
+      if (said === sentence) continue;
+      const meaning = this.reveal(understand(said));
+      const isAboutKind = Object.values(meaning.arguments).includes(`${kind}:*`);
+      if (isAboutKind && TAKES_KIND.has(meaning.command)) return meaning;
+    }
+    return this.reveal(understand(hidden));
+  }
+
+  #revealed<Value>(value: Value): Value | string {
+    if (typeof value !== "string") return value;
+    return value.replaceAll(STAND_IN, (standIn) => {
+      const sector = Number.parseInt(standIn.slice("sector-".length), 10);
+      return this.#names[sector - FIRST_SECTOR] ?? standIn;
+    });
+  }
+}
+
+/** A kind's name as a pattern. Of its characters, only `$` is special. */
+function escaped(kind: string): string {
+  return kind.replaceAll("$", "\\$");
+}

@@ -1,0 +1,112 @@
+/** The named agents, devices and services that need an operator's attention, and what to do about them. */
+import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { AgentHealth } from "../../coordination/registry/agent-health.ts";
+import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
+import { formatDuration, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
+import { NAME, shownAddress, typedAddress } from "../terminal/names.ts";
+import { delayOf } from "../terminal/row.ts";
+import type { Style } from "../terminal/style.ts";
+import { escapeControls } from "../terminal/text-width.ts";
+
+/** Agents with a higher impedance score (0–1000) count as slow. */
+export const SLOW_SCORE = 500;
+/** A slow agent stands out only above this multiple of its usual score: some agents are always slow. */
+const UNUSUAL = 1.5;
+/** Maximum agents examined for each problem, and concerns reported. */
+const MAX_CONCERNS = 50;
+/** Maximum concerns in a text report. */
+const MAX_SHOWN = 5;
+
+/** One agent that needs attention. */
+export interface Concern {
+  /** `kind:key`, or the address of an adapter's agent. */
+  readonly address: string;
+  /** `failed`: quarantined or stopped, which `heal` repairs. `stuck`: a task is overdue, or no message finishes. */
+  readonly problem: "unreachable" | "failed" | "stuck" | "slow";
+  /** The evidence, in words. */
+  readonly what: string;
+  readonly isAvoided: boolean;
+}
+
+/** Whether an agent is slow, and slower than it usually is. */
+export function isUnusuallySlow({ impedanceScore, usualScore }: AgentImpedance): boolean {
+  return impedanceScore > Math.max(SLOW_SCORE, UNUSUAL * usualScore);
+}
+
+/** Why an agent is down, since when, and its last error, for an agent that is down. */
+export function describeDown({ downReason, stateSinceMs, lastError }: AgentHealth): string {
+  const error = lastError === undefined ? "" : `: ${lastError.message}`;
+  return `${downReason} since ${formatMoment(stateSinceMs)}${error}`;
+}
+
+/**
+ * The concerns of the mesh or of a selection, the worst first; each agent has at most one. Of a fixed topology it has
+ * only the unreachable agents, because its clusters are reported as a whole.
+ */
+export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly Concern[]> {
+  const { agents, stalled } = mesh.status();
+  if (mesh.named === undefined && agents.offline === 0) return [];
+  const scope = { ...(within !== undefined && { within }), limit: MAX_CONCERNS };
+  const stuck = new Map<string, string>();
+  for (const { address, sinceMs } of stalled?.agents ?? [])
+    stuck.set(address, `has finished no message for ${formatDuration(sinceMs)}`);
+  for (const { agent, overdue, sinceMs } of mesh.tasks.list())
+    if (overdue && !stuck.has(agent))
+      stuck.set(agent, `has had a task for ${formatDuration(sinceMs)}`);
+  const names = [...stuck.keys()].filter((address) => NAME.test(address)).slice(0, MAX_CONCERNS);
+  const [worst, slowest, ...waiting] = await Promise.all([
+    mesh.listAgents({ ...scope, worst: true }),
+    mesh.listAgents({ ...scope, slow: true, state: "active" }),
+    ...names.map((name) => mesh.listAgents({ within: name })),
+  ]);
+
+  const concerns = new Map<string, Concern>();
+  const add = (row: ListedAgent, problem: Concern["problem"], what: string): void => {
+    const { agentId: address, isAvoided } = row;
+    const isReported = problem === "unreachable" || NAME.test(address);
+    if (isReported && !concerns.has(address))
+      concerns.set(address, { address, problem, what, isAvoided });
+  };
+  for (const row of worst) {
+    if (row.downReason === "unreachable") add(row, "unreachable", `is ${describeDown(row)}`);
+    else if (row.downReason === "quarantined" || row.downReason === "stopped")
+      add(row, "failed", `is ${describeDown(row)}`);
+  }
+  for (const row of waiting.flat().filter((each) => isWithin(each, within)))
+    add(row, "stuck", stuck.get(row.agentId) ?? "is stuck");
+  for (const row of slowest.filter(isUnusuallySlow))
+    add(row, "slow", `is slower than usual, at ${formatMs(delayOf(row))} a message`);
+  return [...concerns.values()].slice(0, MAX_CONCERNS);
+}
+
+function isWithin(row: ListedAgent, within: string | undefined): boolean {
+  const { agentId, sectorId, clusterId } = row;
+  const kind = `${agentId.slice(0, agentId.indexOf(":"))}:*`;
+  return within === undefined || [agentId, kind, sectorId, clusterId].includes(within);
+}
+
+/** What to do about the worst concern; null if there is none. */
+export function recommendationFor(concerns: readonly Concern[]): string | null {
+  if (concerns.length === 0) return null;
+  const [{ address, problem }] = concerns;
+  const others = concerns.filter((each) => each.problem === problem).length - 1;
+  const subject = `${shownAddress(address)}${others === 0 ? "" : ` and ${formatNumber(others)} more`}`;
+  switch (problem) {
+    case "unreachable":
+      return `Check the process, power and network of ${subject}. The mesh cannot restart a device or service, and uses it again once it answers.`;
+    case "failed":
+      return `Heal ${subject} (heal ${others === 0 ? typedAddress(address) : "auto"}).`;
+    case "stuck":
+    case "slow":
+      return `Investigate ${subject} (why ${typedAddress(address)}).`;
+  }
+}
+
+/** One line for each of the first few concerns. */
+export function concernLines(concerns: readonly Concern[], style: Style): string[] {
+  const lines = concerns.slice(0, MAX_SHOWN).map(({ address, what, isAvoided }) => {
+    const name = style.yellow(shownAddress(address));
+    return `- ${name} ${escapeControls(what)}${isAvoided ? " (routed around)" : ""}`;
+  });
+  return concerns.length > MAX_SHOWN ? [...lines, "- and more (agents --worst)"] : lines;
+}

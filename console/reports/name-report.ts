@@ -1,0 +1,55 @@
+/** Status report of one kind (`service:*`) or one of its agents. */
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { formatMs, formatNumber } from "../terminal/format.ts";
+import { shownAddress } from "../terminal/names.ts";
+import { delayOf } from "../terminal/row.ts";
+import { type Style, styleState } from "../terminal/style.ts";
+import { type Concern, concernLines, concernsOf, recommendationFor } from "./concerns.ts";
+
+/** `status kind:*` and `status kind:key` as JSON prints them. */
+export interface NameReport {
+  readonly target: string;
+  /** The agents that are in memory, on any node. */
+  readonly agents: { readonly total: number; readonly active: number; readonly avoided: number };
+  /** The agent that is up and takes longest for a message; null if none has been measured. */
+  readonly slowest: { readonly address: string; readonly delayMs: number } | null;
+  readonly concerns: readonly Concern[];
+  readonly recommendation: string | null;
+}
+
+/** Builds the report. Rejects with InvalidOptionError for an unknown kind, and UnknownActorError for an unknown agent. */
+export async function nameReport(mesh: Mesh, target: string): Promise<NameReport> {
+  const rows = await mesh.listAgents({ within: target, slow: true, limit: mesh.topology.agents });
+  // This rejects unless the agent is only unloaded.
+  if (rows.length === 0 && !target.endsWith(":*")) await mesh.why(target);
+  const up = rows.filter(({ downReason }) => downReason === undefined);
+  const slowest = up.find(({ isMeasured }) => isMeasured);
+  const avoided = rows.filter(({ isAvoided }) => isAvoided).length;
+  const concerns = await concernsOf(mesh, target);
+  return {
+    target,
+    agents: { total: rows.length, active: up.length, avoided },
+    slowest: slowest ? { address: slowest.agentId, delayMs: delayOf(slowest) } : null,
+    concerns,
+    recommendation: recommendationFor(concerns),
+  };
+}
+
+/** Renders the report as a short bulleted summary. */
+export function renderNameReport(report: NameReport, style: Style): string {
+  const { target, agents, slowest, concerns, recommendation } = report;
+  const title = `${shownAddress(target)} Status:`;
+  if (agents.total === 0) return `${title}\n- No agent is in memory`;
+  const lines = [
+    title,
+    `- ${formatNumber(agents.active)}/${formatNumber(agents.total)} agents active`,
+  ];
+  if (agents.avoided > 0)
+    lines.push(`- ${formatNumber(agents.avoided)} routed around (route list)`);
+  if (slowest !== null)
+    lines.push(`- Slowest: ${shownAddress(slowest.address)}, ${formatMs(slowest.delayMs)}`);
+  lines.push(...concernLines(concerns, style));
+  if (recommendation !== null) lines.push(`Recommendation: ${recommendation}`);
+  else if (agents.active === agents.total) lines.push(styleState("healthy", style));
+  return lines.join("\n");
+}
