@@ -158,6 +158,7 @@ export {
   type ToolDescription,
 } from "./api/named/llm-tools.ts";
 export type * from "./api/named/mqtt.ts";
+export type * from "./api/named/services.ts";
 export type {
   ActionActivity,
   ActionOutline,

@@ -188,7 +188,7 @@ export function buildComponents(
   const isNeeded = (activation: Activation): boolean =>
     streams.has(activation) ||
     leases.has(activation) ||
-    devices?.isOnline(activation) === true ||
+    devices?.needsRow(activation) === true ||
     thread.sectorCoordinator.isAddressed(activation.row);
   const rowStalls: RowStalls = new RowStalls({ ...base, suspensions, isNeeded });
   const unloader = new Unloader({ ...base, writeBehind, wakeups, memory, isNeeded });

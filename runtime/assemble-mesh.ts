@@ -9,7 +9,7 @@ import { topologyFrom } from "../storage/freeze/cut-topology.ts";
 import { openJournal } from "../storage/journal/journal.ts";
 import { beginLoadingRestore } from "../storage/pending-restore.ts";
 import { type Settings, withRowsFor } from "./config/options.ts";
-import { hasKinds, readRemoteKinds } from "./config/remote-kinds.ts";
+import { hasKinds, listedCapabilities, readRemoteKinds } from "./config/remote-kinds.ts";
 import type { Signing, ThreadedMesh } from "./mesh.ts";
 import { surveyModules } from "./modules/module-survey.ts";
 import type { NamedParts } from "./named-agents.ts";
@@ -26,9 +26,10 @@ export async function assemble(
   const surveying = surveyModules(settings, shape, options.signal);
   const modules = await (options.agent === undefined ? surveying : whileLoadingMesh(surveying));
   const behaviors = modules.map(({ behavior }) => behavior);
-  const capabilities = createCapabilityTable(
-    [...behaviors, ...readRemoteKinds(options)].flatMap((each) => each.capabilities ?? []),
-  );
+  const capabilities = createCapabilityTable([
+    ...behaviors.flatMap((each) => each.capabilities ?? []),
+    ...readRemoteKinds(options).flatMap(listedCapabilities),
+  ]);
   // On demand, so that a single-node mesh does not load the multi-node code.
   const multiNode =
     options.nodes === undefined ? undefined : await import("../network/nodes/node-layer.ts");

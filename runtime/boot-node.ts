@@ -24,7 +24,7 @@ import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";
 import { withRowsOf } from "./config/named-topology.ts";
 import { readOptions, type Settings } from "./config/options.ts";
 import { readRemoteKinds } from "./config/remote-kinds.ts";
-import { shareJoinTokens } from "./join-tokens.ts";
+import { needsStoredToken, shareJoinTokens } from "./join-tokens.ts";
 
 type Boot = (options: MeshOptions) => Promise<Mesh>;
 
@@ -46,7 +46,7 @@ export async function bootNode(given: MeshOptions, boot: Boot): Promise<Mesh> {
     settings.dataDir !== undefined && pendingSnapshot(settings.dataDir) !== undefined;
   const found = await MeshDatabase.use(plan, mesh, async (database) => {
     const noTables = await migrateIfAllowed(database);
-    if (noTables && readRemoteKinds(given).some(({ joinToken, mqtt }) => !joinToken && !mqtt))
+    if (noTables && readRemoteKinds(given).some(needsStoredToken))
       throw noTables;
     // Registration reports missing tables, unless the mesh can use JetStream.
     if (noTables) return undefined;

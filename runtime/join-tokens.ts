@@ -6,7 +6,7 @@ import { MeshError } from "../api/actor/errors.ts";
 import type { RemoteKind } from "../api/named/devices.ts";
 import { makeFile, replaceFile } from "../platform/files/atomic-write.ts";
 import { decodeTextFile } from "../platform/files/text-file.ts";
-import type { RemoteKindPlan } from "./config/remote-kinds.ts";
+import { acceptsJoins, type RemoteKindPlan } from "./config/remote-kinds.ts";
 
 const TOKEN_BYTES = 24;
 
@@ -15,14 +15,20 @@ export function joinTokenFile(dataDir: string, kind: string): string {
   return join(dataDir, `join-token-${kind}`);
 }
 
+/** Whether a kind's devices join with a token that the mesh generates, and so has to keep. */
+export function needsStoredToken(kind: RemoteKindPlan): boolean {
+  return kind.joinToken === undefined && acceptsJoins(kind);
+}
+
 /** The kinds by name. A missing token is read from the data directory, or generated and kept there. */
 export function withJoinTokens(
   kinds: readonly RemoteKindPlan[],
   dataDir: string | undefined,
 ): Map<string, RemoteKind> {
-  const tokenOf = ({ name, joinToken, mqtt }: RemoteKindPlan): string =>
-    joinToken ??
-    (dataDir === undefined || mqtt ? newToken() : storedToken(joinTokenFile(dataDir, name)));
+  const tokenOf = (kind: RemoteKindPlan): string => {
+    if (dataDir === undefined || !needsStoredToken(kind)) return kind.joinToken ?? newToken();
+    return storedToken(joinTokenFile(dataDir, kind.name));
+  };
   return new Map(kinds.map((kind) => [kind.name, { ...kind, joinToken: tokenOf(kind) }]));
 }
 
@@ -32,8 +38,7 @@ export async function shareJoinTokens(
   dataDir: string,
   database: { addSecret(name: string, secret: string): Promise<string> },
 ): Promise<void> {
-  for (const { name, joinToken, mqtt } of kinds) {
-    if (joinToken !== undefined || mqtt) continue;
+  for (const { name } of kinds.filter(needsStoredToken)) {
     const path = joinTokenFile(dataDir, name);
     const token = await database.addSecret(
       `join-token-${name}`,

@@ -14,7 +14,7 @@ import type { NodeLayerPorts } from "../network/nodes/node-layer.ts";
 import { systemClock } from "../platform/clock.ts";
 import { type Scheduler, systemLater } from "../platform/scheduler.ts";
 import { readRemoteKinds } from "./config/remote-kinds.ts";
-import { withJoinTokens } from "./join-tokens.ts";
+import { needsStoredToken, withJoinTokens } from "./join-tokens.ts";
 import type { MainServices } from "./main-services.ts";
 
 /** The parts that serve a mesh's devices. Call the methods in this order. */
@@ -31,8 +31,8 @@ export interface DeviceParts {
   open(hub: DeviceHub, log: Log): Devices;
   /** Checks the remote kinds, and on several nodes lets devices join through NATS. Returns what ends that. */
   listen(log: Log): Promise<(() => Promise<void>) | undefined>;
-  /** Lets MQTT devices join. Call it once the mesh runs. Rejects with MESH_MQTT. */
-  connectBrokers(): Promise<void>;
+  /** Lets MQTT devices join, and probes the services. Call it once the mesh runs. Rejects with MESH_MQTT. */
+  openBridges(): Promise<void>;
   /** Answers a worker's request about devices. */
   readonly serve: (...request: Parameters<LocalDevices["serve"]>) => unknown;
   /** The connections of the join endpoint; undefined until it is open. */
@@ -77,8 +77,7 @@ export async function prepareDevices(
     },
     async listen(log) {
       local.twins.check(kinds.values());
-      for (const { name, joinToken, mqtt } of plans) {
-        if (joinToken !== undefined || mqtt || dataDir !== undefined) continue;
+      for (const { name } of dataDir === undefined ? plans.filter(needsStoredToken) : []) {
         const text = `the generated join token is lost at a restart, which locks its devices out; set remoteKinds.${name}.joinToken or a dataDir`;
         log.warn({ kind: name }, text);
       }
@@ -86,7 +85,7 @@ export async function prepareDevices(
       const { listenOnNats } = await import("../network/devices/open-nats.ts");
       return listenOnNats(options.nodes, opened.endpoint, log);
     },
-    connectBrokers: () => directory.openBridges(local, log),
+    openBridges: () => directory.openBridges(local, log),
     serve: (request) => local.serve(request),
     connections: () => opened?.endpoint.status(),
   };

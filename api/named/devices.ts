@@ -5,6 +5,7 @@ import type { ConflictDetail } from "../actor/result.ts";
 import type { CallTicket } from "./client-port.ts";
 import type { Kind } from "./kind.ts";
 import type { MqttOptions } from "./mqtt.ts";
+import type { ServiceOptions } from "./services.ts";
 
 /** A kind whose agents join from outside. */
 export interface RemoteKindOptions {
@@ -41,6 +42,11 @@ export interface RemoteKindOptions {
   readonly twin?: string | undefined;
   /** Its devices are reached through an MQTT broker, instead of the join protocol. Requires the package `mqtt`. */
   readonly mqtt?: MqttOptions | undefined;
+  /**
+   * Its members are these ordinary HTTP services, and nothing can join it. A call is a POST, and is never sent twice, as
+   * if every action were in `atMostOnce`.
+   */
+  readonly http?: ServiceOptions | undefined;
 }
 
 /** A remote kind with its defaults. */
@@ -90,6 +96,8 @@ export interface Delivery {
   readonly queued?: boolean | undefined;
   /** The message belongs to an operation, so other devices may be about to get it too. */
   readonly isShared?: boolean | undefined;
+  /** No caller waits for the message's outcome. */
+  readonly isOneWay?: boolean | undefined;
   /** The message has priority 3, and the device starts it even if it is busy. */
   readonly urgent?: boolean | undefined;
 }
@@ -99,6 +107,8 @@ export interface DeviceError {
   readonly message: string;
   readonly name?: string | undefined;
   readonly code?: string | undefined;
+  /** The HTTP status with which a service answered. */
+  readonly status?: number | undefined;
   /** Where it was thrown, as lines of a JavaScript stack. */
   readonly stack?: string | undefined;
   /** Set if the answer is CONFLICT. The caller then gets MESH_CONFLICT instead of this error. */

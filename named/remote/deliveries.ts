@@ -9,6 +9,7 @@ import type { ThreadView } from "../../actors/thread/memory.ts";
 import { isOutside } from "../../actors/thread/message-id.ts";
 import { actionOf, agentOf, argumentsOf, type Call, isCall } from "../../api/named/call.ts";
 import type { Delivery } from "../../api/named/devices.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
@@ -51,6 +52,7 @@ export function slotDelivery(
     id: deliveryIdOf(originIdAt(view, slot)),
     ...content,
     from: isOutside(topology, sender) ? undefined : addressIn(view, sender),
+    isOneWay: Frame.kind(custody.words, at) === FrameKind.TELL || undefined,
     urgent: Frame.priority(custody.words, at) === 3 || undefined,
     // A call makes the device both prepare and act, like a direct call of a `{ prepare, act }` action.
     act: content.action !== undefined,

@@ -1,6 +1,8 @@
 import type { AgentCell } from "../../actors/cell.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
+import { keyOfName } from "../../api/named/name.ts";
+import { setCapabilities } from "../../coordination/registry/capability.ts";
 import { seedProfile } from "../../coordination/registry/profile.ts";
 import type { Activation } from "../activation.ts";
 import type { Unloader } from "../loading/unloader.ts";
@@ -14,6 +16,7 @@ import { type HeartbeatReader, heartbeatReader } from "./heartbeat-ring.ts";
 import { OpenMessages } from "./open-messages.ts";
 import { OperationDeliveries } from "./operation-deliveries.ts";
 import {
+  memberOf,
   OUTGOING_ITEMS,
   type Outgoing,
   REPORT_ITEMS,
@@ -36,8 +39,8 @@ export interface DeviceHost {
   begin(activation: Activation): void;
   /** The `receive` and `act` of a joined agent. */
   receive(activation: Activation, message: unknown, cell: AgentCell): unknown;
-  /** Whether the agent must keep its row: its device is online, or still has to confirm a cancellation. */
-  isOnline(activation: Activation): boolean;
+  /** Whether the agent must keep its row: it is a service, or its device is online or has to confirm a cancellation. */
+  needsRow(activation: Activation): boolean;
 }
 
 /** A worker's side of joined agents: polls the hub on main, and applies its updates to rows and turns. */
@@ -136,13 +139,15 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
 
   return {
     begin(activation: Activation): void {
-      const { row, kind } = activation;
+      const { row, name, kind } = activation;
       turns.abandon(row);
       rows.forget(row);
       if (kind?.outline.remote !== true) return;
       const { registry } = thread.view;
-      const classIndex = kind.remote?.classIndex ?? registry.class[row];
+      const member = memberOf(kind.remote, keyOfName(name));
+      const classIndex = (member ?? kind.remote)?.classIndex ?? registry.class[row];
       if (classIndex !== registry.class[row]) seedProfile(registry, row, classIndex);
+      if (member) setCapabilities(registry, row, thread.capabilities, member.capabilities);
       // A device's agent has nothing in the store, so there is nothing to load.
       activation.isLoaded = true;
       rows.refresh(row);
@@ -152,8 +157,9 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
       return turns.run(activation, message, cell);
     },
 
-    isOnline({ row, name }: Activation): boolean {
-      return rows.isOnline(row) || messages.hasCancels(name);
+    needsRow({ row, name, kind }: Activation): boolean {
+      if (rows.isOnline(row) || messages.hasCancels(name)) return true;
+      return kind?.remote?.members !== undefined && !!memberOf(kind.remote, keyOfName(name));
     },
   };
 }

@@ -3,7 +3,7 @@ import { ReportedConflict } from "../../actors/commit.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
-import { deadlineError } from "../../api/actor/errors.ts";
+import { deadlineError, UnknownActorError } from "../../api/actor/errors.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { type ConflictDetail, ready } from "../../api/actor/result.ts";
 import { ConflictError } from "../../api/named/conflict-error.ts";
@@ -23,7 +23,7 @@ import type { DeviceRows } from "./device-rows.ts";
 import { type Lookahead, lookahead } from "./lookahead.ts";
 import { OpenMessage, type OpenMessages } from "./open-messages.ts";
 import type { OperationDeliveries } from "./operation-deliveries.ts";
-import { isTopicLevel } from "./protocol.ts";
+import { isTopicLevel, memberOf } from "./protocol.ts";
 
 /** Extra time after the deadline for a device to report an act that it began at the last moment, ms. */
 const REPORT_MS = 1000;
@@ -110,6 +110,12 @@ export class DeviceTurns implements TimerTarget {
         UNLOADED,
         "the device left memory after it was selected, and did not get the call",
       );
+    const unknown = unknownMember(activation);
+    if (unknown !== undefined) {
+      // A mistyped name must not be listed as a service that is down.
+      activation.usedMs = Number.NEGATIVE_INFINITY;
+      return refuse(unknown.code, unknown.message);
+    }
     if (part?.hedges.has(row - part.firstAgent) === true)
       return refuse(
         "MESH_INVALID_OPTION",
@@ -300,11 +306,13 @@ export class DeviceTurns implements TimerTarget {
     const { cell, isActing } = wait;
     const { row } = wait.activation;
     wait.depth = -1;
+    const isService = wait.activation.kind?.remote?.members !== undefined;
     if (!this.#parts.rows.isOnline(row)) {
-      cell.waitsFor("its device, which is offline");
+      cell.waitsFor(isService ? "its service, which is down" : "its device, which is offline");
       return;
     }
-    cell.waitsFor(isActing ? "its device to report that it acted" : "its device to answer");
+    if (isService) cell.waitsFor("its service to answer");
+    else cell.waitsFor(isActing ? "its device to report that it acted" : "its device to answer");
     if (this.#isListed[row] === 0) this.#busy.push(row);
     this.#isListed[row] = 1;
     this.#watchSoon();
@@ -477,11 +485,11 @@ export class DeviceTurns implements TimerTarget {
     return this.#failure(wait, { code: "MESH_PAYLOAD_TOO_LARGE", message });
   }
 
-  #failure(wait: Wait, { message, name = "Error", code, stack }: DeviceError): unknown {
+  #failure(wait: Wait, { message, name = "Error", code, status, stack }: DeviceError): unknown {
     this.#thread.view.lastErrors.set(wait.activation.row, message, this.#thread.context.nowMs);
     if (!wait.isCalled || frameKind(wait.type) !== FrameKind.ASK)
       return refuse(String(code || name || "Error").slice(0, 100), message);
-    const error = Object.assign(new Error(message), { name }, code !== undefined && { code });
+    const error = Object.assign(new Error(message), { name }, code !== undefined && { code }, status !== undefined && { status });
     error.stack = `${name}: ${message}\n${stack ? `${stack}\n` : ""}    at ${wait.activation.name}`;
     return ready(errorReply(error, this.#thread.plan.maxPayloadBytes));
   }
@@ -493,6 +501,12 @@ export class DeviceTurns implements TimerTarget {
     message.hasTurn = false;
     if (message.part === undefined) this.#parts.messages.remove(activation.row, message);
   }
+}
+
+function unknownMember({ name, kind }: Activation): UnknownActorError | undefined {
+  const remote = kind?.remote;
+  if (remote?.members === undefined || memberOf(remote, keyOfName(name))) return undefined;
+  return new UnknownActorError(name, `a member of remoteKinds.${remote.name}.http.members`);
 }
 
 function topicError(

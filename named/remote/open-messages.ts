@@ -140,7 +140,9 @@ export class OpenMessages {
   }
 
   isAtMostOnce(row: number, { action, payload }: Delivery): boolean {
-    const actions = this.#directory.at(row)?.kind?.remote?.atMostOnce;
+    const { atMostOnce: actions, members } = this.#directory.at(row)?.kind?.remote ?? {};
+    // An unchanged server ignores the Idempotency-Key.
+    if (members !== undefined) return true;
     // A client also runs an action for a message that is its name, or begins with it.
     return actions?.includes(action ?? (Array.isArray(payload) ? payload[0] : payload)) === true;
   }

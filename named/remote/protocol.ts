@@ -14,6 +14,24 @@ export interface RemoteKindSettings {
    * The kind's devices do not announce themselves, so the hub is told about a message even if its device is offline.
    */
   readonly joinsWhenCalled?: boolean | undefined;
+  /** Set for a kind of HTTP services: its members, by key. Their URLs and headers stay on main. */
+  readonly members?: Readonly<Record<string, MemberSettings>> | undefined;
+}
+
+/** What a worker knows of one service. */
+export interface MemberSettings {
+  readonly capabilities: readonly string[];
+  /** The index of the impedance class that it or its kind declares. */
+  readonly classIndex?: number | undefined;
+}
+
+/** The service with this key; undefined if the kind has no such member, or no services. */
+export function memberOf(
+  kind: RemoteKindSettings | undefined,
+  key: string,
+): MemberSettings | undefined {
+  const members = kind?.members;
+  return members !== undefined && Object.hasOwn(members, key) ? members[key] : undefined;
 }
 
 // Batches are flat arrays, because copying an object between threads costs as much as a dozen numbers.

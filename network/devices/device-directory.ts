@@ -10,6 +10,7 @@ import type { LocalDevices } from "./hub/hub.ts";
 import type { KeyStore } from "./key-records.ts";
 import { KeyRegistry } from "./key-registry.ts";
 import { MqttBridge } from "./mqtt/bridge.ts";
+import { ServiceBridge } from "./services/bridge.ts";
 
 const MAX_CONNECTIONS = 100_000;
 
@@ -18,13 +19,16 @@ export interface DevicesPorts extends Omit<EnrolmentsPorts, "keys"> {
   readonly store: KeyStore;
 }
 
-/** The devices that exist, by their keys or their MQTT presence. Selections read it, so it is made before the hub. */
+/**
+ * The devices that exist: by their keys, by their MQTT presence, or as listed services. Selections read it, so it is made
+ * before the hub.
+ */
 export class DeviceDirectory {
   readonly #ports: DevicesPorts;
   readonly #keys: KeyRegistry;
   readonly #enrolled: (kind: string) => Promise<Enrolment>;
   /** By kind. */
-  readonly #bridges = new Map<string, MqttBridge>();
+  readonly #bridges = new Map<string, MqttBridge | ServiceBridge>();
 
   constructor(ports: DevicesPorts) {
     this.#ports = ports;
@@ -52,12 +56,17 @@ export class DeviceDirectory {
     return Object.assign(hub, { keys, tags: keys.tags, endpoint, listMqtt });
   }
 
-  /** Connects the kinds that have `mqtt` to their brokers, until the hub stops. Rejects with MESH_MQTT. */
+  /** Connects the kinds with `mqtt` or `http` to their brokers and services, until the hub stops. Rejects with MESH_MQTT. */
   async openBridges(hub: LocalDevices, log: Log): Promise<void> {
     const ports = { ...this.#ports, tags: this.#keys.tags, log };
-    hub.onCalled = (name) => this.#bridges.get(kindOfName(name))?.presence(keyOfName(name), true);
-    for (const kind of hub.kinds.values())
+    hub.onCalled = (name) => {
+      const bridge = this.#bridges.get(kindOfName(name));
+      if (bridge instanceof MqttBridge) bridge.presence(keyOfName(name), true);
+    };
+    for (const kind of hub.kinds.values()) {
       if (kind.mqtt) this.#bridges.set(kind.name, new MqttBridge(hub, kind, kind.mqtt, ports));
+      if (kind.http) this.#bridges.set(kind.name, new ServiceBridge(hub, kind, ports));
+    }
     await Promise.all(Array.from(this.#bridges.values(), (bridge) => bridge.open()));
   }
 }

@@ -73,6 +73,11 @@ export class DeviceRoster {
         "unknown-kind",
         `kind: devices of ${kind.name} join through MQTT`,
       );
+    if (kind.http !== undefined)
+      throw new DeviceRefusalError(
+        "unknown-kind",
+        `kind: the members of ${kind.name} are listed in its option http, so nothing can join it`,
+      );
     checkKey(frame.key);
     const { signature } = frame;
     const isProof = signature !== undefined && frame.publicKey !== undefined;

@@ -13,14 +13,17 @@ export interface Outgoing {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
-  /** Called when a connection is ready and the body is about to be written. */
-  readonly onSend?: (() => void) | undefined;
+  /**
+   * Called when a connection is ready and the request is about to be written. If it returns a promise, nothing is written
+   * until that resolves, and nothing at all if it rejects.
+   */
+  readonly onSend?: (() => void | Promise<void>) | undefined;
 }
 
 /** A response whose body has not been read. */
 export type Incoming = Dispatcher.ResponseData;
 
-/** How long an idle connection is kept, ms. */
+/** How long an idle connection is kept by default, ms. */
 const KEEP_ALIVE_MS = 30_000;
 /** Time allowed for a proxy to open a tunnel, ms. The same as undici allows for connecting. */
 const TUNNEL_MS = 10_000;
@@ -31,11 +34,13 @@ const NO_TUNNEL = "";
 /** The connections of one pool. Redirects are not followed, so a request reaches only the origin that it names. */
 export class HttpConnections {
   readonly #perOrigin: number;
+  readonly #keepAliveMs: number;
   /** By the proxy that they tunnel through; at most one for each proxy variable. */
   readonly #dispatchers = new Map<string, Dispatcher>();
 
   /** `perOrigin` limits the connections to one server. */
-  constructor(perOrigin: number) {
+  constructor(perOrigin: number, keepAliveMs: number = KEEP_ALIVE_MS) {
+    this.#keepAliveMs = keepAliveMs;
     this.#perOrigin = perOrigin;
   }
 
@@ -56,9 +61,10 @@ export class HttpConnections {
       body: body ?? null,
       signal,
     };
-    if (body !== undefined && onSend !== undefined) {
-      direct.headers["content-length"] = String(Buffer.byteLength(body));
-      // undici accepts any iterable, which its types omit, and reads it only once it has a connection.
+    if (onSend !== undefined) {
+      if (body !== undefined) direct.headers["content-length"] = String(Buffer.byteLength(body));
+      // undici accepts any iterable, which its types omit. It reads that only once it has a connection, and writes the
+      // headers with the first chunk or at the end.
       direct.body = announced(body, onSend) as never;
     }
     const sent = dispatcher.request(isForwarded ? forwarded(direct, target, proxy) : direct);
@@ -91,7 +97,7 @@ export class HttpConnections {
     if (known !== undefined) return known;
     const options = {
       connections: this.#perOrigin,
-      keepAliveTimeout: KEEP_ALIVE_MS,
+      keepAliveTimeout: this.#keepAliveMs,
       // One deadline covers the whole request. undici's own timers have a resolution of one second.
       headersTimeout: 0,
       bodyTimeout: 0,
@@ -111,9 +117,12 @@ export class HttpConnections {
   }
 }
 
-function* announced(body: string, onSend: () => void): Generator<Buffer> {
-  onSend();
-  yield Buffer.from(body);
+async function* announced(
+  body: string | undefined,
+  onSend: NonNullable<Outgoing["onSend"]>,
+): AsyncGenerator<Buffer> {
+  await onSend();
+  if (body !== undefined) yield Buffer.from(body);
 }
 
 /** Readdresses a request to the proxy, with the target as an absolute URL (RFC 9112, 3.2.2). */

@@ -12,12 +12,16 @@ export interface PoolBounds {
   readonly connections: number;
   /** Maximum size of a response body that carries a result, bytes. */
   readonly maxResponseBytes: number;
+  /** How long an idle connection is kept, unless its server announces a time, ms. Default 30,000. */
+  readonly keepAliveMs?: number;
+  /** Whether a response with this status is a result, and not an error page. Default: {@link carriesResult}. */
+  readonly carriesResult?: (status: number) => boolean;
 }
 
 /** One request. */
-export interface HttpRequest extends Omit<Outgoing, "onSend"> {
-  /** Time from getting a connection to the end of the response, ms. */
-  readonly timeoutMs: number;
+export interface HttpRequest extends Outgoing {
+  /** Time from getting a connection to the end of the response, ms. Default: no limit. */
+  readonly timeoutMs?: number;
   /**
    * Aborts the request, which rejects with the abort reason. A request without a signal belongs to no turn, and skips
    * the queue of those that do.
@@ -29,6 +33,7 @@ export interface HttpRequest extends Omit<Outgoing, "onSend"> {
 export interface HttpReply {
   readonly status: number;
   readonly retryAfter: string | undefined;
+  readonly contentType?: string | undefined;
   readonly body: string;
 }
 
@@ -69,7 +74,7 @@ export class HttpPool {
 
   constructor(bounds: PoolBounds) {
     this.#bounds = bounds;
-    this.#connections = new HttpConnections(bounds.connections);
+    this.#connections = new HttpConnections(bounds.connections, bounds.keepAliveMs);
   }
 
   /** Sends a request and reads the whole response. Rejects on timeout or if a result is too long. */
@@ -83,11 +88,19 @@ export class HttpPool {
       for await (const chunk of response.chunks) pieces.push(chunk);
       const body = new TextDecoder().decode(Buffer.concat(pieces));
       const [retryAfter] = [response.headers["retry-after"]].flat();
-      return { status: response.status, retryAfter, body };
+      const [contentType] = [response.headers["content-type"]].flat();
+      return { status: response.status, retryAfter, contentType, body };
     } finally {
       response?.finish();
       leave?.();
     }
+  }
+
+  /** Resolves to a response's status as soon as its headers arrive. It does not wait for {@link enter}. */
+  async status(outgoing: Outgoing, signal: AbortSignal): Promise<number> {
+    const response = await this.#open(outgoing, {}, signal);
+    response.finish();
+    return response.status;
   }
 
   /**
@@ -164,7 +177,7 @@ export class HttpPool {
       const { statusCode: status, headers, body } = incoming;
       // Errors reach the reader through the iterator, but there may be no reader yet.
       body.on("error", () => {});
-      const chunks = carriesResult(status)
+      const chunks = (this.#bounds.carriesResult ?? carriesResult)(status)
         ? resultChunks(body, maxResponseBytes, outgoing.url, deadline.signal, silence)
         : errorPageChunks(body, signal);
       const finish = (): void => {

@@ -1,4 +1,8 @@
 /** The retry policy of every HTTP client of the mesh: which statuses and errors may pass. */
+import { thrownMessage } from "../../api/actor/error-details.ts";
+
+/** Consecutive probes without an answer, or with a 5xx, after which a remote system is down. */
+export const PROBES_UNTIL_DOWN = 2;
 
 /** Error code for a successful response that is longer than its limit. */
 export const TOO_LONG = "MESH_REMOTE_TOO_LONG";
@@ -16,6 +20,13 @@ const UNSENT =
   /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|UND_ERR_PRX_\w+|MESH_PROXY_\w+)$|CERT|^UNABLE_TO_VERIFY/;
 /** Errors of a connection that the other side has closed. */
 const CLOSED: ReadonlySet<string> = new Set(["ECONNRESET", "EPIPE", "UND_ERR_SOCKET"]);
+/** Plain words for the commonest errors of a connection. */
+const PROBLEMS: ReadonlyMap<string, string> = new Map([
+  ["ECONNREFUSED", "connection refused"],
+  ["ENOTFOUND", "unknown host"],
+  ["UND_ERR_CONNECT_TIMEOUT", "connection timed out"],
+  ...Array.from(CLOSED, (code): [string, string] => [code, "connection closed"]),
+]);
 /** Limits the walk along `cause`, which may be circular. */
 const MAX_CAUSES = 8;
 
@@ -27,6 +38,19 @@ export function isRetryableStatus(status: number): boolean {
 /** Whether a status is taken to mean that the server has not begun the request: 429 and 503. */
 export function isBusyStatus(status: number): boolean {
   return status === 429 || status === 503;
+}
+
+/** Whether a probe with this status has failed. Any other status, even 404, shows that the server runs. */
+export function isDownStatus(status: number): boolean {
+  return status >= 500;
+}
+
+/** Why a request got no response, in a few words. */
+export function connectionProblem(error: unknown): string {
+  const codes = codesOf(error);
+  const known = codes.map((code) => PROBLEMS.get(code)).find(Boolean);
+  // The AggregateError of a host with several addresses has only a code.
+  return known ?? (thrownMessage(error, 200) || codes.join(", "));
 }
 
 /** Whether a request that failed without a usable response is worth retrying. */

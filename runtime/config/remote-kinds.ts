@@ -9,12 +9,13 @@ import {
   IMPEDANCE_CLASSES,
   impedanceClassIndex,
 } from "../../coordination/topology/impedance-class.ts";
-import type { RemoteKindSettings } from "../../named/remote/protocol.ts";
+import type { MemberSettings, RemoteKindSettings } from "../../named/remote/protocol.ts";
 import {
   checkMqttOptions,
   firmwareOf,
   joinsWhenCalled,
 } from "../../network/devices/mqtt/options.ts";
+import { type Member, readMembers } from "../../network/devices/services/options.ts";
 
 const FIELDS: readonly (keyof RemoteKindOptions)[] = [
   "joinToken",
@@ -26,6 +27,7 @@ const FIELDS: readonly (keyof RemoteKindOptions)[] = [
   "impedanceClass",
   "twin",
   "mqtt",
+  "http",
 ];
 const DEFAULT_IDLE_MS = 600_000;
 const MIN_IDLE_MS = 100;
@@ -51,9 +53,14 @@ export function readRemoteKinds({ remoteKinds }: MeshOptions): RemoteKindPlan[] 
     .map((name) => readKind(name, remoteKinds[name] ?? {}));
 }
 
+/** Whether a kind's devices join with a token. Those of MQTT, and services, do not. */
+export function acceptsJoins({ mqtt, http }: RemoteKindOptions): boolean {
+  return mqtt === undefined && http === undefined;
+}
+
 /** What workers get of a remote kind. */
 export function workerSettingsOf(kind: RemoteKindPlan): RemoteKindSettings {
-  const { name, idleMs, atMostOnce, impedanceClass, mqtt } = kind;
+  const { name, idleMs, atMostOnce, impedanceClass, mqtt, http } = kind;
   return {
     name,
     idleMs,
@@ -63,7 +70,19 @@ export function workerSettingsOf(kind: RemoteKindPlan): RemoteKindSettings {
       keyLevels: firmwareOf(mqtt).firmware === "zigbee2mqtt" ? "several" : "one",
       joinsWhenCalled: joinsWhenCalled(mqtt),
     }),
+    ...(http && { members: Object.fromEntries(readMembers(name, kind).map(memberSettingsOf)) }),
   };
+}
+
+function memberSettingsOf({ key, capabilities, impedanceClass }: Member): [string, MemberSettings] {
+  const ofClass = impedanceClass && { classIndex: impedanceClassIndex(impedanceClass) };
+  return [key, { capabilities, ...ofClass }];
+}
+
+/** The capabilities that a kind and its members list. Those of members are sorted, so that their order does not matter. */
+export function listedCapabilities(kind: RemoteKindPlan): string[] {
+  const ofMembers = readMembers(kind.name, kind).flatMap(({ capabilities }) => capabilities);
+  return [...new Set([...(kind.capabilities ?? []), ...ofMembers.sort()])];
 }
 
 function readKind(name: string, options: RemoteKindOptions): RemoteKindPlan {
@@ -99,5 +118,6 @@ function readKind(name: string, options: RemoteKindOptions): RemoteKindPlan {
     if (!Array.isArray(names) || names.some((each) => typeof each !== "string" || each === ""))
       throw new InvalidOptionError(`${at}.${field}`, names, "a list of names");
   }
+  readMembers(name, options);
   return { ...options, name, idleMs };
 }

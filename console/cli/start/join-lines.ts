@@ -2,6 +2,7 @@
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { joinTokenFile } from "../../../runtime/join-tokens.ts";
 import type { Settings } from "../../command/settings.ts";
+import { formatCount } from "../../terminal/format.ts";
 
 /** One line for each remote kind, with its address and generated token. A token that the user gave is not shown. */
 export function joinLines(
@@ -14,7 +15,8 @@ export function joinLines(
     url === undefined
       ? "cannot join by WebSocket, because HTTP is off; they join"
       : `join at ${url}`;
-  return Array.from(devices?.kinds.values() ?? [], ({ name, joinToken, mqtt }) => {
+  return Array.from(devices?.kinds.values() ?? [], ({ name, joinToken, mqtt, http }) => {
+    if (http) return `${name} has ${formatCount(Object.keys(http.members).length, "HTTP service")}`;
     if (mqtt) return `devices of ${name} join through the MQTT broker ${new URL(mqtt.url).host}`;
     const token =
       remoteKinds?.[name]?.joinToken === undefined

@@ -24,8 +24,10 @@ export function capabilityGrants(
   /** The names that modules and remote kinds list. */
   const reserved = new Set(tables[0].names);
 
-  return function grant({ capabilities: listed }, claimed, warn) {
+  return function grant({ capabilities: listed, http }, claimed, warn) {
     const names = [...new Set(claimed)];
+    // A service claims nothing: its capabilities are from the mesh's own options.
+    if (http !== undefined) return names;
     if (listed !== undefined || !allowsNew) return names.filter((name) => listed?.includes(name));
     const granted = names.filter((name) => !reserved.has(name));
     const added = granted.filter((name) => tables[0].bitOf(name) < 0);

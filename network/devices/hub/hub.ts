@@ -50,6 +50,8 @@ export interface HubParts extends Pick<DeviceCallsPorts, "kinds" | "named" | "la
 export class LocalDevices implements DeviceHub {
   readonly kinds: ReadonlyMap<string, RemoteKind>;
   readonly heartbeatMs: number;
+  /** The largest answer that a worker can pass on, bytes. */
+  readonly maxPayloadBytes: number;
   readonly twins: Twins;
   readonly warn: Warn;
   /** Gets the name of an offline device that has a message, if its kind `joinsWhenCalled`. */
@@ -79,6 +81,7 @@ export class LocalDevices implements DeviceHub {
     this.twins = new Twins(parts.named, this.warn);
     this.call = deviceCalls({ ...parts, view: thread.view });
     this.heartbeatMs = heartbeatMs;
+    this.maxPayloadBytes = thread.plan.maxPayloadBytes;
     this.#linkOfRow = new Array(topology.agents).fill(undefined);
     this.#names = new NameTable(shared, topology);
     this.#connections = new ConnectionTable(shared, topology, threads);
@@ -170,6 +173,14 @@ export class LocalDevices implements DeviceHub {
     } finally {
       link.isBinding = false;
     }
+  }
+
+  /** Gives an offline agent of this node a row, so that it is listed. Resolves when its worker has tried. */
+  async ensureRow(name: string): Promise<void> {
+    if (this.#state !== "running" || this.#names.rowOf(name) >= 0) return;
+    const channel = this.#channelOfSector[this.#sectorOf(name)];
+    channel.join(name);
+    await channel.applied();
   }
 
   /** Puts a link that has lost its row online again. */

@@ -1,0 +1,165 @@
+import type { Clock } from "../../../api/actor/ports.ts";
+import type { HttpPool } from "../../../platform/http/http-pool.ts";
+import {
+  connectionProblem,
+  isDownStatus,
+  PROBES_UNTIL_DOWN,
+  wasConnectionClosed,
+} from "../../../platform/http/http-retry.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { Member } from "./options.ts";
+import { urlUnder } from "./urls.ts";
+
+/** The latency is half the shortest of this many recent round trips. Longer ones include waits for either side. */
+const SAMPLES = 5;
+/** The first probes follow each other within this time, ms, because the very first one is slowed down by the start. */
+const [QUICK_PROBES, QUICK_MS] = [3, 400];
+/**
+ * A probe's time limit is a number of steps of a tenth of a heartbeat. Steps are counted, so that a pause of this thread
+ * is not taken for the service's silence. With eight, a service that hangs is down within three heartbeats.
+ */
+const [STEPS_PER_HEARTBEAT, TIMEOUT_STEPS] = [10, 8];
+
+/** What the services of a kind share. */
+export interface ServicePorts {
+  readonly pool: Pick<HttpPool, "send" | "status">;
+  readonly clock: Clock;
+  readonly later: Scheduler;
+  readonly heartbeatMs: number;
+}
+
+/** A service is `unknown` until its first probe has ended. */
+export type ServiceState = "up" | "down" | "unknown";
+
+/** Probes one service at each heartbeat, to learn whether it is up, and its latency. */
+export class ServiceHealth {
+  state: ServiceState = "unknown";
+  /** How the latest probe failed, such as `GET /health answered 502`; undefined if it did not. */
+  failure: string | undefined;
+  readonly #member: Member;
+  readonly #ports: ServicePorts;
+  readonly #phase: number;
+  readonly #onProbed: (before: ServiceState) => void;
+  #roundTripsMs: number[] = [];
+  #probes = 0;
+  #failures = 0;
+  #cancelNext: (() => void) | undefined;
+  #running: AbortController | undefined;
+
+  /** `phase`, from 0 to 1, spreads the probes of a kind's members over the heartbeat. */
+  constructor(
+    member: Member,
+    ports: ServicePorts,
+    phase: number,
+    onProbed: (before: ServiceState) => void,
+  ) {
+    this.#member = member;
+    this.#ports = ports;
+    this.#phase = phase;
+    this.#onProbed = onProbed;
+  }
+
+  /** One way, ms; NaN before the first answer. */
+  get latencyMs(): number {
+    return this.#roundTripsMs.length === 0 ? Number.NaN : Math.min(...this.#roundTripsMs) / 2;
+  }
+
+  /** Begins to probe, unless it already does. */
+  start(): void {
+    if (this.#cancelNext === undefined) this.#schedule();
+  }
+
+  /** Ends the probes, and forgets what they have found. */
+  stop(): void {
+    this.#cancelNext?.();
+    this.#running?.abort();
+    this.#cancelNext = this.#running = this.failure = undefined;
+    this.state = "unknown";
+    this.#roundTripsMs = [];
+    this.#probes = this.#failures = 0;
+  }
+
+  /** Records a request's round trip, ms. If it is shorter than a probe's, the probe's includes work of the service. */
+  noteRoundTrip(ms: number): void {
+    const samples = this.#roundTripsMs;
+    if (ms < (samples.at(-1) ?? 0)) samples[samples.length - 1] = ms;
+  }
+
+  #schedule(): void {
+    this.#cancelNext = this.#ports.later(this.#delayMs(), () => {
+      this.#probes++;
+      this.#schedule();
+      if (this.#running === undefined) void this.#probe();
+    });
+  }
+
+  #delayMs(): number {
+    const { heartbeatMs } = this.#ports;
+    const quickMs = Math.min(QUICK_MS, heartbeatMs);
+    if (this.#probes === 0) return this.#phase * quickMs;
+    if (this.#probes < QUICK_PROBES) return quickMs;
+    return this.#probes === QUICK_PROBES
+      ? quickMs + this.#phase * (heartbeatMs - quickMs)
+      : heartbeatMs;
+  }
+
+  async #probe(): Promise<void> {
+    const running = new AbortController();
+    this.#running = running;
+    const cancelTimeout = this.#abortWhenLate(running);
+    const outcome = await this.#request(running.signal)
+      // A healthy server may close a kept connection just as it is used again.
+      .catch((error) =>
+        wasConnectionClosed(error) ? this.#request(running.signal) : Promise.reject(error),
+      )
+      .catch((error) => (running.signal.aborted ? `${error}` : connectionProblem(error)));
+    cancelTimeout();
+    if (this.#running !== running) return;
+    this.#running = undefined;
+    const before = this.state;
+    if (typeof outcome === "string") this.#failed(`failed: ${outcome}`);
+    else if (isDownStatus(outcome.status))
+      this.#failed(`answered ${outcome.status}`);
+    else this.#succeeded(outcome.roundTripMs);
+    this.#onProbed(before);
+  }
+
+  async #request(signal: AbortSignal): Promise<{ status: number; roundTripMs: number }> {
+    const { pool, clock } = this.#ports;
+    const { url, health, headers } = this.#member;
+    let sentMs = Number.NaN;
+    // The time to connect is left out, because a timed request connects ahead.
+    const onSend = (): void => {
+      sentMs = clock.nowMs();
+    };
+    const request = { method: "GET", url: urlUnder(url, health), headers, onSend };
+    const status = await pool.status(request, signal);
+    return { status, roundTripMs: clock.nowMs() - sentMs };
+  }
+
+  /** Returns a function that cancels the time limit. */
+  #abortWhenLate(running: AbortController): () => void {
+    const { later, heartbeatMs } = this.#ports;
+    const stepMs = heartbeatMs / STEPS_PER_HEARTBEAT;
+    let steps = 0;
+    const step = (): void => {
+      if (++steps < TIMEOUT_STEPS) cancel = later(stepMs, step);
+      else running.abort(`no answer within ${Math.round(steps * stepMs)} ms`);
+    };
+    let cancel = later(stepMs, step);
+    return () => cancel();
+  }
+
+  #succeeded(roundTripMs: number): void {
+    if (this.#roundTripsMs.push(roundTripMs) > SAMPLES) this.#roundTripsMs.shift();
+    this.state = "up";
+    this.failure = undefined;
+    this.#failures = 0;
+  }
+
+  #failed(how: string): void {
+    // A query may contain a secret.
+    this.failure = `GET ${this.#member.health.split("?")[0]} ${how}`;
+    if (++this.#failures >= PROBES_UNTIL_DOWN || this.state === "unknown") this.state = "down";
+  }
+}

@@ -1,0 +1,99 @@
+/** Converts a delivery into an HTTP request, and a response into a value or an error. */
+import { thrownMessage } from "../../../api/actor/error-details.ts";
+import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
+import type { Delivery, DeviceError } from "../../../api/named/devices.ts";
+import { retryAfterMs } from "../../../platform/back-off.ts";
+import { refusalOf } from "../../../platform/http/http-answer.ts";
+import type { HttpReply } from "../../../platform/http/http-pool.ts";
+import { withCollections } from "../../../platform/json-collections.ts";
+import type { Member } from "./options.ts";
+import { ACTION_NAME, isActionName, urlUnder } from "./urls.ts";
+
+const CONFLICT = 409;
+/** Too Many Requests and Service Unavailable, with which a server turns a request away before it has begun. */
+const NOT_BEGUN: ReadonlySet<number> = new Set([429, 503]);
+/** Maximum characters of an error page that a call's error quotes. */
+const MAX_QUOTED = 200;
+const JSON_TYPE = /^[^;]*[/+]json\s*(?:;|$)/i;
+
+/** One POST. */
+export interface ServiceRequest {
+  /** Names it in errors, such as `POST /reload`. The member's own path may be a secret, and is left out. */
+  readonly label: string;
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string | undefined;
+}
+
+/** The request for a delivery; undefined for a cascade without a message. Throws a MeshError if it can have none. */
+export function requestOf(member: Member, delivery: Delivery): ServiceRequest | undefined {
+  const [action, ...args] = callOf(delivery);
+  if (action === undefined && args.length === 0) return undefined;
+  if (action !== undefined && !isActionName(action))
+    throw new InvalidOptionError("action", action, ACTION_NAME);
+  if (args.length > 1)
+    throw new InvalidOptionError("arguments", args.length, "at most one, which is the JSON body");
+  const body = bodyOf(args[0]);
+  return {
+    label: `POST /${action ?? ""}`,
+    url: action === undefined ? member.url : urlUnder(member.url, `/${action}`),
+    headers: {
+      ...(body !== undefined && { "content-type": "application/json" }),
+      ...member.headers,
+      "idempotency-key": `"${delivery.id}"`,
+    },
+    body,
+  };
+}
+
+/**
+ * The action and its arguments. As on a device, a plain message may be an action's name, or a list that begins with one.
+ * Any other message has no action, and is the argument.
+ */
+function callOf({ action, args = [], payload }: Delivery): [string | undefined, ...unknown[]] {
+  if (action !== undefined) return [action, ...args];
+  if (payload === undefined || payload === null) return [undefined];
+  const [first, ...rest] = Array.isArray(payload) ? payload : [payload];
+  return isActionName(first) && rest.length <= 1 ? [first, ...rest] : [undefined, payload];
+}
+
+function bodyOf(argument: unknown): string | undefined {
+  try {
+    return JSON.stringify(argument, withCollections);
+  } catch (error) {
+    const message = `argument: expected a value with a JSON form: ${thrownMessage(error, 200)}`;
+    throw new MeshError("MESH_UNSUPPORTED_VALUE", message);
+  }
+}
+
+/** Whether a response with this status has the call's result. */
+export function isSuccess(status: number): boolean {
+  return status >= 200 && status <= 299;
+}
+
+/** The result in a 2xx response: its JSON, or else its text, or undefined if it is empty. */
+export function resultOf({ body, contentType }: HttpReply): unknown {
+  if (body === "") return undefined;
+  // Many servers send JSON under a default type. A text such as the version `1.10` must stay a text.
+  if (!JSON_TYPE.test(contentType ?? "") && !/^\s*[[{]/.test(body)) return body;
+  try {
+    return JSON.parse(body);
+  } catch {
+    return body;
+  }
+}
+
+/** The error for any other response. `subject` names the service and the request, and `wallMs` is the date. */
+export function statusError(subject: string, reply: HttpReply, wallMs: number): DeviceError {
+  const { status, body, retryAfter } = reply;
+  if (status === CONFLICT) {
+    // The conflict log is permanent, so it must not get the body.
+    const conflict = { type: "DATA_CONTRADICTION" } as const;
+    return { code: "MESH_CONFLICT", status, message: `${subject} answered ${status}`, conflict };
+  }
+  const quoted = body.replace(/[\s\p{Cc}]+/gu, " ").slice(0, MAX_QUOTED);
+  const message = `${subject} answered ${refusalOf(status, quoted.toWellFormed())}`;
+  if (!NOT_BEGUN.has(status)) return { code: "MESH_SERVICE_ERROR", status, message };
+  const wait = { retryAfterMs: retryAfterMs(retryAfter, wallMs) };
+  return { code: "MESH_SERVICE_UNAVAILABLE", status, message, notBegun: true, ...wait };
+}
