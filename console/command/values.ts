@@ -280,15 +280,6 @@ export function agentSource(): ValueType<string | object> {
 /** Reads remote kinds: their names, or their options by name (also as JSON text), which the mesh validates later. */
 export function remoteKinds(): ValueType<Readonly<Record<string, object>>> {
   const names = words("names", Number.MAX_SAFE_INTEGER);
-  const camelCased = (options: unknown): unknown =>
-    typeof options !== "object" || Array.isArray(options)
-      ? options
-      : Object.fromEntries(
-          Object.entries(options ?? {}).map(([key, each]) => [
-            key.replaceAll(/-([a-z])/g, (_, letter: string) => letter.toUpperCase()),
-            each,
-          ]),
-        );
   return value(
     'names of kinds, or their options by name, such as {"lamp": {"capabilities": ["light"]}}',
     { type: ["string", "array", "object"] },
@@ -296,11 +287,33 @@ export function remoteKinds(): ValueType<Readonly<Record<string, object>>> {
       const given = agentSource().safeParse(Array.isArray(raw) ? raw.join(",") : raw).data;
       const entries =
         typeof given === "object"
-          ? Object.entries(given).map(([name, options]) => [name, camelCased(options)])
+          ? Object.entries(given).map(([name, options]) => [name, remoteKindOptions(options)])
           : names.safeParse(given).data?.map((name) => [name, {}]);
       return entries && Object.fromEntries(entries);
     },
   );
+}
+
+/** The options of a kind and of its services may have dashes, as the keys of mesh.yaml do. Names stay as they are. */
+function remoteKindOptions(given: unknown): unknown {
+  const options = withCamelCaseKeys(given ?? {});
+  if (!isRecord(options) || !isRecord(options.http) || !isRecord(options.http.members))
+    return options;
+  const members = Object.entries(options.http.members).map(([key, member]) => [
+    key,
+    withCamelCaseKeys(member),
+  ]);
+  return { ...options, http: { ...options.http, members: Object.fromEntries(members) } };
+}
+
+function withCamelCaseKeys(options: unknown): unknown {
+  if (!isRecord(options)) return options;
+  return Object.fromEntries(Object.entries(options).map(([key, each]) => [camelCase(key), each]));
+}
+
+/** A key of mesh.yaml as the name of an option: `join-token` becomes `joinToken`. */
+export function camelCase(key: string): string {
+  return key.replaceAll(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());
 }
 
 /** Reads an object of options, or its JSON text. The mesh validates its members. */

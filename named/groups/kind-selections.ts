@@ -36,6 +36,8 @@ export interface Enrolment {
 export interface EnrolmentSource {
   /** Rejects with MESH_STORE. */
   enrolmentOf(kind: string): Promise<Enrolment>;
+  /** For a kind of services: the keys of the members that have this impedance class. Undefined for any other kind. */
+  membersOfClass?(kind: string, impedanceClass: string): ReadonlySet<string> | undefined;
 }
 
 /** The enrolled devices of a kind. */
@@ -78,6 +80,10 @@ export class KindSelections implements NamedSelections {
     const removed = this.#removed.get(kind);
     const isMeant = (key: string): boolean =>
       wanted === "*" ? removed?.has(`${kind}:${key}`) !== true : key === wanted;
+    return Int32Array.from(this.#rowsOfKeys(kind, isMeant, isLocal));
+  }
+
+  #rowsOfKeys(kind: string, isMeant: (key: string) => boolean, isLocal: boolean): number[] {
     const rows: number[] = [];
     const elsewhere = isLocal ? undefined : this.#rosters.get(kind);
     for (const sector of this.#sectors()) {
@@ -87,13 +93,16 @@ export class KindSelections implements NamedSelections {
       if (agents !== undefined)
         for (const [i, key] of agents.keys.entries()) if (isMeant(key)) rows.push(agents.rows[i]);
     }
-    return Int32Array.from(rows);
+    return rows;
   }
 
   rowsOfClass(selection: string, isLocal: boolean): number[] {
-    return this.#selectionsOfClass(selection).flatMap((each) => [
-      ...(this.rowsOf(each, isLocal) ?? []),
-    ]);
+    return this.#selectionsOfClass(selection).flatMap((each) => {
+      const kind = kindOfName(each);
+      const members = this.#enrolments?.membersOfClass?.(kind, selection);
+      if (members === undefined) return [...(this.rowsOf(each, isLocal) ?? [])];
+      return this.#rowsOfKeys(kind, (key) => members.has(key), isLocal);
+    });
   }
 
   refresh(selection: string): Promise<void> | undefined {
@@ -226,9 +235,10 @@ export class KindSelections implements NamedSelections {
   }
 
   #selectionsOfClass(selection: string): string[] {
-    return this.#kinds().flatMap(({ name, impedanceClass }) =>
-      impedanceClass === selection ? `${name}:*` : [],
-    );
+    return this.#kinds().flatMap(({ name, impedanceClass }) => {
+      const members = this.#enrolments?.membersOfClass?.(name, selection);
+      return (members ? members.size > 0 : impedanceClass === selection) ? `${name}:*` : [];
+    });
   }
 
   #kindIn(selection: string): string | undefined {

@@ -164,11 +164,10 @@ export class DeviceTurns implements TimerTarget {
     const known = messages.find(row, delivery.id);
     const keyLevels = kind?.remote?.keyLevels;
     const error = keyLevels && topicError(name, keyLevels, delivery);
-    const mayHaveRun =
+    const isInherited =
       known === undefined &&
-      (part ? operations.isInherited(part) : (frameFlags(type) & FrameFlag.REDELIVERED) !== 0) &&
-      (delivery.atMs ?? 0) <= this.#thread.context.nowMs;
-    if (error !== undefined || (mayHaveRun && messages.isAtMostOnce(row, delivery))) {
+      (part ? operations.isInherited(part) : (frameFlags(type) & FrameFlag.REDELIVERED) !== 0);
+    if (error !== undefined || (isInherited && messages.mustNotResend(row, delivery))) {
       const refused = new OpenMessage(delivery);
       if (error === undefined) refused.noteUncertain("the mesh or its worker restarted");
       else refused.noteFailed(error);

@@ -5,7 +5,7 @@ import type { Activation } from "../activation.ts";
 import type { Directory } from "../directory.ts";
 import type { NamedThread } from "../thread.ts";
 import type { DeviceRows } from "./device-rows.ts";
-import type { Outgoing } from "./protocol.ts";
+import { MAX_SERVICE_LEAD_MS, type Outgoing } from "./protocol.ts";
 
 /** Maximum cancellations that are remembered for one device, to resend them after a reconnect. */
 const MAX_CANCELS = 256;
@@ -145,6 +145,13 @@ export class OpenMessages {
     if (members !== undefined) return true;
     // A client also runs an action for a message that is its name, or begins with it.
     return actions?.includes(action ?? (Array.isArray(payload) ? payload[0] : payload)) === true;
+  }
+
+  /** For a message that another worker or process may have sent: whether it may have run, and must not run twice. */
+  mustNotResend(row: number, delivery: Delivery): boolean {
+    const isService = this.#directory.at(row)?.kind?.remote?.members !== undefined;
+    const firstMs = (delivery.atMs ?? 0) - (isService ? MAX_SERVICE_LEAD_MS : 0);
+    return firstMs <= this.#thread.context.nowMs && this.isAtMostOnce(row, delivery);
   }
 
   /** Opens an operation's message ahead of its turn, unless the device has too many. `leadMs` includes `latencyMs`. */

@@ -82,6 +82,8 @@ export class OperationDeliveries implements DeviceOperations {
     // The operation selected an earlier agent in this row, so send nothing. The agent's turn refuses it.
     if (isCalled && isForEarlierAgent(activation, payload, part)) return;
     const delivery = this.deliveryOf(part, payload, isCalled);
+    // The agent's turn decides what becomes of a message that must not run twice.
+    if (this.isInherited(part) && this.#messages.mustNotResend(row, delivery)) return;
     const leadMs = part.arrivalMs - sendAtMs;
     this.#messages.forgetCancel(activation.name, shared.id);
     this.#messages.announce(row, delivery, part, leadMs, view.registry.latencyMs[row]);

@@ -25,6 +25,9 @@ export interface MemberSettings {
   readonly classIndex?: number | undefined;
 }
 
+/** A timed request leaves for its service at most this long before T, ms. Until then, it is safe to send it again. */
+export const MAX_SERVICE_LEAD_MS = 1000;
+
 /** The service with this key; undefined if the kind has no such member, or no services. */
 export function memberOf(
   kind: RemoteKindSettings | undefined,

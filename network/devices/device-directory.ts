@@ -46,6 +46,12 @@ export class DeviceDirectory {
     return this.#bridges.get(kind)?.enrolment ?? this.#enrolled(kind);
   }
 
+  /** For a kind of services: the keys of the members that have this impedance class. */
+  membersOfClass(kind: string, impedanceClass: string): ReadonlySet<string> | undefined {
+    const bridge = this.#bridges.get(kind);
+    return bridge instanceof ServiceBridge ? bridge.membersOfClass(impedanceClass) : undefined;
+  }
+
   /** Adds the keys and a join endpoint to a hub. */
   openDevices(hub: DeviceHub, log: Log): Devices & { readonly endpoint: JoinEndpoint } {
     const keys = this.#keys;

@@ -5,6 +5,7 @@ import { createRequire } from "node:module";
 import type * as Yaml from "yaml";
 import { decodeTextFile, TextEncodingError } from "../../../platform/files/text-file.ts";
 import { briefly } from "../../command/command.ts";
+import { camelCase } from "../../command/values.ts";
 import { codeOf, errorMessageOf } from "../../terminal/exit.ts";
 
 /** One key of the file. */
@@ -36,7 +37,9 @@ const TEXT_OPTIONS: ReadonlySet<string> = new Set([
   ...["atMostOnce", "baseTopic", "fullTopic", "topic", "online", "command", "reply", "telemetry"],
 ]);
 /** Options whose content is the user's own, so that a name says nothing about a type. */
-const FREE_OPTIONS: ReadonlySet<string> = new Set(["options", "request"]);
+const FREE_OPTIONS: ReadonlySet<string> = new Set(["options", "request", "tags"]);
+/** Options that map the user's own names to further options. */
+const NAMED_OPTIONS: ReadonlySet<string> = new Set(["remoteKind", "remoteKinds", "members"]);
 /** In double quotes, the `\t` of `"C:\temp"` is a tab. */
 const QUOTED_WINDOWS_PATH = /^"(?:[a-z]:|\.\.?)\\[^\\]/i;
 
@@ -47,7 +50,7 @@ const FIXES: Partial<Record<Yaml.ErrorCode, string>> = {
 };
 
 /** What is known of a value's type. */
-type Expected = "text" | "option" | "anything";
+type Expected = "text" | "option" | "names" | "anything";
 
 /** The entries of the file at `full`, which messages call `path`. Adds what is wrong with it to `problems`. */
 export function readConfigFile(full: string, path: string, problems: string[]): FileEntry[] {
@@ -107,7 +110,8 @@ export function readConfigFile(full: string, path: string, problems: string[]): 
       const value: unknown = pair.value?.toJS(document) ?? null;
       const node = yaml.isAlias(pair.value) ? pair.value.resolve(document) : pair.value;
       if (yaml.isScalar(node)) return { key, value, typed: typedOf(node), place };
-      return { key, value: readNode(node, "option", document), typed: undefined, place };
+      const expected = NAMED_OPTIONS.has(camelCase(key)) ? "names" : "option";
+      return { key, value: readNode(node, expected, document), typed: undefined, place };
     } catch (error) {
       problems.push(`${key}: expected a value, got ${errorMessageOf(error)} (${place})`);
       return { key, value: null, typed: undefined, place };
@@ -169,10 +173,12 @@ function readNode(
 }
 
 function expectedUnder(key: string, value: unknown, parent: Expected): Expected {
+  if (parent === "names") return "option";
   if (parent !== "option") return parent;
   if (FREE_OPTIONS.has(key)) return "anything";
-  const name = key.replaceAll(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());
-  // Any other mapping has options, as a remote kind that is called `token` does.
+  const name = camelCase(key);
+  if (NAMED_OPTIONS.has(name)) return "names";
+  // Any other mapping has options, as `{ env: NAME }` for a token does.
   const mayBeText = name === "headers" || !loadYaml().isMap(value);
   return mayBeText && TEXT_OPTIONS.has(name) ? "text" : "option";
 }

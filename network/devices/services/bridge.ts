@@ -2,6 +2,7 @@ import { hashOf } from "../../../actors/thread/names.ts";
 import { thrownMessage } from "../../../api/actor/error-details.ts";
 import type { Log } from "../../../api/actor/ports.ts";
 import type { RemoteKind } from "../../../api/named/devices.ts";
+import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import type { Enrolment } from "../../../named/groups/kind-selections.ts";
 import { HttpPool } from "../../../platform/http/http-pool.ts";
 import { Deferred, withinMs } from "../../../platform/promises.ts";
@@ -18,6 +19,7 @@ const TICK_MS = 1000;
 const START_MS = 2000;
 /** How long an idle connection is kept, unless its server announces a time, ms. Many servers close it after 5 s. */
 const KEEP_ALIVE_MS = 4000;
+const NO_KEYS: ReadonlySet<string> = new Set();
 
 /** The dependencies of {@link ServiceBridge}. */
 export interface ServiceBridgePorts extends Pick<ServicePorts, "clock" | "later"> {
@@ -45,6 +47,7 @@ export class ServiceBridge {
   readonly #ports: ServiceBridgePorts;
   readonly #pool: HttpPool;
   readonly #services: Service[];
+  readonly #keysByClass = new Map<string | undefined, Set<string>>();
   #tags: "unstored" | "storing" | "stored" = "unstored";
   #cancelTick: (() => void) | undefined;
   #isClosed = false;
@@ -64,6 +67,8 @@ export class ServiceBridge {
     const shared = { ...ports, pool: this.#pool, heartbeatMs, idleMs: kind.idleMs };
     this.#services = readMembers(kind.name, kind).map((member) => this.#serviceOf(member, shared));
     this.enrolment = { valid: new Set(this.#services.map(({ name }) => name)), removed: new Set() };
+    for (const { member } of this.#services)
+      getOrCreate(this.#keysByClass, member.impedanceClass, () => new Set()).add(member.key);
     hub.onStop(() => this.#close());
   }
 
@@ -76,6 +81,11 @@ export class ServiceBridge {
     const probed = Promise.all(here.map((service) => service.probed.promise));
     await withinMs(probed, START_MS, this.#ports.later);
     await Promise.all(here.map(({ name, attaching }) => attaching ?? this.#hub.ensureRow(name)));
+  }
+
+  /** The keys of the members that have this impedance class. */
+  membersOfClass(impedanceClass: string): ReadonlySet<string> {
+    return this.#keysByClass.get(impedanceClass) ?? NO_KEYS;
   }
 
   #serviceOf(member: Member, ports: SessionPorts): Service {

@@ -7,6 +7,7 @@ import type {
 } from "../../../api/named/devices.ts";
 import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import { CALL_TIMEOUT_MS } from "../../../named/calls/calls.ts";
+import { MAX_SERVICE_LEAD_MS } from "../../../named/remote/protocol.ts";
 import { wallNowMs } from "../../../platform/clock.ts";
 import type { HttpReply } from "../../../platform/http/http-pool.ts";
 import {
@@ -137,7 +138,8 @@ export class ServiceSession implements DeviceSession {
 
   /** The time until a request has to be written, so that it arrives at T, ms. */
   #writeInMs({ delivery: { atMs } }: Exchange): number {
-    return atMs === undefined ? 0 : atMs - this.#health.latencyMs - this.#ports.clock.nowMs();
+    const leadMs = Math.min(this.#health.latencyMs, MAX_SERVICE_LEAD_MS);
+    return atMs === undefined ? 0 : atMs - leadMs - this.#ports.clock.nowMs();
   }
 
   #connectInTime(exchange: Exchange): void {
