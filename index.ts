@@ -158,7 +158,6 @@ export {
   type ToolDescription,
 } from "./api/named/llm-tools.ts";
 export type * from "./api/named/mqtt.ts";
-export type * from "./api/named/services.ts";
 export type {
   ActionActivity,
   ActionOutline,
@@ -172,6 +171,7 @@ export type {
 } from "./api/named/named-agents.ts";
 export type * from "./api/named/queries.ts";
 export type * from "./api/named/runs.ts";
+export type * from "./api/named/services.ts";
 export type { StandardSchema } from "./api/named/standard-schema.ts";
 export type * from "./api/named/steps.ts";
 export * from "./api/named/tables.ts";

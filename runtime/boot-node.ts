@@ -46,8 +46,7 @@ export async function bootNode(given: MeshOptions, boot: Boot): Promise<Mesh> {
     settings.dataDir !== undefined && pendingSnapshot(settings.dataDir) !== undefined;
   const found = await MeshDatabase.use(plan, mesh, async (database) => {
     const noTables = await migrateIfAllowed(database);
-    if (noTables && readRemoteKinds(given).some(needsStoredToken))
-      throw noTables;
+    if (noTables && readRemoteKinds(given).some(needsStoredToken)) throw noTables;
     // Registration reports missing tables, unless the mesh can use JetStream.
     if (noTables) return undefined;
     const options = await withSecrets(given, settings, database);

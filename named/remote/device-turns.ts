@@ -488,7 +488,12 @@ export class DeviceTurns implements TimerTarget {
     this.#thread.view.lastErrors.set(wait.activation.row, message, this.#thread.context.nowMs);
     if (!wait.isCalled || frameKind(wait.type) !== FrameKind.ASK)
       return refuse(String(code || name || "Error").slice(0, 100), message);
-    const error = Object.assign(new Error(message), { name }, code !== undefined && { code }, status !== undefined && { status });
+    const error = Object.assign(
+      new Error(message),
+      { name },
+      code !== undefined && { code },
+      status !== undefined && { status },
+    );
     error.stack = `${name}: ${message}\n${stack ? `${stack}\n` : ""}    at ${wait.activation.name}`;
     return ready(errorReply(error, this.#thread.plan.maxPayloadBytes));
   }

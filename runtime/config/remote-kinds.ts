@@ -118,6 +118,13 @@ function readKind(name: string, options: RemoteKindOptions): RemoteKindPlan {
     if (!Array.isArray(names) || names.some((each) => typeof each !== "string" || each === ""))
       throw new InvalidOptionError(`${at}.${field}`, names, "a list of names");
   }
+  for (const field of ["mqtt", "joinToken"] as const)
+    if (options.http !== undefined && options[field] !== undefined)
+      throw new InvalidOptionError(
+        at,
+        field,
+        `no ${field} with http, because services do not join`,
+      );
   readMembers(name, options);
   return { ...options, name, idleMs };
 }

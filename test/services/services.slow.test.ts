@@ -1,5 +1,6 @@
 // Ordinary HTTP services as the members of a remote kind.
 import { afterAll, assert, beforeAll, beforeEach, expect, test } from "vitest";
+import type { MeshWithKinds } from "../../index.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { answer, MockService } from "../support/mock-service.ts";
 
@@ -8,7 +9,7 @@ const vision = new MockService();
 /** One origin with several members behind it. */
 const proxy = new MockService();
 const late = new MockService();
-let mesh;
+let mesh: MeshWithKinds;
 
 const service = (key: string, options?: object) => mesh.get("service", key, options);
 const stateOf = (key: string) =>
@@ -109,7 +110,10 @@ test.each([
   auth.onPost = answer(status, { why: "private" });
   const error = await failure(service("auth").reload());
   assert.include(error, { code, status });
-  assert.equal(JSON.stringify([error, error.message]).includes("private"), ![302, 409].includes(status));
+  assert.equal(
+    JSON.stringify([error, error.message]).includes("private"),
+    ![302, 409].includes(status),
+  );
   assert.lengthOf(auth.posts, 1);
 });
 
@@ -121,7 +125,18 @@ test("bad requests cut nobody off", async () => {
 });
 
 test("an action's name cannot leave the member's URL", async () => {
-  const names = ["..", "../right/x", "a/../..", "%2e%2e/x", "..;/x", "..\\x", "/x", "x?y", "x#y", ""];
+  const names = [
+    "..",
+    "../right/x",
+    "a/../..",
+    "%2e%2e/x",
+    "..;/x",
+    "..\\x",
+    "/x",
+    "x?y",
+    "x#y",
+    "",
+  ];
   for (const name of names) {
     const error = await failure(service("left")[name]());
     assert.match(error.message, /action: expected/, name);

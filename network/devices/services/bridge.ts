@@ -11,7 +11,7 @@ import type { TagRegistry } from "../tags.ts";
 import { ServiceHealth, type ServicePorts, type ServiceState } from "./health.ts";
 import { isSuccess } from "./messages.ts";
 import { type Member, readMembers } from "./options.ts";
-import { type SessionPorts, ServiceSession } from "./session.ts";
+import { ServiceSession, type SessionPorts } from "./session.ts";
 
 /** How soon a service is probed after its sector has come to this node, ms. */
 const TICK_MS = 1000;

@@ -118,8 +118,7 @@ export class ServiceHealth {
     this.#running = undefined;
     const before = this.state;
     if (typeof outcome === "string") this.#failed(`failed: ${outcome}`);
-    else if (isDownStatus(outcome.status))
-      this.#failed(`answered ${outcome.status}`);
+    else if (isDownStatus(outcome.status)) this.#failed(`answered ${outcome.status}`);
     else this.#succeeded(outcome.roundTripMs);
     this.#onProbed(before);
   }

@@ -42,9 +42,6 @@ export interface Member {
 export function readMembers(name: string, kind: RemoteKindOptions): Member[] {
   if (kind.http === undefined) return [];
   const at = `remoteKinds.${name}.http`;
-  for (const field of ["mqtt", "joinToken"] as const)
-    if (kind[field] !== undefined)
-      throw new InvalidOptionError(`remoteKinds.${name}`, field, "none with http, as nothing joins");
   const read = new KindOptions(at, optionsAt(at, kind.http, FIELDS), FIELDS);
   const health = readHealth(read) ?? "/";
   const members = read.raw("members");
@@ -54,7 +51,8 @@ export function readMembers(name: string, kind: RemoteKindOptions): Member[] {
   }
   const { maxDevices = DEFAULT_MAX_DEVICES } = kind;
   const count = Object.keys(members).length;
-  if (count > maxDevices) throw read.invalid("members", count, `at most ${maxDevices} (maxDevices)`);
+  if (count > maxDevices)
+    throw read.invalid("members", count, `at most ${maxDevices} (maxDevices)`);
   return Object.entries(members).map(([key, given]) => {
     checkMemberKey(read, key);
     return readMember(`${at}.members.${key}`, given, { key, health, kind });
