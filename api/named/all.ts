@@ -81,7 +81,13 @@ export type AllOutcome<Value> =
    */
   | {
       readonly status: "failed";
-      readonly error: { readonly code: string; readonly message: string; readonly data?: unknown };
+      readonly error: {
+        readonly code: string;
+        readonly message: string;
+        readonly data?: unknown;
+        /** The HTTP status, for MESH_SERVICE_ERROR and MESH_SERVICE_UNAVAILABLE. */
+        readonly status?: number;
+      };
     }
   /** No result came in time; the action may still have run. */
   | { readonly status: "transit" }

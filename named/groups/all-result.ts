@@ -45,9 +45,15 @@ export const TRANSIT: AllOutcome<never> = Object.freeze({ status: "transit" });
  * server uses to decide how much of the error a client may see.
  */
 export function failedOutcome(cause: unknown): AllOutcome<never> {
-  const { code, name, message } = describeError(cause);
+  const { code, name, message, properties } = describeError(cause);
   const data = isRefusal(cause) ? cause.data : undefined;
-  const error = { code: String(code || name), message, ...(data !== undefined && { data }) };
+  const status = String(code).startsWith("MESH_SERVICE_") ? properties?.status : undefined;
+  const error = {
+    code: String(code || name),
+    message,
+    ...(data !== undefined && { data }),
+    ...(typeof status === "number" && { status }),
+  };
   return { status: "failed", error: Object.defineProperty(error, "cause", { value: cause }) };
 }
 

@@ -4,7 +4,7 @@ import type { SectorOperation } from "../../actors/operations/sector/sector-oper
 import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
 import { deadlineError, UnknownActorError } from "../../api/actor/errors.ts";
-import { refuse } from "../../api/actor/refusal.ts";
+import { RefusalError, refuse } from "../../api/actor/refusal.ts";
 import { type ConflictDetail, ready } from "../../api/actor/result.ts";
 import { ConflictError } from "../../api/named/conflict-error.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
@@ -412,7 +412,7 @@ export class DeviceTurns implements TimerTarget {
     }
     const { error } = message;
     if (error?.conflict !== undefined)
-      return this.#conflict(wait, new ConflictError(error.conflict));
+      return this.#conflict(wait, withStatus(new ConflictError(error.conflict), error.status));
     if (error?.notBegun === true && isTask(wait))
       return notBegun(error.message, error.retryAfterMs);
     if (error !== undefined) return this.#failure(wait, error);
@@ -486,16 +486,14 @@ export class DeviceTurns implements TimerTarget {
 
   #failure(wait: Wait, { message, name = "Error", code, status, stack }: DeviceError): unknown {
     this.#thread.view.lastErrors.set(wait.activation.row, message, this.#thread.context.nowMs);
-    if (!wait.isCalled || frameKind(wait.type) !== FrameKind.ASK)
-      return refuse(String(code || name || "Error").slice(0, 100), message);
-    const error = Object.assign(
-      new Error(message),
-      { name },
-      code !== undefined && { code },
-      status !== undefined && { status },
-    );
+    const isAsked = wait.isCalled && frameKind(wait.type) === FrameKind.ASK;
+    const refusalCode = String(code || name || "Error").slice(0, 100);
+    if (!isAsked && (status === undefined || !wait.isCalled)) return refuse(refusalCode, message);
+    const error = Object.assign(new Error(message), { name }, code !== undefined && { code });
     error.stack = `${name}: ${message}\n${stack ? `${stack}\n` : ""}    at ${wait.activation.name}`;
-    return ready(errorReply(error, this.#thread.plan.maxPayloadBytes));
+    const reply = errorReply(withStatus(error, status), this.#thread.plan.maxPayloadBytes);
+    // The attached reply lets `all` report the status, as a direct call does.
+    return isAsked ? ready(reply) : new RefusalError(refusalCode, message, undefined, reply);
   }
 
   #release({ activation, message, timer }: Wait): void {
@@ -505,6 +503,11 @@ export class DeviceTurns implements TimerTarget {
     message.hasTurn = false;
     if (message.part === undefined) this.#parts.messages.remove(activation.row, message);
   }
+}
+
+/** Adds the HTTP status of a service's response, if there was one. */
+function withStatus<Thrown extends Error>(error: Thrown, status: number | undefined): Thrown {
+  return status === undefined ? error : Object.assign(error, { status });
 }
 
 function unknownMember({ name, kind }: Activation): UnknownActorError | undefined {

@@ -14,8 +14,8 @@ let mesh: MeshWithKinds;
 const service = (key: string, options?: object) => mesh.get("service", key, options);
 const stateOf = (key: string) =>
   mesh.agents().find(({ agentId }) => agentId === `service:${key}`)?.operationalState;
-const untilUp = (key: string) => until(`${key} is up`, () => stateOf(key) === "ACTIVE");
-const untilDown = (key: string) => until(`${key} is down`, () => stateOf(key) === "OFFLINE");
+const untilUp = (key: string) => until(`${key} is up`, () => stateOf(key) === "active");
+const untilDown = (key: string) => until(`${key} is down`, () => stateOf(key) === "offline");
 const failure = (call: Promise<unknown>) => call.then(assert.fail, (error) => error);
 
 beforeAll(async () => {
@@ -117,6 +117,17 @@ test.each([
   assert.lengthOf(auth.posts, 1);
 });
 
+test("all reports each failure with its status", async () => {
+  auth.onPost = answer(502);
+  vision.onPost = answer(409);
+  const { outcomes, conflict } = await mesh.all("service", { windowMs: 10_000 }).flush();
+  expect(outcomes.get("auth")).toMatchObject({
+    error: { code: "MESH_SERVICE_ERROR", status: 502 },
+  });
+  expect(outcomes.get("vision")).toMatchObject({ error: { code: "MESH_CONFLICT" } });
+  assert.equal(conflict, 1);
+});
+
 test("bad requests cut nobody off", async () => {
   auth.onPost = answer(400);
   for (let i = 0; i < 12; i++) await failure(service("auth").bad());
@@ -175,7 +186,7 @@ test("a request outlasts its service's being down", async () => {
 });
 
 test("a service that has never been up is listed, and its calls wait for it", async () => {
-  assert.equal(stateOf("late"), "OFFLINE");
+  assert.equal(stateOf("late"), "offline");
   const { skippedBy, ready } = await mesh.all("service").flush();
   assert.deepEqual({ skippedBy, ready }, { skippedBy: { offline: 1 }, ready: 4 });
   const call = service("late").reload(1);
@@ -201,7 +212,7 @@ test("a hung service takes no connection of a neighbour behind the same origin",
   await until("it hangs", () => proxy.posts.some(({ url }) => url === "/left/flush"));
   assert.equal(await service("right").ping(), "here");
   assert.equal((await hung).outcomes.get("left").status, "transit");
-  assert.equal(stateOf("right"), "ACTIVE");
+  assert.equal(stateOf("right"), "active");
 });
 
 test("all sends nothing before its requests are due", async () => {

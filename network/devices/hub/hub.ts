@@ -183,6 +183,13 @@ export class LocalDevices implements DeviceHub {
     await channel.applied();
   }
 
+  /** Records the last error of an agent of this node, for listings. */
+  async noteError(name: string, text: string): Promise<void> {
+    const { view, ports } = this.#parts.thread;
+    await this.ensureRow(name);
+    view.lastErrors.set(this.#names.rowOf(name), text, ports.clock.nowMs());
+  }
+
   /** Puts a link that has lost its row online again. */
   revive(link: Link): void {
     if (!link.isBinding && !link.isDetached) void this.#bind(link);

@@ -107,6 +107,7 @@ export class ServiceBridge {
       this.#ports.log.warn({ service: name, reason }, "a service is down");
     if (state === "up" && before === "down")
       this.#ports.log.info({ service: name }, "a service is up again");
+    if (reason !== undefined) void this.#hub.noteError(name, reason);
     this.#serve(service);
     if (state === "up") session.retryHeld();
     service.probed.resolve();

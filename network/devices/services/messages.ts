@@ -5,13 +5,12 @@ import type { Delivery, DeviceError } from "../../../api/named/devices.ts";
 import { retryAfterMs } from "../../../platform/back-off.ts";
 import { refusalOf } from "../../../platform/http/http-answer.ts";
 import type { HttpReply } from "../../../platform/http/http-pool.ts";
+import { isBusyStatus } from "../../../platform/http/http-retry.ts";
 import { withCollections } from "../../../platform/json-collections.ts";
 import type { Member } from "./options.ts";
 import { ACTION_NAME, isActionName, urlUnder } from "./urls.ts";
 
 const CONFLICT = 409;
-/** Too Many Requests and Service Unavailable, with which a server turns a request away before it has begun. */
-const NOT_BEGUN: ReadonlySet<number> = new Set([429, 503]);
 /** Maximum characters of an error page that a call's error quotes. */
 const MAX_QUOTED = 200;
 const JSON_TYPE = /^[^;]*[/+]json\s*(?:;|$)/i;
@@ -93,7 +92,7 @@ export function statusError(subject: string, reply: HttpReply, wallMs: number): 
   }
   const quoted = body.replace(/[\s\p{Cc}]+/gu, " ").slice(0, MAX_QUOTED);
   const message = `${subject} answered ${refusalOf(status, quoted.toWellFormed())}`;
-  if (!NOT_BEGUN.has(status)) return { code: "MESH_SERVICE_ERROR", status, message };
+  if (!isBusyStatus(status)) return { code: "MESH_SERVICE_ERROR", status, message };
   const wait = { retryAfterMs: retryAfterMs(retryAfter, wallMs) };
   return { code: "MESH_SERVICE_UNAVAILABLE", status, message, notBegun: true, ...wait };
 }
