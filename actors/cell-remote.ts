@@ -44,13 +44,15 @@ export class CellRemote implements RemoteSystem {
     if (this.#cell.alive) this.#remotes.resetTimes(this.#cell.self);
   }
 
-  setPresence(presence: Presence): void {
+  setPresence(presence: Presence, reason?: string): void {
     const code = CODES.get(presence);
     if (code === undefined) {
       const expected = [...CODES.keys()].join(", ");
       throw new RangeError(`presence: expected one of ${expected}, got ${String(presence)}`);
     }
-    if (this.#cell.alive) this.#remotes.setPresence(this.#cell.self, code);
+    if (!this.#cell.alive) return;
+    this.#remotes.setPresence(this.#cell.self, code);
+    if (reason !== undefined) this.#remotes.noteError(this.#cell.self, String(reason));
   }
 
   setQueueDepth(depth: number): void {

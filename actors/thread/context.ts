@@ -114,7 +114,9 @@ export class ThreadContext {
     this.counters = new CycleCounters(controlDoubles);
     this.mailboxes = new Mailboxes(topology.rows, registry.queueDepth, registry.queueBytes);
     this.runQueue = new RunQueue(topology.rows, this.mailboxes);
-    this.remotes = new RemoteSystems(registry, view.remoteSigns);
+    this.remotes = new RemoteSystems(registry, view.remoteSigns, (row, text) =>
+      view.lastErrors.set(row, text, this.ports.clock.nowMs()),
+    );
     this.stalls = thread === 0 ? undefined : new StallLog(controlDoubles);
     this.lamport = controlDoubles[CONTROL_LAMPORT_F64];
     const at = { thread, threads: plan.threads, topology, lanes, children: plan.children };

@@ -16,8 +16,11 @@ export class RemoteSystems {
   readonly clocks: RemoteClocks = new RemoteClocks();
   readonly #registry: Registry;
   readonly #signs: RemoteSigns;
+  /** Records a row's last error. */
+  readonly noteError: (row: number, text: string) => void;
 
-  constructor(registry: Registry, signs: RemoteSigns) {
+  constructor(registry: Registry, signs: RemoteSigns, noteError: RemoteSystems["noteError"]) {
+    this.noteError = noteError;
     this.#signs = signs;
     this.#registry = registry;
   }

@@ -22,8 +22,11 @@ export interface RemoteSystem {
   toMeshMs(remoteMs: number): number;
   /** Makes the next measured latency and processing time replace the estimates, for example after a change of route. */
   resetTimes(): void;
-  /** An agent starts as `present`, and keeps its presence across restarts. Throws RangeError for another value. */
-  setPresence(presence: Presence): void;
+  /**
+   * An agent starts as `present`, and keeps its presence across restarts. Listings show `reason` as its last error. Throws
+   * RangeError for another value.
+   */
+  setPresence(presence: Presence, reason?: string): void;
   /** Sets the number of messages that wait at the external system. Predictions add it to the agent's mailbox. */
   setQueueDepth(depth: number): void;
   /**

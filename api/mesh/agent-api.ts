@@ -85,6 +85,7 @@ export type AgentsByClass = { readonly [Name in ImpedanceClass | "default"]?: Ag
  * - 409 and 422 are CONFLICT, except that a 409 to a retry that names no conflict means not done yet.
  * - Not done yet, 408, 425, 429, most 5xx, timeouts and connection errors are retried after `Retry-After` (0.1 s to 1 h) or
  *   a back-off. A 429 does not count toward `attempts`. Without a deadline, at most 1,000 requests are made.
+ * - Any other 4xx refuses the message with MESH_REMOTE_REFUSED, whose `data` has the `status`. The agent does not fail.
  * - Other statuses, redirects, and responses that are too long or not JSON fail the agent at once.
  *
  * `receivedMs` and `answeredMs` in a response let the mesh separate network time from work. Without them all of the
@@ -113,12 +114,16 @@ export interface HttpAgentOptions {
   readonly maxBackoffMs?: number;
   /** An answer longer than this is refused, bytes, 1 to 64 MiB. Default 64 KiB. */
   readonly maxResponseBytes?: number;
-  /** Connections per thread and origin, 1 to 10,000. Default 64. */
+  /**
+   * Concurrent requests per thread and origin, 1 to 10,000. Default 64. A request that hangs stops counting after a tenth
+   * of `timeoutMs`, or after four times its agent's previous answer if that is longer. Agents that hang share as many
+   * further connections, by default 1,024.
+   */
   readonly connections?: number;
   /**
    * Fetched with GET at each heartbeat to measure latency, once per thread for all agents that share it. A connection
-   * error or a status other than 2xx is a missed heartbeat; after 30 s without an answer the agent has crashed.
-   * Default: none.
+   * error or a status other than 2xx is a missed heartbeat; after 30 s without an answer the agent has crashed. Two
+   * probes without an answer, or with a 5xx, make the agent offline until a probe succeeds. Default: none.
    */
   readonly probeUrl?: string;
   /** What these agents can do. Default `["http"]`. */
@@ -295,6 +300,8 @@ export interface AgentHost {
   readonly shared: SharedArrayBuffer;
   /** The largest encoded answer, bytes. Absent on the main thread. */
   readonly maxPayloadBytes?: number;
+  /** The period of heartbeats, ms. Absent on the main thread. */
+  readonly heartbeatMs?: number;
   /** Calls the main-thread service ({@link AdapterService}), at most once. It answers once the mesh is running. */
   call(request: unknown): Promise<unknown>;
 }

@@ -33,15 +33,15 @@ const NO_TUNNEL = "";
 
 /** The connections of one pool. Redirects are not followed, so a request reaches only the origin that it names. */
 export class HttpConnections {
-  readonly #perOrigin: number;
+  readonly #perOrigin: number | null;
   readonly #keepAliveMs: number;
   /** By the proxy that they tunnel through; at most one for each proxy variable. */
   readonly #dispatchers = new Map<string, Dispatcher>();
 
   /** `perOrigin` limits the connections to one server. */
-  constructor(perOrigin: number, keepAliveMs: number = KEEP_ALIVE_MS) {
+  constructor(perOrigin: number | undefined, keepAliveMs: number = KEEP_ALIVE_MS) {
     this.#keepAliveMs = keepAliveMs;
-    this.#perOrigin = perOrigin;
+    this.#perOrigin = perOrigin ?? null;
   }
 
   /** Resolves when the response's headers have arrived. Rejects with MESH_PROXY_REFUSED if the proxy refuses. */

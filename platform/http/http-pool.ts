@@ -8,8 +8,8 @@ import { Semaphore } from "./semaphore.ts";
 
 /** Limits of a pool. */
 export interface PoolBounds {
-  /** Maximum connections per origin. */
-  readonly connections: number;
+  /** Maximum connections per origin. Default: no limit, for a caller that limits its requests itself. */
+  readonly connections?: number;
   /** Maximum size of a response body that carries a result, bytes. */
   readonly maxResponseBytes: number;
   /** How long an idle connection is kept, unless its server announces a time, ms. Default 30,000. */
@@ -67,13 +67,13 @@ const BODILESS: ReadonlySet<number> = new Set([204, 205, 304]);
 
 /** The connection pool of one agent module on one thread. */
 export class HttpPool {
-  readonly #bounds: PoolBounds;
+  readonly bounds: PoolBounds;
   readonly #connections: HttpConnections;
   /** A semaphore per origin, so that a request's timeout does not run while it waits for a connection. */
   readonly #lines = new Map<string, Semaphore>();
 
   constructor(bounds: PoolBounds) {
-    this.#bounds = bounds;
+    this.bounds = bounds;
     this.#connections = new HttpConnections(bounds.connections, bounds.keepAliveMs);
   }
 
@@ -132,8 +132,9 @@ export class HttpPool {
 
   /** Resolves with a release function when a connection is available. */
   async enter(url: string, signal?: AbortSignal): Promise<() => void> {
-    const origin = originOf(url);
-    const line = getOrCreate(this.#lines, origin, () => new Semaphore(this.#bounds.connections));
+    const { connections } = this.bounds;
+    if (connections === undefined) return () => {};
+    const line = getOrCreate(this.#lines, originOf(url), () => new Semaphore(connections));
     await line.enter(signal);
     return () => line.leave();
   }
@@ -150,7 +151,7 @@ export class HttpPool {
 
   async #open(
     outgoing: Outgoing,
-    { timeoutMs, silenceMs, maxResponseBytes = this.#bounds.maxResponseBytes }: FetchBounds,
+    { timeoutMs, silenceMs, maxResponseBytes = this.bounds.maxResponseBytes }: FetchBounds,
     signal: AbortSignal | undefined,
   ): Promise<OpenResponse> {
     // Aborts the request at its deadline, or earlier if its turn ends.
@@ -177,7 +178,7 @@ export class HttpPool {
       const { statusCode: status, headers, body } = incoming;
       // Errors reach the reader through the iterator, but there may be no reader yet.
       body.on("error", () => {});
-      const chunks = (this.#bounds.carriesResult ?? carriesResult)(status)
+      const chunks = (this.bounds.carriesResult ?? carriesResult)(status)
         ? resultChunks(body, maxResponseBytes, outgoing.url, deadline.signal, silence)
         : errorPageChunks(body, signal);
       const finish = (): void => {

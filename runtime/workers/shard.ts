@@ -184,6 +184,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
     log,
     shared: plan.moduleMemory[place],
     maxPayloadBytes: plan.maxPayloadBytes,
+    heartbeatMs: plan.heartbeatMs,
     call: (request) => line.call(place, request),
   });
   let behaviors: readonly Behavior[];

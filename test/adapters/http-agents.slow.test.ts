@@ -161,7 +161,7 @@ describe("an answer", () => {
     await until("three conflicts", () => mesh.conflicts.counts().told === 3);
   });
 
-  test("that is a rejection, a redirect or too long fails the agent without a retry", async () => {
+  test("that is a rejection, a redirect or too long is not retried", async () => {
     await using other = await startOtherSide(({ json }, response) => {
       if (json.message === "no") say(response, 403, { reason: "not you" });
       else if (json.message === "elsewhere") say(response, 302, {}, { location: "/other" });

@@ -41,10 +41,13 @@ test("a stored answer's old stamps do not move the clock", async () => {
   expect(Math.abs((await mesh.inspect(address)).clock?.offsetMs as number)).toBeLessThan(60_000);
 });
 
-test("a device that does not answer its probe is offline until it does", async () => {
+test.each([
+  ["no answer", (response) => response.destroy()],
+  ["a 502", (response) => say(response, 502)],
+])("a device whose probes get %s is offline until one succeeds", async (_, fail) => {
   let isDown = true;
   await using other = await startOtherSide(({ path }, response) => {
-    if (isDown && path.endsWith("1")) response.destroy();
+    if (isDown && path.endsWith("1")) fail(response);
     else say(response, 200, {});
   });
   await using mesh = await start({
@@ -58,6 +61,49 @@ test("a device that does not answer its probe is offline until it does", async (
   expect(mesh.agents().map((row) => row.operationalState === "offline")).toEqual([true, false]);
   isDown = false;
   await until("it is back", () => mesh.status().agents.active === 2);
+});
+
+test("one failed probe, and any number of bad requests, leave an agent up", async () => {
+  const states = new Set<string>();
+  await using other = await startOtherSide(({ method }, response) => {
+    say(response, method === "POST" ? 400 : other.heard.length === 1 ? 502 : 200, {});
+  });
+  await using mesh = await startCluster(
+    1,
+    { url: other.url, probeUrl: `${other.url}/{agent}` },
+    2_500,
+  );
+  await until(
+    "it is probed again",
+    () => states.add(mesh.agents()[0].operationalState) && other.heard.length > 1,
+  );
+  for (let i = 0; i < 8; i++)
+    await expect(mesh.ask("sector-1/cluster-1/agent-1", "bad")).rejects.toMatchObject({
+      code: "MESH_REMOTE_REFUSED",
+      data: { status: 400 },
+    });
+  expect([...states]).toEqual(["active"]);
+  expect(mesh.status().restarts.agents).toBe(0);
+  expect(mesh.agents()[0].isUnclassified).toBe(true);
+});
+
+test("agents that hang leave the connections of their origin to the others", async () => {
+  await using other = await startOtherSide(({ json }, response) => {
+    if (json.message !== "hang") say(response, 200, {});
+  });
+  await using mesh = await startCluster(5, { url: other.url, connections: 4 }, 2_500);
+  const address = (agent: number): string => `sector-1/cluster-1/agent-${agent}`;
+  const stop = new AbortController();
+  const options = { timeoutMs: 60_000, signal: stop.signal };
+  const hung = Promise.allSettled(
+    [1, 2, 3, 4].map((agent) => mesh.ask(address(agent), "hang", options)),
+  );
+  await until("all four hang", () => other.heard.length === 4);
+  expect((await mesh.ask(address(5), "work", { timeoutMs: 60_000 })).state).toBe(1);
+  // Had it waited for a connection to time out, that request would have been repeated by now.
+  expect(other.heard).toHaveLength(5);
+  stop.abort();
+  await hung;
 });
 
 function startCluster(agentsPerCluster: number, http: HttpAgentOptions, heartbeatMs: number) {
@@ -79,7 +125,13 @@ test("slow probes take turns on half of the connections, miss nothing and let me
     say(response, 200, { state: 1 });
   });
   // The last probe waits for more than two heartbeats.
-  const http = { url: other.url, probeUrl: `${other.url}/{agent}`, connections: 4 };
+  // With this timeout, no probe counts as hung on a slow machine.
+  const http = {
+    url: other.url,
+    probeUrl: `${other.url}/{agent}`,
+    connections: 4,
+    timeoutMs: 600_000,
+  };
   await using mesh = await startCluster(40, http, 2_500);
   await mesh.ask("sector-1/cluster-1/agent-1", "work");
   expect(probed.size).toBeLessThan(30);

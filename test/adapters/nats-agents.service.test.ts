@@ -62,6 +62,20 @@ test("a dependency-free Python process, started as in the guide, serves forty ag
   await terminal.says(/^restarts +0, .*\n.*\nlatency +(?!0ms)[\d.]+m?s$/m);
 });
 
+test("an agent whose probes get a 5xx is offline until one succeeds", async () => {
+  let isBroken = true;
+  const raw = await RawNats.start(server.port, "sick.probe.>", ({ subject }) =>
+    isBroken && subject.endsWith(".1.1.1") ? { code: 500, text: "no disk" } : { state: 1 },
+  );
+  const nats = { url: server.url, prefix: "sick", probe: true };
+  await using mesh = await createMesh({ ...SMALL, heartbeatMs: 300, agent: { nats } });
+  const offline = () => mesh.agents({ state: "offline" }).map(({ agentId }) => agentId);
+  await until("only it is offline", () => `${offline()}` === ONE);
+  isBroken = false;
+  await until("it is back", () => offline().length === 0);
+  raw.stop();
+});
+
 describe("a message", () => {
   test("is a request on its agent's subject, with the same id for all attempts", async () => {
     const answers: unknown[] = [{ state: 0 }, { code: 503, text: "busy" }, undefined, "", 7];
@@ -80,13 +94,14 @@ describe("a message", () => {
     raw.stop();
   });
 
-  test("that is refused or gets an oversized answer is an agent failure, and is not retried", async () => {
+  test("that is refused or gets an oversized answer is not retried", async () => {
     const raw = await RawNats.start(server.port, "no.ask.>", ({ json }) => {
       if (json.message === "no") return { code: 403, text: "not you" };
       return json.message === "broken" ? "{" : "x".repeat(2_000);
     });
     await using mesh = await start("no", { maxResponseBytes: 1_000 });
     assert.match(await failure(mesh.ask(ONE, "no")), /no\.ask\.1\.1\.1: 403 not you/);
+    assert.equal((await mesh.inspect(ONE)).failed, 0, "a 4xx is no failure of the agent");
     const [two, three] = ["sector-1/cluster-1/agent-2", "sector-1/cluster-1/agent-3"];
     assert.match(await failure(mesh.ask(two, "broken")), /that is not JSON/);
     assert.match(await failure(mesh.ask(three, "long")), /2000 bytes, more than 1000/);

@@ -32,7 +32,7 @@ export interface A2aServer extends AsyncDisposable {
   readonly headers: readonly IncomingHttpHeaders[];
   /** How many times its agent card was fetched. */
   cards(): number;
-  /** Statuses for its next failures, each used once, with the retry delay in seconds. */
+  /** Statuses for its next failed POSTs, each used once, with the retry delay in seconds. */
   readonly trouble: { readonly status: number; readonly retryAfter?: string }[];
   /** Forgets all tasks. */
   forget(): void;
@@ -99,7 +99,7 @@ export async function startA2aServer(
     for await (const chunk of request) chunks.push(chunk as Buffer);
     headers.push(request.headers);
     if (request.method === "GET") cards++;
-    const { status, retryAfter } = trouble.shift() ?? {};
+    const { status, retryAfter } = (request.method === "POST" && trouble.shift()) || {};
     response.writeHead(status ?? 200, {
       "content-type": "application/json",
       ...(retryAfter !== undefined && { "retry-after": retryAfter }),

@@ -7,12 +7,21 @@ import type { A2aAgentOptions, AgentHost } from "../../../api/mesh/agent-api.ts"
 import { partsOf } from "../../../platform/a2a/a2a-parts.ts";
 import { requireA2a } from "../../../platform/a2a/a2a-sdk.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
+import { splitLogin } from "../../../platform/http/http-headers.ts";
 import { HttpPool } from "../../../platform/http/http-pool.ts";
 import { KindOptions, REQUEST_OPTIONS } from "../../../platform/kind-options.ts";
+import {
+  ConnectionQueue,
+  DEFAULT_CONNECTIONS,
+  DEFAULT_HUNG_CONNECTIONS,
+} from "../shared/connection-queue.ts";
+import { httpProbe, probeGet, probeTimeoutMs } from "../shared/http-probes.ts";
 import { messageKey } from "../shared/message-key.ts";
 import { readOrRefuse } from "../shared/read-message.ts";
+import { refusalError } from "../shared/refusal-error.ts";
+import { RemoteAgents } from "../shared/remote-agents.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
-import { A2aPeers } from "./a2a-peer.ts";
+import { type A2aHeard, A2aPeers, type A2aRequest, cardUrlOf } from "./a2a-peer.ts";
 
 const MEMBERS: readonly (keyof A2aAgentOptions)[] = [
   "url",
@@ -25,25 +34,53 @@ const MEMBERS: readonly (keyof A2aAgentOptions)[] = [
 
 /** Maximum number of task polls for a message without a deadline. */
 const MAX_POLLS = 100_000;
-const CONNECTIONS = 64;
 /** Lower bound on the first poll interval when it comes from the agent's ETA, ms. */
 const MIN_MS = 5;
 
 /** Creates the A2A behavior. Throws InvalidOptionError for a bad option, or MESH_NO_A2A if the SDK is missing. */
-export function createAgent(options: A2aAgentOptions, { clock }: AgentHost): Behavior {
+export function createAgent(options: A2aAgentOptions, host: AgentHost): Behavior {
+  const { clock } = host;
   const read = new KindOptions("agent.a2a", options, MEMBERS);
   const template = read.required("url");
   const skill = read.text("skill");
   const { timeoutMs, attempts, backOff } = read.retries(30_000);
   const pool = new HttpPool({
-    connections: CONNECTIONS,
     maxResponseBytes: read.number("maxResponseBytes", 1_048_576, 1, 67_108_864),
   });
   const headers = read.headers("headers");
   read.oneLogin("url", "authorization" in headers);
   const origins = read.origins("origins");
   const peers = new A2aPeers({ pool, clock, headers, origins, skill, timeoutMs });
+  const limits = { answering: DEFAULT_CONNECTIONS, hung: DEFAULT_HUNG_CONNECTIONS, timeoutMs };
+  const queue = new ConnectionQueue(limits, clock);
+  const agents = new RemoteAgents("one");
   requireA2a();
+
+  async function exchange(request: A2aRequest, agent: number): Promise<A2aHeard> {
+    const leave = await queue.enter(request.url, agent, request.signal);
+    let heard: A2aHeard | undefined;
+    try {
+      heard = await peers.exchange(request);
+      return heard;
+    } finally {
+      leave(heard !== undefined && heard.kind !== "retry");
+    }
+  }
+
+  /** Asks for the card at each heartbeat, because a cached one does not show whether its server is up. */
+  function cardProbe(): NonNullable<Behavior["probe"]> {
+    const { url, headers: login } = splitLogin(template);
+    const get = probeGet(pool, { ...login, ...headers }, probeTimeoutMs(timeoutMs, host));
+    const checkServer = httpProbe(cardUrlOf(url), agents, get);
+    return async (_state, ctx) => {
+      // The check records a failure as the agent's presence. It must not restart the agent, whose task may outlast an outage.
+      const [, advertised] = await Promise.all([
+        checkServer(ctx).catch(() => {}),
+        peers.probe(template),
+      ]);
+      return advertised;
+    };
+  }
 
   /** Sends the current message and polls its task. Rejects at the deadline, which the caller sees as TRANSIT. */
   async function receive(_state: null, message: unknown, ctx: ActorContext): Promise<Result> {
@@ -63,12 +100,12 @@ export function createAgent(options: A2aAgentOptions, { clock }: AgentHost): Beh
     let taskId: string | undefined;
     let pace = backOff;
     for (let failed = 0, polls = 0, wait = 1; ; wait++) {
-      const heard = await peers.exchange({ ...sent, taskId });
+      const heard = await exchange({ ...sent, taskId }, ctx.self);
       switch (heard.kind) {
         case "result":
           return heard.result;
         case "refused":
-          throw new MeshError("MESH_REMOTE_REFUSED", heard.why);
+          throw refusalError(heard.why, heard.status);
         case "retry":
           failed++;
           break;
@@ -103,9 +140,12 @@ export function createAgent(options: A2aAgentOptions, { clock }: AgentHost): Beh
 
   return defineAgent<null, unknown, unknown>({
     capabilities: read.names("capabilities", ["a2a"]),
-    init: () => null,
+    init(ctx) {
+      agents.add(ctx, "present");
+      return null;
+    },
     receive,
     // No probe for URL templates: each heartbeat would fetch thousands of cards.
-    ...(!isTemplate(template) && { probe: () => peers.probe(template) }),
+    ...(!isTemplate(template) && { probe: cardProbe() }),
   }) as Behavior;
 }

@@ -38,7 +38,8 @@ export type A2aHeard =
     }
   /** The server no longer knows the task, so the message is resent. */
   | { readonly kind: "forgotten"; readonly why: string }
-  | { readonly kind: "refused"; readonly why: string };
+  /** `status` is that of the response to the message, or 400 for invalid parameters. A refused card has none. */
+  | { readonly kind: "refused"; readonly why: string; readonly status?: number | undefined };
 
 /** What all requests of a module have in common. */
 export interface A2aPeersOptions {
@@ -68,6 +69,8 @@ export interface A2aRequest {
 interface Trouble {
   why?: string;
   isCrowd?: boolean;
+  /** The status of the latest response. */
+  status?: number;
   waitMs?: number | undefined;
 }
 
@@ -96,6 +99,9 @@ const MAX_WHY = 200;
 const TOO_MANY = 429;
 /** The JSON-RPC code for an internal server error. */
 const INTERNAL = -32_603;
+/** The JSON-RPC codes for invalid parameters and an unsupported content type, which HTTP+JSON sends as a 4xx. */
+const BAD_MESSAGE: ReadonlySet<unknown> = new Set([-32_602, -32_005]);
+const BAD_REQUEST = 400;
 
 /** A2A client shared by the agents of one module on one thread. */
 export class A2aPeers {
@@ -146,7 +152,9 @@ export class A2aPeers {
       const why = `${originOf(url)}: ${String(message).slice(0, MAX_WHY)}`;
       if (taskId !== undefined && /^TaskNotFound/.test(String((error as Error).name)))
         return { kind: "forgotten", why };
-      return { kind: envelopeCode === INTERNAL ? "retry" : "refused", why };
+      if (envelopeCode === INTERNAL) return { kind: "retry", why };
+      const isBadMessage = BAD_MESSAGE.has(envelopeCode);
+      return { kind: "refused", why, status: isBadMessage ? BAD_REQUEST : trouble.status };
     }
   }
 
@@ -155,7 +163,7 @@ export class A2aPeers {
     const options = this.#sdkOptions(request.url, request.signal, trouble);
     const known = this.#cardOf(sdk, request.url, CARD_MS);
     const card = await untilAborted(known.card, [request.signal]).catch((error) => {
-      Object.assign(trouble, known.trouble);
+      Object.assign(trouble, known.trouble, { status: undefined });
       throw error;
     });
     const factory = new sdk.ClientFactory({
@@ -204,6 +212,7 @@ export class A2aPeers {
       const asked = { method, url, headers, timeoutMs, signal, ...body } as const;
       try {
         const reply = await pool.send(asked);
+        trouble.status = reply.status;
         if (isRetryableStatus(reply.status)) {
           trouble.why = `status ${reply.status}`;
           trouble.isCrowd = reply.status === TOO_MANY;
@@ -221,6 +230,11 @@ export class A2aPeers {
     };
     return { fetchImpl, legacyCompat: { enabled: true } };
   }
+}
+
+/** Where the server at `url` has its agent card. */
+export function cardUrlOf(url: string): string {
+  return new URL(".well-known/agent-card.json", folderOf(url)).href;
 }
 
 /** Adds a trailing slash, so that the card's path resolves below the URL. Drops the login: the SDK quotes the URL. */

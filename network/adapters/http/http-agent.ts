@@ -9,13 +9,18 @@ import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import { HttpPool, type HttpReply, originOf } from "../../../platform/http/http-pool.ts";
 import { isBusyStatus, isRetryableError, wasNeverSent } from "../../../platform/http/http-retry.ts";
 import { KindOptions, REQUEST_OPTIONS } from "../../../platform/kind-options.ts";
+import {
+  ConnectionQueue,
+  DEFAULT_CONNECTIONS,
+  DEFAULT_HUNG_CONNECTIONS,
+} from "../shared/connection-queue.ts";
+import { httpProbe, probeGet, probeTimeoutMs } from "../shared/http-probes.ts";
+import { probeQueue } from "../shared/probe-queue.ts";
 import { RemoteAgents, type Systems } from "../shared/remote-agents.ts";
 import type { Heard, RemoteRequest, RemoteTransport } from "../shared/remote-turns.ts";
 import { remoteTurns } from "../shared/remote-turns.ts";
 import { readWebhookTarget, webhookHeaders } from "../shared/request-signature.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
-import { httpProbe, type ProbeGet } from "./http-probes.ts";
-import { probeQueue } from "./probe-queue.ts";
 
 const MEMBERS: readonly (keyof HttpAgentOptions)[] = [
   "url",
@@ -30,26 +35,30 @@ const MEMBERS: readonly (keyof HttpAgentOptions)[] = [
 /** Maximum attempts, including polls after 202 or 429, for a message without a deadline. */
 const MAX_POLLS = 1000;
 const TOO_MANY = 429;
+/** Bad Gateway and Gateway Timeout, with which a proxy says that it could not reach the service. */
+const GATEWAY_FAILURES: ReadonlySet<number> = new Set([502, 504]);
 
 /** Creates the HTTP behavior. Throws InvalidOptionError for a bad option. */
-export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavior {
+export function createAgent(options: HttpAgentOptions, host: AgentHost): Behavior {
   const read = new KindOptions("agent.http", options, MEMBERS);
   const target = readWebhookTarget("agent.http", read);
   const { timeoutMs, attempts, backOff } = read.retries(10_000);
   const probeUrl = read.url("probeUrl");
   read.oneLogin("probeUrl", "authorization" in target.headers);
-  const connections = read.number("connections", 64, 1, 10_000);
+  const connections = read.number("connections", DEFAULT_CONNECTIONS, 1, 10_000);
+  const hung = read.raw("connections") === undefined ? DEFAULT_HUNG_CONNECTIONS : connections;
+  const limits = { answering: connections, hung, timeoutMs };
   const maxResponseBytes = read.number("maxResponseBytes", 65_536, 1, 67_108_864);
-  const pool = new HttpPool({ connections, maxResponseBytes });
-  /** For repeated probes. It keeps no connection, so each of its requests has a new one. */
-  const singleUse = new HttpPool({ connections, maxResponseBytes });
+  const pool = new HttpPool({ maxResponseBytes });
+  const queue = new ConnectionQueue(limits, host.clock);
   const agents = new RemoteAgents(systemsOf(target.url, probeUrl));
 
   /** Makes one POST. Rejects if the turn has ended. */
   async function post({ key, body, isRepeated }: RemoteRequest, ctx: ActorContext): Promise<Heard> {
     const url = addressed(target.url, ctx.address);
+    const leave = await queue.enter(url, ctx.self, ctx.signal);
     const sentMs = ctx.clock.nowMs();
-    let reply: HttpReply;
+    let reply: HttpReply | undefined;
     try {
       const headers = webhookHeaders(target, key, sentMs, body);
       reply = await pool.send({
@@ -67,12 +76,15 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
       agents.missed(ctx);
       const { message, code } = error as NodeJS.ErrnoException;
       return { kind: "retry", why: message || String(code), notBegun: wasNeverSent(error) };
+    } finally {
+      leave(reply !== undefined);
     }
     const heardMs = ctx.clock.nowMs();
-    agents.reached(ctx);
+    if (GATEWAY_FAILURES.has(reply.status)) agents.missed(ctx);
+    else agents.reached(ctx);
     const outcome = classifyResponse(reply, isRepeated);
     if (outcome.kind === "result") return { ...outcome, sentMs, heardMs, isRepeated };
-    if (outcome.kind === "refused") return outcome;
+    if (outcome.kind === "refused") return { ...outcome, status: reply.status };
     const waitMs = retryAfterMs(reply.retryAfter, ctx.clock.nowMs());
     // Under load most requests get 429, repeatedly. They are waiting, so this does not count as a failure.
     const kind = reply.status === TOO_MANY ? "transit" : outcome.kind;
@@ -85,14 +97,11 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
     isSpent: (failed, polls) => failed >= attempts || failed + polls >= MAX_POLLS,
     nameOf: ({ address }) => originOf(addressed(target.url, address)),
   };
-  const get: ProbeGet = (url, { onNewConnection }) => {
-    const headers = onNewConnection ? { ...target.headers, connection: "close" } : target.headers;
-    return (onNewConnection ? singleUse : pool).send({ method: "GET", url, headers, timeoutMs });
-  };
+  const get = probeGet(pool, target.headers, probeTimeoutMs(timeoutMs, host));
   const probe =
     probeUrl === undefined
       ? undefined
-      : httpProbe(probeUrl, agents, get, probeQueue(pool, connections));
+      : httpProbe(probeUrl, agents, get, probeQueue(queue, limits, host.clock));
   return defineAgent<null, unknown, unknown>({
     capabilities: read.names("capabilities", ["http"]),
     init(ctx) {

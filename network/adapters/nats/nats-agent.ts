@@ -11,6 +11,7 @@ import { isBusyStatus } from "../../../platform/http/http-retry.ts";
 import { KindOptions, REQUEST_OPTIONS } from "../../../platform/kind-options.ts";
 import { withoutLogin } from "../../../platform/nats-login.ts";
 import { refuseWebSocket, requireNatsClient } from "../../../platform/nats-transport.ts";
+import { probeTimeoutMs } from "../shared/http-probes.ts";
 import { RemoteAgents } from "../shared/remote-agents.ts";
 import { type RemoteTransport, remoteTurns } from "../shared/remote-turns.ts";
 import { NatsClient, type NatsReply } from "./nats-client.ts";
@@ -76,7 +77,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
   requireNatsClient("agent.nats", "@nats-io/transport-node");
   const probe = natsProbe({
     subject: `${prefix}.probe`,
-    timeoutMs,
+    timeoutMs: probeTimeoutMs(timeoutMs, host),
     showPresence: presence === undefined,
     line,
     agents,
@@ -108,6 +109,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
       return {
         kind: outcome.kind,
         why: `${subject}: ${why}`,
+        status: reply.status,
         notBegun: isBusyStatus(reply.status),
       };
     },

@@ -2,6 +2,7 @@ import type { Probe } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
 import { classifyResponse } from "../../../platform/http/http-answer.ts";
+import { isDownStatus } from "../../../platform/http/http-retry.ts";
 import type { Exchange, RemoteAgents } from "../shared/remote-agents.ts";
 import type { NatsClient, NatsReply } from "./nats-client.ts";
 
@@ -31,22 +32,23 @@ export function natsProbe(
   /** Agents that went offline because no probe had a subscriber. */
   const unserved = new Set<number>();
   const retryOwnMs = new Map<number, number>();
-  let shared:
-    | { readonly atMs: number; readonly exchange: Promise<Exchange | undefined> }
-    | undefined;
+  let shared: { readonly atMs: number; readonly outcome: Promise<Outcome> } | undefined;
 
   async function probeShared(ctx: ActorContext): Promise<Probe | undefined> {
     const nowMs = clock.nowMs();
     if (shared === undefined || nowMs - shared.atMs > SHARED_MS)
-      shared = { atMs: nowMs, exchange: askAll(shared === undefined) };
-    const exchange = await shared.exchange;
+      shared = { atMs: nowMs, outcome: askAll(shared === undefined) };
+    const { atMs, outcome } = shared;
+    const { reply, exchange } = await outcome;
+    if (showPresence && isFailure(reply)) agents.probeFailed(ctx, atMs, whyOf(reply));
+    else if (showPresence && reply.kind === "reply") agents.probeAnswered(ctx, "shared");
     if (exchange !== undefined) {
       if (unserved.delete(ctx.self)) agents.setPresence(ctx, "present");
       return agents.probedShared(ctx, exchange);
     }
     retryOwnMs.delete(ctx.self);
     // A process that answers messages need not answer probes.
-    if (showPresence && !agents.hasAnswered(ctx)) {
+    if (showPresence && reply.kind !== "reply" && !agents.hasAnswered(ctx)) {
       unserved.add(ctx.self);
       // Where other devices answer their own probes, this one would too.
       if (answering.size > 0) agents.setPresence(ctx, "absent");
@@ -56,14 +58,15 @@ export function natsProbe(
   }
 
   /** The first time, waits to see whether more than one process answers. */
-  async function askAll(isFirst: boolean): Promise<Exchange | undefined> {
+  async function askAll(isFirst: boolean): Promise<Outcome> {
     const sentMs = clock.nowMs();
     const { first, isAlone } = line.requestAll(subject, timeoutMs);
-    const exchange = exchangeOf(await first, sentMs, clock.nowMs());
+    const reply = await first;
+    const exchange = exchangeOf(reply, sentMs, clock.nowMs());
     const counted = isAlone.then((alone) => alone || agents.noteSeveral(clock.nowMs()));
     if (isFirst) await counted;
     if (exchange !== undefined) agents.recordShared(exchange);
-    return exchange;
+    return { reply, exchange };
   }
 
   /** Measures the agent at `place` (`1.2.3`). No reply gives undefined and is not a failure. */
@@ -80,21 +83,35 @@ export function natsProbe(
       signal,
     });
     const exchange = exchangeOf(reply, sentMs, clock.nowMs());
-    if (exchange !== undefined) {
-      answering.add(ctx.self);
+    if (reply.kind === "reply") answering.add(ctx.self);
+    if (reply.kind === "reply" && !isFailure(reply)) {
       unserved.delete(ctx.self);
-      if (showPresence) agents.setPresence(ctx, "present");
-      return agents.probed(ctx, exchange);
+      if (showPresence) agents.probeAnswered(ctx, "own");
+      return exchange && agents.probed(ctx, exchange);
     }
     if (line.trouble !== undefined) return undefined;
     if (!answering.has(ctx.self)) {
       retryOwnMs.set(ctx.self, sentMs + RETRY_OWN_MS);
       return probeShared(ctx);
     }
-    if (showPresence && reply.kind === "away") agents.setPresence(ctx, "absent");
-    else if (showPresence) agents.missed(ctx);
+    if (showPresence && reply.kind === "away") agents.setPresence(ctx, "absent", reply.why);
+    else if (showPresence) agents.probeFailed(ctx, sentMs, whyOf(reply));
     return undefined;
   };
+}
+
+/** The reply to the common probe, and its measurement if it has a result. */
+interface Outcome {
+  readonly reply: NatsReply;
+  readonly exchange: Exchange | undefined;
+}
+
+function isFailure(reply: NatsReply): boolean {
+  return reply.kind === "reply" && isDownStatus(reply.status);
+}
+
+function whyOf(reply: NatsReply): string {
+  return reply.kind === "reply" ? `status ${reply.status}` : reply.why;
 }
 
 function exchangeOf(reply: NatsReply, sentMs: number, heardMs: number): Exchange | undefined {

@@ -2,6 +2,7 @@ import type { Probe } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import type { Presence } from "../../../api/actor/remote-system.ts";
 import type { Report, Stamps } from "../../../platform/http/http-answer.ts";
+import { PROBES_UNTIL_DOWN } from "../../../platform/http/http-retry.ts";
 import { SharedClock } from "./shared-clock.ts";
 
 /** A request and its answer. `sentMs` and `heardMs` are by the mesh clock. */
@@ -35,6 +36,9 @@ interface RemoteAgent {
   exchanges: number;
   /** Whether it has answered a message. */
   hasAnswered: boolean;
+  /** Its consecutive failed probes, and when the latest of them was sent, ms. */
+  failedProbes: number;
+  failedProbeMs: number;
   queueDepthTimer: NodeJS.Timeout | undefined;
 }
 
@@ -62,6 +66,8 @@ export class RemoteAgents {
       leastRttMs: Number.POSITIVE_INFINITY,
       exchanges: 0,
       hasAnswered: false,
+      failedProbes: 0,
+      failedProbeMs: Number.NaN,
     };
     clearTimeout(before?.queueDepthTimer);
     const agent = { ...fresh, ...before, ctx, queueDepthTimer: undefined };
@@ -79,10 +85,26 @@ export class RemoteAgents {
     return this.#agentOf(ctx).presence;
   }
 
-  setPresence(ctx: ActorContext, presence: Presence): void {
+  setPresence(ctx: ActorContext, presence: Presence, reason?: string): void {
     const agent = this.#agentOf(ctx);
     agent.presence = presence;
-    agent.ctx.remote.setPresence(presence);
+    agent.ctx.remote.setPresence(presence, reason);
+  }
+
+  /** A probe that was sent at `sentMs` got no answer, or a 5xx. One is no reason to skip an agent; a second is. */
+  probeFailed(ctx: ActorContext, sentMs: number, why: string): void {
+    const agent = this.#agentOf(ctx);
+    // A probe that agents share may be reported to one of them twice.
+    if (sentMs !== agent.failedProbeMs) agent.failedProbes++;
+    agent.failedProbeMs = sentMs;
+    if (agent.failedProbes >= PROBES_UNTIL_DOWN) this.setPresence(ctx, "absent", `probe: ${why}`);
+  }
+
+  /** A probe got any other answer. One that agents share, unlike its `own`, ends only what such probes have caused. */
+  probeAnswered(ctx: ActorContext, whose: "own" | "shared"): void {
+    const agent = this.#agentOf(ctx);
+    if (agent.failedProbes > 0 || whose === "own") this.setPresence(ctx, "present");
+    agent.failedProbes = 0;
   }
 
   /** A request did not reach the agent's system. */
@@ -96,6 +118,8 @@ export class RemoteAgents {
    */
   reached(ctx: ActorContext): void {
     if (this.presenceOf(ctx) === "present") return;
+    // Only a good probe ends what failed probes have begun. Otherwise the agent would go up and down with each request.
+    if (this.#agentOf(ctx).failedProbes >= PROBES_UNTIL_DOWN) return;
     this.setPresence(ctx, "present");
     if (this.#systems !== "each" && this.#shared.isTrusted(ctx.clock.nowMs()))
       this.changeAll("unconfirmed", "present");

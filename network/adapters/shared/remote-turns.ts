@@ -8,6 +8,7 @@ import { type BackOff, backOffMs } from "../../../platform/back-off.ts";
 import { withCollections } from "../../../platform/json-collections.ts";
 import { messageKey } from "./message-key.ts";
 import { readOrRefuse } from "./read-message.ts";
+import { refusalError } from "./refusal-error.ts";
 import type { Exchange, RemoteAgents } from "./remote-agents.ts";
 
 /** Promised reports that are remembered; the oldest is evicted first. An aborted operation never collects its own. */
@@ -25,6 +26,8 @@ export type Heard =
       readonly kind: "refused" | "retry" | "transit" | "away";
       readonly why: string;
       readonly waitMs?: number | undefined;
+      /** The status of a refusal. */
+      readonly status?: number;
       /** The remote system has not begun the request: there was no connection, or it said that it is busy. */
       readonly notBegun?: boolean;
     };
@@ -126,7 +129,7 @@ async function send(
     if (heard.kind === "result") return heard;
     const name = transport.nameOf?.(ctx);
     const why = name ? `${name}: ${heard.why}` : heard.why;
-    if (heard.kind === "refused") throw new MeshError("MESH_REMOTE_REFUSED", why);
+    if (heard.kind === "refused") throw refusalError(why, heard.status);
     // Once an attempt may have begun, only this agent can repeat it safely.
     if (heard.notBegun && attempt === 1 && ctx.envelope.isTask && !ctx.envelope.redelivered)
       throw notBegun(why, heard.waitMs);

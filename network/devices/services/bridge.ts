@@ -56,9 +56,8 @@ export class ServiceBridge {
     this.#hub = hub;
     this.#kind = kind;
     this.#ports = ports;
+    // Each service limits its own connections. With a limit for the origin, hung ones would take those of their neighbours.
     this.#pool = new HttpPool({
-      // Each service has its own limit. With one for the origin, hung services would take those of their neighbours.
-      connections: Number.MAX_SAFE_INTEGER,
       maxResponseBytes: hub.maxPayloadBytes,
       keepAliveMs: KEEP_ALIVE_MS,
       carriesResult: isSuccess,

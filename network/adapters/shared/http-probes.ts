@@ -1,19 +1,27 @@
 import type { Probe, UntimedWait } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
+import type { AgentHost } from "../../../api/mesh/agent-api.ts";
 import {
   carriesResult,
   classifyResponse,
   type ResponseOutcome,
 } from "../../../platform/http/http-answer.ts";
-import type { HttpReply } from "../../../platform/http/http-pool.ts";
-import { wasConnectionClosed } from "../../../platform/http/http-retry.ts";
-import type { Exchange, RemoteAgents } from "../shared/remote-agents.ts";
-import { addressed, isTemplate } from "../shared/url-template.ts";
+import { HttpPool, type HttpReply } from "../../../platform/http/http-pool.ts";
+import {
+  connectionProblem,
+  isDownStatus,
+  wasConnectionClosed,
+} from "../../../platform/http/http-retry.ts";
 import type { ProbeQueue } from "./probe-queue.ts";
+import type { Exchange, RemoteAgents } from "./remote-agents.ts";
+import { addressed, isTemplate } from "./url-template.ts";
 
 /** How long the agents of a thread share one probe result, ms. */
 const SHARED_MS = 1000;
+
+/** A probe's time limit as a share of the heartbeat, so that two of them end within two heartbeats, and its minimum, ms. */
+const [TIMEOUT_SHARE, MIN_TIMEOUT_MS] = [0.9, 1000];
 
 /** Sends one probe's request. Rejects if it gets no response. */
 export type ProbeGet = (
@@ -21,15 +29,37 @@ export type ProbeGet = (
   how: { readonly onNewConnection: boolean },
 ) => Promise<HttpReply>;
 
+/** The time limit of a probe, ms, given that of a request. */
+export function probeTimeoutMs(timeoutMs: number, { heartbeatMs = timeoutMs }: AgentHost): number {
+  return Math.min(timeoutMs, Math.max(MIN_TIMEOUT_MS, TIMEOUT_SHARE * heartbeatMs));
+}
+
+/** Sends probes on the connections of `pool`. */
+export function probeGet(
+  pool: HttpPool,
+  headers: Readonly<Record<string, string>>,
+  timeoutMs: number,
+): ProbeGet {
+  /** For repeated probes. It keeps no connection, so each of its requests has a new one. */
+  const singleUse = new HttpPool(pool.bounds);
+  return (url, { onNewConnection }) =>
+    onNewConnection
+      ? singleUse.send({
+          method: "GET",
+          url,
+          headers: { ...headers, connection: "close" },
+          timeoutMs,
+        })
+      : pool.send({ method: "GET", url, headers, timeoutMs });
+}
+
 /** Probes a thread's HTTP agents: each at its own URL if that is a template, and otherwise all with one request. */
 export function httpProbe(
   url: string,
   agents: RemoteAgents,
   get: ProbeGet,
-  enter: ProbeQueue,
+  enter?: ProbeQueue,
 ): (ctx: ActorContext, untimed?: UntimedWait) => Promise<Probe | undefined> {
-  /** By agent: when the first of its consecutive unanswered probes was sent, ms. */
-  const silentSinceMs = new Map<number, number>();
   const isOwn = isTemplate(url);
   let shared: Attempt | undefined;
 
@@ -56,14 +86,6 @@ export function httpProbe(
     return { sentMs, outcome };
   }
 
-  /** One lost request is no reason to skip an agent; a second is. */
-  function missed(ctx: ActorContext, sentMs: number): void {
-    const sinceMs = silentSinceMs.get(ctx.self) ?? sentMs;
-    silentSinceMs.set(ctx.self, sinceMs);
-    if (sinceMs === sentMs) agents.missed(ctx);
-    else agents.setPresence(ctx, "absent");
-  }
-
   /** Rejects if the probe gets no answer, or no result. */
   async function send(ctx: ActorContext): Promise<Probe | undefined> {
     const nowMs = ctx.clock.nowMs();
@@ -71,10 +93,12 @@ export function httpProbe(
       shared = attempt(ctx);
     const { sentMs, outcome } = shared ?? attempt(ctx);
     const exchange = await outcome.catch((error) => {
-      missed(ctx, sentMs);
+      agents.probeFailed(ctx, sentMs, connectionProblem(error));
       throw error;
     });
-    if (silentSinceMs.delete(ctx.self) || isOwn) agents.setPresence(ctx, "present");
+    if (typeof exchange === "number" && isDownStatus(exchange))
+      agents.probeFailed(ctx, sentMs, `status ${exchange}`);
+    else agents.probeAnswered(ctx, isOwn ? "own" : "shared");
     if (typeof exchange === "number")
       throw new MeshError("MESH_REMOTE_UNAVAILABLE", `probe: status ${exchange}`);
     return isOwn ? agents.probed(ctx, exchange) : agents.probedShared(ctx, exchange);
@@ -82,13 +106,17 @@ export function httpProbe(
 
   return async function probe(ctx, untimed): Promise<Probe | undefined> {
     // A shared request and the few probes of a circuit breaker skip the queue.
-    if (!isOwn || untimed === undefined) return send(ctx);
-    const leave = await untimed(enter(addressed(url, ctx.address)));
+    if (!isOwn || untimed === undefined || enter === undefined) return send(ctx);
+    const leave = await untimed(enter(addressed(url, ctx.address), ctx.self));
+    let wasAnswered = false;
     try {
       // Its next incarnation has a probe of its own in the queue.
-      return agents.isCurrent(ctx) ? await send(ctx) : undefined;
+      if (!agents.isCurrent(ctx)) return undefined;
+      const measured = await send(ctx);
+      wasAnswered = true;
+      return measured;
     } finally {
-      leave();
+      leave(wasAnswered);
     }
   };
 }
