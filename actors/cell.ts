@@ -43,6 +43,10 @@ export class CellExtras {
   /** Stop when the current turn is over. */
   stopping = false;
   measured: { rttMs: number; processingMs: number } | undefined = undefined;
+  /** For the turn of a device: the time that it reported with READY, ms. */
+  prepareMs: number | undefined = undefined;
+  /** The turn's service has failed. That lowers the agent's reliability, but is no failure for its supervisor. */
+  hasRemoteFailed = false;
   remote: RemoteSystem | undefined = undefined;
   /** What the open turn gave to `ctx.remote.actedAt`; NaN for no report. */
   actedMs: number | undefined = undefined;
@@ -115,6 +119,8 @@ export function forgetTurn(extras: CellExtras): void {
   extras.code = undefined;
   extras.envelope = undefined;
   extras.measured = undefined;
+  extras.prepareMs = undefined;
+  extras.hasRemoteFailed = false;
   extras.actedMs = undefined;
   extras.waitsFor = undefined;
   extras.waitedFor = undefined;

@@ -328,8 +328,10 @@ function matches(
     const flagged = state === ACTIVE && (registry.flags[index] & FLAG_DEGRADED) !== 0;
     if (state !== DEGRADED && !flagged) return false;
   } else if (wanted !== undefined && operationalState(state) !== wanted) return false;
-  if (agentClass !== undefined && impedanceClassName(registry.class[index]) !== agentClass)
-    return false;
+  if (agentClass !== undefined) {
+    const isDeclared = registry.isUnclassified[index] === 0;
+    if (!isDeclared || impedanceClassName(registry.class[index]) !== agentClass) return false;
+  }
   return capability === undefined || hasCapability(registry, index, capabilities.bitOf(capability));
 }
 

@@ -193,7 +193,7 @@ export class TurnOutcomes {
       return;
     }
     const { registry } = view;
-    observeOutcome(registry, cell.self, true);
+    observeOutcome(registry, cell.self, extras?.hasRemoteFailed !== true);
     if (
       result.state === -1 &&
       !(returned instanceof ReportedConflict) &&
@@ -269,7 +269,7 @@ export class TurnOutcomes {
     const { slot } = cell;
     const reason = reasonOf(refusal, plan.maxPayloadBytes);
     unstashRunning(cell);
-    observeOutcome(view.registry, cell.self, true);
+    observeOutcome(view.registry, cell.self, cell.extras?.hasRemoteFailed !== true);
     const kind = view.custody.kindOf(slot);
     if (kind === FrameKind.OPERATION) {
       const part = operations.partIn(slot);

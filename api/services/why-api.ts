@@ -6,6 +6,8 @@ import type { ImpedanceClass } from "../../coordination/topology/impedance-class
 export interface Why {
   readonly address: string;
   readonly agentClass: ImpedanceClass;
+  /** Set for a real service for which the user has chosen no class. */
+  readonly isUnclassified?: true;
   readonly state: OperationalState;
   /** For an agent whose device is offline: its last heartbeat, ms since the epoch. */
   readonly lastHeardMs?: number;

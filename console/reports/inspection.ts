@@ -21,7 +21,9 @@ export function renderInspection(found: Inspection, style: Style): string {
   const row = found.impedance;
   // Leads and coordinators are internal: they have no registry row, only a summary of their agents.
   const hasRow = found.kind === "agent" || found.kind === "spawned";
-  const kind = found.named?.kind ?? (hasRow ? `${found.kind}, ${row.agentClass}` : found.kind);
+  const kind =
+    found.named?.kind ??
+    (hasRow && !row.isUnclassified ? `${found.kind}, ${row.agentClass}` : found.kind);
   // The newest error that was thrown, with its stack and causes.
   const exception = found.incidents.find((each) => each.exception !== undefined)?.exception;
   const pairs: Fact[] = [

@@ -94,7 +94,7 @@ function health(node: TreeNode, style: Style): string {
 function work(agent: AgentRow, style: Style): string {
   const state = styleState(agent.operationalState, style);
   return [
-    `${state} ${className(agent.agentClass)}`,
+    agent.isUnclassified ? state : `${state} ${className(agent.agentClass)}`,
     `impedance ${formatNumber(agent.impedanceScore)}`,
     `latency ${formatMs(agent.currentLatencyMs)}`,
     `processing ${formatMs(agent.currentProcessingMs)}`,

@@ -20,7 +20,7 @@ export function delayOf(row: AgentRow): number {
 export function agentColumns(style: Style): Columns<AgentRow> {
   return {
     AGENT: (row) => shownAddress(row.agentId),
-    CLASS: (row) => className(row.agentClass),
+    CLASS: (row) => (row.isUnclassified ? "–" : className(row.agentClass)),
     STATE: (row) => styleState(row.operationalState, style),
     IMPEDANCE: { right: (row) => formatNumber(row.impedanceScore) },
     LATENCY: { right: (row) => formatMs(row.currentLatencyMs) },

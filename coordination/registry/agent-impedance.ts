@@ -20,6 +20,8 @@ export interface AgentImpedance {
   /** Address, such as `sector-7/cluster-4/agent-12`. */
   readonly agentId: string;
   readonly agentClass: ImpedanceClass;
+  /** Set for a real service for which the user has chosen no class. Its `agentClass` then says nothing about it. */
+  readonly isUnclassified?: true;
   /** Whether it is treated as a person. A program is not, even if the default class mix labels it CLASS_F_HUMAN. */
   readonly isPerson: boolean;
   /** Address of the sector; empty for an actor outside any sector. */
@@ -68,6 +70,7 @@ export function readRow(
   return {
     agentId,
     agentClass: impedanceClassName(registry.class[index]),
+    ...(registry.isUnclassified[index] === 1 && { isUnclassified: true }),
     isPerson: isPerson(registry, index),
     sectorId: sector < 0 ? "" : sectorAddress(sector),
     clusterId: cluster < 0 ? "" : clusterAddress(topology, cluster),

@@ -29,6 +29,8 @@ export const REGISTRY_LAYOUT = {
   processingMs: "f32",
   /** Mean absolute deviation of the processing time from its median, ms. */
   processingSpreadMs: "f32",
+  /** For a device whose `processingMs` covers whole actions: the part of that until it is READY, ms. Otherwise 0. */
+  prepareMs: "f32",
   /** Work accepted and not yet finished, ms; 0 when the owner does not estimate it. */
   queuedWorkMs: "f32",
   /** Impedance score, 0 (none) to 1000, as of the last heartbeat. */
@@ -71,6 +73,8 @@ export const REGISTRY_LAYOUT = {
   class: "u8",
   /** 1 where a CLASS_F_HUMAN label does not mean a person: see `timing-class.ts`. Set once, before workers start. */
   isProgram: "u8",
+  /** 1 for a real service for which the user has chosen no class. Its `class` then only gives it priors. */
+  isUnclassified: "u8",
   /** 1 when its last incarnation ended by `ctx.stop()`, and not by a failure. */
   stoppedItself: "u8",
   /** 1 while its turn waits in line for a limited resource, such as a slot at a model's endpoint. That is no stall. */

@@ -89,6 +89,7 @@ export class Profiles {
     this.noteStored(row, undefined);
     const { registry } = this.#view;
     registry.ownDelayMs[row] = 0;
+    registry.prepareMs[row] = 0;
     registry.failed[row] = 0;
     this.#evidence.forget(row - this.#firstRow);
     this.#actions.forget(row - this.#firstRow);

@@ -104,19 +104,20 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
   }
 
   function takeReports(reports: Reports): void {
+    const { nowMs } = thread.context;
     for (let at = 0, id = ""; at < reports.length; at += REPORT_ITEMS) {
       if (reports[at + 3] !== 0) id = reports[at + 3] as string;
       const [type, row, ms] = [reports[at], reports[at + 1] as number, reports[at + 5] as number];
       if (table.hashAt(row) !== reports[at + 2]) continue;
       if (type === ReportType.CANCELLED) {
         const name = directory.at(row)?.name ?? "";
-        messages.confirmCancel(name, id, thread.context.nowMs);
+        messages.confirmCancel(name, id, nowMs);
         continue;
       }
       const message = messages.find(row, id);
       if (message === undefined) continue;
       if (type === ReportType.READY) message.noteReady(reports[at + 4], ms);
-      else if (type === ReportType.ACTED) message.noteActed(reports[at + 4], ms);
+      else if (type === ReportType.ACTED) message.noteActed(reports[at + 4], ms, nowMs);
       else message.noteFailed(reports[at + 4] as DeviceError);
       turns.check(row);
     }
@@ -142,9 +143,11 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
       const { row, name, kind } = activation;
       turns.abandon(row);
       rows.forget(row);
-      if (kind?.outline.remote !== true) return;
       const { registry } = thread.view;
+      registry.isUnclassified[row] = 0;
+      if (kind?.outline.remote !== true) return;
       const member = memberOf(kind.remote, keyOfName(name));
+      if (member && member.classIndex === undefined) registry.isUnclassified[row] = 1;
       const classIndex = (member ?? kind.remote)?.classIndex ?? registry.class[row];
       if (classIndex !== registry.class[row]) seedProfile(registry, row, classIndex);
       if (member) setCapabilities(registry, row, thread.capabilities, member.capabilities);

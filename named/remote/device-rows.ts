@@ -1,5 +1,6 @@
 import type { NameTable } from "../../actors/thread/name-table.ts";
 import { ABSENT, PRESENT } from "../../coordination/registry/presence.ts";
+import { observeProcessing } from "../../coordination/registry/profile.ts";
 import {
   FLAG_LATENCY_MEASURED,
   FLAG_LATENCY_REPORTED,
@@ -24,6 +25,8 @@ const FIRST_SPREAD = 0.15;
  * class.
  */
 const FIRST_SAMPLES = 3;
+/** In the registry, a time to prepare of 0 means that no whole action has been measured. */
+const MIN_PREPARE_MS = 0.001;
 
 /** Writes what is known of devices to their rows: presence, capabilities and heartbeats. */
 export class DeviceRows {
@@ -95,6 +98,20 @@ export class DeviceRows {
     return isChanged;
   }
 
+  /**
+   * Records how long a device took for a whole action, ms, and for its preparation. From then on, its heartbeats no
+   * longer set its processing time.
+   */
+  observeAction(row: number, wholeMs: number, prepareMs: number): void {
+    const { registry, routes } = this.#thread.view;
+    if (!(wholeMs >= 0) || routes.areWeightsLocked) return;
+    if (registry.prepareMs[row] === 0) {
+      registry.flags[row] &= ~HAS_PROCESSING;
+      registry.prepareMs[row] = Math.max(MIN_PREPARE_MS, prepareMs || 0);
+    }
+    observeProcessing(registry, row, wholeMs);
+  }
+
   /** The row has no device any more. */
   forget(row: number): void {
     this.#shown[row] = this.#wasOnline[row] = 0;
@@ -107,7 +124,8 @@ export class DeviceRows {
   absorb(batch: Float32Array, length: number): void {
     const { view, context } = this.#thread;
     const { registry } = view;
-    const { flags, latencyMs, latencySpreadMs, processingMs, processingSpreadMs } = registry;
+    const { flags, latencyMs, latencySpreadMs } = registry;
+    const { prepareMs, processingMs, processingSpreadMs } = registry;
     const { nowMs, remotes } = context;
     const takesTimes = !view.routes.areWeightsLocked;
     let applied = 0;
@@ -121,7 +139,10 @@ export class DeviceRows {
       const before = flags[row];
       const processing = batch[at + PROCESSING_MS];
       const latency = batch[at + LATENCY_MS];
-      if (processing >= 0 && processing <= LONGEST_MS) {
+      const isKnown = processing >= 0 && processing <= LONGEST_MS;
+      // A heartbeat has only the time to prepare.
+      if (isKnown && prepareMs[row] > 0) prepareMs[row] = Math.max(MIN_PREPARE_MS, processing);
+      else if (isKnown) {
         const isFirst = (before & HAS_PROCESSING) === 0;
         const spread = processingSpreadMs[row];
         const moved = Math.abs(processing - processingMs[row]);
@@ -153,7 +174,8 @@ export class DeviceRows {
   #seedPredictor(row: number): void {
     const { arrivalPlanner, view } = this.#thread;
     if (arrivalPlanner.knows(row)) return;
-    const delayMs = 2 * view.registry.latencyMs[row] + view.registry.processingMs[row];
+    const { latencyMs, prepareMs, processingMs } = view.registry;
+    const delayMs = 2 * latencyMs[row] + (prepareMs[row] || processingMs[row]);
     for (let i = 0; i < FIRST_SAMPLES; i++) arrivalPlanner.observe(row, delayMs, 1, 0);
   }
 }

@@ -18,6 +18,7 @@ import { reportConflict } from "../call-conflicts.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
 import { UNLOADED, Verb } from "../calls/protocol.ts";
 import type { NamedThread } from "../thread.ts";
+import { actionTimeMs } from "./action-time.ts";
 import { isCallOf, isForEarlierAgent, slotDelivery } from "./deliveries.ts";
 import type { DeviceRows } from "./device-rows.ts";
 import { type Lookahead, lookahead } from "./lookahead.ts";
@@ -395,8 +396,10 @@ export class DeviceTurns implements TimerTarget {
       (holds && message.hasActed && Number.isNaN(message.processingMs));
     if (!isActing && (isUntimed || !this.#isTypical(message, activation.row)))
       part?.row(activation.row - part.firstAgent, ROW_RELEASE_ERROR, Number.NaN);
-    // The turn's length is mostly the network's, and must not be learned as the processing time.
-    cell.measured(Number.NaN, isActing ? Number.NaN : message.processingMs);
+    // The turn's length includes the network and the wait for T, and must not be learned as the processing time.
+    cell.measured(Number.NaN, Number.NaN);
+    cell.more.prepareMs = message.processingMs;
+    if (!holds) this.#observeOutcome(wait);
     const { action, act } = message.delivery;
     if (!holds && act && action !== undefined && activation.kind !== undefined)
       countDeviceCall(
@@ -418,6 +421,28 @@ export class DeviceTurns implements TimerTarget {
     if (error !== undefined) return this.#failure(wait, error);
     if (isActing) cell.remote.actedAt(message.actedMs);
     return this.#success(wait, message.value);
+  }
+
+  /** Updates the listed time and the reliability of the agent, at the end of a message. */
+  #observeOutcome(wait: Wait): void {
+    const { activation, cell, message, part } = wait;
+    const { row, kind } = activation;
+    const { rows } = this.#parts;
+    const { latencyMs, processingMs, currentSinceMs } = this.#thread.view.registry;
+    const { error, delivery, sends, sentMs } = message;
+    if (kind?.remote?.members !== undefined && error !== undefined)
+      cell.more.hasRemoteFailed = isServiceFailure(error);
+    // The reports of a large operation mostly wait for each other.
+    if (part?.has(OperationFlag.LARGE) === true) return;
+    if (isAnswered(wait)) {
+      const wholeMs = actionTimeMs(message, latencyMs[row], processingMs[row]);
+      rows.observeAction(row, wholeMs, message.processingMs);
+    } else if (sends === 1 && rows.isOnline(row)) {
+      // Otherwise an agent whose calls all time out would be listed as fast.
+      const beganMs = Math.max(sentMs, currentSinceMs[row], delivery.atMs ?? 0);
+      const ownMs = this.#thread.context.nowMs - beganMs - 2 * latencyMs[row];
+      if (ownMs > processingMs[row]) rows.observeAction(row, ownMs, message.processingMs);
+    }
   }
 
   /**
@@ -503,6 +528,11 @@ export class DeviceTurns implements TimerTarget {
     message.hasTurn = false;
     if (message.part === undefined) this.#parts.messages.remove(activation.row, message);
   }
+}
+
+/** Whether an error is the fault of the service, and not of the request. */
+function isServiceFailure({ status, code, notBegun }: DeviceError): boolean {
+  return status === undefined ? notBegun === true || code === "MESH_CALL_UNCERTAIN" : status >= 500;
 }
 
 /** Adds the HTTP status of a service's response, if there was one. */

@@ -56,6 +56,9 @@ export class OpenMessage {
   value: unknown = undefined;
   processingMs: number = Number.NaN;
   actedMs: number = Number.NaN;
+  /** When it was last sent, and when the report of its act arrived, ms. */
+  sentMs: number = Number.NaN;
+  reportedMs: number = Number.NaN;
   error: DeviceError | undefined = undefined;
 
   constructor(delivery: Delivery) {
@@ -74,12 +77,13 @@ export class OpenMessage {
     this.processingMs = processingMs;
   }
 
-  noteActed(value: unknown, atMs: number): void {
+  noteActed(value: unknown, atMs: number, nowMs: number): void {
     if (this.isEnded) return;
     this.isReady = true;
     this.hasActed = true;
     this.value = value ?? this.value ?? value;
     this.actedMs = atMs;
+    this.reportedMs = nowMs;
   }
 
   /** Fails a message that must not be sent again. */
@@ -202,6 +206,7 @@ export class OpenMessages {
     const isQueued = this.#isBehindAnother(row, message);
     message.connection = connection;
     message.sends++;
+    message.sentMs = this.#thread.context.nowMs;
     message.toldUntilMs = Math.max(message.toldUntilMs, delivery.untilMs ?? 0);
     const lostMs = part === undefined ? 0 : sectorCoordinator.lostMs(part);
     let sent =

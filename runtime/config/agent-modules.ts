@@ -205,6 +205,11 @@ export function canBePeople(url: string): boolean {
   return url === kindUrl("human") || url === kindUrl("trace");
 }
 
+/** Whether a module is a built-in adapter whose agents stand for real services. */
+export function isServiceAdapter(url: string): boolean {
+  return url === kindUrl("http") || url === kindUrl("nats") || url === kindUrl("a2a");
+}
+
 function moduleUrl(agent: string | URL, field = "agent"): string {
   if (agent instanceof URL) return agent.href;
   if (typeof agent !== "string" || agent === "") {

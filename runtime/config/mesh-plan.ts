@@ -11,7 +11,7 @@ import type { TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { custodyBytesFor } from "./custody-size.ts";
 import type { Settings } from "./options.ts";
-import { markPrograms } from "./programs.ts";
+import { markPrograms, markUnclassified } from "./programs.ts";
 
 /** What main read from the agent modules. */
 export interface ModuleFacts {
@@ -67,5 +67,6 @@ export function planMesh(
   };
   const registry = createRegistry(plan.memory.registry, topology.rows);
   markPrograms(registry, settings, options.agent, topologyFrom(options));
+  markUnclassified(registry, settings, options.agent, topologyFrom(options));
   return plan;
 }

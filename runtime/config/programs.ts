@@ -2,7 +2,7 @@ import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
 import { PEOPLE } from "../../coordination/topology/impedance-class.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
-import { type AgentModules, canBePeople } from "./agent-modules.ts";
+import { type AgentModules, canBePeople, isServiceAdapter } from "./agent-modules.ts";
 
 /**
  * Sets `registry.isProgram` for the agents that are not people, whatever label the default class mix gives them.
@@ -28,6 +28,27 @@ export function markPrograms(
       if (isProgram[placeOf(row)]) registry.isProgram[row] = 1;
   // A spawned child inherits its parent's label.
   registry.isProgram.fill(1, topology.spawnBase);
+}
+
+/**
+ * Sets `registry.isUnclassified` for the agents of service adapters that have their labels from the default class mix.
+ * The labels themselves stay, because journals and other nodes compare them.
+ */
+export function markUnclassified(
+  registry: Registry,
+  { topology, modules, moduleOf }: AgentModules & { readonly topology: Topology },
+  agent: MeshOptions["agent"],
+  given: TopologyOptions,
+): void {
+  const isService = modules.map(isServiceAdapter);
+  if (given.classes !== undefined || given.classOf !== undefined || namesClasses(agent)) return;
+  for (let row = 0; isService.includes(true) && row < topology.agents; row++)
+    if (isService[moduleOf?.[row] ?? 0]) registry.isUnclassified[row] = 1;
+}
+
+function namesClasses(agent: MeshOptions["agent"]): boolean {
+  if (typeof agent === "function") return choosesByClass(agent);
+  return typeof agent === "object" && Object.keys(agent).some((key) => key.startsWith("CLASS_"));
 }
 
 function choosesByClass(agent: MeshOptions["agent"]): boolean {

@@ -66,6 +66,8 @@ const PASSING: ReadonlySet<string> = new Set([
   "isQueued",
   "currentMessage",
   "isProgram",
+  "isUnclassified",
+  "prepareMs",
   "capabilitiesLow",
   "capabilitiesHigh",
 ]);

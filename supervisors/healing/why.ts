@@ -42,6 +42,7 @@ export async function readWhy(
   return {
     address,
     agentClass: impedanceClassName(registry.class[index]),
+    ...(registry.isUnclassified[index] === 1 && { isUnclassified: true }),
     state: operationalState(reportedState(registry, index)),
     ...(registry.presence[index] !== PRESENT &&
       registry.lastHeartbeatMs[index] > 0 && { lastHeardMs: registry.lastHeartbeatMs[index] }),

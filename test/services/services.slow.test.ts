@@ -85,6 +85,9 @@ test("a member has its own path, health, headers, tags, capabilities and class",
   assert.isEmpty(mesh.select("CLASS_A_EDGE"));
   const listed = mesh.agents().find(({ agentId }) => agentId === "service:vision");
   assert.deepEqual(listed.capabilities, ["inference"]);
+  assert.notProperty(listed, "isUnclassified");
+  assert.isTrue(mesh.agents({ within: "service:auth" })[0].isUnclassified);
+  assert.isEmpty(mesh.agents({ class: "CLASS_A_EDGE" }));
 });
 
 test.each([
@@ -213,6 +216,26 @@ test("a hung service takes no connection of a neighbour behind the same origin",
   assert.equal(await service("right").ping(), "here");
   assert.equal((await hung).outcomes.get("left").status, "transit");
   assert.equal(stateOf("right"), "active");
+});
+
+test("the listed time covers the whole request, and follows a change within five answers", async () => {
+  const listedMs = () => mesh.agents({ within: "service:vision" })[0].currentProcessingMs;
+  await service("vision").work();
+  vision.onPost = (response, request) => setTimeout(() => answer(200)(response, request), 600);
+  for (let i = 0; i < 5; i++) await service("vision").work();
+  // Less a probe's round trip, which is under 80 % of a heartbeat.
+  assert.isAbove(listedMs(), 300);
+});
+
+test("a 5xx lowers the reliability, and a 4xx does not", async () => {
+  const reliability = () => mesh.agents({ within: "service:right" })[0].reliabilityScore;
+  const before = reliability();
+  proxy.onPost = answer(404);
+  await failure(service("right").work());
+  assert.isAtLeast(reliability(), before);
+  proxy.onPost = answer(500);
+  await failure(service("right").work());
+  await until("it is lower", () => reliability() < before);
 });
 
 test("all sends nothing before its requests are due", async () => {

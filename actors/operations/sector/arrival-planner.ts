@@ -295,8 +295,9 @@ export class ArrivalPlanner implements TurnTimings {
     const { topology, registry } = this.#thread.view;
     if (!part.has(OperationFlag.LARGE) || !isDeviceRow(topology, registry, agent))
       return Number.NaN;
-    const processingMs = this.#cells.cellOf(agent)?.extras?.measured?.processingMs ?? Number.NaN;
-    return 2 * registry.latencyMs[agent] + processingMs + 1;
+    const { prepareMs, measured } = this.#cells.cellOf(agent)?.extras ?? {};
+    const ownMs = prepareMs ?? measured?.processingMs ?? Number.NaN;
+    return 2 * registry.latencyMs[agent] + ownMs + 1;
   }
 
   ended(agent: number, slot: number, sinceMs: number, wasCutShort: boolean): void {

@@ -160,13 +160,12 @@ export class LeadTimes {
 
   /** A device's first estimate is from its join, often with a whole fleet. Its heartbeats are more recent, ms. */
   #longestGuessMs(agent: number, action: TimedAction): number {
-    const { flags, latencyMs, processingMs } = this.#registry;
+    const { flags, latencyMs, prepareMs, processingMs } = this.#registry;
     if ((flags[agent] & FLAG_LATENCY_REPORTED) === 0 || this.knowsAction(agent, action))
       return Number.POSITIVE_INFINITY;
     const measuredMs = this.#measuredIn(agent, action)?.evidence.delayMs[agent - this.from] ?? 0;
-    return (
-      SUPPORT_FACTOR * Math.max(measuredMs, 2 * latencyMs[agent] + processingMs[agent]) + NOISE_MS
-    );
+    const readyMs = 2 * latencyMs[agent] + (prepareMs[agent] || processingMs[agent]);
+    return SUPPORT_FACTOR * Math.max(measuredMs, readyMs) + NOISE_MS;
   }
 
   /** The inverse: the probability that it is READY within `availableMs`. */

@@ -102,8 +102,9 @@ function healthLines({ downReason, stateSinceMs, lastError }: AgentHealth): stri
 function renderWhy(why: Why, style: Style): string {
   const { current, waitedFor, queue, blockedBy } = why;
   if (why.unloaded) return `${style.bold(why.address)} is unloaded; its next call activates it`;
+  const label = why.isUnclassified ? "" : ` (${why.agentClass})`;
   const lines = [
-    `${style.bold(why.address)} (${why.agentClass}), ${styleState(why.state, style)}, on ${why.worker}`,
+    `${style.bold(why.address)}${label}, ${styleState(why.state, style)}, on ${why.worker}`,
   ];
   if (why.lastHeardMs !== undefined)
     lines.push(`- Its device is offline; last heartbeat at ${formatMoment(why.lastHeardMs)}`);

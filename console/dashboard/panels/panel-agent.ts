@@ -36,6 +36,7 @@ interface Inspection {
   };
   readonly impedance: {
     readonly agentClass: string;
+    readonly isUnclassified?: true;
     readonly currentLatencyMs: number;
     readonly currentProcessingMs: number;
     readonly impedanceScore: number;
@@ -132,7 +133,8 @@ function routingNotes(
   routes: readonly AvoidedRoute[],
 ): HTMLElement[] {
   const covers = ({ target }: AvoidedRoute): boolean =>
-    (target.includes(":") ? address === target : `${address}/`.startsWith(`${target}/`)) || (kind === "agent" && target === impedance.agentClass);
+    (target.includes(":") ? address === target : `${address}/`.startsWith(`${target}/`)) ||
+    (kind === "agent" && target === impedance.agentClass);
   return routes.filter(covers).map(({ target, capability, reason }) => {
     const scope = target === address ? "" : ` with all of ${target}`;
     const only = capability === undefined ? "" : ` for ${capability}`;
@@ -193,7 +195,7 @@ function agentFacts(found: Inspection): string[][] {
   const offset = clock && `${signedMilliseconds(clock.offsetMs)} ± ${milliseconds(clock.boundMs)}`;
   return [
     ["state", impedance.operationalState],
-    ["class", impedance.agentClass],
+    ["class", impedance.isUnclassified ? "–" : impedance.agentClass],
     ["worker", found.worker],
     ["now", now],
     ["waits on", current?.waitsOn.join(" → ") || "nothing"],
