@@ -370,6 +370,7 @@ export class Directory {
     // Read the clock before the name becomes visible to `kindLister`, which compares the two times.
     const boundMs = this.#thread.ports.clock.nowMs();
     this.#rows.set(name, row);
+    table.noteBound(row, boundMs);
     table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
     table.setTier(row, tier);
     table.startCount(row, this.#thread.view.registry.handled[row]);

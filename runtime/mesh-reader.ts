@@ -10,7 +10,6 @@ import { VACANT_SLOT } from "../coordination/registry/agent-state.ts";
 import type { CapabilityTable } from "../coordination/registry/capability.ts";
 import {
   type ClusterSummary,
-  readClusterSummary,
   readSectorSummary,
   type SectorSummary,
 } from "../coordination/registry/summary.ts";
@@ -74,7 +73,7 @@ export function meshReader(
         .filter(
           (cluster) => clusters.agentCount[cluster] > 0 || clusters.lastUpdatedMs[cluster] === 0,
         )
-        .map((cluster) => readClusterSummary(clusters, topology, cluster));
+        .map((cluster) => statusReader.clusterSummary(cluster));
     },
 
     sectors(): readonly SectorSummary[] {

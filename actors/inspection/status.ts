@@ -25,6 +25,7 @@ import { type CapabilityTable, hasCapability } from "../../coordination/registry
 import { reportedState } from "../../coordination/registry/presence.ts";
 import { FLAG_DEGRADED, type Registry } from "../../coordination/registry/registry.ts";
 import {
+  type ClusterSummary,
   type GlobalStats,
   readClusterSummary,
   readSectorSummary,
@@ -222,8 +223,20 @@ export class StatusReader {
       ...(running === undefined ? {} : { current: running }),
       queue: { depth: registry.queueDepth[index], bytes: registry.queueBytes[index] },
       incidents,
-      ...(cluster >= 0 && { cluster: readClusterSummary(this.#view.clusters, topology, cluster) }),
+      ...(cluster >= 0 && { cluster: this.clusterSummary(cluster) }),
       ...(sector < 0 ? {} : { sector: readSectorSummary(this.#view.sectors, topology, sector) }),
+    };
+  }
+
+  /** A cluster's summary, with the names of named agents. */
+  clusterSummary(cluster: number): ClusterSummary {
+    const { clusters, topology } = this.#view;
+    const summary = readClusterSummary(clusters, topology, cluster);
+    if (summary.slowestAgent === null) return summary;
+    return {
+      ...summary,
+      slowestAgent: addressIn(this.#view, clusters.slowestAgent[cluster]),
+      fastestAgent: addressIn(this.#view, clusters.fastestAgent[cluster]),
     };
   }
 

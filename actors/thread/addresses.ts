@@ -68,3 +68,9 @@ export function waitChainOf(view: ThreadView, row: number): string[] {
     chain.push(addressIn(view, next));
   return chain;
 }
+
+/** The `name` member of a report on a row in an operation that began at `atMs`; empty if no named agent is known. */
+export function nameMember({ names }: AddressView, row: number, atMs: number): { name?: string } {
+  const name = names?.nameSince(row, atMs);
+  return name === undefined ? {} : { name };
+}

@@ -24,7 +24,7 @@ const READ_ATTEMPTS = 100;
 
 /** Bytes of the shared memory of a {@link NameTable}. */
 export function nameTableBytes({ named }: Topology): number {
-  return 8 + OUTLINE_BYTES + named * (ENTRY_WORDS * 4 + SHORT_BYTES + MAX_NAME_BYTES);
+  return 8 + OUTLINE_BYTES + named * (ENTRY_WORDS * 4 + 8 + SHORT_BYTES + MAX_NAME_BYTES);
 }
 
 /**
@@ -34,6 +34,8 @@ export function nameTableBytes({ named }: Topology): number {
 export class NameTable {
   readonly #topology: Topology;
   readonly #words: Int32Array;
+  /** By entry: when its agent got the row, ms of the mesh clock. */
+  readonly #boundMs: Float64Array;
   readonly #bytes: Buffer;
   readonly #perSector: number;
   readonly #shortAt: number;
@@ -46,7 +48,8 @@ export class NameTable {
     this.#words = new Int32Array(memory, 0, 2 + named * ENTRY_WORDS);
     this.#bytes = Buffer.from(memory);
     this.#perSector = named / sectors;
-    this.#shortAt = this.#words.byteLength;
+    this.#boundMs = new Float64Array(memory, this.#words.byteLength, named);
+    this.#shortAt = this.#words.byteLength + this.#boundMs.byteLength;
     this.#longAt = this.#shortAt + named * SHORT_BYTES;
     this.#outlineAt = this.#longAt + named * MAX_NAME_BYTES;
   }
@@ -119,6 +122,17 @@ export class NameTable {
     words[at + KIND] = kind + 1;
     words[at + HASH] = hashOf(name);
     Atomics.store(words, at + SEQUENCE, changing + 1);
+  }
+
+  /** Notes when an agent gets a row. Call it before {@link bind}. */
+  noteBound(row: number, atMs: number): void {
+    this.#boundMs[this.#indexOf(row)] = atMs;
+  }
+
+  /** The name in a row, if its agent has been there since `atMs`. For reports on earlier work, because rows are reused. */
+  nameSince(row: number, atMs: number): string | undefined {
+    const name = this.nameOf(row);
+    return name !== undefined && this.#boundMs[this.#indexOf(row)] <= atMs ? name : undefined;
   }
 
   /** Notes the row's `handled` as that of earlier agents. The counter never falls, because rates and waits compare it. */

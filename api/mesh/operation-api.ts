@@ -132,6 +132,8 @@ export interface OperationProgress {
 /** The outcome of an operation at one agent. Times are relative to T, ms; negative is early. */
 export interface AgentOutcome {
   readonly address: string;
+  /** `kind:key`, for a named agent that is still in memory on this node. */
+  readonly name?: string;
   readonly state: Trinary;
   readonly skipped: boolean;
   /** Why it was skipped; absent when it was not. */
@@ -153,6 +155,8 @@ export interface RefusalReport extends RefusalReason {
 
 export interface ConflictReport {
   readonly address: string;
+  /** `kind:key`, for a named agent that is still in memory on this node. */
+  readonly name?: string;
   readonly detail: ConflictDetail;
 }
 

@@ -72,6 +72,8 @@ export interface SectorHop extends ClusterHop {
 /** The path of an operation to one agent and back: orchestrator, sector, cluster, agent. */
 export interface AgentPath {
   readonly address: string;
+  /** `kind:key`, for a named agent that is still in memory on this node. */
+  readonly name?: string;
   readonly outcome: PathOutcome;
   readonly sector: SectorHop;
   readonly cluster: ClusterHop;

@@ -1,4 +1,5 @@
 /** Renders operation results and forecasts. */
+import { shownAddress } from "../terminal/names.ts";
 import type { Forecast, SkipCounts } from "../../api/mesh/operation-api.ts";
 import { describeSkips } from "../../api/mesh/skip-counts.ts";
 import {
@@ -47,7 +48,7 @@ export function renderOperation(document: OperationDocument, style: Style): stri
     pairs.push([name, `${share} confirmed after ${formatMs(tier.elapsedMs)}`]);
   }
   for (const phase of document.phases ?? []) pairs.push([phase.class, phaseLine(phase, style)]);
-  const conflicts = document.conflicts.map(({ address, detail }) => `${address}: ${detail.type}`);
+  const conflicts = document.conflicts.map(({ address, name, detail }) => `${shownAddress(name ?? address)}: ${detail.type}`);
   const refusals = document.refusals.map(
     (each) => `${each.address}: ${each.code}: ${each.message}`,
   );

@@ -1,4 +1,5 @@
 /** Renders an operation trace: its slowest paths, one per line, with times relative to the start. */
+import { shownAddress } from "../terminal/names.ts";
 import type { OperationTrace, PathOutcome } from "../../api/services/trace-api.ts";
 import { formatCount, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
@@ -38,7 +39,7 @@ export function renderOperationTrace(trace: OperationTrace, style: Style): strin
       `${formatCount(selected, "agent")}, ${formatNumber(ready)} READY`,
     `${formatCount(total, "path")}${shown}`,
     tableOf(paths, "the operation has no agents there", style, {
-      AGENT: (path) => path.address,
+      AGENT: (path) => shownAddress(path.name ?? path.address),
       OUTCOME: ({ outcome }) => style[OUTCOME_COLOURS[outcome]](outcome),
       SECTOR: { right: (path) => after(path.sector.takenMs) },
       LEADS: { right: (path) => after(path.sector.plannedMs) },

@@ -39,6 +39,16 @@ export function treeOf(mesh: Mesh, address: string | undefined, depth: number): 
   return { ...found, below: agentNodes(mesh, address) };
 }
 
+/** The agents of a kind (`lamp:*`) that are in memory, or the one with a name, below that selection. */
+export async function namedTreeOf(mesh: Mesh, address: string): Promise<TreeNode> {
+  const rows = await mesh.listAgents({ within: address, limit: mesh.topology.agents });
+  const below = rows.map(agentNode);
+  const sum = (of: (node: TreeNode) => number): number =>
+    below.reduce((total, node) => total + of(node), 0);
+  const meanImpedance = sum((node) => node.meanImpedance) / Math.max(1, below.length);
+  return { address, agents: below.length, active: sum(({ active }) => active), meanImpedance, below };
+}
+
 /** The tree as an outline. */
 export function renderTree(tree: TreeNode, style: Style): string {
   return outline(branchOf(tree, "", style));
@@ -65,14 +75,18 @@ function clusterNodes(mesh: Mesh, sector: string, depth: number): TreeNode[] {
 }
 
 function agentNodes(mesh: Mesh, cluster: string): TreeNode[] {
-  return mesh.agents({ within: cluster, limit: mesh.topology.agentsPerCluster }).map((agent) => ({
+  return mesh.agents({ within: cluster, limit: mesh.topology.agentsPerCluster }).map(agentNode);
+}
+
+function agentNode(agent: AgentRow): TreeNode {
+  return {
     address: agent.agentId,
     agents: 1,
     active: ["active", "degraded"].includes(agent.operationalState) ? 1 : 0,
     meanImpedance: agent.impedanceScore,
     agent,
     below: [],
-  }));
+  };
 }
 
 function branchOf(node: TreeNode, parent: string, style: Style): Branch {

@@ -11,7 +11,7 @@ const ADDRESS_FIELDS: ReadonlySet<string> = new Set([
   ...[
     "allowed",
     "avoided",
-    "released",
+    "released", "fastestAgent", "slowestAgent",
     "sender",
     "subject",
     "target",

@@ -66,6 +66,8 @@ const COUNTS = [
   "timedSkipped",
   // Cascades that missed the latency target even without their wait for a T that the caller chose.
   "slowCascades",
+  // Agents with a T that were READY, and did not report when they acted.
+  "unreported",
 ] as const;
 
 type Counts = Record<(typeof COUNTS)[number], number>;
@@ -131,6 +133,7 @@ export class KpiPeriod {
     counts.timed += record.timed;
     counts.hits += record.hits;
     counts.within50 += record.within50;
+    counts.unreported += record.unreported ?? 0;
     counts.answers += record.ready + record.conflict;
     counts.conflicts += record.conflict;
     if (errors.count > 0) this.#errors = merged(this.#errors, errors);
@@ -207,9 +210,9 @@ export class KpiPeriod {
     const cascadeMs = this.#cascades?.quantile(CASCADE_QUANTILE) ?? 0;
     const cascades = this.#cascades?.count ?? 0;
     const counts = this.#counts;
-    const ofTimed = (name: string, target: number, part: number): Kpi =>
+    const ofTimed = (name: string, target: number, part: number, whole = counts.timed): Kpi =>
       withSkipped(
-        shareAtLeast(name, target, part, counts.timed),
+        shareAtLeast(name, target, part, whole),
         counts.timedSkipped,
         counts.timedSelected,
       );
@@ -220,7 +223,7 @@ export class KpiPeriod {
         counts.quorumSelected,
       ),
       arrivalWindowHitRate: ofTimed("arrival_window_hit_rate", 0.95, counts.hits),
-      impedancePredictionAccuracy: ofTimed("impedance_prediction_accuracy", 0.9, counts.within50),
+      impedancePredictionAccuracy: ofTimed("impedance_prediction_accuracy", 0.9, counts.within50, counts.timed - counts.unreported),
       conflictRate: withSkipped(
         shareAtMost("conflict_rate", 0.01, counts.conflicts, counts.answers),
         counts.skipped,

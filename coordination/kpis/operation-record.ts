@@ -25,6 +25,8 @@ export interface OperationRecord {
   readonly hits: number;
   /** Timed agents that were READY within 50 ms of T, before or after. */
   readonly within50: number;
+  /** Timed agents that were READY and did not report when they acted. The accuracy leaves them out. Default 0. */
+  readonly unreported?: number;
   readonly elapsedMs: number;
   /** From the start until the quorum was READY; undefined when it never was. */
   readonly quorumMs?: number | undefined;
@@ -53,6 +55,7 @@ export function checkRecord(record: OperationRecord): OperationRecord {
   atMost("timed", timed, addressed);
   atMost("hits", record.hits, timed);
   atMost("within50", record.within50, timed);
+  atMost("unreported", record.unreported ?? 0, timed - record.within50);
   return record;
 }
 

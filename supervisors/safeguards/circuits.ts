@@ -1,5 +1,6 @@
+import { sectorOfName } from "../../actors/thread/names.ts";
 import { isSilent } from "../../actors/messaging/silent-agents.ts";
-import { rowIn } from "../../actors/thread/addresses.ts";
+import { isName, rowIn } from "../../actors/thread/addresses.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { CircuitBreakerMessage } from "../../api/actor/message.ts";
 import type { CutCircuit } from "../../api/mesh/cut.ts";
@@ -236,6 +237,9 @@ export class MeshCircuits implements Circuits {
   #placeOf(address: string, ofAgents = false): CircuitPlace {
     const { topology } = this.#ports.thread.view;
     const index = rowIn(this.#ports.thread.view, address);
+    // Without a row on this node, only a named agent's sector is known.
+    if (index < 0 && ofAgents && isName(this.#ports.thread.view, address))
+      return { level: "sector", index: sectorOfName(address, topology.sectors) };
     const kind = index < 0 ? undefined : kindOf(topology, index);
     if (kind === "orchestrator") return { level: "global", index: 0 };
     if (kind === "coordinator") return { level: "sector", index: sectorOf(topology, index) };

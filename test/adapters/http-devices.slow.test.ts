@@ -140,19 +140,51 @@ test("slow probes take turns on half of the connections, miss nothing and let me
   expect(mesh.incidents().filter((each) => each.class === "TRANSIENT_NETWORK")).toEqual([]);
 });
 
-test.each([
-  { failing: 8, state: "CLOSED" },
-  { failing: 12, state: "OPEN" },
-])("$failing of 20 idle agents that miss probes leave it $state", async ({ failing, state }) => {
+test("agents that miss probes cut off no neighbour that answers", async () => {
   await using other = await startOtherSide(({ path }, response) =>
-    say(response, Number(/\d+$/.exec(path)?.[0]) <= failing ? 503 : 200, {}),
+    say(response, Number(/\d+$/.exec(path)?.[0]) <= 12 ? 503 : 200, {}),
   );
   const http = { url: other.url, probeUrl: `${other.url}/{agent}` };
   await using mesh = await startCluster(20, http, 2_500);
   const escalated = () =>
     mesh.incidents().filter((each) => each.escalated && each.subject.includes("agent-"));
-  await until("their misses escalate", () => escalated().length >= failing, 30_000);
-  expect(mesh.circuits.state("sector-1/cluster-1").state).toBe(state);
+  await until("their misses escalate", () => escalated().length >= 12, 30_000);
+  expect(mesh.circuits.state("sector-1/cluster-1").state).toBe("CLOSED");
+  expect((await mesh.ask("sector-1/cluster-1/agent-20", "work")).state).toBe(1);
+});
+
+test("heal reports agents that miss probes, and one good probe closes the breaker that they opened", async () => {
+  let isBack = false;
+  await using other = await startOtherSide(({ path }, response) =>
+    isBack && path.endsWith("/7") ? say(response, 200, {}) : response.destroy(),
+  );
+  await using mesh = await createMesh({
+    agent: { http: { url: `${other.url}/{agent}`, probeUrl: `${other.url}/{agent}` } },
+    topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 8 },
+    // The breaker's own probe comes too late for this test.
+    breakers: { probeAfterMs: 3_600_000 },
+    heartbeatMs: 1000,
+    log: "silent",
+  });
+  await until("it opens", () => mesh.circuits.list().length > 0, 30_000);
+  const { healthy, plan } = await mesh.heal("auto", { dryRun: true });
+  expect(healthy).toBe(false);
+  expect(plan[0]).toMatchObject({ problem: "unreachable", error: expect.any(String) });
+  isBack = true;
+  await until("it closes", () => mesh.circuits.list().length === 0, 60_000);
+  expect((await mesh.ask("sector-1/cluster-1/agent-7", "work", { priority: 3 })).state).toBe(1);
+  const healed = await mesh.heal("auto");
+  expect([healed.healthy, healed.failed.length]).toEqual([false, 7]);
+}, 120_000);
+
+test("the accuracy is not measured while no agent reports when it acted", async () => {
+  await using other = await startOtherSide((_, response) => say(response, 200, {}));
+  await using mesh = await start({ url: other.url });
+  const result = await mesh.cascade({ payload: "go", at: "in 1s" }, { windowMs: 30_000 });
+  expect(result.ready).toBe(2);
+  const { impedancePredictionAccuracy, arrivalWindowHitRate } = mesh.kpis();
+  expect(impedancePredictionAccuracy).toMatchObject({ value: undefined, met: undefined });
+  expect(arrivalWindowHitRate.value).toBe(1);
 });
 
 test.each(["/health", "/{agent}"])(

@@ -1,3 +1,4 @@
+import { isName, nameMember, rowAddressOf, rowIn } from "../../thread/addresses.ts";
 import { checkWholeNumber, MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
 import type { OperationTrace, Traces } from "../../../api/services/trace-api.ts";
@@ -98,7 +99,8 @@ export function operationHistory(
     const { limit = PATHS, within } = options;
     checkWholeNumber("limit", limit, 1, MAX_PATHS);
     const { topology } = view;
-    const spans = within === undefined ? undefined : selectRange(topology, within);
+    const place = isName(view, within) ? rowAddressOf(view, within) : within;
+    const spans = place === undefined ? undefined : selectRange(topology, place);
     const found = find(operationId);
     const { id, verb, strategy, state, createdMs, arrivalMs, gateMs, endedMs } = found;
     const tiers = tiersOf(found, topology);
@@ -119,7 +121,7 @@ export function operationHistory(
       clusters: tiers.reduce((sum, { clusters }) => sum + clusters.length, 0),
       agentTimes: found.shares.some(({ rows }) => rows !== undefined),
       total,
-      paths,
+      paths: paths.map((path) => ({ ...path, ...nameMember(view, rowIn(view, path.address), createdMs) })),
     };
   };
 }

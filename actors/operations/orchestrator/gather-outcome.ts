@@ -21,7 +21,7 @@ import {
   ROW_RELEASE_ERROR,
   rowFloats,
 } from "../../../mailbox/operation-frame.ts";
-import { type AddressView, addressIn } from "../../thread/addresses.ts";
+import { type AddressView, addressIn, nameMember } from "../../thread/addresses.ts";
 import { meshMessageOf } from "../sector/operation-envelope.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import { quantiles, summarizeErrors } from "./error-summary.ts";
@@ -104,7 +104,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
     },
     get conflicts() {
       return gathers.flatMap(({ conflicts }) =>
-        conflicts.map(({ agent, detail }) => ({ address: addressOf(topology, agent), detail })),
+        conflicts.map(({ agent, detail }) => ({ address: addressOf(topology, agent), ...nameMember(facts, agent, plan.createdMs), detail })),
       );
     },
     plan: () => plansOf(gathers, facts),
@@ -228,6 +228,7 @@ function* outcomesOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<
     const actErrorMs = row?.[ROW_ACT_ERROR] ?? Number.NaN;
     yield {
       address,
+      ...nameMember(facts, agent, gather.plan.createdMs),
       state: share.stateOf(bit),
       skipped: skip !== undefined,
       ...(skip !== undefined && { reason: skip.reason }),
@@ -240,7 +241,8 @@ function* outcomesOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<
   }
   for (const { agent, reason } of facts.leftOut) {
     const address = addressOf(facts.topology, agent);
-    yield { address, state: 0, skipped: true, reason, failed: false };
+    const name = nameMember(facts, agent, gathers[0].plan.createdMs);
+    yield { address, ...name, state: 0, skipped: true, reason, failed: false };
   }
 }
 

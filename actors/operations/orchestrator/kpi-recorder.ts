@@ -13,7 +13,7 @@ import { errorsOf } from "./gather-outcome.ts";
 const SAMPLE_MS = 60_000;
 const SAMPLES = 60;
 
-const NO_TIMED = { timed: 0, hits: 0, within50: 0 };
+const NO_TIMED = { timed: 0, hits: 0, within50: 0, unreported: 0 };
 const NO_COUNTS = { skipped: 0, addressed: 0, ready: 0, conflict: 0, transit: 0, ...NO_TIMED };
 
 /** Records a finished operation that has neither a T nor a quorum. */
@@ -27,7 +27,7 @@ export type ScoreAnswers = (
  * Records a mesh's KPIs: operation outcomes, availability and recovery times.
  *
  * An arrival is a hit when the agent was READY by T or within the window, and accurate within 50 ms of T; for an agent
- * that holds, the time of acting counts. A cascade's latency lasts until its quorum was READY and T had come. The
+ * that holds, the time of acting counts, and without that time it is not measured. A cascade's latency lasts until its quorum was READY and T had come. The
  * conflict rate covers operations, broadcasts, samples and delegations, but not single asks.
  */
 export class KpiRecorder extends KpiStats {
@@ -65,6 +65,8 @@ export class KpiRecorder extends KpiStats {
         errors.push(error);
       }
       for (const error of arrival) if (Math.abs(error) <= CLOSE_MS) sum.within50++;
+      if (holds && outcome.arrivalMs !== undefined)
+        sum.unreported += Math.max(0, outcome.ready - arrival.length);
       elapsedMs += outcome.elapsedMs;
       if (quorumMs !== undefined)
         quorumMs = outcome.quorumMs === undefined ? undefined : quorumMs + outcome.quorumMs;

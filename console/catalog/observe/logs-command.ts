@@ -1,5 +1,6 @@
 /** `logs`: the newest lines of the mesh's log. */
 
+import { NAME } from "../../terminal/names.ts";
 import type { LogEntry, LogEntryLevel } from "../../../api/services/log-api.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { RECENT_LINES } from "../../../platform/logging/recent-log.ts";
@@ -47,7 +48,7 @@ export const logsCommand: MeshCommand = meshCommand({
   changes: false,
   leastRole: "operate",
   check: ({ about }, refuse) => {
-    if (about === undefined || ADDRESS.test(about)) return;
+    if (about === undefined || ADDRESS.test(about) || NAME.test(about)) return;
     refuse(
       `about: expected an address or a worker, got ${JSON.stringify(about)}; --grep searches for text`,
       "about",
@@ -55,8 +56,7 @@ export const logsCommand: MeshCommand = meshCommand({
   },
   run: ({ mesh }, { about, level = "debug", since, grep, limit }): readonly LogEntry[] => {
     const fromMs = since === undefined ? 0 : systemClock.nowMs() - since;
-    // sector-1 is not sector-12.
-    const named = about === undefined ? undefined : new RegExp(`${about}(?!\\d)`);
+    const named = about === undefined ? undefined : patternOf(about);
     const matches = (entry: LogEntry): boolean => {
       if (entry.timeMs < fromMs || LEVELS.indexOf(entry.level) < LEVELS.indexOf(level))
         return false;
@@ -73,6 +73,16 @@ export const logsCommand: MeshCommand = meshCommand({
       ? "no log lines match"
       : entries.map((entry) => renderEntry(entry, style)).join("\n"),
 });
+
+/** Matches an address, a name or a kind (`lamp:*`) in a line: sector-1 is not sector-12, nor lamp:a lamp:ab. */
+function patternOf(about: string): RegExp {
+  if (!NAME.test(about)) return new RegExp(`${about}(?!\\d)`);
+  const isKind = about.endsWith(":*");
+  // A line's fields are JSON.
+  const written = JSON.stringify(isKind ? about.slice(0, -1) : about).slice(1, -1);
+  const literal = written.replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&");
+  return new RegExp(`(?<![\\w$-])${literal}${isKind ? "" : "(?![\\w-])"}`);
+}
 
 /** Stack traces follow their line, indented, so that an agent's text cannot pass for a line of its own. */
 function renderEntry({ timeMs, level, thread, message, fields }: LogEntry, style: Style): string {

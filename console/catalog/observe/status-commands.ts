@@ -7,7 +7,7 @@ import {
   choiceOption,
   countOption,
 } from "../../command/parameters.ts";
-import { group, groupOrName } from "../../command/values.ts";
+import { groupOrName } from "../../command/values.ts";
 import { concernsOf } from "../../reports/concerns.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
 import { type NameReport, nameReport, renderNameReport } from "../../reports/name-report.ts";
@@ -28,7 +28,7 @@ import {
   TOP_SORTS,
   topFrame,
 } from "../../reports/top-frame.ts";
-import { renderTree, type TreeNode, treeOf } from "../../reports/tree.ts";
+import { namedTreeOf, renderTree, type TreeNode, treeOf } from "../../reports/tree.ts";
 
 /** `status [target]`: the status box of the mesh, or a report on one sector or cluster. */
 export const statusCommand: MeshCommand = meshCommand({
@@ -64,15 +64,15 @@ export const treeCommand: MeshCommand = meshCommand({
     "Without an address, shows the sectors. For a sector it shows the clusters, and for a cluster the agents.",
   parameters: {
     address: addressArgument(
-      group().optional(),
-      "root of the tree; 7 and 7/4 also work (default: the whole mesh)",
+      groupOrName().optional(),
+      "root of the tree; 7, 7/4 and a kind such as lamp:* also work (default: the whole mesh)",
     ),
     depth: countOption(1, 3, "levels to show below it (default: 1)"),
   },
   examples: ["tree", "tree sector-7 --depth 2", "tree sector-7/cluster-4"],
   changes: false,
-  run: ({ mesh }, { address, depth }): TreeNode =>
-    treeOf(mesh, address === "orchestrator" ? undefined : address, depth ?? 1),
+  run: ({ mesh }, { address, depth }): TreeNode | Promise<TreeNode> =>
+    address?.includes(":") ? namedTreeOf(mesh, address) : treeOf(mesh, address === "orchestrator" ? undefined : address, depth ?? 1),
   render: renderTree,
 });
 
