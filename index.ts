@@ -91,6 +91,7 @@ export type {
 export { CutError } from "./api/mesh/cut.ts";
 export { LlmError } from "./api/mesh/llm-api.ts";
 export type * from "./api/mesh/mesh-api.ts";
+export type { AgentHealth, DownReason, LastError } from "./coordination/registry/agent-health.ts";
 export type { MeshWithKinds } from "./api/mesh/mesh-api.ts";
 export type {
   FrameTransport,

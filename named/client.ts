@@ -419,6 +419,14 @@ export class NamedClient implements NamedAgents {
     ]);
   }
 
+  async absentDevices(): Promise<readonly string[]> {
+    const remote = this.kinds.filter((kind) => kind.remote === true);
+    const fleets = await Promise.all(
+      remote.map(({ name }) => this.selections.devices(name, () => false)),
+    );
+    return fleets.flatMap(({ offline }) => offline);
+  }
+
   activity(): Promise<KindActivity[]> {
     return this.#readActivity(
       this.#workerTargets(),

@@ -7,7 +7,7 @@ import { readIfPresent, replaceFile } from "../platform/files/atomic-write.ts";
 
 const FORMAT = 1;
 
-/** Keeps a single node's avoided names in `avoided.json` of its data directory. `read` throws MESH_STORE for a bad file. */
+/** Keeps a single node's avoided names in `avoided.json` of its data directory. `read` throws MESH_ROUTES_FILE for a bad file. */
 export function avoidedNamesFile(dataDir: string): AvoidedNamesStore {
   const path = join(dataDir, "avoided.json");
   return {
@@ -18,7 +18,7 @@ export function avoidedNamesFile(dataDir: string): AvoidedNamesStore {
       const routes = isRecord(file) && file.format === FORMAT ? file.routes : undefined;
       if (Array.isArray(routes) && routes.every(isRoute)) return routes;
       throw new MeshError(
-        "MESH_STORE",
+        "MESH_ROUTES_FILE",
         `${path}: expected the avoided agents in format ${FORMAT}; delete the file, and repeat your \`route avoid\` commands`,
       );
     },

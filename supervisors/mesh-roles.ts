@@ -1,10 +1,10 @@
+import { addressIn } from "../actors/thread/addresses.ts";
 import { type ControlSender, REQUEST_MS } from "../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { VACANT } from "../actors/thread/role-table.ts";
 import { MeshError, UnknownActorError } from "../api/actor/errors.ts";
 import type { CoordinatorReport, LeadReport, Roles } from "../api/services/roles-api.ts";
 import {
-  addressOf,
   clusterAddress,
   indexOfAddress,
   sectorAddress,
@@ -30,7 +30,7 @@ export function meshRoles({ plan, view }: ThreadContext, requests: ControlSender
       const adopter = roleTable.adopterOf(cluster);
       return {
         cluster: clusterAddress(topology, cluster),
-        heldBy: holder === VACANT ? undefined : addressOf(topology, lead),
+        heldBy: holder === VACANT ? undefined : addressIn(view, lead),
         term,
         adoptedBy: adopter < 0 ? undefined : clusterAddress(topology, adopter),
         caresFor: adoptedBy(topology, roleTable, cluster).map((at) => clusterAddress(topology, at)),

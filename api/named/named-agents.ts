@@ -192,6 +192,11 @@ export interface NamedAgents extends NamedAccess, AgentTransfer {
   /** Counts the agents by kind, including stored kinds that the module no longer exports. */
   counts(): Promise<Record<string, KindCounts>>;
   /**
+   * The enrolled devices that are offline and not in memory, on any node: they have been away for longer than their
+   * kind's `idleMs`, or have not joined since the start. Rejects with MESH_STORE or MESH_SECTOR_SILENT.
+   */
+  absentDevices(): Promise<readonly string[]>;
+  /**
    * The activity of each kind, in the order of `kinds`. Never rejects: a worker that does not answer counts with its
    * previous figures.
    */

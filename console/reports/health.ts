@@ -72,6 +72,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
   const lines = [
     modeLine(mesh),
     ...(await unreachableLines(mesh)),
+    ...(await absentLines(mesh)),
     threatLine(mesh),
     breakerLine(mesh),
     ...nodeLines(mesh),
@@ -133,6 +134,18 @@ async function unreachableLines(mesh: Mesh): Promise<readonly HealthLine[]> {
     .map((row) => `${shownAddress(row.agentId)} is ${firstLine(describeDown(row))}`);
   const found = `${formatNumber(down.length)} down: ${named.join("; ")}`;
   return [checkLine("devices and services", "attention", found, "agents --remote --worst")];
+}
+
+/** Empty unless enrolled devices have been offline for so long that the counts of agents no longer include them. */
+async function absentLines({ named, devices }: Mesh): Promise<readonly HealthLine[]> {
+  if (named === undefined || devices === undefined) return [];
+  const found = await named.absentDevices().then(
+    (names) =>
+      names.length > 0 &&
+      `${formatNumber(names.length)} enrolled, and offline for longer than idleMs or since the start: ${names.slice(0, NAMED).map(shownAddress).join(", ")}`,
+    (error: Error) => `unknown: ${firstLine(error.message)}`,
+  );
+  return found === false ? [] : [checkLine("absent devices", "attention", found, "devices")];
 }
 
 function sickestSector(mesh: Mesh): string | undefined {

@@ -1,4 +1,5 @@
 /** Status report of one kind (`service:*`) or one of its agents. */
+import { kindOfName } from "../../api/named/name.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
@@ -11,6 +12,8 @@ export interface NameReport {
   readonly target: string;
   /** The agents that are in memory, on any node. */
   readonly agents: { readonly total: number; readonly active: number; readonly avoided: number };
+  /** Enrolled devices that are offline and no longer in memory, so `agents` does not count them. */
+  readonly absent: number;
   /** The agent that is up and takes longest for a message; null if none has been measured. */
   readonly slowest: { readonly address: string; readonly delayMs: number } | null;
   readonly concerns: readonly Concern[];
@@ -20,8 +23,13 @@ export interface NameReport {
 /** Builds the report. Rejects with InvalidOptionError for an unknown kind, and UnknownActorError for an unknown agent. */
 export async function nameReport(mesh: Mesh, target: string): Promise<NameReport> {
   const rows = await mesh.listAgents({ within: target, slow: true, limit: mesh.topology.agents });
+  const isKind = target.endsWith(":*");
+  const isRemote = mesh.devices?.kinds.has(kindOfName(target)) === true;
+  const absent = ((isRemote && (await mesh.named?.absentDevices())) || []).filter((name) =>
+    isKind ? kindOfName(name) === kindOfName(target) : name === target,
+  ).length;
   // This rejects unless the agent is only unloaded.
-  if (rows.length === 0 && !target.endsWith(":*")) await mesh.why(target);
+  if (rows.length + absent === 0 && !isKind) await mesh.why(target);
   const up = rows.filter(({ downReason }) => downReason === undefined);
   const slowest = up.find(({ isMeasured }) => isMeasured);
   const avoided = rows.filter(({ isAvoided }) => isAvoided).length;
@@ -29,6 +37,7 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
   return {
     target,
     agents: { total: rows.length, active: up.length, avoided },
+    absent,
     slowest: slowest ? { address: slowest.agentId, delayMs: delayOf(slowest) } : null,
     concerns,
     recommendation: recommendationFor(concerns),
@@ -37,19 +46,21 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
 
 /** Renders the report as a short bulleted summary. */
 export function renderNameReport(report: NameReport, style: Style): string {
-  const { target, agents, slowest, concerns, recommendation } = report;
+  const { target, agents, absent, slowest, concerns, recommendation } = report;
   const title = `${shownAddress(target)} Status:`;
-  if (agents.total === 0) return `${title}\n- No agent is in memory`;
+  if (agents.total + absent === 0) return `${title}\n- No agent is in memory`;
   const lines = [
     title,
     `- ${formatNumber(agents.active)}/${formatNumber(agents.total)} agents active`,
   ];
+  if (absent > 0)
+    lines.push(`- ${style.yellow(formatNumber(absent))} more enrolled, and offline for longer than idleMs or since the start (devices)`);
   if (agents.avoided > 0)
     lines.push(`- ${formatNumber(agents.avoided)} routed around (route list)`);
   if (slowest !== null)
     lines.push(`- Slowest: ${shownAddress(slowest.address)}, ${formatMs(slowest.delayMs)}`);
   lines.push(...concernLines(concerns, style));
   if (recommendation !== null) lines.push(`Recommendation: ${recommendation}`);
-  else if (agents.active === agents.total) lines.push(styleState("healthy", style));
+  else if (agents.active === agents.total + absent) lines.push(styleState("healthy", style));
   return lines.join("\n");
 }

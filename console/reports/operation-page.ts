@@ -1,5 +1,5 @@
 /** Renders operation results and forecasts. */
-import { shownAddress } from "../terminal/names.ts";
+
 import type { Forecast, SkipCounts } from "../../api/mesh/operation-api.ts";
 import { describeSkips } from "../../api/mesh/skip-counts.ts";
 import {
@@ -12,6 +12,7 @@ import {
   isKnown,
   present,
 } from "../terminal/format.ts";
+import { shownAddress } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
 import { type Fact, facts, tableOf } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
@@ -48,7 +49,9 @@ export function renderOperation(document: OperationDocument, style: Style): stri
     pairs.push([name, `${share} confirmed after ${formatMs(tier.elapsedMs)}`]);
   }
   for (const phase of document.phases ?? []) pairs.push([phase.class, phaseLine(phase, style)]);
-  const conflicts = document.conflicts.map(({ address, name, detail }) => `${shownAddress(name ?? address)}: ${detail.type}`);
+  const conflicts = document.conflicts.map(
+    ({ address, name, detail }) => `${shownAddress(name ?? address)}: ${detail.type}`,
+  );
   const refusals = document.refusals.map(
     (each) => `${each.address}: ${each.code}: ${each.message}`,
   );

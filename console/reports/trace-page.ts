@@ -1,7 +1,8 @@
 /** Renders an operation trace: its slowest paths, one per line, with times relative to the start. */
-import { shownAddress } from "../terminal/names.ts";
+
 import type { OperationTrace, PathOutcome } from "../../api/services/trace-api.ts";
 import { formatCount, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
+import { shownAddress } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
 import { tableOf } from "../terminal/table.ts";
 

@@ -46,7 +46,13 @@ export async function namedTreeOf(mesh: Mesh, address: string): Promise<TreeNode
   const sum = (of: (node: TreeNode) => number): number =>
     below.reduce((total, node) => total + of(node), 0);
   const meanImpedance = sum((node) => node.meanImpedance) / Math.max(1, below.length);
-  return { address, agents: below.length, active: sum(({ active }) => active), meanImpedance, below };
+  return {
+    address,
+    agents: below.length,
+    active: sum(({ active }) => active),
+    meanImpedance,
+    below,
+  };
 }
 
 /** The tree as an outline. */

@@ -11,7 +11,9 @@ const ADDRESS_FIELDS: ReadonlySet<string> = new Set([
   ...[
     "allowed",
     "avoided",
-    "released", "fastestAgent", "slowestAgent",
+    "released",
+    "heldBy", "fastestAgent",
+    "slowestAgent",
     "sender",
     "subject",
     "target",

@@ -223,7 +223,12 @@ export class KpiPeriod {
         counts.quorumSelected,
       ),
       arrivalWindowHitRate: ofTimed("arrival_window_hit_rate", 0.95, counts.hits),
-      impedancePredictionAccuracy: ofTimed("impedance_prediction_accuracy", 0.9, counts.within50, counts.timed - counts.unreported),
+      impedancePredictionAccuracy: ofTimed(
+        "impedance_prediction_accuracy",
+        0.9,
+        counts.within50,
+        counts.timed - counts.unreported,
+      ),
       conflictRate: withSkipped(
         shareAtMost("conflict_rate", 0.01, counts.conflicts, counts.answers),
         counts.skipped,

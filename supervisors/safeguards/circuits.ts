@@ -1,6 +1,6 @@
-import { sectorOfName } from "../../actors/thread/names.ts";
 import { isSilent } from "../../actors/messaging/silent-agents.ts";
 import { isName, rowIn } from "../../actors/thread/addresses.ts";
+import { sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { CircuitBreakerMessage } from "../../api/actor/message.ts";
 import type { CutCircuit } from "../../api/mesh/cut.ts";

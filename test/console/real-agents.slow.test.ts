@@ -1,5 +1,5 @@
 // Each operation of the coordination protocol, against named agents, devices and services. No combination is left out.
-import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { localLine } from "../../console/command/line.ts";
 import { readTyped } from "../../console/command/typed-line.ts";
@@ -46,7 +46,11 @@ async function converse(...sentences: string[]): Promise<string> {
 }
 
 const untilReason = (name: string, reason: string | undefined) =>
-  until(`${name} is ${reason}`, async () => (await world.rowOf(name)).downReason === reason, WAIT_MS);
+  until(
+    `${name} is ${reason}`,
+    async () => (await world.rowOf(name)).downReason === reason,
+    WAIT_MS,
+  );
 
 /** Takes agents down until the test ends. */
 async function takeDown(fleet: Fleet, ...keys: string[]): Promise<void> {
@@ -58,12 +62,14 @@ async function takeDown(fleet: Fleet, ...keys: string[]): Promise<void> {
   for (const key of keys) await untilReason(`${fleet.kind}:${key}`, fleet.downReason);
 }
 
-const cascade = (strategy: string) => async ({ kind }: Fleet) => {
-  const { data } = await type(
-    `cascade work --select ${kind}:* --strategy ${strategy} --at "in 1s" --window 30s`,
-  );
-  expect(data).toMatchObject({ status: "SUCCESS", selected: 3, ready: 3 });
-};
+const cascade =
+  (strategy: string) =>
+  async ({ kind }: Fleet) => {
+    const { data } = await type(
+      `cascade work --select ${kind}:* --strategy ${strategy} --at "in 1s" --window 30s`,
+    );
+    expect(data).toMatchObject({ status: "SUCCESS", selected: 3, ready: 3 });
+  };
 
 const OPERATIONS: Record<string, (fleet: Fleet) => Promise<void>> = {
   async "send times are planned, and a skipped agent is named"({ kind }) {
@@ -78,8 +84,7 @@ const OPERATIONS: Record<string, (fleet: Fleet) => Promise<void>> = {
   async "scatter-gather at T, and its trace"({ kind }) {
     const result = await mesh.all(kind, { at: "in 1s", windowMs: 30_000 }).work();
     expect(Object.fromEntries(result.values)).toEqual({ a: "done", b: "done", c: "done" });
-    const [{ operationId }] = (await mesh.traces.history(1)).operations;
-    const { page } = await type(`trace ${operationId}`);
+    const { page } = await type(`trace ${result.operationId}`);
     for (const key of KEYS) expect(page).toContain(`${kind}:${key}`);
   },
 
@@ -104,7 +109,11 @@ const OPERATIONS: Record<string, (fleet: Fleet) => Promise<void>> = {
     expect(await listedMs()).toBeGreaterThan(300);
     expect((await type(`agents ${kind}:* --slow`)).page).toContain(`${kind}:b`);
     await behave("b", {});
-    await until("it is fast again", async () => (await call()) && (await listedMs()) < 200, WAIT_MS);
+    await until(
+      "it is fast again",
+      async () => (await call()) && (await listedMs()) < 200,
+      WAIT_MS,
+    );
   },
 
   async "cluster and sector summaries"({ kind }) {
@@ -226,7 +235,10 @@ const OPERATIONS: Record<string, (fleet: Fleet) => Promise<void>> = {
     const { sectorId } = await world.rowOf(`${kind}:a`);
     await type(`freeze ${sectorId}`);
     const call = mesh.get(kind, "a").work();
-    const frozen = await mesh.all(kind).work().finally(() => type(`thaw ${sectorId}`));
+    const frozen = await mesh
+      .all(kind)
+      .work()
+      .finally(() => type(`thaw ${sectorId}`));
     expect(frozen.outcomes.get("a")).toMatchObject({ status: "skipped", reason: "frozen" });
     expect(await call).toBe("done");
   },
@@ -270,10 +282,17 @@ const OPERATIONS: Record<string, (fleet: Fleet) => Promise<void>> = {
 };
 
 describe.each(["named agents", "devices", "services"])("%s", (sort) => {
-  afterEach(async () => {
-    for (const { target } of mesh.route.list()) mesh.route.allow(target);
-    await Promise.all(KEYS.map((key) => world.fleets[sort].behave(key, {})));
-  }, WAIT_MS);
-
-  test.each(Object.keys(OPERATIONS))("%s", (name) => OPERATIONS[name](world.fleets[sort]), 120_000);
+  test.each(Object.keys(OPERATIONS))(
+    "%s",
+    async (name) => {
+      const fleet = world.fleets[sort];
+      // Registered first, so that it runs after the operation has brought its agents back.
+      onTestFinished(async () => {
+        for (const { target } of mesh.route.list()) mesh.route.allow(target);
+        await Promise.all(KEYS.map((key) => fleet.behave(key, {})));
+      }, WAIT_MS);
+      await OPERATIONS[name](fleet);
+    },
+    120_000,
+  );
 });

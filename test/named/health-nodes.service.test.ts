@@ -5,7 +5,7 @@ import { joinMesh } from "../../dist/client/node.js";
 import { serveMesh } from "../../dist/index.js";
 import { createMesh, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
-import { PostgresServer } from "../support/postgres-server.ts";
+import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, i) => `Key ${i}`);
@@ -26,7 +26,7 @@ testWith("postgresql")(
         watchdogMs: 60_000,
         log: "silent",
         dataDir: join(root, name),
-        store: postgres.url("postgres"),
+        store: { url: postgres.url(), password: OWNER_PASSWORD },
         nodes: { name, expected: 2, leaseMs: 15_000 },
       });
       onTestFinished(() => mesh.stop({ deadlineMs: 0 }), 60_000);

@@ -1,8 +1,8 @@
-import { isName, nameMember, rowAddressOf, rowIn } from "../../thread/addresses.ts";
 import { checkWholeNumber, MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
 import type { OperationTrace, Traces } from "../../../api/services/trace-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
+import { isName, nameMember, rowAddressOf, rowIn } from "../../thread/addresses.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import { type Gather, type GatherEnd, strategyOf } from "../orchestrator/gather.ts";
 import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
@@ -121,7 +121,10 @@ export function operationHistory(
       clusters: tiers.reduce((sum, { clusters }) => sum + clusters.length, 0),
       agentTimes: found.shares.some(({ rows }) => rows !== undefined),
       total,
-      paths: paths.map((path) => ({ ...path, ...nameMember(view, rowIn(view, path.address), createdMs) })),
+      paths: paths.map((path) => ({
+        ...path,
+        ...nameMember(view, rowIn(view, path.address), createdMs),
+      })),
     };
   };
 }

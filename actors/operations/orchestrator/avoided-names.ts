@@ -40,7 +40,7 @@ export class AvoidedNames {
     this.#apply(new Map(store?.read().map((route) => [route.target, route])));
   }
 
-  /** Throws InvalidOptionError unless a name can be avoided now, and MESH_OLD_NODE during an upgrade from 0.4.0. */
+  /** Throws InvalidOptionError unless a name can be avoided now, and MESH_UNSUPPORTED during an upgrade from 0.4.0. */
   check(name: string): void {
     const kinds = this.#names.outline.map((kind) => kind.name);
     if (!kinds.includes(kindOfName(name)) || keyOfName(name) === "*")
@@ -52,7 +52,7 @@ export class AvoidedNames {
     }
     if (!this.#names.peersAvoidNames) {
       const text = `route: ${name} cannot be avoided while a node of version 0.4.0 or earlier runs; finish the upgrade first`;
-      throw new MeshError("MESH_OLD_NODE", text);
+      throw new MeshError("MESH_UNSUPPORTED", text);
     }
   }
 

@@ -104,7 +104,11 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
     },
     get conflicts() {
       return gathers.flatMap(({ conflicts }) =>
-        conflicts.map(({ agent, detail }) => ({ address: addressOf(topology, agent), ...nameMember(facts, agent, plan.createdMs), detail })),
+        conflicts.map(({ agent, detail }) => ({
+          address: addressOf(topology, agent),
+          ...nameMember(facts, agent, plan.createdMs),
+          detail,
+        })),
       );
     },
     plan: () => plansOf(gathers, facts),

@@ -1,6 +1,5 @@
 /** `logs`: the newest lines of the mesh's log. */
 
-import { NAME } from "../../terminal/names.ts";
 import type { LogEntry, LogEntryLevel } from "../../../api/services/log-api.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { RECENT_LINES } from "../../../platform/logging/recent-log.ts";
@@ -14,6 +13,7 @@ import {
 } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { DAY_MS, formatNumber } from "../../terminal/format.ts";
+import { NAME } from "../../terminal/names.ts";
 import type { Style } from "../../terminal/style.ts";
 import { escapeControls, escapeLines } from "../../terminal/text-width.ts";
 

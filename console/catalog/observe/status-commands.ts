@@ -72,7 +72,9 @@ export const treeCommand: MeshCommand = meshCommand({
   examples: ["tree", "tree sector-7 --depth 2", "tree sector-7/cluster-4"],
   changes: false,
   run: ({ mesh }, { address, depth }): TreeNode | Promise<TreeNode> =>
-    address?.includes(":") ? namedTreeOf(mesh, address) : treeOf(mesh, address === "orchestrator" ? undefined : address, depth ?? 1),
+    address?.includes(":")
+      ? namedTreeOf(mesh, address)
+      : treeOf(mesh, address === "orchestrator" ? undefined : address, depth ?? 1),
   render: renderTree,
 });
 

@@ -21,8 +21,9 @@ interface Outcome {
 export const circuitsCommand: MeshCommand = meshCommand({
   name: "circuits",
   help: "List circuit breakers that are not closed, or show, trip or reset one.",
-  details: "A target is the address of a cluster or a sector, or `orchestrator` for the mesh. show also takes an agent. " +
- "An agent has no breaker of its own; use route to keep work from it.",
+  details:
+    "A target is the address of a cluster or a sector, or `orchestrator` for the mesh. show also takes an agent. " +
+    "An agent has no breaker of its own; use route to keep work from it.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), show, trip or reset"),
     target: addressArgument(
