@@ -91,7 +91,6 @@ export type {
 export { CutError } from "./api/mesh/cut.ts";
 export { LlmError } from "./api/mesh/llm-api.ts";
 export type * from "./api/mesh/mesh-api.ts";
-export type { AgentHealth, DownReason, LastError } from "./coordination/registry/agent-health.ts";
 export type { MeshWithKinds } from "./api/mesh/mesh-api.ts";
 export type {
   FrameTransport,
@@ -207,6 +206,7 @@ export type { Kpi } from "./coordination/kpis/kpi.ts";
 export type { Kpis } from "./coordination/kpis/kpis.ts";
 export type { ArrivalTime } from "./coordination/planning/arrival-time.ts";
 export type { QuorumDecision, QuorumOf } from "./coordination/planning/quorum.ts";
+export type { AgentHealth, DownReason, LastError } from "./coordination/registry/agent-health.ts";
 export type { ActorResource, Belonging } from "./mailbox/actor-resource.ts";
 export type { ValueMode } from "./mailbox/values/value-modes.ts";
 export type * from "./network/web/api.ts";

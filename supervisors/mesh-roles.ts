@@ -1,14 +1,10 @@
-import { addressIn } from "../actors/thread/addresses.ts";
 import { type ControlSender, REQUEST_MS } from "../actors/messaging/control-sender.ts";
+import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { VACANT } from "../actors/thread/role-table.ts";
 import { MeshError, UnknownActorError } from "../api/actor/errors.ts";
 import type { CoordinatorReport, LeadReport, Roles } from "../api/services/roles-api.ts";
-import {
-  clusterAddress,
-  indexOfAddress,
-  sectorAddress,
-} from "../coordination/topology/address.ts";
+import { clusterAddress, indexOfAddress, sectorAddress } from "../coordination/topology/address.ts";
 import { clusterOf, coordinatorOf, leadOf, sectorOf } from "../coordination/topology/topology.ts";
 import { adoptedBy } from "./candidates.ts";
 import { backupOf } from "./coordinator-failover.ts";

@@ -1,6 +1,7 @@
 /** Status report of one kind (`service:*`) or one of its agents. */
-import { kindOfName } from "../../api/named/name.ts";
+
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import { delayOf } from "../terminal/row.ts";
@@ -54,7 +55,9 @@ export function renderNameReport(report: NameReport, style: Style): string {
     `- ${formatNumber(agents.active)}/${formatNumber(agents.total)} agents active`,
   ];
   if (absent > 0)
-    lines.push(`- ${style.yellow(formatNumber(absent))} more enrolled, and offline for longer than idleMs or since the start (devices)`);
+    lines.push(
+      `- ${style.yellow(formatNumber(absent))} more enrolled, and offline for longer than idleMs or since the start (devices)`,
+    );
   if (agents.avoided > 0)
     lines.push(`- ${formatNumber(agents.avoided)} routed around (route list)`);
   if (slowest !== null)

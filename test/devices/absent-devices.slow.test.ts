@@ -9,7 +9,10 @@ import { unloaded } from "../support/named.ts";
 
 test("health and the kind's status name it until it is forgotten", async () => {
   const joinToken = "a-join-token-for-the-tests";
-  const mesh = await openMesh({ remoteKinds: { lamp: { joinToken, idleMs: 1000 } }, maxActive: 64 });
+  const mesh = await openMesh({
+    remoteKinds: { lamp: { joinToken, idleMs: 1000 } },
+    maxActive: 64,
+  });
   const server = await serveMesh(mesh, { port: 0 });
   onTestFinished(() => server.close());
   const options = { url: server.origin, kind: "lamp", key: "hall", joinToken, keyStore: new Map() };
@@ -17,7 +20,10 @@ test("health and the kind's status name it until it is forgotten", async () => {
   await unloaded(mesh, "lamp:hall");
   const line = async () =>
     (await healthOf(mesh, Date.now())).lines.find(({ name }) => name === "absent devices");
-  expect(await line()).toMatchObject({ grade: "attention", found: expect.stringContaining("lamp:hall") });
+  expect(await line()).toMatchObject({
+    grade: "attention",
+    found: expect.stringContaining("lamp:hall"),
+  });
   expect(await nameReport(mesh, "lamp:*")).toMatchObject({ agents: { total: 0 }, absent: 1 });
   await mesh.devices.keys.forget("lamp:hall");
   await expect.poll(line, { timeout: 30_000 }).toBeUndefined();
