@@ -23,7 +23,11 @@ import {
 import { ACTIVE, DEGRADED, operationalState } from "../../coordination/registry/agent-state.ts";
 import { type CapabilityTable, hasCapability } from "../../coordination/registry/capability.ts";
 import { reportedState } from "../../coordination/registry/presence.ts";
-import { FLAG_DEGRADED, type Registry } from "../../coordination/registry/registry.ts";
+import {
+  FLAG_DEGRADED,
+  FLAG_PROCESSING_MEASURED,
+  type Registry,
+} from "../../coordination/registry/registry.ts";
 import {
   type ClusterSummary,
   type GlobalStats,
@@ -277,6 +281,7 @@ export class StatusReader {
       ...this.healthOf(row),
       isAvoided: routes.isAvoided(row),
       isMeasured: totalDelayOf(registry, row) !== undefined,
+      isProcessingMeasured: (registry.flags[row] & FLAG_PROCESSING_MEASURED) !== 0,
     }));
   }
 

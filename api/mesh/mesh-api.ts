@@ -312,6 +312,8 @@ export interface ListedAgent extends AgentImpedance, AgentHealth {
   readonly isAvoided: boolean;
   /** False while its times are only those that its class assumes. */
   readonly isMeasured: boolean;
+  /** False until it has handled a message; a probe or heartbeat measures only the latency. */
+  readonly isProcessingMeasured: boolean;
 }
 
 /** Events of `mesh.on`. */

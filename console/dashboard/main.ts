@@ -128,7 +128,8 @@ function openDashboard(session: DashboardSession): void {
     const browse = openData(session, openRuns(session));
     const { kinds } = size;
     showData = (address) => {
-      if (kinds.some(({ name }) => address.startsWith(`${name}:`))) browse(address);
+      if (kinds.some(({ name, remote }) => !remote && address.startsWith(`${name}:`)))
+        browse(address);
     };
     openFind(size.kinds, session, find);
     byId<HTMLInputElement>("search-input").placeholder =

@@ -42,6 +42,8 @@ export interface FeedHello {
   readonly kinds?: readonly {
     readonly name: string;
     readonly fields?: readonly string[] | undefined;
+    /** Its agents are devices or services, which have no data in the mesh. */
+    readonly remote?: true;
   }[];
   readonly sectors: number;
   readonly clustersPerSector: number;

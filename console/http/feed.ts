@@ -83,6 +83,7 @@ function helloOf({ topology, named }: Mesh, nowMs: number): FeedMessage {
   const kinds = named?.kinds.map(({ name, index, remote }) => ({
     name,
     fields: remote ? [] : index,
+    ...(remote && { remote }),
   }));
   return { hello: { ...size, version: packageVersion(), nowMs, ...(kinds && { kinds }) } };
 }

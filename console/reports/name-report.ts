@@ -32,7 +32,7 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
   // This rejects unless the agent is only unloaded.
   if (rows.length + absent === 0 && !isKind) await mesh.why(target);
   const up = rows.filter(({ downReason }) => downReason === undefined);
-  const slowest = up.find(({ isMeasured }) => isMeasured);
+  const slowest = up.find(({ isProcessingMeasured }) => isProcessingMeasured);
   const avoided = rows.filter(({ isAvoided }) => isAvoided).length;
   const concerns = await concernsOf(mesh, target);
   return {

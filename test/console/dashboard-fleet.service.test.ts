@@ -34,6 +34,8 @@ testWith("chromium")(
       ...["lamp:b", "up", ago, expect.stringContaining("out of paper")],
       ...[time, time, "0"],
     ]);
+    const uncalled = page.locator("#fleet tr", { hasText: "service:a" }).locator("td.n");
+    expect(await uncalled.allTextContents()).toEqual([time, "–", "0"]);
     const accuracy = page.locator("#kpis tr", { hasText: "accuracy" });
     expect(await accuracy.locator("td.n").allTextContents()).toEqual(
       Array(2).fill("– not measured yet "),

@@ -193,7 +193,12 @@ export class FakeMesh {
   }
 
   async listAgents(filter: Parameters<Mesh["agents"]>[0] = {}) {
-    const health = { stateSinceMs: 0, isAvoided: false, isMeasured: true };
+    const health = {
+      stateSinceMs: 0,
+      isAvoided: false,
+      isMeasured: true,
+      isProcessingMeasured: true,
+    };
     return this.agents(filter).map((row) => ({ ...row, ...health }));
   }
 

@@ -20,6 +20,10 @@ interface Inspection {
     };
   };
   readonly kind: string;
+  readonly health?: {
+    readonly downReason?: string;
+    readonly lastError?: { readonly message: string };
+  };
   readonly clock?: { readonly offsetMs: number; readonly boundMs: number };
   readonly worker: string;
   readonly cluster?: {
@@ -192,9 +196,12 @@ function agentFacts(found: Inspection): string[][] {
     current === undefined
       ? "idle"
       : `message ${current.sequence}, for ${milliseconds(current.sinceMs)}`;
+  const { downReason, lastError } = found.health ?? {};
   const offset = clock && `${signedMilliseconds(clock.offsetMs)} ± ${milliseconds(clock.boundMs)}`;
   return [
     ["state", impedance.operationalState],
+    ...(downReason === undefined ? [] : [["down", downReason]]),
+    ...(lastError === undefined ? [] : [["last error", lastError.message]]),
     ["class", impedance.isUnclassified ? "–" : impedance.agentClass],
     ["worker", found.worker],
     ["now", now],

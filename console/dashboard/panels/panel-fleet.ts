@@ -20,6 +20,7 @@ interface Member {
   readonly lastError?: { readonly message: string; readonly atMs: number };
   readonly isAvoided: boolean;
   readonly isMeasured: boolean;
+  readonly isProcessingMeasured: boolean;
   readonly currentLatencyMs: number;
   readonly currentProcessingMs: number;
   readonly currentQueueDepth: number;
@@ -68,13 +69,13 @@ function show(target: HTMLElement, members: readonly Member[], nowMs: number): v
 }
 
 function row(member: Member, nowMs: number): HTMLElement {
-  const { agentId, downReason, operationalState, stateSinceMs, lastError, isMeasured } = member;
+  const { agentId, downReason, operationalState, stateSinceMs, lastError } = member;
   const name = element("button", { type: "button", "data-address": agentId }, agentId);
   const isDegraded = operationalState === "degraded";
   const state = downReason ?? (isDegraded ? "degraded" : "up");
   const tone = downReason !== undefined ? "bad" : isDegraded ? "poor" : "";
   const ago = (atMs: number): string => `${duration(Math.max(0, nowMs - atMs))} ago`;
-  const time = (ms: number): HTMLElement =>
+  const time = (ms: number, isMeasured: boolean): HTMLElement =>
     element("td", { class: "n" }, milliseconds(isMeasured && downReason === undefined ? ms : null));
   return element(
     "tr",
@@ -88,8 +89,8 @@ function row(member: Member, nowMs: number): HTMLElement {
       lastError?.message ?? "–",
       lastError && element("span", { class: "quiet" }, ` ${ago(lastError.atMs)}`),
     ),
-    time(member.currentLatencyMs),
-    time(member.currentProcessingMs),
+    time(member.currentLatencyMs, member.isMeasured),
+    time(member.currentProcessingMs, member.isProcessingMeasured),
     element("td", { class: "n" }, count(member.currentQueueDepth)),
   );
 }
