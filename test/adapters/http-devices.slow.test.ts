@@ -167,6 +167,7 @@ test("heal reports agents that miss probes, and one good probe closes the breake
     log: "silent",
   });
   await until("it opens", () => mesh.circuits.list().length > 0, 30_000);
+  await until("all are down", () => mesh.status().agents.active === 0, 30_000);
   const { healthy, plan } = await mesh.heal("auto", { dryRun: true });
   expect(healthy).toBe(false);
   expect(plan[0]).toMatchObject({ problem: "unreachable", error: expect.any(String) });
