@@ -39,6 +39,15 @@ export function describeDown({ downReason, stateSinceMs, lastError }: AgentHealt
   return `${downReason} since ${formatMoment(stateSinceMs)}${error}`;
 }
 
+/** The agents of the mesh, or of a selection, whose device or service does not answer. */
+export async function unreachableAgents(mesh: Mesh, within?: string): Promise<ListedAgent[]> {
+  const limit = mesh.status().agents.offline;
+  if (limit === 0) return [];
+  const scope = within === undefined ? {} : { within };
+  const rows = await mesh.listAgents({ ...scope, state: "offline", remote: true, limit });
+  return rows.filter(({ downReason }) => downReason === "unreachable");
+}
+
 /**
  * The concerns of the mesh or of a selection, the worst first; each agent has at most one. Of a fixed topology it has
  * only the unreachable agents, because its clusters are reported as a whole.

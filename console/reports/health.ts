@@ -3,7 +3,7 @@
  * the workers' counters, the conflict log and the data directory, and never queries an agent.
  */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
 import type { RecordedConflict } from "../../api/services/conflict-api.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
@@ -21,7 +21,7 @@ import {
 } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { backupLine } from "./backup-health.ts";
-import { describeDown } from "./concerns.ts";
+import { describeDown, unreachableAgents } from "./concerns.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 import { describeOutage } from "./silent-nodes.ts";
 import { statusDocument } from "./status.ts";
@@ -69,9 +69,10 @@ const SCALE = " (impedance, 0 to 1,000)";
  * no backup within a day, a waiting review, a high conflict rate and unusually slow agents. Both exit with 1.
  */
 export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport> {
+  const unreachable = await unreachableAgents(mesh);
   const lines = [
-    modeLine(mesh),
-    ...(await unreachableLines(mesh)),
+    modeLine(mesh, unreachable.length),
+    ...unreachableLines(unreachable),
     ...(await absentLines(mesh)),
     threatLine(mesh),
     breakerLine(mesh),
@@ -99,7 +100,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
   return { verdict, checkedMs: nowMs, lines, todo: [...new Set(todo)] };
 }
 
-function modeLine(mesh: Mesh): HealthLine {
+function modeLine(mesh: Mesh, unreachable: number): HealthLine {
   const status = mesh.status();
   const { agents, sectors, frozen = [] } = status;
   const { mode } = statusDocument(status);
@@ -115,7 +116,9 @@ function modeLine(mesh: Mesh): HealthLine {
   }
   const found = `${active}; ${formatNumber(sectors.healthy)} of ${formatNumber(sectors.total)} sectors healthy`;
   // A named agent is in its sector by chance, and a device or service that is down is no incident of that sector.
-  const isOfSector = mesh.named === undefined || sectors.healthy < sectors.total;
+  const isOfSector =
+    agents.active + unreachable < agents.total &&
+    (mesh.named === undefined || sectors.healthy < sectors.total);
   const unhealthy = isOfSector ? sickestSector(mesh) : undefined;
   const fix = unhealthy === undefined ? "agents --state offline" : `incident ${unhealthy}`;
   if (agents.active < AVAILABLE * agents.total) return checkLine("mesh", "critical", found, fix);
@@ -123,11 +126,7 @@ function modeLine(mesh: Mesh): HealthLine {
 }
 
 /** Empty while every device and service answers. */
-async function unreachableLines(mesh: Mesh): Promise<readonly HealthLine[]> {
-  const { offline } = mesh.status().agents;
-  if (offline === 0) return [];
-  const rows = await mesh.listAgents({ state: "offline", remote: true, limit: offline });
-  const down = rows.filter(({ downReason }) => downReason === "unreachable");
+function unreachableLines(down: readonly ListedAgent[]): readonly HealthLine[] {
   if (down.length === 0) return [];
   const named = down
     .slice(0, NAMED)

@@ -24,6 +24,7 @@ import type { Step } from "../operator/step-digest.ts";
 import { formatDuration, formatNumber, formatShare, HOUR_MS } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
+import { unreachableAgents } from "./concerns.ts";
 import { byFrequency } from "./place-report.ts";
 
 /** A command that the runbook recommends. */
@@ -52,11 +53,12 @@ const MAX_CAUSES = 3;
  *
  * An agent is silent after 30 s without a report. A cluster is failing when it is silent or under 80% active, and a
  * sector when over half of its clusters are. With `--yes`, a failing cluster is isolated and then recovered, and a
- * blocked worker is healed. A failing sector is only isolated, because its cause is unknown.
+ * blocked worker is healed. A failing sector is only isolated, because its cause is unknown. Unreachable devices and
+ * services do not count against their cluster: isolating it would only cut off their neighbours.
  */
 export async function* walkRunbook(mesh: Mesh, target: string): AsyncGenerator<Finding> {
-  const read = (): Sector => readSector(mesh, target);
-  const frozen = read().frozen.filter(({ scope }) => scope === "all" || scope === target);
+  const read = (): Promise<Sector> => readSector(mesh, target);
+  const frozen = (await read()).frozen.filter(({ scope }) => scope === "all" || scope === target);
   if (frozen.length > 0) {
     const proposals = frozen.map(thawOf);
     yield { step: REACHED, state: "attention", found: frozen.map(frozenLine), proposals };
@@ -64,13 +66,13 @@ export async function* walkRunbook(mesh: Mesh, target: string): AsyncGenerator<F
   }
   const { worker } = await mesh.inspect(target);
   const probe = { ...(await probeWorker(mesh, target, worker)), worker };
-  const first = read();
+  const first = await read();
   yield checkReachable(first, probe);
-  yield checkCoordinator(read(), await mesh.inspect(target), probe);
-  yield checkClusters(read());
-  yield checkWhole(read(), causesIn(mesh, target));
+  yield checkCoordinator(await read(), await mesh.inspect(target), probe);
+  yield checkClusters(await read());
+  yield checkWhole(await read(), causesIn(mesh, target));
   const { silentMs, active, total } = first;
-  yield followUp(read(), !probe.workerAnswers || silentMs > SILENT_MS || active < total);
+  yield followUp(await read(), !probe.workerAnswers || silentMs > SILENT_MS || active < total);
 }
 
 /** What a sector's agents last wrote to shared memory, and what keeps work from it. */
@@ -81,6 +83,8 @@ interface Sector {
   readonly failing: readonly ClusterSummary[];
   readonly active: number;
   readonly total: number;
+  /** How many of its agents stand for a device or service that does not answer. */
+  readonly unreachable: number;
   readonly silentMs: number;
   readonly frozen: readonly Frozen[];
   readonly circuits: readonly CircuitStatus[];
@@ -89,9 +93,16 @@ interface Sector {
 /** What came of asking the sector's worker. */
 type Probe = Pick<Why, "worker" | "workerAnswers" | "blockedBy">;
 
-function readSector(mesh: Mesh, target: string): Sector {
-  const nowMs = systemClock.nowMs();
+async function readSector(mesh: Mesh, target: string): Promise<Sector> {
   const clusters = mesh.clusters(target);
+  const nowMs = systemClock.nowMs();
+  const total = clusters.reduce((sum, { agentCount }) => sum + agentCount, 0);
+  const active = clusters.reduce((sum, { activeCount }) => sum + activeCount, 0);
+  const unreachable = active < total ? await unreachableAgents(mesh, target) : [];
+  const fails = (cluster: ClusterSummary): boolean => {
+    const excused = unreachable.filter(({ clusterId }) => clusterId === cluster.clusterId).length;
+    return clusterFails({ ...cluster, agentCount: cluster.agentCount - excused }, nowMs);
+  };
   const frozen = frozenAt(mesh, target);
   const isFrozen = (address: string): boolean => frozen.some(({ scope }) => scope === address);
   const summary = mesh.sectors().find(({ sectorId }) => sectorId === target);
@@ -99,9 +110,10 @@ function readSector(mesh: Mesh, target: string): Sector {
     target,
     nowMs,
     clusters,
-    failing: clusters.filter((each) => !isFrozen(each.clusterId) && clusterFails(each, nowMs)),
-    active: clusters.reduce((sum, { activeCount }) => sum + activeCount, 0),
-    total: clusters.reduce((sum, { agentCount }) => sum + agentCount, 0),
+    failing: clusters.filter((each) => !isFrozen(each.clusterId) && fails(each)),
+    active,
+    total,
+    unreachable: unreachable.length,
     silentMs: nowMs - (summary?.lastUpdatedMs ?? 0),
     frozen,
     circuits: circuitsAt(mesh, target),
@@ -123,7 +135,7 @@ function checkReachable(
   sector: Sector,
   { worker, workerAnswers: answers, blockedBy }: Probe,
 ): Finding {
-  const { active, total, silentMs, frozen, circuits } = sector;
+  const { active, total, unreachable, silentMs, frozen, circuits } = sector;
   const found = [
     answers ? `${worker} answers` : `${worker} does NOT answer`,
     `${formatNumber(active)} of ${formatNumber(total)} agents active (${formatShare(active, total)})`,
@@ -136,6 +148,8 @@ function checkReachable(
   const isSilent = silentMs > SILENT_MS;
   if (answers && !isSilent && active < total)
     found.push("the sector is reachable: individual agents in it are failing");
+  if (unreachable > 0)
+    found.push(`devices or services down: ${formatNumber(unreachable)} (agents --remote --worst)`);
   if (answers && isSilent) found.push("its worker answers, but its coordinator does not report");
   found.push(...frozen.map(frozenLine), ...circuits.map(circuitLine));
   const isWhole = active === total && frozen.length === 0 && circuits.length === 0;

@@ -1,6 +1,8 @@
 // HTTP agents that are separate devices, each with its own clock and presence.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { walkRunbook } from "../../console/reports/incident-runbook.ts";
 import type { HttpAgentOptions } from "../../index.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { say, startOtherSide } from "../support/other-side.ts";
@@ -151,6 +153,9 @@ test("agents that miss probes cut off no neighbour that answers", async () => {
   await until("their misses escalate", () => escalated().length >= 12, 30_000);
   expect(mesh.circuits.state("sector-1/cluster-1").state).toBe("CLOSED");
   expect((await mesh.ask("sector-1/cluster-1/agent-20", "work")).state).toBe(1);
+  await until("they are down", () => mesh.status().agents.active === 8, 30_000);
+  for await (const { step, proposals = [] } of walkRunbook(mesh, "sector-1"))
+    expect(proposals, step).toEqual([]);
 });
 
 test("heal reports agents that miss probes, and one good probe closes the breaker that they opened", async () => {
