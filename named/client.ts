@@ -256,6 +256,10 @@ export class NamedClient implements NamedAgents {
     return groupHandle("all", this.#outlineOf(kind), options, this.#runGroup) as never;
   }
 
+  any(kind: string, options?: object): never {
+    return groupHandle("delegate", this.#outlineOf(kind), options, this.#runGroup) as never;
+  }
+
   find(kind: string, where?: unknown, options?: FindOptions): never {
     return findAgents(this.#parts, this.#outlineOf(kind), where, options) as never;
   }

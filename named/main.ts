@@ -3,8 +3,11 @@ import type { ControlSender } from "../actors/messaging/control-sender.ts";
 import type { MeshRoutes } from "../actors/operations/orchestrator/mesh-routes.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
-import type { TaskOptions } from "../actors/operations/tasks/delegations.ts";
-import type { TaskTime } from "../actors/operations/tasks/task-times.ts";
+import type {
+  Reservation,
+  ReservationEnd,
+  TaskOptions,
+} from "../actors/operations/tasks/delegations.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { NameTable } from "../actors/thread/name-table.ts";
@@ -24,8 +27,8 @@ export interface NamedMain {
   readonly ingress: {
     scatterGather(operation: Operation, options?: ScatterOptions): Promise<GatherResult>;
     delegate(task: unknown, options?: TaskOptions): Promise<DelegationResult<unknown>>;
-    choose(task: unknown, options: TaskOptions): Promise<number>;
-    reportTime(agent: number, time: TaskTime): void;
+    reserve(task: unknown, options: TaskOptions): Promise<Reservation>;
+    release(id: number, end: ReservationEnd): void;
     ask(target: number, message: unknown, options?: AskOptions): Promise<unknown>;
   };
   readonly listeners: Pick<MeshListeners, "on">;

@@ -33,6 +33,7 @@ export function haltMain(mainServices: MainServices): void {
   for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
   dispatcher.asks.abandon();
   gathers.abandon();
+  mainServices.operations.delegations.abandon();
   mainServices.halted = true;
   dispatcher.thread.nudge();
 }

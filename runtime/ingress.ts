@@ -1,9 +1,13 @@
 import type { OperationRequest } from "../actors/operations/orchestrator/operation-attempt.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Selection } from "../actors/operations/orchestrator/selection.ts";
-import { DELEGATE_MS, type TaskOptions } from "../actors/operations/tasks/delegations.ts";
+import {
+  DELEGATE_MS,
+  type Reservation,
+  type ReservationEnd,
+  type TaskOptions,
+} from "../actors/operations/tasks/delegations.ts";
 import { SAMPLE } from "../actors/operations/tasks/outside-asks.ts";
-import type { TaskTime } from "../actors/operations/tasks/task-times.ts";
 import type { Spans } from "../actors/sending/spans.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
@@ -26,10 +30,9 @@ export interface Ingress
     Pick<ActorAccess, "ask"> {
   scatterGather(operation: Operation, options?: ScatterOptions): Promise<GatherResult>;
   delegate<V>(task: unknown, options?: TaskOptions): Promise<DelegationResult<V>>;
-  /** The row of the agent that `delegate` would give the task to. The caller sends it. */
-  choose(task: unknown, options: TaskOptions): Promise<number>;
-  /** Tells later choices how long that task took. */
-  reportTime(agent: number, time: TaskTime): void;
+  /** Queues a task like `delegate`, for a caller that sends it itself, and then calls `release`. */
+  reserve(task: unknown, options: TaskOptions): Promise<Reservation>;
+  release(id: number, end: ReservationEnd): void;
 }
 
 /** The operating mode decides whether, when and how the work starts. */
@@ -155,12 +158,12 @@ export function openIngress(
       );
     },
 
-    choose(task, options) {
+    reserve(task, options) {
       const request = { ...requestOf("delegate", options, options.to, []), agents: () => 1 };
-      return runAdmitted("mesh delegate", request, async () => delegations.choose(task, options));
+      return runAdmitted("mesh delegate", request, () => delegations.reserve(task, options));
     },
 
-    reportTime: (agent, time) => delegations.reportTime(agent, time),
+    release: (id, end) => delegations.release(id, end),
 
     pipeline(message, stages, options) {
       const request = {

@@ -120,8 +120,7 @@ export class MainOperations {
     });
     this.unfinished = new UnfinishedOperations(thread, this.orchestrator, journal, peers);
 
-    const { taskTable } = this.delegations;
-    const openTasksOf = (agent: number): number => this.delegations.openTasksOf(agent);
-    this.tasks = meshTasks({ ...ports, peers, taskTable, openTasksOf, capabilities, requests });
+    const { delegations } = this;
+    this.tasks = meshTasks({ ...ports, peers, delegations, capabilities, requests });
   }
 }

@@ -207,6 +207,7 @@ export class MainServices {
       guards: this.guards,
       nodes: this.nodes,
       scores: this.operations.scores,
+      taskQueue: this.operations.delegations.queue,
       state: () => this.#state,
       stats: () => this.stats(),
     });

@@ -226,6 +226,10 @@ export abstract class MeshFacade {
     return this.#namedFor("all").all(kind, options);
   }
 
+  any(kind: string, options?: object): unknown {
+    return this.#namedFor("any").any(kind, options);
+  }
+
   every(kind: string, periodMs: number, options?: object): unknown {
     return this.#namedFor("every").every(kind, periodMs, options);
   }
@@ -270,13 +274,7 @@ export abstract class MeshFacade {
   }
 
   delegate<Value>(task: unknown, options?: DelegateOptions): Promise<DelegationResult<Value>> {
-    const result = this.#mainServices.ingress.delegate<Value>(task, options);
-    if (this.named === undefined) return result;
-    return result.then((done) => ({
-      ...done,
-      agent: this.#nameAt(done.agent),
-      tried: done.tried.map((address) => this.#nameAt(address)),
-    }));
+    return this.#mainServices.ingress.delegate<Value>(task, options);
   }
 
   #namedFor(method: string): NamedClient {

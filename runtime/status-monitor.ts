@@ -7,6 +7,7 @@ import type { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../actors/inspection/incidents.ts";
 import type { StatusReader } from "../actors/inspection/status.ts";
 import type { KpiRecorder } from "../actors/operations/orchestrator/kpi-recorder.ts";
+import type { TaskQueue } from "../actors/operations/tasks/task-queue.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
 import type { GlobalStats } from "../coordination/registry/summary.ts";
@@ -29,6 +30,7 @@ export interface StatusMonitorParts {
   readonly guards: Safeguards;
   readonly nodes: NodeEndpoint | undefined;
   readonly scores: KpiRecorder;
+  readonly taskQueue: Pick<TaskQueue, "counts">;
   state(): MeshStatus["state"];
   stats(): GlobalStats;
 }
@@ -89,6 +91,7 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
         conflictsLastHour: scores.conflictsLastHour(status.messages.conflicts),
         ...(lastCascadeMs !== undefined && { lastCascadeMs }),
         ...(freezer.frozen.length > 0 && { frozen: freezer.frozen }),
+        tasks: main.taskQueue.counts,
         store: conflicts.storeStatus(),
         ...(!guards.threats.isClear && { threats: guards.threats.status() }),
       };

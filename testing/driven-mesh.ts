@@ -8,7 +8,7 @@ const DATA: ReadonlySet<PropertyKey> = new Set(["topology", "modules", "agentOpt
 /** Services that are members of another. Their calls need virtual time too. */
 const INNER_SERVICES: ReadonlySet<PropertyKey> = new Set(["runs"]);
 /** Methods that return a handle. It is made again for each call, so it outlasts the process. */
-const HANDLES: ReadonlySet<PropertyKey> = new Set(["get", "all", "every", "watch"]);
+const HANDLES: ReadonlySet<PropertyKey> = new Set(["get", "all", "any", "every", "watch"]);
 
 /** What the forwarding needs of the test's run. */
 export interface DrivenPorts {

@@ -72,7 +72,7 @@ import type {
   SkipCounts,
 } from "./operation-api.ts";
 import type { RestartType, SupervisionOptions } from "./supervision.ts";
-import type { Tasks } from "./task-api.ts";
+import type { TaskCounts, Tasks } from "./task-api.ts";
 
 /** The status of a mesh, as the `status` command shows it. Read from shared memory, without involving agents. */
 export interface MeshStatus extends BacklogStatus {
@@ -109,6 +109,8 @@ export interface MeshStatus extends BacklogStatus {
   /** This node's workers; those of other nodes are in `nodes`. */
   readonly workers: readonly WorkerStatus[];
   readonly uptimeMs: number;
+  /** The queue of delegated tasks. */
+  readonly tasks?: TaskCounts;
   /** Conflicts reported within the last hour; absent while they are not counted. */
   readonly conflictsLastHour?: number;
   /** The operating mode, once it has been determined; otherwise it follows from the active rate. */

@@ -1,10 +1,12 @@
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 
-/** A delegated task that is still in progress. */
+/** A delegated task that an agent has. */
 export interface OpenTask {
   /** The agent that it is assigned to. */
   readonly agent: string;
   readonly agentClass: ImpedanceClass;
+  /** Present if no class was declared for the agent, so that `agentClass` says nothing about it. */
+  readonly isUnclassified?: true;
   /** Capabilities that the task requires. */
   readonly requires: readonly string[];
   /** How long that agent has had it, ms. */
@@ -43,7 +45,10 @@ export interface Misassignment {
 /** The outcome of reassigning one task. */
 export interface Reassignment {
   readonly from: string;
-  /** The new agent; absent if no other agent can take the task, which then stays where it was. */
+  /**
+   * The new agent, or the task's selection while it waits in the queue. Absent if no other agent can take the task, or if
+   * a run has stored its assignment. The task then stays where it was.
+   */
   readonly to?: string;
   /** The outcome: READY, CONFLICT or TRANSIT; absent if the task did not end within the timeout. */
   readonly state?: 1 | 0 | -1;
@@ -82,6 +87,18 @@ export interface FinishedTasks {
 export interface ToldTasks {
   readonly open: readonly OpenTask[];
   readonly finished: readonly FinishedTasks[];
+  /** Absent from a node of release 0.4.0 or earlier, which has no queue. */
+  readonly counts?: TaskCounts | undefined;
+}
+
+/** The queue of tasks, as `status` shows it. */
+export interface TaskCounts {
+  /** Tasks that wait for a free agent. */
+  readonly waiting: number;
+  /** Tasks that agents have. One that two agents have counts twice. */
+  readonly running: number;
+  /** The most tasks that may wait on one node. */
+  readonly limit: number;
 }
 
 /** Tasks of `mesh.delegate` that are in progress. */
@@ -94,12 +111,12 @@ export interface Tasks {
     readonly all: TaskForecast;
     readonly byCapability: Readonly<Record<string, TaskForecast>>;
   };
-  /** Lists the open tasks, oldest first. */
+  /** Lists the tasks that agents have, oldest first. `status().tasks` counts those that wait in the queue. */
   list(): readonly OpenTask[];
   /** Classes that do not finish their tasks, where another class has the same capability. */
   misassigned(): readonly Misassignment[];
   /**
-   * Moves each task of these agents to the next best agent, whose answer goes to the original caller. Resolves when all
+   * Moves the task of each of these agents (addresses or `kind:key`) to another agent, whose answer goes to the original caller. Resolves when all
    * tasks have ended, or after `timeoutMs` (default 60 s).
    *
    * A reassignment is not one of a delegation's three tries. At the old agent the message counts as expired, and a turn

@@ -124,16 +124,18 @@ export interface AllResult<Value> {
   readonly elapsedMs: number;
 }
 
-/** Options of `ctx.delegate` for a kind. */
+/** Options of `mesh.any`, and of `ctx.delegate` for a kind. */
 export interface KindDelegateOptions {
-  /** The call rejects with MESH_TIMEOUT after this time, ms. Default 30,000. */
+  /** The call rejects with MESH_TIMEOUT after this time, which includes the wait for a free agent, ms. Default 30,000. */
   readonly timeoutMs?: number;
+  /** Only agents with all of these capabilities get the call. */
+  readonly requiresCapabilities?: readonly string[];
   readonly signal?: AbortSignal;
   /** The call's priority, from 0 to 3. Default 1. */
   readonly priority?: Priority;
   /**
-   * The action is safe to run at two agents. If the first is slow, a second is tried, and the first result counts.
-   * Default false.
+   * The action is safe to run at two agents. Another agent is tried after an error, and if the first is late or down. The
+   * first result counts. Default false.
    */
   readonly idempotent?: boolean;
 }

@@ -1,7 +1,7 @@
 import type { Priority } from "../actor/context.ts";
 import type { Conflict } from "../actor/result.ts";
 import type { Forecast } from "../operation/prediction.ts";
-import type { AllForecastOptions, AllOptions, AllResult } from "./all.ts";
+import type { AllForecastOptions, AllOptions, AllResult, KindDelegateOptions } from "./all.ts";
 import type { Kind } from "./kind.ts";
 import type { FieldsOf, FindOptions, Match, Where } from "./queries.ts";
 import type { SchemaInput } from "./standard-schema.ts";
@@ -188,4 +188,12 @@ export interface NamedAccess<Kinds = UntypedKinds> {
     kind: Name,
     options?: AllOptions<FieldsOf<Kinds[Name]>>,
   ): GroupHandle<KindAt<Kinds, Name>, "all">;
+  /**
+   * A handle whose calls are tasks: each waits in a queue, and runs at one active agent of the kind that is free. A call
+   * rejects with what the action threw, MESH_NO_CAPABLE_AGENT if no agent is up, MESH_TIMEOUT or MESH_TASKS_FULL.
+   */
+  any<Name extends KindName<Kinds>>(
+    kind: Name,
+    options?: KindDelegateOptions,
+  ): GroupHandle<KindAt<Kinds, Name>, "one">;
 }

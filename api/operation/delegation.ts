@@ -1,33 +1,38 @@
 /** Options and results of `mesh.delegate` and `ctx.delegate`. */
 import type { AskOptions } from "../actor/context.ts";
-import type { Answer } from "../actor/result.ts";
+import type { Answer, Conflict } from "../actor/result.ts";
 
 /**
  * Options of `mesh.delegate`.
  *
- * Up to three agents are tried. The next one gets the task when an agent cannot take it, fails, or answers
- * CAPABILITY_MISMATCH. A refusal, or an error that a named agent's action throws, ends the task instead.
- *
- * With `idempotent`, the task is also sent to a second agent once the first has exceeded its predicted 95th percentile,
- * if another agent has fewer tasks. That counts as one of the three tries. The slower attempt is not aborted.
+ * A task waits in a queue until an agent is free for it. It returns to the queue if its agent has not begun it: there was
+ * no connection, or the status was 429 or 503. Up to three agents are tried if they cannot take it, answer
+ * CAPABILITY_MISMATCH, or are fixed agents that throw. A refusal, a conflict or an action's error ends the task.
  */
 export interface DelegateOptions extends Omit<AskOptions, "timeoutMs"> {
-  /** `best_available`, an impedance class, a capability, an address. Default best_available. */
+  /** `best_available`, an impedance class, a capability, an address, `kind:*` or `kind:key`. Default best_available. */
   readonly to?: string;
-  /** Timeout, ms. Default 300,000. */
+  /** Timeout, including the time in the queue, ms. Default 300,000. */
   readonly timeoutMs?: number;
   readonly requiresCapabilities?: readonly string[];
   /**
-   * The task is safe to run twice. If the first agent is slow, a second is tried, and the first answer counts. Default
-   * false.
+   * The task is safe to run twice. It also goes to another agent after an error, and if its agent is late or down. The
+   * first answer that is not an error counts, and the slower attempt is not aborted. Default false.
    */
   readonly idempotent?: boolean;
 }
 
+/** The answer to a task whose action has thrown, refused, or returned a conflict. */
+export interface FailedTask extends Conflict {
+  /** `error` is the error's details as JSON text. */
+  readonly value: { readonly error: string };
+}
+
 export interface DelegationResult<Value = unknown> {
-  /** The agent that answered. */
+  /** The agent that answered; the selection `to` if the task timed out in the queue. */
   readonly agent: string;
-  readonly answer: Answer<Value>;
+  /** An action's error is a conflict of the type TASK_FAILED, with the error's message in `about`. */
+  readonly answer: Answer<Value> | FailedTask;
   readonly elapsedMs: number;
   /** All agents that were tried, in order. */
   readonly tried: readonly string[];

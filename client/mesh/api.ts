@@ -31,7 +31,7 @@ export interface ConnectOptions {
  * rejects the call, where the embedded mesh throws from `get`.
  */
 export interface MeshClient<Kinds = UntypedKinds>
-  extends NamedAccess<Kinds>,
+  extends Omit<NamedAccess<Kinds>, "any">,
     EventAccess<Kinds>,
     WatchAccess<Kinds>,
     AsyncDisposable {

@@ -106,12 +106,17 @@ export const pipelineCommand: MeshCommand = meshCommand({
 /** With the action's own result. Throws what the action threw. */
 function namedDelegation(result: DelegationResult, call: Call): DelegationResult {
   const { answer } = result;
-  return { ...result, answer: answer.state === 1 ? ready(resultOf(answer, call)) : answer };
+  return {
+    ...result,
+    answer: "value" in answer ? ready(resultOf(ready(answer.value), call)) : answer,
+  };
 }
 
 function renderDelegation(result: DelegationResult, style: Style): string {
   const { agent, answer, elapsedMs, tried, hedged } = result;
-  const lines = [`Delegated to agent ${agent}`];
+  const lines = [
+    tried.includes(agent) ? `Delegated to agent ${agent}` : `No agent of ${agent} took the task`,
+  ];
   const others = tried.filter((one) => one !== agent);
   if (others.length > 0) {
     lines.push(style.dim(`${hedged ? "In competition with" : "After"} ${others.join(", ")}`));

@@ -53,6 +53,12 @@ export function statusDocument(
   };
 }
 
+/** No line while there are no tasks. */
+function taskLine({ tasks }: StatusDocument): string[] {
+  if (tasks === undefined || tasks.waiting + tasks.running === 0) return [];
+  return [`Tasks: ${formatNumber(tasks.waiting)} waiting, ${formatNumber(tasks.running)} running`];
+}
+
 /** Renders the status box. */
 export function renderStatus(status: StatusDocument, style: Style): string {
   const { agents, sectors, overflow, stalled, journal, droppedLogLines = 0 } = status;
@@ -74,6 +80,7 @@ export function renderStatus(status: StatusDocument, style: Style): string {
     `Mode: ${styleState(status.mode, style)}`,
     `Last cascade: ${cascade}`,
     ...circuitLine(status, style),
+    ...taskLine(status),
     overflow && `Messages in overflow: ${overflowColour(formatNumber(overflow.messages))}`,
     stalled && `Stalled agents: ${style.red(formatNumber(stalled.count))}`,
     ...trustLine(status, style),

@@ -3,13 +3,14 @@
  * is data to store and resolve, never an exception. This module knows nothing about storage.
  */
 
-/** The five kinds of conflict. */
+/** The five kinds of conflict, and TASK_FAILED, with which `delegate` reports an error. That one is never logged. */
 export type ConflictType =
   | "CONTEXT_DIVERGENCE"
   | "DATA_CONTRADICTION"
   | "TEMPORAL_PARADOX"
   | "CAPABILITY_MISMATCH"
-  | "HASH_MISMATCH";
+  | "HASH_MISMATCH"
+  | "TASK_FAILED";
 
 /** A timestamped event, for a TEMPORAL_PARADOX. */
 export interface StampedEvent {

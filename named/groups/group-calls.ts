@@ -4,7 +4,7 @@
  */
 
 import type { OnCounting } from "../../actors/operations/orchestrator/progress-reports.ts";
-import type { TaskTime } from "../../actors/operations/tasks/task-times.ts";
+import type { ReservationEnd } from "../../actors/operations/tasks/delegations.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { GroupOrigin } from "../../api/named/client-port.ts";
 import { AnonymousHandle, displayAs } from "../../api/named/handle-display.ts";
@@ -21,7 +21,7 @@ const OPTIONS: Readonly<Record<Verb, readonly string[]>> = {
     " ",
   ),
   every: "quorum quorumOf windowMs readyBy priority signal onTick onOverrun onError".split(" "),
-  delegate: "timeoutMs signal priority idempotent".split(" "),
+  delegate: "timeoutMs signal priority idempotent requiresCapabilities".split(" "),
 };
 const BOOLEANS: readonly string[] = ["stored", "forecast", "idempotent"];
 const CALLBACKS: readonly string[] = ["onTick", "onOverrun", "onError", "onProgress"];
@@ -66,10 +66,10 @@ export interface GroupCall {
   readonly keys?: readonly string[];
   /** Set by a run's `all`: resolve to the keys of the selected agents, without calling them. */
   readonly onlySelects?: boolean;
-  /** Set by a run's `delegate`: resolve to the name of the best agent, without calling it. */
-  readonly onlyChooses?: boolean;
-  /** Set by a run's `delegate` afterwards: call no agent, but learn how long the agent of this name took. */
-  readonly onlyReports?: TaskTime & { readonly agent: string };
+  /** Set by a run's `delegate`: resolve to the `Reservation` of an agent, without calling it. */
+  readonly onlyReserves?: boolean;
+  /** Set by a run's `delegate` afterwards: call no agent, but end the reservation with this id. */
+  readonly onlyReleases?: ReservationEnd & { readonly id: number };
 }
 
 /** `mesh.delegate` on behalf of an agent. */
@@ -77,6 +77,8 @@ export interface TaskCall {
   readonly verb: "task";
   readonly task: unknown;
   readonly options: { readonly signal?: AbortSignal };
+  /** Set by a run, which sends several requests with one `id`: see `assigned-tasks.ts`. */
+  readonly run?: { readonly id: string; readonly says: "begin" | "stored" | "not stored" };
 }
 
 /** The header that each agent gets with the call. */
@@ -106,6 +108,8 @@ export function groupHandle(
       throw new InvalidOptionError("options", field, `one of ${known}`);
     if (BOOLEANS.includes(field) && typeof value !== "boolean")
       throw new InvalidOptionError(field, value, "true or false");
+    if (field === "requiresCapabilities" && !Array.isArray(value))
+      throw new InvalidOptionError(field, value, "an array of names");
     if (CALLBACKS.includes(field) && typeof value !== "function")
       throw new InvalidOptionError(field, value, "a function");
   }

@@ -4,11 +4,11 @@ import {
   type ScatterOptions,
 } from "../../actors/operations/orchestrator/operation-plan.ts";
 import { RowSelection } from "../../actors/operations/orchestrator/selection.ts";
-import type { TaskTime } from "../../actors/operations/tasks/task-times.ts";
+import { neverAssigned } from "../../actors/operations/tasks/delegations.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Answer } from "../../api/actor/result.ts";
+import { type Answer, ready } from "../../api/actor/result.ts";
 import type {
   Forecast,
   GatherOptions,
@@ -20,6 +20,7 @@ import { type Call, resultOf } from "../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { QuorumThresholds } from "../../coordination/planning/quorum.ts";
 import { defined } from "../../coordination/primitives/values.ts";
+import { NoCapableAgentError } from "../../coordination/routing/routing.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { allowedKeys, DEFERRED } from "../access/allowed-keys.ts";
 import { callOf } from "../calls/call-header.ts";
@@ -31,6 +32,7 @@ import { findAgents } from "../queries/finder.ts";
 import { hasUser } from "../users.ts";
 import { countGathered, countOutcomes, runWithProgress } from "./all-progress.ts";
 import { allResult, failedOutcome, type Outcomes, RowOutcomes } from "./all-result.ts";
+import { assignedTasks } from "./assigned-tasks.ts";
 import { type GroupCall, groupHeader, type TaskCall, type TickCall } from "./group-calls.ts";
 import type { KindSelections } from "./kind-selections.ts";
 import { fetchValue, wholeResultOf } from "./large-group-values.ts";
@@ -75,6 +77,7 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
   const { main } = parts;
   const { topology } = main.thread.view;
   const { clock } = main.thread.ports;
+  const runTask = assignedTasks(parts);
 
   async function all(call: GroupCall): Promise<unknown> {
     const { kind, caller, tick } = call;
@@ -295,47 +298,42 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
 
   async function delegate(call: GroupCall): Promise<unknown> {
     const { kind, action, args, options, caller } = call;
-    let roster = withoutCaller(await selections.roster(kind), caller);
+    const isRemote = selections.isRemote(kind);
     // After a restart no agent is active. Load some, or the run would store "no active agent" as this step's outcome.
-    if (roster.size === 0 && call.onlyChooses) {
+    if (call.onlyReserves && !(await hasOthers(kind, caller)))
       await loadAll(
         [...(await parts.store.names(kind, undefined, CANDIDATES))],
         new Map(),
         options,
       );
-      roster = withoutCaller(await selections.roster(kind), caller);
-    }
-    if (roster.size === 0) {
-      const text = `delegate: ${kind} has no active agent besides the caller; call some first, and give the kind a long idleMs`;
-      throw new MeshError("MESH_NO_CAPABLE_AGENT", text);
-    }
-    const isPlain = selections.isRemote(kind) || main.thread.view.names?.hasOldPeers;
+    const isPlain = isRemote || main.thread.view.names?.hasOldPeers;
     const task = callOf(kind, isPlain ? undefined : groupHeader(call), action, args);
-    if (call.onlyChooses)
-      return roster.nameAt(
-        await main.ingress.choose(task, { ...options, to: selectionOf(roster) }),
-      );
-    const { agent, answer } = await main.ingress.delegate(task, {
-      timeoutMs: CALL_TIMEOUT_MS,
-      ...options,
-      to: selectionOf(roster),
-    });
-    return wholeResultOf(parts, answer, [
-      roster.nameAt(indexOfAddress(topology, agent)) ?? kind,
-      action,
-    ]);
+    const to = `${kind}:*`;
+    const isOfKind = caller !== undefined && kindOfName(caller) === kind;
+    const except = isOfKind ? { except: parts.table.rowOf(caller) } : {};
+    const settings = { timeoutMs: CALL_TIMEOUT_MS, ...options, ...except, to };
+    const explain = async (error: unknown): Promise<never> => {
+      if (!(error instanceof NoCapableAgentError) || isRemote || (await hasOthers(kind, caller)))
+        throw error;
+      const text = `delegate: ${kind} has no active agent${isOfKind ? " besides the caller" : ""}; call some first, and give the kind a long idleMs`;
+      throw new MeshError("MESH_NO_CAPABLE_AGENT", text);
+    };
+    if (call.onlyReserves) return main.ingress.reserve(task, settings).catch(explain);
+    const { agent, answer } = await main.ingress.delegate(task, settings).catch(explain);
+    if (agent === to) throw neverAssigned(to);
+    const reply = "value" in answer ? ready(answer.value) : answer;
+    return wholeResultOf(parts, reply, [agent, action]);
   }
 
-  async function reportTime(kind: string, agent: string, time: TaskTime): Promise<void> {
-    const wanted = agent.slice(kind.length + 1);
-    (await selections.roster(kind)).forEach((row, key) => {
-      if (key === wanted) main.ingress.reportTime(row, time);
-    });
+  async function hasOthers(kind: string, caller: string | undefined): Promise<boolean> {
+    return withoutCaller(await selections.roster(kind), caller).size > 0;
   }
 
   return function run(call: GroupCall | TaskCall): Promise<unknown> {
-    if (call.verb === "task") return main.ingress.delegate(call.task, call.options);
-    if (call.onlyReports) return reportTime(call.kind, call.onlyReports.agent, call.onlyReports);
+    if (call.verb === "task")
+      return call.run ? runTask(call) : main.ingress.delegate(call.task, call.options);
+    const end = call.onlyReleases;
+    if (end !== undefined) return Promise.resolve(main.ingress.release(end.id, end));
     return call.verb === "all" ? runWithProgress(parts.later, call, all) : delegate(call);
   };
 }

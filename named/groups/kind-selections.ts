@@ -96,6 +96,13 @@ export class KindSelections implements NamedSelections {
     return rows;
   }
 
+  nameAt(row: number): string | undefined {
+    const { names, placement } = this.#main.thread.view;
+    if (placement[row] !== 0) return names?.nameOf(row);
+    // A row that has changed its kind may be in an older roster too, and the latest roster comes last.
+    return Array.from(this.#rosters.values(), (roster) => roster.nameAt(row)).findLast(Boolean);
+  }
+
   rowsOfClass(selection: string, isLocal: boolean): number[] {
     return this.#selectionsOfClass(selection).flatMap((each) => {
       const kind = kindOfName(each);
@@ -118,6 +125,7 @@ export class KindSelections implements NamedSelections {
       ? this.devices(kind, isMeant).then(({ roster }) => roster)
       : this.roster(kind);
     return listed.then((roster) => {
+      this.#rosters.delete(kind);
       this.#rosters.set(kind, roster);
     });
   }

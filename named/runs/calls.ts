@@ -1,4 +1,5 @@
 /** An action's awaited calls of other agents. */
+
 import type { AskOptions } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
@@ -7,6 +8,7 @@ import { kindOfName } from "../../api/named/name.ts";
 import { callOf, fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
+import type { KindEntry } from "../catalog.ts";
 import { linked } from "../linked-signal.ts";
 import { ChildCall, type ChildOptions } from "./child-call.ts";
 import type { Operation, Wait } from "./history.ts";
@@ -64,6 +66,22 @@ export function requesting(
   const start = (wait: Wait): unknown =>
     outlastTrouble(run, wait, () => send(run, wait, signal, how), isRepeatable);
   return { type: "request", name, start, startLate: start };
+}
+
+/** Whether a request to this kind must not be resent after a crash, because a service would run it again. */
+export function isSentOnce(kind: KindEntry | undefined): boolean {
+  return kind?.remote?.members !== undefined;
+}
+
+/** The error of a request that an earlier attempt of the run may have sent to `target`. */
+export function uncertainRequest(target: string, action: string): MeshError {
+  const text = `${target} may have run ${action} for an earlier attempt of this run, and the request is not sent again; check the state of ${target} before you repeat it`;
+  return new MeshError("MESH_CALL_UNCERTAIN", text);
+}
+
+/** Whether an earlier attempt has started this entry's operation, and was cut off before its outcome. */
+export function wasCutOff(entry: Entry | undefined): boolean {
+  return entry !== undefined && entry.attempts > 0 && entry.endedMs === undefined;
 }
 
 /**
@@ -133,6 +151,7 @@ export function calling(
   const startPlain = (wait: Wait): unknown => {
     const retries = type === "read" ? UNCERTAIN_RETRIES : 0;
     if (!run.isRun) return ask(wait, call, retries);
+    if (isSentOnce(kind) && wasCutOff(wait.entry)) throw uncertainRequest(agent, action);
     if (type !== "call")
       return outlastTrouble(run, wait, () => ask(wait, call, retries), type === "read");
     const { attempts, isUnchanged } = wait.entry as Entry;

@@ -163,6 +163,8 @@ export interface Entry extends Outcome {
   /** How many attempts of a step have failed in its current series of retries. */
   failedAttempts?: number | undefined;
   child?: ChildRef | undefined;
+  /** The agent that may have been sent this delegated task, unless that is a `child`. */
+  assignedTo?: string | undefined;
   /**
    * Whether the child's agent has reported that it stored the child run. If that agent later does not know the child,
    * the child was deleted.

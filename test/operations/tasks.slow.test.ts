@@ -51,7 +51,7 @@ test("a task that no other agent may take stays, and no cause is inferred withou
   await mesh.restart(PI);
 });
 
-test("all of an agent's tasks are reassigned, including queued ones; other messages stay", async () => {
+test("an agent's task is reassigned, the waiting ones go to others, and other messages stay", async () => {
   for (const cluster of GPUS) mesh.route.avoid(cluster);
   mesh.route.avoid("sector-1/cluster-2/agent-2");
   mesh.route.avoid("sector-2/cluster-2");
@@ -59,24 +59,20 @@ test("all of an agent's tasks are reassigned, including queued ones; other messa
   for (const report of [1, 2]) mesh.tell(PI, { report });
   await until("all are there", async () => {
     const { current, queue } = await mesh.why(PI);
-    return current !== undefined && queue.depth === 4;
+    return current !== undefined && queue.depth === 2;
   });
-  expect(tasksOf(PI)).toHaveLength(3);
+  expect(tasksOf(PI)).toHaveLength(1);
+  expect(mesh.status().tasks).toMatchObject({ waiting: 2, running: 1 });
   for (const { target } of mesh.route.list()) mesh.route.allow(target);
   mesh.route.avoid(PIS, { capability: "llm_inference" });
 
   const { tasks, released } = await mesh.tasks.reassign([PI]);
   expect(released).toEqual([PI]);
-  expect(tasks).toHaveLength(3);
-  for (const { from, to, state } of tasks) {
-    expect(from).toBe(PI);
-    expect(to).toMatch(/^sector-\d\/cluster-1\//);
-    expect(state).toBe(1);
-  }
-  for (const { answer, tried } of await Promise.all(given)) {
-    expect(answer).toEqual({ state: 1, value: "a sonnet" });
-    expect(tried[0]).toBe(PI);
-  }
+  const to = expect.stringMatching(/^sector-\d\/cluster-1\//);
+  expect(tasks).toMatchObject([{ from: PI, to, state: 1 }]);
+  const results = await Promise.all(given);
+  for (const { answer } of results) expect(answer).toEqual({ state: 1, value: "a sonnet" });
+  expect(results.map(({ tried }) => tried)).toEqual([[PI, to], [to], [to]]);
   await settled(mesh);
   expect(await mesh.ask(PI, { report: 3 })).toEqual({
     state: 1,

@@ -62,6 +62,8 @@ export function pickAgents(agents: Int32Array, isMeant: (agent: number) => boole
 export interface NamedSelections {
   /** Undefined for any other selection. Other nodes' agents are as of the last `refresh`, or with `isLocal` left out. */
   rowsOf(selection: string, isLocal: boolean): Int32Array | undefined;
+  /** The name of the agent in a row. That of another node is as of the last `refresh`. */
+  nameAt(row: number): string | undefined;
   /** The devices whose kinds name this impedance class; none for any other selection. */
   rowsOfClass(selection: string, isLocal: boolean): number[];
   /** Asks the other nodes for their agents of a selection; undefined if there is nothing to ask. */
@@ -98,6 +100,11 @@ export class Selector {
     const devices =
       selection === undefined ? undefined : this.#kinds()?.rowsOfClass(selection, isLocal);
     return devices?.length ? Int32Array.from([...occupied, ...devices]).sort() : occupied;
+  }
+
+  /** See {@link NamedSelections.nameAt}; undefined for a fixed agent. */
+  nameAt(row: number): string | undefined {
+    return isNamedRow(this.#view.topology, row) ? this.#kinds()?.nameAt(row) : undefined;
   }
 
   /** Await it before an operation: see {@link NamedSelections.refresh}. */

@@ -1,6 +1,9 @@
-import type { AskOptions } from "../../../api/actor/context.ts";
-import { InvalidOptionError } from "../../../api/actor/errors.ts";
-import { isRefusal } from "../../../api/actor/refusal.ts";
+import {
+  InvalidOptionError,
+  MeshError,
+  MeshStoppedError,
+  PayloadTooLargeError,
+} from "../../../api/actor/errors.ts";
 import type { Answer } from "../../../api/actor/result.ts";
 import type {
   DelegateOptions,
@@ -8,38 +11,54 @@ import type {
   PipelineOptions,
   PipelineResult,
 } from "../../../api/mesh/operation-api.ts";
+import { agentOf, isCall } from "../../../api/named/call.ts";
+import { kindOfName } from "../../../api/named/name.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
-import {
-  countCapable,
-  earliestToFinish,
-  NoCapableAgentError,
-} from "../../../coordination/routing/routing.ts";
+import { countCapable, NoCapableAgentError } from "../../../coordination/routing/routing.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
-import type { AskSender } from "../../messaging/ask-sender.ts";
+import { Deferred } from "../../../platform/promises.ts";
+import type { AskSender, TaskAskOptions } from "../../messaging/ask-sender.ts";
 import type { PendingAsks } from "../../messaging/pending-asks.ts";
+import { DEFAULT_PRIORITY } from "../../sending/fast-sender.ts";
 import { checkSendOptions } from "../../sending/send-options.ts";
 import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
-import type { Selection } from "../orchestrator/selection.ts";
-import { Retrials } from "./retrials.ts";
-import { firstOf, heard, Inconclusive, type Won } from "./task-race.ts";
-import { type Attempt, type Entry, TaskTable } from "./task-table.ts";
-import { type TaskTime, TaskTimes } from "./task-times.ts";
+import { FRESH_HEARTBEATS } from "../sector/lead-times.ts";
+import { FinishedTotals } from "./finished-tasks.ts";
+import type { Attempt, Ending, Outcome, Task, TaskRequest } from "./task.ts";
+import { outcomeOfAnswer, outcomeOfError } from "./task-outcomes.ts";
+import { ANY_AGENT, agentFacts, poolOf, predictionsOf } from "./task-pools.ts";
+import { TaskQueue } from "./task-queue.ts";
 
-/** Agents tried one after the other before a delegation gives up. */
-const MAX_TRIED = 3;
-/** An idempotent task is hedged when the first attempt exceeds this quantile of its predicted time. */
-const HEDGE_AT = 0.95;
-/** If the best agent may miss the timeout at this quantile of its predicted time, agents are ranked by that quantile. */
-const IN_TIME_AT = 0.95;
-/** A chosen agent counts as having its task for this long, by when its registry row shows it, ms. */
-const CHOSEN_MS = 100;
 /** Default timeout of a delegation, ms. */
 export const DELEGATE_MS = 300_000;
 
 /** The options of a delegation, also of one that the runtime starts itself. */
-export interface TaskOptions extends Omit<DelegateOptions, "to"> {
-  readonly to?: Selection;
+export interface TaskOptions extends DelegateOptions {
+  /** The row of an agent that must not get the task. */
+  readonly except?: number;
+  /** Awaited before each attempt is sent to `agent`. Never rejects. */
+  readonly beforeSend?: (agent: string) => Promise<void>;
+}
+
+/** An agent that is kept free for a task that the caller sends itself. */
+export interface Reservation {
+  readonly id: number;
+  /** The agent's name or address. */
+  readonly agent: string;
+}
+
+/** How the task of a {@link Reservation} has ended. */
+export type ReservationEnd = Pick<Outcome, "kind">;
+
+/** The message of an attempt. */
+export interface SentTask {
+  /** The name or address that its agent had when it was sent. */
+  readonly address: string;
+  /** The number by which the agent's worker knows the ask; 0 until it is sent, and for a reservation. */
+  ask: number;
+  /** Aborts the ask, also at its agent. */
+  readonly abort: AbortController;
 }
 
 /** Dependencies of {@link Delegations}. */
@@ -48,160 +67,216 @@ export interface DelegationPorts extends OperationPorts {
   readonly askSender: AskSender;
 }
 
-/** Agents that may get a task, earliest predicted finish first. Each is taken once. */
-interface Candidates {
-  /** Required capabilities, by bit. */
-  readonly needs: readonly number[];
-  /** The selected agents that have those capabilities. */
-  readonly able: ArrayLike<number>;
-  /** Like {@link take}, but by `predictMs` and the costs of earlier tasks, and without taking the agent. */
-  best(predictMs: (agent: number) => number, suits?: (agent: number) => boolean): number;
-  /** Takes the best remaining agent that `suits` accepts; −1 if there is none. */
-  take(suits?: (agent: number) => boolean): number;
-  /** The error that explains why no agent is left. */
-  error(): NoCapableAgentError;
-}
-
-/** What the attempts of one try share: the first, and its hedge. */
-interface Try {
-  readonly task: unknown;
-  readonly options: TaskOptions;
-  readonly timeoutMs: number;
-  /** Aborted when the try is decided. */
-  readonly race: AbortSignal;
-}
-
-/** Delegates tasks to the agent that is predicted to finish first, and runs pipelines. */
+/** Sends tasks through the {@link TaskQueue}, and runs pipelines. */
 export class Delegations {
   readonly #ports: DelegationPorts;
-  /** Open tasks per agent: its registry row does not include those still in transit. */
-  readonly #openTaskCounts: Int32Array;
-  readonly #retrials: Retrials;
-  readonly #taskTimes: TaskTimes;
-  /** Open tasks, and statistics of finished ones. */
-  readonly taskTable: TaskTable = new TaskTable();
+  readonly #sent = new WeakMap<Attempt, SentTask>();
+  /** What ends each open reservation, by its task's sequence number. */
+  readonly #reservations = new Map<number, (outcome: Outcome) => void>();
+  readonly queue: TaskQueue;
+  readonly finished: FinishedTotals = new FinishedTotals();
 
   constructor(ports: DelegationPorts) {
-    const { registry, topology } = ports.thread.view;
+    const { thread, later, isRunning } = ports;
     this.#ports = ports;
-    this.#openTaskCounts = new Int32Array(topology.rows);
-    this.#taskTimes = new TaskTimes(registry, topology.rows, (row) => this.openTasksOf(row));
-    this.#retrials = new Retrials(ports.thread, ports.forecasts);
+    this.queue = new TaskQueue({
+      facts: agentFacts(ports),
+      nowMs: () => thread.refreshClock(),
+      later,
+      isRunning,
+      freshMs: FRESH_HEARTBEATS * thread.plan.heartbeatMs,
+      endReservation: ({ task }) => this.release(task.sequence, { kind: "abandoned" }),
+    });
   }
 
-  /** Number of open tasks at an agent. */
-  openTasksOf(agent: number): number {
-    return this.#openTaskCounts[agent];
+  /** The message of an attempt of {@link queue}. */
+  sentOf(attempt: Attempt): SentTask {
+    return this.#sent.get(attempt) as SentTask;
   }
 
-  /**
-   * Sends a task to the agent that is predicted to finish it first. If that agent cannot take it or answers
-   * CAPABILITY_MISMATCH, the next best is tried. With `idempotent`, a slow attempt is hedged.
-   */
+  /** Queues a task, and resolves with its answer. Rejects with NoCapableAgentError or MESH_TASKS_FULL. */
   async delegate<V>(task: unknown, options: TaskOptions = {}): Promise<DelegationResult<V>> {
-    checkSendOptions(options);
-    const candidates = this.#candidates(task, options);
-    return this.taskTable.track(candidates.needs, (entry) =>
-      this.#delegate<V>(task, options, candidates, entry),
-    );
+    const { thread, spans, scoreAnswers } = this.#ports;
+    const startedMs = nowOf(this.#ports);
+    const tried = new Set<string>();
+    let message = task;
+    let next: Attempt;
+    // An attempt that starts later still belongs to the caller's span.
+    const sendNext = spans.bound(() => this.#ask(next, message, options));
+    const queued = this.#add(task, options, {
+      isReservation: false,
+      retain: () => {
+        // The caller may change the task once this method has returned.
+        const bytes = thread.codec.encode(task, "message");
+        const { maxPayloadBytes } = thread.plan;
+        if (bytes > maxPayloadBytes) throw new PayloadTooLargeError(bytes, maxPayloadBytes);
+        message = thread.codec.decodeOwn(bytes);
+        return bytes;
+      },
+      send: (attempt) => {
+        tried.add(this.#noteSent(attempt).address);
+        next = attempt;
+        return sendNext();
+      },
+    });
+    const ending = await this.#endOf(queued, options.signal);
+    const elapsedMs = thread.ports.clock.nowMs() - startedMs;
+    const answer: Answer | undefined = ending
+      ? ending.outcome.answer
+      : { state: 0, waitedMs: elapsedMs };
+    const isConflict = answer?.state === -1 && answer.conflict.type !== "TASK_FAILED";
+    const counts = {
+      addressed: 1,
+      ready: Number(answer?.state === 1),
+      conflict: Number(isConflict),
+    };
+    scoreAnswers("delegate", counts, elapsedMs);
+    if (answer === undefined) throw ending?.outcome.error;
+    const attempt = ending?.attempt;
+    const { registry } = thread.view;
+    if (attempt !== undefined && answer.state === 1 && !registry.isUnclassified[attempt.agent]) {
+      const agentClass = registry.class[attempt.agent];
+      this.finished.add(
+        queued.request.pool.needs,
+        agentClass,
+        startedMs + elapsedMs - attempt.startedMs,
+      );
+    }
+    const agent = attempt === undefined ? queued.request.pool.name : this.sentOf(attempt).address;
+    const hedged = queued.hedges > 0;
+    return { agent, answer: answer as Answer<V>, elapsedMs, tried: [...tried], hedged };
   }
 
   /**
-   * The agent that is predicted to finish a task first, for a caller that sends it and then calls {@link reportTime}.
-   * It starts nothing, so it also works while the mesh stops. Throws NoCapableAgentError.
+   * Queues a task that the caller sends itself, and resolves when an agent is free for it. The caller must then call
+   * {@link release}. It works while the mesh stops. Rejects like {@link delegate}, and with MESH_TIMEOUT.
    */
-  choose(task: unknown, options: TaskOptions): number {
-    checkSendOptions(options);
-    this.#ports.thread.refreshClock();
-    const { able, best, error } = this.#candidates(task, options);
-    const { ownMs } = this.#taskTimes.costsAmong(able);
-    // The predictor never sees such a task end, so only the reported times tell a slow agent from a fast one.
-    const agent = best((row) => Math.max(this.#finishMs(row, task), ownMs(row)));
-    if (agent < 0) throw error();
-    this.#taskTimes.chose(agent, able);
-    this.#openTaskCounts[agent]++;
-    this.#ports.later(CHOSEN_MS, () => void this.#openTaskCounts[agent]--);
-    return agent;
+  async reserve(task: unknown, options: TaskOptions): Promise<Reservation> {
+    const reserved = new Deferred<Reservation>();
+    const queued = this.#add(task, options, {
+      isReservation: true,
+      retain: () => 0,
+      send: (attempt) =>
+        new Promise((end) => {
+          const id = attempt.task.sequence;
+          this.#reservations.set(id, end);
+          reserved.resolve({ id, agent: this.#noteSent(attempt).address });
+        }),
+    });
+    const failed = this.#endOf(queued, options.signal).then((ending) => {
+      throw ending?.outcome.error ?? neverAssigned(queued.request.pool.name);
+    });
+    return Promise.race([reserved.promise, failed]);
   }
 
-  /** Learns how long a task took that `agent` was chosen for with {@link choose}. */
-  reportTime(agent: number, time: TaskTime): void {
-    this.#taskTimes.ended(agent, time);
+  /** Frees the agent of a reservation, and learns from its task. Does nothing if the reservation has already ended. */
+  release(id: number, end: ReservationEnd): void {
+    this.#reservations.get(id)?.(end);
+    this.#reservations.delete(id);
   }
 
-  async #delegate<V>(
+  /** Rejects the waiting tasks, because the mesh has stopped. */
+  abandon(): void {
+    this.queue.close(new MeshStoppedError());
+  }
+
+  #add(
     task: unknown,
     options: TaskOptions,
-    candidates: Candidates,
-    entry: Entry,
-  ): Promise<DelegationResult<V>> {
-    const { thread, scoreAnswers } = this.#ports;
-    const startedMs = nowOf(this.#ports);
-    const { timeoutMs = DELEGATE_MS } = options;
-    const tried: string[] = [];
-    let hedged = false;
-    let failure: unknown;
-    let mismatched: Won<V> | undefined;
-    let moved = -1;
-    const resultOf = (won: Won<V> | undefined): DelegationResult<V> => {
-      const elapsedMs = thread.ports.clock.nowMs() - startedMs;
-      const state = won?.answer.state;
-      const counts = { addressed: 1, ready: Number(state === 1), conflict: Number(state === -1) };
-      scoreAnswers("delegate", counts, elapsedMs);
-      if (won === undefined) throw failure;
-      return { agent: this.#address(won.agent), answer: won.answer, elapsedMs, tried, hedged };
+    own: Pick<TaskRequest, "isReservation" | "retain" | "send">,
+  ): Task {
+    checkSendOptions(options);
+    options.signal?.throwIfAborted();
+    const {
+      to = ANY_AGENT,
+      requiresCapabilities = [],
+      priority = DEFAULT_PRIORITY,
+      except,
+    } = options;
+    const { timeoutMs = DELEGATE_MS, ttlMs = timeoutMs } = options;
+    const { thread, selector } = this.#ports;
+    const nowMs = thread.refreshClock();
+    const pool = poolOf(this.#ports, task, to, requiresCapabilities);
+    const queued = this.queue.add({
+      pool,
+      priority,
+      except,
+      isIdempotent: options.idempotent === true,
+      deadlineMs: nowMs + timeoutMs,
+      startByMs: nowMs + Math.min(timeoutMs, ttlMs),
+      ...predictionsOf(this.#ports, task),
+      ...own,
+    });
+    if (queued !== undefined) return queued;
+    const isRoutable = (agent: number): boolean => selector.isRoutable(agent, pool.needs);
+    const counts = countCapable(thread.view.registry, pool.members(), isRoutable);
+    throw new NoCapableAgentError(requiresCapabilities.join(", ") || to, "the mesh", counts);
+  }
+
+  /** Waits for a task's end. An abort of `given` ends it, and reaches the agents that have it. */
+  async #endOf(task: Task, given: AbortSignal | undefined): Promise<Ending | undefined> {
+    if (given === undefined) return task.ended.promise;
+    // A derived signal, so that many tasks can share one without a max-listeners warning.
+    const signal = AbortSignal.any([given]);
+    const abort = (): void => {
+      for (const attempt of task.attempts) this.sentOf(attempt).abort.abort(given.reason);
+      this.queue.cancel(task, given.reason);
     };
-    for (let attempt = 0; attempt < MAX_TRIED; attempt++) {
-      const leftMs = Math.max(0, startedMs + timeoutMs - nowOf(this.#ports));
-      const agent = moved >= 0 ? moved : candidates.take();
-      moved = -1;
-      if (agent < 0) {
-        failure ??= candidates.error();
-        break;
-      }
-      tried.push(this.#address(agent));
-      const race = new AbortController();
-      const move = (): number => {
-        moved = candidates.take();
-        if (moved >= 0) race.abort(new Error("given to another agent"));
-        return moved;
-      };
-      const expectedMs = this.#finishMs(agent, task, HEDGE_AT);
-      const at: Attempt = { agent, startedMs: thread.nowMs, expectedMs, ask: 0, move };
-      entry.at = at;
-      const terms: Try = { task, options, timeoutMs: leftMs, race: race.signal };
-      const first = this.#attempt<V>(agent, terms, at);
-      const onHedge = (rival: number): void => {
-        hedged = true;
-        attempt++;
-        tried.push(this.#address(rival));
-      };
-      const mayHedge =
-        options.idempotent === true && attempt + 1 < MAX_TRIED && expectedMs < leftMs;
-      try {
-        const won = await (mayHedge
-          ? firstOf(first, this.#hedge(at, first, candidates, terms, onHedge))
-          : first);
-        race.abort(new Error("another agent answered first"));
-        if (won.answer.state === 1) {
-          const tookMs = thread.ports.clock.nowMs() - at.startedMs;
-          this.taskTable.finished(entry.needs, thread.view.registry.class[won.agent], tookMs);
-        }
-        return resultOf(won);
-      } catch (error) {
-        race.abort(error);
-        options.signal?.throwIfAborted();
-        // A refusal is an answer, like CONFLICT: the task is not offered to other agents.
-        if (isRefusal(error)) throw error;
-        if (error instanceof Inconclusive) mismatched = error.won;
-        // A reassignment is not the agent's failure, so it does not count as a try.
-        else if (moved >= 0) attempt--;
-        else failure = error;
-      }
-      entry.at = undefined;
+    signal.addEventListener("abort", abort, { once: true });
+    const ending = await task.ended.promise;
+    signal.removeEventListener("abort", abort);
+    return ending;
+  }
+
+  #noteSent(attempt: Attempt): SentTask {
+    const { selector, thread } = this.#ports;
+    const address =
+      selector.nameAt(attempt.agent) ?? addressOf(thread.view.topology, attempt.agent);
+    const sent = { address, ask: 0, abort: new AbortController() };
+    this.#sent.set(attempt, sent);
+    return sent;
+  }
+
+  async #ask(attempt: Attempt, task: unknown, options: TaskOptions): Promise<Outcome> {
+    const { thread, askSender } = this.#ports;
+    const { topology } = thread.view;
+    const { agent } = attempt;
+    const { deadlineMs, startByMs } = attempt.task.request;
+    const { priority, requiresCapabilities } = options;
+    const sent = this.sentOf(attempt);
+    if (options.beforeSend !== undefined) await options.beforeSend(sent.address);
+    if (attempt.task.isOver || sent.abort.signal.aborted) return { kind: "abandoned" };
+    const startedMs = thread.refreshClock();
+    const asked: TaskAskOptions = {
+      isTask: true,
+      timeoutMs: Math.max(0, deadlineMs - startedMs),
+      signal: sent.abort.signal,
+      ...defined({ priority }),
+      ...(startByMs < deadlineMs && { ttlMs: Math.max(0, startByMs - startedMs) }),
+      // The receiver checks them again: its capabilities may change while the message is in transit.
+      ...(requiresCapabilities?.length && { requiresCapabilities }),
+    };
+    const onOpen = (ask: number): void => {
+      sent.ask = ask;
+    };
+    const isNamed = isNamedRow(topology, agent);
+    const callsAction =
+      isNamed && isCall(task) && [sent.address, kindOfName(sent.address)].includes(agentOf(task));
+    try {
+      const { orchestrator } = topology;
+      const answer = await askSender.open(
+        orchestrator,
+        agent,
+        task,
+        asked,
+        undefined,
+        undefined,
+        onOpen,
+      );
+      return outcomeOfAnswer(answer, callsAction, thread.ports.clock.nowMs() - startedMs);
+    } catch (error) {
+      return asked.signal?.aborted ? { kind: "abandoned", error } : outcomeOfError(error, isNamed);
     }
-    // If every candidate lacks the capability, the mismatch is the answer.
-    return resultOf(mismatched);
   }
 
   /** Passes a message through the stages; each stage gets the previous one's answer. */
@@ -232,153 +307,10 @@ export class Delegations {
     const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
     return { answer: answer as Answer<V>, stages: passed, elapsedMs };
   }
+}
 
-  #candidates(
-    task: unknown,
-    { to = "best_available", requiresCapabilities = [], timeoutMs = DELEGATE_MS }: TaskOptions,
-  ): Candidates {
-    const { selector, thread } = this.#ports;
-    const selection = to === "best_available" ? undefined : to;
-    const able = selector.withCapabilities(selection, requiresCapabilities);
-    const bits = selector.bitsFor(selection, requiresCapabilities);
-    const tried = new Set<number>();
-    const isFree = (agent: number): boolean =>
-      !tried.has(agent) && selector.isRoutable(agent, bits);
-    const { registry } = thread.view;
-    const isIdle = (agent: number): boolean => this.openTasksOf(agent) === 0 && isFree(agent);
-    const best: Candidates["best"] = (predictMs, suits = () => true) => {
-      const { correctMs } = this.#taskTimes.costsAmong(able);
-      return earliestToFinish(registry, able, {
-        isRoutable: (row) => isFree(row) && suits(row),
-        predictMs: (row) => correctMs(row, predictMs(row)),
-      });
-    };
-    const quantile = (q: number) => (row: number) =>
-      this.#finishMs(row, task, q) * this.#retrials.factor(row);
-    return {
-      needs: bits,
-      able,
-      best,
-      take: (suits) => {
-        let agent = best(quantile(0.5), suits);
-        // Among many agents whose times vary widely, such as people, some median is always far too low.
-        if (agent >= 0 && quantile(IN_TIME_AT)(agent) > timeoutMs)
-          agent = best(quantile(IN_TIME_AT), suits);
-        if (agent >= 0 && tried.size === 0) agent = this.#retrials.choose(agent, able, isIdle);
-        if (agent < 0) return agent;
-        tried.add(agent);
-        this.#taskTimes.chose(agent, able);
-        return agent;
-      },
-      error: () =>
-        new NoCapableAgentError(
-          requiresCapabilities.join(", ") || String(to),
-          "the mesh",
-          countCapable(registry, able, isFree),
-        ),
-    };
-  }
-
-  /** The `q` quantile of the time until the agent would finish the task, ms. */
-  #finishMs(agent: number, task: unknown, q = 0.5): number {
-    const { forecasts, thread } = this.#ports;
-    const weight = forecasts.weightFor(agent, task);
-    return forecasts.finishMs(agent, q, weight, thread.nowMs, this.openTasksOf(agent));
-  }
-
-  /** Asks one agent; rejects with Inconclusive when it answers that it cannot do it. */
-  async #attempt<V>(agent: number, terms: Try, at?: Attempt): Promise<Won<V>> {
-    const { task, options, timeoutMs, race } = terms;
-    // A derived signal, so that many delegations can share one without a max-listeners warning.
-    const signal = options.signal && AbortSignal.any([options.signal]);
-    const { priority, ttlMs, requiresCapabilities } = options;
-    const { thread, asks, askSender } = this.#ports;
-    const { orchestrator } = thread.view.topology;
-    const asked: AskOptions = {
-      timeoutMs,
-      ...defined({ signal, priority, ttlMs }),
-      // The receiver checks them again: its capabilities may change while the message is in transit.
-      ...(requiresCapabilities?.length && { requiresCapabilities }),
-    };
-    const onOpen = (ask: number): void => {
-      if (at !== undefined) at.ask = ask;
-      // Only the caller's abort reaches the agent: the loser of a race runs on, so that its time is learned.
-      asks.abortWith(ask, race);
-    };
-    const predictedMs = this.#finishMs(agent, task);
-    const startedMs = thread.nowMs;
-    let outcome: TaskTime["outcome"] = "failed";
-    const ahead = this.#openTaskCounts[agent]++;
-    try {
-      nowOf(this.#ports);
-      const sent = askSender.open(orchestrator, agent, task, asked, undefined, undefined, onOpen);
-      const answer = (await sent) as Answer<V>;
-      if (answer.state === -1 && answer.conflict.type === "CAPABILITY_MISMATCH")
-        throw new Inconclusive({ agent, answer });
-      outcome = this.#outcomeOf(agent, answer);
-      return { agent, answer };
-    } catch (error) {
-      if (race.aborted || signal?.aborted) outcome = "abandoned";
-      throw error;
-    } finally {
-      const tookMs = thread.ports.clock.nowMs() - startedMs;
-      this.#openTaskCounts[agent]--;
-      this.#taskTimes.ended(agent, { tookMs: tookMs / (1 + ahead), outcome });
-      this.#retrials.finished(agent, outcome === "finished" ? tookMs : Infinity, predictedMs);
-    }
-  }
-
-  #outcomeOf(agent: number, answer: Answer<unknown>): TaskTime["outcome"] {
-    if (answer.state !== 1) return answer.state === 0 ? "abandoned" : "failed";
-    // A named agent sends its action's error as a value.
-    const isNamed = isNamedRow(this.#ports.thread.view.topology, agent);
-    return isNamed && Object(answer.value).error !== undefined ? "failed" : "finished";
-  }
-
-  /**
-   * Starts a hedged attempt once the first is later than expected and another agent has fewer tasks, and tells
-   * `onStart`. No hedge starts after the first has failed or expired, so that the next try is not delayed.
-   */
-  #hedge<V>(
-    first: Attempt,
-    answerOfFirst: Promise<Won<V>>,
-    candidates: Candidates,
-    terms: Try,
-    onStart: (rival: number) => void,
-  ): Promise<Won<V>> {
-    const { later, isRunning } = this.#ports;
-    return new Promise((settle, reject) => {
-      let hasStarted = false;
-      let cancel = (): void => {};
-      const start = (rival: number): void => {
-        hasStarted = true;
-        onStart(rival);
-        const timeoutMs = Math.max(0, first.startedMs + terms.timeoutMs - nowOf(this.#ports));
-        this.#attempt<V>(rival, { ...terms, timeoutMs }).then(settle, reject);
-      };
-      const lookAfter = (waitMs: number): void => {
-        cancel = later(waitMs, () => {
-          // A stopping mesh lets the first attempt finish, and starts nothing new.
-          if (!isRunning()) return;
-          nowOf(this.#ports);
-          const rival = candidates.take(
-            (other) => this.openTasksOf(other) < this.openTasksOf(first.agent),
-          );
-          if (rival < 0) lookAfter(2 * waitMs + 1);
-          else start(rival);
-        });
-      };
-      lookAfter(first.expectedMs);
-      terms.race.addEventListener("abort", () => cancel(), { once: true });
-      heard(answerOfFirst).catch((error) => {
-        if (hasStarted) return;
-        cancel();
-        reject(error);
-      });
-    });
-  }
-
-  #address(agent: number): string {
-    return addressOf(this.#ports.thread.view.topology, agent);
-  }
+/** The error of a task that has waited in the queue until its timeout. */
+export function neverAssigned(selection: string): MeshError {
+  const text = `no agent of ${selection} took the task within timeoutMs, so it did not run; add agents, or raise timeoutMs`;
+  return new MeshError("MESH_TIMEOUT", text);
 }

@@ -1,4 +1,4 @@
-import { checkWholeNumber, UnknownActorError } from "../../../api/actor/errors.ts";
+import { checkWholeNumber, MeshError, UnknownActorError } from "../../../api/actor/errors.ts";
 import type { Peers } from "../../../api/mesh/peers.ts";
 import type {
   ClassRecord,
@@ -9,6 +9,7 @@ import type {
   Tasks,
   ToldTasks,
 } from "../../../api/mesh/task-api.ts";
+import { kindOfName } from "../../../api/named/name.ts";
 import { ACTIVE } from "../../../coordination/registry/agent-state.ts";
 import { hasCapability } from "../../../coordination/registry/capability.ts";
 import { reportedState } from "../../../coordination/registry/presence.ts";
@@ -19,8 +20,11 @@ import {
 } from "../../../coordination/topology/impedance-class.ts";
 import { withinMs } from "../../../platform/promises.ts";
 import type { ControlSender } from "../../messaging/control-sender.ts";
+import type { PendingAsks } from "../../messaging/pending-asks.ts";
+import { isName } from "../../thread/addresses.ts";
+import type { Delegations } from "./delegations.ts";
+import type { Attempt } from "./task.ts";
 import { type ForecastPorts, forecastTasks } from "./task-forecaster.ts";
-import type { TaskTable } from "./task-table.ts";
 
 /** A task is overdue after this multiple of its predicted p95 time. */
 const OVERDUE = 2;
@@ -30,7 +34,8 @@ const TASK_MS = 60_000;
 
 /** Dependencies of {@link meshTasks}. */
 export interface TaskPorts extends ForecastPorts {
-  readonly taskTable: TaskTable;
+  readonly delegations: Delegations;
+  readonly asks: PendingAsks;
   readonly requests: ControlSender;
   readonly peers: Peers;
 }
@@ -45,13 +50,14 @@ export interface MeshTasks extends Tasks {
 
 /** Implements `mesh.tasks`: lists open delegations, finds misassigned ones, and reassigns them. */
 export function meshTasks(ports: TaskPorts): MeshTasks {
-  const { thread, taskTable, capabilities, requests, later, peers } = ports;
+  const { thread, delegations, asks, capabilities, requests, later, peers } = ports;
+  const { queue, finished: totals } = delegations;
   const { registry, topology, routes } = thread.view;
   const { clock } = thread.ports;
 
-  async function withdraw(address: string, asks: readonly number[]): Promise<boolean> {
+  async function withdraw(address: string, ids: readonly number[]): Promise<boolean> {
     const reply = await requests
-      .ask(indexOf(address), { verb: "withdraw", asks }, WITHDRAW_MS)
+      .ask(indexOf(address), { verb: "withdraw", asks: ids }, WITHDRAW_MS)
       .catch(() => undefined);
     return (reply as { readonly released?: boolean } | undefined)?.released === true;
   }
@@ -65,7 +71,7 @@ export function meshTasks(ports: TaskPorts): MeshTasks {
     late: readonly OpenTask[],
   ): { readonly records: readonly ClassRecord[]; readonly free: readonly boolean[] } {
     const bit = capabilities.bitOf(capability);
-    const done = [taskTable.done, ...peers.tasks().map(({ finished }) => finished)]
+    const done = [totals.all, ...peers.tasks().map(({ finished }) => finished)]
       .flat()
       .filter((one) => one.bit === bit);
     const able = IMPEDANCE_CLASSES.map(() => 0);
@@ -73,6 +79,7 @@ export function meshTasks(ports: TaskPorts): MeshTasks {
     for (let agent = 0; agent < topology.agents; agent++) {
       if (reportedState(registry, agent) !== ACTIVE || !hasCapability(registry, agent, bit))
         continue;
+      if (registry.isUnclassified[agent] !== 0) continue;
       able[registry.class[agent]]++;
       if (routes.isRoutable(agent, bit)) free[registry.class[agent]] = true;
     }
@@ -97,8 +104,45 @@ export function meshTasks(ports: TaskPorts): MeshTasks {
     throw new UnknownActorError(address, "the address of an agent");
   }
 
+  function addressAt(attempt: Attempt): string {
+    return delegations.sentOf(attempt).address;
+  }
+
+  /** Ends an attempt at its agent, and resolves to whether that has ended a turn. */
+  async function takeBack(attempt: Attempt): Promise<boolean> {
+    const { address, ask, abort } = delegations.sentOf(attempt);
+    const reason = new MeshError("MESH_ABORTED", "the task was given to another agent");
+    const kind = thread.view.names?.outline.find(({ name }) => name === kindOfName(address));
+    if (kind?.remote === true || ask === 0) {
+      // A restart of its agent would not reach a device or a service, whereas an abort does.
+      abort.abort(reason);
+      return ask !== 0;
+    }
+    const row = addressOf(topology, attempt.agent);
+    const released = peers.withdrawTasks(row, [ask]) ?? withdraw(row, [ask]);
+    asks.reject(ask, reason);
+    return released;
+  }
+
+  async function reassignTask(
+    attempt: Attempt,
+    beganMs: number,
+    timeoutMs: number,
+  ): Promise<{ readonly task: Reassignment; readonly isReleased: boolean }> {
+    const from = addressAt(attempt);
+    if (!queue.move(attempt)) return { task: { from, elapsedMs: 0 }, isReleased: false };
+    const isReleased = await takeBack(attempt);
+    const leftMs = Math.max(0, timeoutMs - (clock.nowMs() - beganMs));
+    const ending = await withinMs(attempt.task.ended.promise, leftMs, later);
+    const next = ending?.attempt ?? [...attempt.task.attempts].at(-1);
+    const to = next === undefined ? attempt.task.request.pool.name : addressAt(next);
+    const state = ending?.outcome.answer?.state;
+    const elapsedMs = clock.nowMs() - beganMs;
+    return { task: { from, to, ...(state !== undefined && { state }), elapsedMs }, isReleased };
+  }
+
   return {
-    forecast: (select) => forecastTasks(ports, select),
+    forecast: (select) => forecastTasks(ports, queue.loads(), select),
     withdraw,
 
     /** Includes other nodes' tasks. */
@@ -109,18 +153,19 @@ export function meshTasks(ports: TaskPorts): MeshTasks {
 
     own(): ToldTasks {
       const nowMs = clock.nowMs();
-      const open = taskTable.placed.map(({ entry, at }) => ({
-        agent: addressOf(topology, at.agent),
-        agentClass: impedanceClassName(registry.class[at.agent]),
-        requires: entry.needs.map((bit) => capabilities.names[bit]),
-        sinceMs: nowMs - at.startedMs,
-        overdue: nowMs - at.startedMs > OVERDUE * at.expectedMs,
+      const open = queue.running.map((attempt) => ({
+        agent: delegations.sentOf(attempt).address,
+        agentClass: impedanceClassName(registry.class[attempt.agent]),
+        ...(registry.isUnclassified[attempt.agent] !== 0 && { isUnclassified: true as const }),
+        requires: attempt.task.request.pool.needs.map((bit) => capabilities.names[bit]),
+        sinceMs: nowMs - attempt.startedMs,
+        overdue: nowMs - attempt.startedMs > OVERDUE * attempt.lateMs,
       }));
-      return { open, finished: taskTable.done };
+      return { open, finished: totals.all };
     },
 
     misassigned(): readonly Misassignment[] {
-      const late = this.list().filter(({ overdue }) => overdue);
+      const late = this.list().filter(({ overdue, isUnclassified }) => overdue && !isUnclassified);
       const names = new Set(late.flatMap(({ requires }) => requires));
       return [...names].flatMap((name) => {
         const concerned = late.filter(({ requires }) => requires.includes(name));
@@ -148,30 +193,19 @@ export function meshTasks(ports: TaskPorts): MeshTasks {
     ): Promise<ReassignResult> {
       checkWholeNumber("timeoutMs", timeoutMs, 1, 86_400_000);
       const beganMs = clock.nowMs();
-      const from = agents.map(indexOf);
-      const taken = taskTable.placed
-        .filter(({ at }) => from.includes(at.agent))
-        .map(({ entry, at }) => ({ entry, at, to: at.move() }));
-      const moved = taken.filter(({ to }) => to >= 0);
-      const released = await Promise.all(
-        from.map((agent) => {
-          const asks = moved.flatMap(({ at }) => (at.agent === agent ? at.ask : []));
-          const address = addressOf(topology, agent);
-          return asks.length > 0 && (peers.withdrawTasks(address, asks) ?? withdraw(address, asks));
-        }),
+      const { running } = queue;
+      const attempts = [...new Set(agents)].flatMap((agent) => {
+        const row = isName(thread.view, agent) ? -1 : indexOf(agent);
+        const attempt = running.find((each) => each.agent === row || addressAt(each) === agent);
+        return attempt === undefined ? [] : [{ agent, attempt }];
+      });
+      const outcomes = await Promise.all(
+        attempts.map(({ attempt }) => reassignTask(attempt, beganMs, timeoutMs)),
       );
-      const tasks = await Promise.all(
-        taken.map(async ({ entry, at, to }): Promise<Reassignment> => {
-          const old = addressOf(topology, at.agent);
-          if (to < 0) return { from: old, elapsedMs: 0 };
-          const leftMs = Math.max(0, timeoutMs - (clock.nowMs() - beganMs));
-          const result = await withinMs(entry.ended, leftMs, later);
-          const elapsedMs = clock.nowMs() - beganMs;
-          if (result === undefined) return { from: old, to: addressOf(topology, to), elapsedMs };
-          return { from: old, to: result.agent, state: result.answer.state, elapsedMs };
-        }),
-      );
-      return { tasks, released: agents.filter((_, i) => released[i]) };
+      return {
+        tasks: outcomes.map(({ task }) => task),
+        released: attempts.flatMap(({ agent }, i) => (outcomes[i].isReleased ? agent : [])),
+      };
     },
   };
 }

@@ -9,8 +9,6 @@ import { outstandingWork } from "../sector/lead-times.ts";
 /** Dependencies of {@link forecastTasks}. */
 export interface ForecastPorts extends OperationPorts {
   readonly capabilities: CapabilityTable;
-  /** Tasks in transit to an agent, which its registry row does not show yet. */
-  readonly openTasksOf: (agent: number) => number;
 }
 
 /** The load of a group of agents, and the agent that would finish one more task first. */
@@ -37,13 +35,18 @@ class Group {
   }
 }
 
-/** Forecasts tasks that are delegated now, for all capabilities in one pass over the registry. */
+/**
+ * Forecasts tasks that are delegated now, for all capabilities in one pass over the registry. `loads` has each agent's
+ * tasks, of which its registry row shows at most one.
+ */
 export function forecastTasks(
-  { thread, selector, forecasts, capabilities, openTasksOf }: ForecastPorts,
+  { thread, selector, forecasts, capabilities }: ForecastPorts,
+  loads: ReadonlyMap<number, number>,
   select: string | undefined,
 ): ReturnType<Tasks["forecast"]> {
   const nowMs = thread.ports.clock.nowMs();
   const { registry, routes, topology } = thread.view;
+  const openTasksOf = (agent: number): number => loads.get(agent) ?? 0;
   const all = new Group();
   const groups = capabilities.names.map(() => new Group());
   for (const agent of selector.withCapabilities(select, [])) {
@@ -62,7 +65,10 @@ export function forecastTasks(
   const forecastOf = ({ first, firstMs, ...load }: Group): TaskForecast => {
     if (first < 0) return load;
     const p95Ms = forecasts.finishMs(first, 0.95, 1, nowMs, openTasksOf(first));
-    return { ...load, first: { agent: addressOf(topology, first), p50Ms: firstMs, p95Ms } };
+    return {
+      ...load,
+      first: { agent: selector.nameAt(first) ?? addressOf(topology, first), p50Ms: firstMs, p95Ms },
+    };
   };
   const named = groups.flatMap((group, bit) =>
     group.agents === 0 ? [] : [[capabilities.names[bit], forecastOf(group)] as const],

@@ -230,9 +230,14 @@ function add(status: MeshStatus, counts: NodeCounts): MeshStatus {
   // Every node reports a freeze of the whole mesh itself, so add only the other nodes' partial freezes.
   const parts = (counts.frozen ?? []).filter(({ scope }) => scope !== "all");
   const frozen = [...(status.frozen ?? []), ...parts];
+  const { tasks } = status;
+  const { waiting = 0, running = counts.tasks.open.length } = counts.tasks.counts ?? {};
   return {
     ...status,
     ...(frozen.length > 0 && { frozen }),
+    ...(tasks && {
+      tasks: { ...tasks, waiting: tasks.waiting + waiting, running: tasks.running + running },
+    }),
     heartbeats: status.heartbeats + counts.heartbeats,
     messages: addMessages(status.messages, counts.messages),
     lost: status.lost + counts.lost,

@@ -53,7 +53,7 @@ function countsOf(local: Sources): NodeCounts {
     workers,
     circuits: local.circuits.list().slice(0, MAX_CIRCUITS),
     threatList: local.threats.list().slice(0, MAX_THREATS),
-    tasks: { open: open.slice(0, MAX_TASKS), finished },
+    tasks: { open: open.slice(0, MAX_TASKS), finished, counts: status.tasks },
     ...defined({ threats, frozen, conflictsLastHour, lastCascadeMs }),
   };
 }

@@ -1,0 +1,183 @@
+// The queue's decisions, on a virtual clock.
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import {
+  type Job,
+  SimulatedPool,
+  sharedQueueMs,
+  type Worker,
+} from "../../../test/support/simulated-pool.ts";
+import { MAX_WAITING_TASKS } from "./task-queue.ts";
+
+const workersOf = (...times: number[]): Worker[] => times.map((ms) => ({ ms }));
+const unequal = (): Worker[] => workersOf(100, 100, 300, 1000);
+const ones = (length: number): number[] => Array(length).fill(1);
+const kindOf = ({ ending }: Job) => ending?.outcome.kind;
+const countOf = (jobs: Job[], kind: string): number =>
+  jobs.filter((job) => kindOf(job) === kind).length;
+
+async function oneByOne(pool: SimulatedPool, count: number, options = {}): Promise<Job[]> {
+  const jobs: Job[] = [];
+  for (let i = 0; i < count; i++) jobs.push(...(await pool.burst([1], options)).jobs);
+  return jobs;
+}
+
+describe.each([false, true])("compared with a shared queue, idempotent: %s", (isIdempotent) => {
+  const late = { ms: 200, joinsAtMs: 500 };
+  test.each<[string, Worker[], number]>([
+    ["unequal workers", unequal(), 0],
+    ["one dies", [...workersOf(200, 200, 200), { ms: 200, diesAtMs: 500 }], isIdempotent ? 0 : 1],
+    ["three join late", [{ ms: 200 }, late, late, late], 0],
+    ["one throws", [...workersOf(200, 200, 200), { ms: 200, fault: "throws" }], 0],
+    ["one is busy", [...workersOf(200, 200, 200), { ms: 200, fault: "busy" }], 0],
+  ])("%s", async (_, workers, lost) => {
+    const { jobs, tookMs } = await new SimulatedPool(workers).burst(
+      ones(80),
+      { isIdempotent },
+      lost,
+    );
+    expect(tookMs / sharedQueueMs(workers, ones(80))).toBeLessThanOrEqual(1.1);
+    const mayFail = !isIdempotent && workers[3].fault === "throws" ? 5 : 0;
+    expect(countOf(jobs, "finished")).toBeGreaterThanOrEqual(80 - lost - mayFail);
+  });
+
+  test("one long task among short ones, wherever it is and however long", async () => {
+    for (const isWarm of [false, true])
+      for (const size of [5, 11, 12, 15, 30])
+        for (const place of [0, 3, 4, 20, 50, 79]) {
+          const pool = new SimulatedPool(workersOf(100, 100, 100, 100));
+          if (isWarm) await pool.burst(ones(20));
+          const sizes = ones(80).with(place, size);
+          const { tookMs } = await pool.burst(sizes, { isIdempotent });
+          expect(tookMs / sharedQueueMs(pool.workers, sizes)).toBeLessThanOrEqual(1.1);
+        }
+  });
+
+  test("warm bursts of twelve leave out the slow worker", async () => {
+    const pool = new SimulatedPool(unequal());
+    await pool.burst(ones(80), { isIdempotent });
+    const times: number[] = [];
+    for (let i = 0; i < 21; i++) times.push((await pool.burst(ones(12), { isIdempotent })).tookMs);
+    const medianMs = times.sort((a, b) => a - b)[10];
+    expect(medianMs / sharedQueueMs(pool.workers, ones(12))).toBeLessThanOrEqual(0.75);
+  });
+});
+
+test("with any steady workers, a burst takes at most 1.1 times as long as from a shared queue", async () => {
+  const times = fc.array(fc.integer({ min: 20, max: 2000 }), { minLength: 1, maxLength: 8 });
+  await fc.assert(
+    fc.asyncProperty(times, fc.integer({ min: 1, max: 100 }), async (ms, count) => {
+      const pool = new SimulatedPool(workersOf(...ms));
+      for (let burst = 0; burst < 3; burst++) {
+        const { tookMs } = await pool.burst(ones(count));
+        // A trial task may go to a slow worker that a short burst would not have reached.
+        const trialMs = burst > 0 && count < ms.length ? Math.max(...ms) : 0;
+        expect(tookMs).toBeLessThanOrEqual(
+          1.1 * Math.max(trialMs, sharedQueueMs(pool.workers, ones(count))),
+        );
+      }
+    }),
+  );
+});
+
+test("whatever the other workers do, no task is lost or run twice, and no idempotent one fails", async () => {
+  const moment = fc.option(fc.nat(3000), { nil: undefined });
+  const worker = fc.record({
+    ms: fc.integer({ min: 1, max: 1000 }),
+    fault: fc.constantFrom(undefined, "throws", "busy", "hangs" as const),
+    joinsAtMs: moment,
+    diesAtMs: moment,
+  });
+  const arrival = fc.record({
+    atMs: fc.nat(4000),
+    size: fc.constantFrom(1, 1, 1, 10),
+    priority: fc.nat(3),
+    isIdempotent: fc.boolean(),
+  });
+  const arrivals = fc.array(arrival, { minLength: 1, maxLength: 40, size: "max" });
+  await fc.assert(
+    fc.asyncProperty(
+      fc.array(worker, { maxLength: 7 }),
+      fc.nat(7),
+      arrivals,
+      async (others, at, all) => {
+        const pool = new SimulatedPool(others.toSpliced(at, 0, { ms: 200 }) as Worker[]);
+        const jobs: Job[] = [];
+        for (const { atMs, ...options } of all)
+          pool.later(atMs, () => jobs.push(pool.add(options)));
+        await pool.run();
+        for (const job of jobs) {
+          expect(job.ending).toBeDefined();
+          if (job.task?.request.isIdempotent) expect(kindOf(job)).toBe("finished");
+          else expect(job.begunAt).toHaveLength(1);
+        }
+        expect(pool.mostAtOnce).toBe(1);
+        expect(pool.queue.counts).toMatchObject({ waiting: 0, running: 0 });
+      },
+    ),
+    { numRuns: 200 },
+  );
+});
+
+describe("an agent that keeps failing", () => {
+  test("gets only trial tasks, until it has recovered", async () => {
+    const pool = new SimulatedPool([{ ms: 100, fault: "throws" }, ...workersOf(100, 100)]);
+    expect(countOf((await pool.burst(ones(600))).jobs, "failed")).toBeLessThanOrEqual(7);
+    pool.workers[0].fault = undefined;
+    const { jobs } = await pool.burst(ones(900));
+    expect(jobs.slice(-90).filter(({ begunAt }) => begunAt[0] === 0)).toHaveLength(30);
+  });
+
+  test("gets few tasks of a slow stream too", async () => {
+    const pool = new SimulatedPool([{ ms: 1, fault: "throws" }, { ms: 60_000 }]);
+    expect(countOf(await oneByOne(pool, 100), "failed")).toBeLessThanOrEqual(5);
+  });
+
+  test("is not paused if all others fail too", async () => {
+    const pool = new SimulatedPool(workersOf(100, 100));
+    const { jobs, tookMs } = await pool.burst(ones(100), { isPoison: true });
+    expect([countOf(jobs, "failed"), tookMs]).toEqual([100, 50]);
+  });
+
+  test("is not blamed for a task that fails everywhere", async () => {
+    const pool = new SimulatedPool(workersOf(100, 100, 100, 100));
+    const poisoned = await oneByOne(pool, 3, { isPoison: true, isIdempotent: true });
+    expect(poisoned.map(({ begunAt }) => begunAt.length)).toEqual([4, 4, 4]);
+    await pool.burst([1]);
+    expect((await pool.burst(ones(40))).tookMs).toBe(1000);
+  });
+});
+
+test("tasks are assigned by priority and then in order, and a busy pool delays no other", async () => {
+  const pool = new SimulatedPool(workersOf(100, 100));
+  const jobs = [1, 0, 1, 3, 1].map((priority) => pool.add({ priority, pool: pool.poolOf([0]) }));
+  jobs.push(pool.add({ pool: pool.poolOf([1]) }));
+  await pool.run();
+  expect(jobs.map(({ endedMs }) => endedMs)).toEqual([100, 500, 300, 200, 400, 100]);
+});
+
+test("a task does not wait for a fast agent that another pool keeps busy", async () => {
+  const pool = new SimulatedPool(workersOf(100, 1000));
+  await pool.burst(ones(40));
+  for (let i = 0; i < 100; i++) pool.add({ pool: pool.poolOf([0]) });
+  expect((await pool.burst([1])).tookMs).toBeLessThanOrEqual(2100);
+});
+
+test("a task that times out in the queue is never sent", async () => {
+  const pool = new SimulatedPool(workersOf(1000));
+  const [, late] = [pool.add(), pool.add({ timeoutMs: 555 })];
+  await pool.run();
+  expect(late).toMatchObject({ ending: undefined, endedMs: 555, begunAt: [] });
+});
+
+test("a full queue refuses a task that would wait, but not one for a free agent", () => {
+  const pool = new SimulatedPool(workersOf(100, 100));
+  const first = pool.poolOf([0]);
+  const full = expect.objectContaining({ code: "MESH_TASKS_FULL" });
+  pool.add({ pool: first });
+  expect(() => pool.add({ pool: first, retain: () => 2 ** 30 })).toThrow(full);
+  for (let i = 0; i < MAX_WAITING_TASKS; i++) pool.add({ pool: first });
+  expect(() => pool.add({ pool: first })).toThrow(full);
+  expect(pool.add({ pool: pool.poolOf([1]) }).begunAt).toEqual([1]);
+  expect(pool.queue.counts).toEqual({ waiting: 100_000, running: 2, limit: 100_000 });
+});

@@ -1,0 +1,168 @@
+/**
+ * A run's `ctx.delegate`. Main's queue assigns an agent, and the run stores that assignment before the task is sent. So
+ * no other agent gets the task after a crash.
+ */
+import {
+  DELEGATE_MS,
+  type Reservation,
+  type ReservationEnd,
+} from "../../actors/operations/tasks/delegations.ts";
+import { outcomeOfAnswer, outcomeOfError } from "../../actors/operations/tasks/task-outcomes.ts";
+import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
+import { isRefusal } from "../../api/actor/refusal.ts";
+import { type Answer, ready } from "../../api/actor/result.ts";
+import type { KindDelegateOptions } from "../../api/named/all.ts";
+import { agentOf, type Call, isCall, resultOf } from "../../api/named/call.ts";
+import { kindOfName } from "../../api/named/name.ts";
+import type { DelegateOptions, DelegationResult } from "../../api/operation/delegation.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
+import { Verb } from "../calls/protocol.ts";
+import type { TaskStep } from "../groups/assigned-tasks.ts";
+import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
+import { callMain } from "../groups/group-rpc.ts";
+import { isSentOnce, requesting, setTimeoutIn, uncertainRequest } from "../runs/calls.ts";
+import { ChildCall, type ChildOptions } from "../runs/child-call.ts";
+import type { Operation, Wait } from "../runs/history.ts";
+import type { Entry } from "../runs/records.ts";
+import type { Run, RunParts } from "../runs/run.ts";
+import { isChildTrouble } from "../runs/trouble.ts";
+
+type Parts = RunParts & { readonly newId: () => string };
+
+const ABANDONED: ReservationEnd = { kind: "abandoned" };
+
+function reserve(
+  parts: Parts,
+  call: GroupCall,
+  options: KindDelegateOptions,
+): Promise<Reservation> {
+  const request = { ...call, args: [], options, onlyReserves: true };
+  return callMain(parts.callMain, parts.newId(), request) as Promise<Reservation>;
+}
+
+function release(parts: Parts, call: GroupCall, id: number, end: ReservationEnd): void {
+  const onlyReleases = { id, kind: end.kind };
+  const request = { ...call, args: [], options: {}, onlyReleases };
+  // If this is lost, main ends the reservation once its agent is idle.
+  callMain(parts.callMain, parts.newId(), request).catch(() => {});
+}
+
+/** The task of `ctx.delegate(kind)`, which the run itself calls as a child. `plain` is the operation outside a run. */
+export function childTask(parts: Parts, run: Run, call: GroupCall, plain: Operation): Operation {
+  const { action, args, caller } = call;
+  const { signal: given, ...settings } = call.options as KindDelegateOptions;
+  const defaultMs = parts.catalog.find(call.kind)?.outline.timeoutMs;
+  const timeoutMs = settings.timeoutMs === defaultMs ? undefined : settings.timeoutMs;
+  const options: ChildOptions = {
+    ...defined({ signal: given, priority: settings.priority }),
+    header: { address: caller },
+    args,
+    timeoutMs,
+    beginMs: defaultMs ?? CALL_TIMEOUT_MS,
+  };
+  const send = (signal: AbortSignal | undefined): Promise<Reservation> =>
+    reserve(parts, call, { ...settings, ...defined({ signal }) });
+  const reserving = requesting(run, plain.name, given, send, true);
+
+  async function start(wait: Wait): Promise<unknown> {
+    if (!run.isRun) return plain.start(wait);
+    const entry = wait.entry as Entry;
+    if (entry.child !== undefined) return new ChildCall(run, wait, options).reply();
+    const { id, agent } = (await reserving.start(wait)) as Reservation;
+    let end = ABANDONED;
+    try {
+      if (wait.deliver !== undefined) return undefined;
+      entry.child = { agent, action };
+      run.children.add(wait);
+      run.touch(entry);
+      await run.flushSoon();
+      if (wait.deliver !== undefined || run.children.isStopping(entry))
+        return new Promise(() => {});
+      const reply = await new ChildCall(run, wait, options, false).reply();
+      end = { kind: "finished" };
+      return reply;
+    } catch (error) {
+      if (!entry.isStopping)
+        end = isRefusal(error) ? { kind: "answered" } : outcomeOfError(error, true);
+      throw error;
+    } finally {
+      release(parts, call, id, end);
+    }
+  }
+
+  return {
+    ...plain,
+    prepare: (entry) => setTimeoutIn(run, entry, timeoutMs),
+    adopt: (wait) => run.children.add(wait),
+    fromReply: (reply) =>
+      typeof reply === "object" && reply !== null ? Object(reply).result : reply,
+    start,
+  };
+}
+
+/** Any other task, which main sends. `plain` is the operation outside a run. */
+export function plainTask(parts: Parts, run: Run, call: TaskCall, plain: Operation): Operation {
+  const { task } = call;
+  const { signal: given, ...settings } = call.options as DelegateOptions;
+  const { view, ports } = parts.thread;
+
+  async function send(
+    signal: AbortSignal | undefined,
+    _key: unknown,
+    wait: Wait,
+  ): Promise<unknown> {
+    const entry = wait.entry as Entry;
+    if (entry.assignedTo !== undefined) return resend(entry.assignedTo, signal);
+    const id = parts.newId();
+    const request = (
+      says: "begin" | "stored" | "not stored",
+      own?: AbortSignal,
+    ): Promise<TaskStep> => {
+      const options = { ...settings, ...defined({ signal: own }) };
+      const step = {
+        ...call,
+        task: says === "begin" ? task : undefined,
+        options,
+        run: { id, says },
+      };
+      return callMain(parts.callMain, parts.newId(), step) as Promise<TaskStep>;
+    };
+    try {
+      let step = await request("begin", signal);
+      while ("assignedTo" in step) {
+        entry.assignedTo = step.assignedTo;
+        run.touch(entry);
+        await run.flushSoon();
+        step = await request("stored", signal);
+      }
+      return step.result;
+    } catch (error) {
+      request("not stored").catch(() => {});
+      // A run that is retried after an error delegates the task again, unless it may still be running.
+      if (!isChildTrouble(run, error)) entry.assignedTo = undefined;
+      throw error;
+    }
+  }
+
+  /** Sends the task to its stored agent again, and waits for that agent if it is offline. */
+  async function resend(agent: string, signal: AbortSignal | undefined): Promise<DelegationResult> {
+    const isNamed = isName(view, agent);
+    const kind = kindOfName(agent);
+    if (isNamed && isSentOnce(parts.catalog.find(kind))) throw uncertainRequest(agent, "the task");
+    const callsAction = isNamed && isCall(task) && [agent, kind].includes(agentOf(task));
+    const named = callsAction ? [agent, ...(task as Call).slice(1)] : [agent, Verb.MESSAGE, task];
+    const { timeoutMs = DELEGATE_MS, priority } = settings;
+    const options = { timeoutMs, ...defined({ signal, priority }) };
+    const startedMs = ports.clock.nowMs();
+    const target = isNamed ? coordinatorOfName(view.topology, agent) : agent;
+    const reply = await run.transaction.cell.ask(target, isNamed ? named : task, options);
+    const elapsedMs = ports.clock.nowMs() - startedMs;
+    let answer = outcomeOfAnswer(reply, isNamed, elapsedMs).answer as Answer;
+    if (isNamed && !callsAction && answer.state === 1) answer = ready(resultOf(answer, [agent]));
+    return { agent, answer, elapsedMs, tried: [agent], hedged: false };
+  }
+
+  const assigned = requesting(run, plain.name, given, send);
+  return { ...plain, start: (wait) => (run.isRun ? assigned : plain).start(wait) };
+}

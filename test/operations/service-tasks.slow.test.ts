@@ -1,0 +1,111 @@
+// Tasks for HTTP servers that refuse them, as named services and behind the `http` adapter.
+import { expect, onTestFinished, test } from "vitest";
+import { createMesh, until } from "../support/mesh.ts";
+import { answer, MockService } from "../support/mock-service.ts";
+import { kindsModule, temporaryDirectory } from "../support/named.ts";
+
+async function mock(): Promise<MockService> {
+  const service = await new MockService().start();
+  onTestFinished(() => service.stop());
+  return service;
+}
+
+const PLANNER = `export const planner = defineKind({ state: () => ({}), actions: {
+  async plan(ctx, way) {
+    await ctx.step("think", () => 1);
+    const request = {
+      delegate: () => ctx.delegate("work", { to: "service:*" }).then(({ answer }) => answer.value),
+      get: () => ctx.get("service", "a").work(),
+      all: () => ctx.all("service").work(),
+    }[way]();
+    return (ctx.state.result = await request.catch(({ code }) => code));
+  },
+  result: (ctx) => ctx.state.result,
+} });`;
+
+async function startServices(services: Record<string, MockService>, options = {}) {
+  const members = Object.fromEntries(Object.entries(services).map(([key, { url }]) => [key, url]));
+  const mesh = await createMesh({
+    kinds: kindsModule(PLANNER),
+    remoteKinds: { service: { http: { members } } },
+    workers: 1,
+    maxActive: 64,
+    log: "silent",
+    ...options,
+  });
+  onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
+  const count = Object.keys(members).length;
+  await until("all are up", () => mesh.tasks.forecast("service:*").all.available === count);
+  return mesh;
+}
+
+test("a service that has not begun a task loses it to another, and one that may have keeps it", async () => {
+  const [a, b] = [await mock(), await mock()];
+  const mesh = await startServices({ a, b });
+  const any = (options = {}) => mesh.any("service", { timeoutMs: 60_000, ...options });
+  b.onPost = answer(200, "b");
+  // Each action has no history yet, so that two tasks go to both services.
+  for (const status of [503, 429]) {
+    a.onPost = answer(status);
+    expect(await Promise.all([1, 2].map(() => any()[`task${status}`]()))).toEqual(["b", "b"]);
+    expect(a.posts.at(-1)?.url).toBe(`/task${status}`);
+  }
+  const plans = ["p", "q"].map((key) => mesh.get("planner", key).plan("delegate"));
+  expect(await Promise.all(plans)).toEqual(["b", "b"]);
+  a.onPost = answer(500);
+  const failed = await Promise.all(
+    [1, 2].map(() =>
+      any()
+        .once()
+        .catch(({ status }) => status),
+    ),
+  );
+  expect(failed.toSorted()).toEqual([500, "b"]);
+  expect(await Promise.all([1, 2].map(() => any({ idempotent: true }).twice()))).toEqual([
+    "b",
+    "b",
+  ]);
+  await a.stop();
+  expect(await Promise.all([1, 2].map(() => any().unsent()))).toEqual(["b", "b"]);
+  b.onPost = answer(409, "secret");
+  await expect(any().disputed()).rejects.toMatchObject({ code: "MESH_CONFLICT" });
+});
+
+test("a run's request that a service may have begun is not sent again after a restart", async () => {
+  const ways = ["delegate", "get", "all"];
+  const [a, b] = [await mock(), await mock()];
+  a.onPost = b.onPost = () => {};
+  const dataDir = temporaryDirectory();
+  const first = await startServices({ a, b }, { dataDir });
+  for (const way of ways) await first.get("planner", way, { oneWay: true }).plan(way);
+  const waiting = async () => (await first.named.runs.list()).length === ways.length;
+  await until("all runs wait", waiting);
+  await until("both are busy", () => a.posts.length > 0 && b.posts.length > 0);
+  await first.stop({ deadlineMs: 0 });
+  const sent = a.posts.length + b.posts.length;
+  a.onPost = b.onPost = answer(200, "again");
+  const second = await startServices({ a, b }, { dataDir });
+  for (const way of ways)
+    expect(await second.get("planner", way).result()).toBe("MESH_CALL_UNCERTAIN");
+  expect(a.posts.length + b.posts.length).toBe(sent);
+});
+
+test("an agent of the http adapter hands a task back after a 503, but not after a 502", async () => {
+  const server = await mock();
+  await using mesh = await createMesh({
+    agent: { http: { url: `${server.url}/{address}` } },
+    topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2 },
+    workers: 1,
+    log: "silent",
+  });
+  const delegate = async (...statuses: number[]) => {
+    server.onPost = (...request) => answer(statuses.shift() ?? 200, "done")(...request);
+    const { answer: result, tried } = await mesh.delegate("job", { timeoutMs: 60_000 });
+    expect(result).toEqual({ state: 1, value: "done" });
+    return tried.length;
+  };
+  expect(await delegate(502, 503)).toBe(1);
+  expect(await delegate(503)).toBe(2);
+  expect(await delegate(503, 429, 503, 503)).toBe(2);
+  expect(mesh.status().restarts.agents).toBe(0);
+});
