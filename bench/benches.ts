@@ -22,6 +22,7 @@ import { NAMED } from "./named/index.ts";
 import { NODE_BENCHES } from "./nodes/index.ts";
 import { linkTell } from "./nodes/link-tell.ts";
 import { arrival } from "./operations/arrival.ts";
+import { delegate } from "./operations/delegate.ts";
 import { firstCascade, firstCascadeBusy } from "./operations/first-cascade.ts";
 import { operations } from "./operations/operations.ts";
 import { punctuality } from "./operations/punctuality.ts";
@@ -50,6 +51,7 @@ export const BENCHES: readonly Bench[] = [
   actAtT,
   reconnect,
   operations,
+  delegate,
   spawn,
   restart,
   workerKill,
