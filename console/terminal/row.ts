@@ -32,12 +32,21 @@ export function agentColumns(style: Style): Columns<AgentRow> {
   };
 }
 
-/** The columns of a list of agents. Those for health appear only if an agent is down or has had an error. */
+/**
+ * The columns of a list of agents. Those for health appear only if an agent is down or has had an error. An agent
+ * that is unreachable has no times, because its row has only old or assumed ones.
+ */
 export function listedColumns(rows: readonly ListedAgent[], style: Style): Columns<ListedAgent> {
   if (rows.every((row) => row.downReason === undefined && row.lastError === undefined))
     return agentColumns(style);
+  const time = (msOf: (row: ListedAgent) => number) => ({
+    right: (row: ListedAgent) => (row.downReason === "unreachable" ? "–" : formatMs(msOf(row))),
+  });
   return {
     ...agentColumns(style),
+    LATENCY: time((row) => row.currentLatencyMs),
+    PROCESSING: time((row) => row.currentProcessingMs),
+    TOTAL: time(delayOf),
     DOWN: ({ downReason, stateSinceMs }) =>
       downReason === undefined ? "–" : `${downReason} since ${formatMoment(stateSinceMs)}`,
     "LAST ERROR": ({ lastError }) => escapeControls(lastError?.message ?? "–"),

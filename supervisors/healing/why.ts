@@ -18,8 +18,8 @@ import type { AdminActions } from "./admin-actions.ts";
  * Reports what an agent is processing and what is blocking it.
  *
  * It follows a chain of at most 20 waiting agents. The stack of a worker that does not answer is sampled through the
- * inspector, which pauses that thread for some milliseconds. It answers within two seconds, even if the worker hangs.
- * Rejects with UnknownActorError for a non-agent address.
+ * inspector, which pauses that thread for some milliseconds. It answers in about two seconds at most, even if the
+ * worker hangs. Rejects with UnknownActorError for a non-agent address.
  */
 export async function readWhy(
   { plan, view }: ThreadContext,
@@ -32,7 +32,8 @@ export async function readWhy(
   const kind = index < 0 ? undefined : kindOf(topology, index);
   if (kind !== "agent" && kind !== "spawned")
     throw new UnknownActorError(address, "the address of an agent");
-  const reply = await admin.requestReport(index);
+  // One request can also time out because this thread was busy, or because the machine is overloaded.
+  const reply = (await admin.requestReport(index)) ?? (await admin.requestReport(index));
   const current = status.running(index);
   const thread = placement[index];
   const worker = status.worker(thread);
