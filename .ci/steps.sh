@@ -82,6 +82,7 @@ servers() {
   [[ -n ${NATS_SERVER:-} ]] || command -v nats-server >/dev/null || missing+=(nats-server)
   command -v pgbouncer >/dev/null || [[ -x /usr/sbin/pgbouncer ]] || missing+=(pgbouncer)
   command -v mosquitto >/dev/null || [[ -x /usr/sbin/mosquitto ]] || missing+=(mosquitto)
+  command -v nginx >/dev/null || [[ -x /usr/sbin/nginx ]] || missing+=(nginx)
   command -v python3 >/dev/null || missing+=(python3)
   /usr/bin/python3 -c 'import websockets, cryptography, setuptools, wheel, pip' 2>/dev/null ||
     python3 -c 'import websockets, cryptography, setuptools, wheel, pip' 2>/dev/null ||

@@ -7,6 +7,7 @@ import { watched } from "./console/watched.ts";
 import { actAtT } from "./devices/act-at-t.ts";
 import { DEVICES } from "./devices/index.ts";
 import { reconnect } from "./devices/reconnect.ts";
+import { servicesAtT } from "./devices/services-at-t.ts";
 import { freeze } from "./faults/freeze.ts";
 import { hang } from "./faults/hang.ts";
 import { restart } from "./faults/restart.ts";
@@ -49,6 +50,7 @@ export const BENCHES: readonly Bench[] = [
   firstCascade,
   firstCascadeBusy,
   actAtT,
+  servicesAtT,
   reconnect,
   operations,
   delegate,

@@ -1,13 +1,11 @@
 import assert from "node:assert/strict";
-import { type ChildProcess, fork } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { Bench as Rounds } from "tinybench";
 import { createMesh, serveMesh } from "../../index.ts";
 import { seededRandom, systemClock, wallNowMs } from "../../platform/clock.ts";
-import { loaderFlags } from "../../platform/package-files.ts";
 import { type Bench, type Measured, parameter, percentile } from "../harness/harness.ts";
-import { moduleUrl } from "../harness/threads.ts";
+import { reply, startProcess } from "../harness/processes.ts";
 import type { Act, LampsQuestion, LampsReport } from "./lamps-process.ts";
 import type { LinksQuestion, Outage } from "./links-process.ts";
 
@@ -31,34 +29,21 @@ const DRIFT_PPM = 100;
 const TOLERANCE_MS = 10;
 const JOIN_TOKEN = "the-join-token-of-a-benchmark";
 
-/** The next message of a process. Rejects if it ends first. */
-function reply<Answer>(child: ChildProcess): Promise<Answer> {
-  return new Promise((resolve, reject) => {
-    const onExit = (code: number | null): void =>
-      reject(new Error(`${child.spawnargs.at(-2)} ended with ${code}`));
-    child.once("exit", onExit).once("message", (answer) => {
-      child.off("exit", onExit);
-      resolve(answer as Answer);
-    });
-  });
-}
-
 async function ours(measured: Measured): Promise<void> {
   const remoteKinds = { lamp: { joinToken: JOIN_TOKEN } };
   await using mesh = await createMesh({ remoteKinds, log: "silent" });
   await using server = await serveMesh(mesh);
   const children: ChildProcess[] = [];
   const start = (name: string, question: LinksQuestion | LampsQuestion): ChildProcess => {
-    const path = fileURLToPath(moduleUrl(`devices/${name}`));
-    const child = fork(path, [JSON.stringify(question)], { execArgv: [...loaderFlags()] });
+    const child = startProcess(`devices/${name}`, question);
     children.push(child);
     return child;
   };
   try {
     const step = (DELAY_MS.most - DELAY_MS.least) / (CLIENTS - 1);
     const delaysMs = Array.from({ length: CLIENTS }, (_, i) => DELAY_MS.least + i * step);
-    const meshPort = Number(new URL(server.origin).port);
-    const links = start("links-process", { meshPort, delaysMs, jitter: JITTER });
+    const targetPort = Number(new URL(server.origin).port);
+    const links = start("links-process", { targetPort, delaysMs, jitter: JITTER });
     const ports = await reply<number[]>(links);
     const random = seededRandom(2);
     const lamps = ports.map((port, i) => ({

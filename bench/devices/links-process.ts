@@ -6,7 +6,8 @@ import { question } from "../harness/processes.ts";
 
 /** The links to open. The answer is their ports. */
 export interface LinksQuestion {
-  readonly meshPort: number;
+  /** The port to which each link leads. */
+  readonly targetPort: number;
   /** The least one-way delay of each link. */
   readonly delaysMs: readonly number[];
   /** The mean of the exponential delay that is added to each packet, as a share of the least delay. */
@@ -19,7 +20,7 @@ export interface Outage {
   readonly ms: number;
 }
 
-const { meshPort, delaysMs, jitter } = question<LinksQuestion>();
+const { targetPort, delaysMs, jitter } = question<LinksQuestion>();
 const random = seededRandom(1);
 const links = delaysMs.map((delayMs) => ({ delayMs, isDown: false, open: new Set<Socket>() }));
 
@@ -51,7 +52,7 @@ const ports = links.map(async (link) => {
   const server = createServer({ noDelay: true }, (device) => {
     if (link.isDown) return void device.destroy();
     open.add(device.on("close", () => open.delete(device)));
-    const mesh = connect({ host: "127.0.0.1", port: meshPort, noDelay: true });
+    const mesh = connect({ host: "127.0.0.1", port: targetPort, noDelay: true });
     relay(device, mesh, delayMs);
     relay(mesh, device, delayMs);
   });

@@ -1,4 +1,4 @@
-import { fork } from "node:child_process";
+import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { loaderFlags } from "../../platform/package-files.ts";
 import { moduleUrl } from "./threads.ts";
@@ -39,6 +39,24 @@ export async function askProcess<Answer>(
     clearTimeout(limit);
     child.kill("SIGKILL");
   }
+}
+
+/** Starts a module below `bench/` in a process that keeps running. The caller must kill it. */
+export function startProcess(name: string, question: object): ChildProcess {
+  const path = fileURLToPath(moduleUrl(name));
+  return fork(path, [JSON.stringify(question)], { execArgv: [...loaderFlags()] });
+}
+
+/** The next message of a process. Rejects if it ends first. */
+export function reply<Answer>(child: ChildProcess): Promise<Answer> {
+  return new Promise((resolve, reject) => {
+    const onExit = (code: number | null): void =>
+      reject(new Error(`${child.spawnargs.at(-2)} ended with ${code}`));
+    child.once("exit", onExit).once("message", (answer) => {
+      child.off("exit", onExit);
+      resolve(answer as Answer);
+    });
+  });
 }
 
 /** In the child process: the parent's question. */

@@ -26,8 +26,11 @@ const LOAD_MS = 1000;
 /** The names of a remote kind's enrolled devices, which are the devices that have been given an access key. */
 export interface Enrolment {
   readonly valid: ReadonlySet<string>;
-  /** Devices that were revoked or forgotten. Such a device may still have a registry row for a while. */
-  readonly removed: ReadonlySet<string>;
+  /**
+   * Devices that were revoked or forgotten, or for a kind of services all names that are no members. Such a name may
+   * still have a registry row for a while.
+   */
+  readonly removed: Pick<ReadonlySet<string>, "has" | "size">;
   /** Only for a kind with `mqtt`, whose devices enrol by a presence message. */
   readonly listMqtt?: () => MqttDeviceStatus[];
 }
@@ -55,7 +58,7 @@ export class KindSelections implements NamedSelections {
   /** The latest roster of each kind. It is used only for sectors on other nodes; local sectors are read directly. */
   readonly #rosters = new Map<string, Roster>();
   /** For each remote kind, its revoked or forgotten devices at the time the kind was last listed. */
-  readonly #removed = new Map<string, ReadonlySet<string>>();
+  readonly #removed = new Map<string, Enrolment["removed"]>();
   /**
    * Caches the names of the devices without a row, and the roster they were computed from. Each change of an enrolment
    * makes a new `Enrolment` object, which invalidates the entry.

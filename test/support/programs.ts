@@ -6,6 +6,7 @@ import { natsProgram } from "../../bench/harness/nats-server.ts";
 import { MOSQUITTO } from "./mosquitto.ts";
 import { pgbouncerProgram } from "./pgbouncer.ts";
 import { postgresDirectory } from "./postgres-server.ts";
+import { NGINX } from "./real-servers.ts";
 
 export type ProgramName =
   | "bun"
@@ -14,6 +15,7 @@ export type ProgramName =
   | "deno"
   | "mosquitto"
   | "nats-server"
+  | "nginx"
   | "openssl"
   | "pgbouncer"
   | "postgresql"
@@ -51,6 +53,7 @@ const FINDERS: Readonly<Record<ProgramName, () => unknown>> = {
   deno: onPath("deno", "deno", "npm install --global"),
   mosquitto: onPath(MOSQUITTO, "mosquitto"),
   "nats-server": natsProgram,
+  nginx: onPath(NGINX, "nginx"),
   openssl: onPath("openssl", "openssl"),
   pgbouncer: pgbouncerProgram,
   postgresql: postgresDirectory,

@@ -65,7 +65,9 @@ export class ServiceBridge {
     const { heartbeatMs } = hub;
     const shared = { ...ports, pool: this.#pool, heartbeatMs, idleMs: kind.idleMs };
     this.#services = readMembers(kind.name, kind).map((member) => this.#serviceOf(member, shared));
-    this.enrolment = { valid: new Set(this.#services.map(({ name }) => name)), removed: new Set() };
+    const valid = new Set(this.#services.map(({ name }) => name));
+    const removed = { has: (name: string) => !valid.has(name), size: Number.POSITIVE_INFINITY };
+    this.enrolment = { valid, removed };
     for (const { member } of this.#services)
       getOrCreate(this.#keysByClass, member.impedanceClass, () => new Set()).add(member.key);
     hub.onStop(() => this.#close());

@@ -10,8 +10,11 @@ import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { Member } from "./options.ts";
 import { urlUnder } from "./urls.ts";
 
-/** The latency is half the shortest of this many recent round trips. Longer ones include waits for either side. */
-const SAMPLES = 5;
+/**
+ * The latency comes from this many recent round trips, without the longest ones, which include waits for either side.
+ * That gives their median, and the shortest while there are only a few.
+ */
+const [SAMPLES, OUTLIERS] = [5, 2];
 /** The first probes follow each other within this time, ms, because the very first one is slowed down by the start. */
 const [QUICK_PROBES, QUICK_MS] = [3, 400];
 /**
@@ -61,7 +64,8 @@ export class ServiceHealth {
 
   /** One way, ms; NaN before the first answer. */
   get latencyMs(): number {
-    return this.#roundTripsMs.length === 0 ? Number.NaN : Math.min(...this.#roundTripsMs) / 2;
+    const sorted = this.#roundTripsMs.toSorted((a, b) => a - b);
+    return (sorted[Math.max(0, sorted.length - 1 - OUTLIERS)] ?? Number.NaN) / 2;
   }
 
   /** Begins to probe, unless it already does. */
@@ -79,10 +83,9 @@ export class ServiceHealth {
     this.#probes = this.#failures = 0;
   }
 
-  /** Records a request's round trip, ms. If it is shorter than a probe's, the probe's includes work of the service. */
+  /** Records a request's round trip, ms. If it is much shorter than the probes', those include work of the service. */
   noteRoundTrip(ms: number): void {
-    const samples = this.#roundTripsMs;
-    if (ms < (samples.at(-1) ?? 0)) samples[samples.length - 1] = ms;
+    if (ms < this.latencyMs) this.#roundTripsMs.fill(ms);
   }
 
   #schedule(): void {

@@ -1,0 +1,116 @@
+// What becomes of services and their requests when a worker or the mesh restarts.
+import { expect, onTestFinished, test } from "vitest";
+import { joinMesh } from "../../dist/client/node.js";
+import { serveMesh } from "../../dist/index.js";
+import { createMesh, until } from "../support/mesh.ts";
+import { answer, MockService } from "../support/mock-service.ts";
+import { temporaryDirectory } from "../support/named.ts";
+
+async function mock(): Promise<MockService> {
+  const server = await new MockService().start();
+  onTestFinished(() => server.stop());
+  return server;
+}
+
+async function start(members: object, options = {}, kind = {}) {
+  const mesh = await createMesh({
+    remoteKinds: { service: { ...kind, http: { members } } },
+    heartbeatMs: 500,
+    maxActive: 64,
+    workers: 1,
+    watchdogMs: 60_000,
+    log: "silent",
+    ...options,
+  });
+  onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
+  return mesh;
+}
+
+test("after a worker's death, a request that may have arrived fails, and the others are sent once", async () => {
+  const auth = await mock();
+  const mesh = await start({ auth: auth.url });
+  const { worker } = await mesh.inspect("service:auth");
+  auth.onPost = (response, request) =>
+    request.url === "/charge" || answer(200, 1)(response, request);
+  const charge = mesh
+    .get("service", "auth")
+    .charge()
+    .catch((error) => error);
+  const queued = mesh.get("service", "auth").queued();
+  await until("it has arrived", () => auth.posts.length === 1);
+  await mesh.kill(worker);
+  expect((await charge).code).toBe("MESH_CALL_UNCERTAIN");
+  expect(await queued).toBe(1);
+
+  const timed = mesh.all("service", { at: "in 3s", windowMs: 30_000 }).flush();
+  await mesh.kill(worker);
+  const { ready, failed } = await timed;
+  // A replacement that starts only near T cannot know whether the request has left.
+  expect(ready + failed).toBe(1);
+  expect(auth.posts.map(({ url }) => url)).toEqual([
+    "/charge",
+    "/queued",
+    ...(ready ? ["/flush"] : []),
+  ]);
+});
+
+test("one-way calls that wait for a down service are sent after a restart of the mesh", async () => {
+  const auth = await mock();
+  const dataDir = temporaryDirectory();
+  await auth.stop();
+  const first = await start({ auth: auth.url }, { dataDir });
+  for (const n of [1, 2, 3]) await first.get("service", "auth", { oneWay: true }).note(n);
+  await first.stop();
+  await auth.start();
+  const second = await start({ auth: auth.url }, { dataDir });
+  await second.get("service", "auth").note(4);
+  expect(auth.posts.map(({ body }) => body)).toEqual(["1", "2", "3", "4"]);
+});
+
+test("adding and removing members changes nothing for the others", async () => {
+  const { url } = await mock();
+  const dataDir = temporaryDirectory();
+  const kept = { url, tags: { room: "lab" }, capabilities: ["inference"] };
+  const first = await start({ old: url, kept }, { dataDir });
+  await first.devices.tags.set("service:kept", { rack: 7 });
+  const { sectorId } = first.agents({ within: "service:kept" })[0];
+  await first.stop();
+
+  const second = await start({ added: { url, capabilities: ["cache"] }, kept }, { dataDir });
+  expect(second.agents({ within: "service:kept" })).toMatchObject([
+    { sectorId, capabilities: ["inference"] },
+  ]);
+  expect(await second.devices.tags.get("service:kept")).toEqual({ room: "lab", rack: 7 });
+  const found: string[] = [];
+  for await (const { key } of second.find("service")) found.push(key);
+  expect(found.sort()).toEqual(["added", "kept"]);
+  await expect(second.get("service", "old").ping()).rejects.toThrow("expected a member");
+  const { outcomes } = await second.all("service").ping();
+  expect([...outcomes.keys()].sort()).toEqual(["added", "kept"]);
+});
+
+test("a twin hears of its service, which stays listed past idleMs and accepts no join", async () => {
+  const auth = await mock();
+  const kinds = new URL("../agents/twin-kinds.mjs", import.meta.url);
+  const mesh = await start({ auth: auth.url }, { kinds }, { twin: "twin", idleMs: 100 });
+  const heard = () => mesh.get("twin", "auth").log();
+  await until("online", async () => (await heard()).length === 1);
+  auth.onProbe = answer(503);
+  await until("offline", async () => (await heard()).length === 2);
+  expect(await heard()).toEqual(["online", "offline"]);
+  const { length } = auth.probes;
+  const isListed = () => void expect(mesh.named.rowOf("service:auth")).toBeGreaterThanOrEqual(0);
+  await until("four more heartbeats", () => isListed() || auth.probes.length >= length + 4);
+
+  const server = await serveMesh(mesh, { port: 0 });
+  onTestFinished(() => server.close());
+  const { joinToken } = mesh.devices.kinds.get("service");
+  const device = {
+    url: server.origin,
+    kind: "service",
+    key: "auth",
+    joinToken,
+    keyStore: new Map(),
+  };
+  await expect(joinMesh({ ...device, onStatus() {} })).rejects.toThrow("nothing can join it");
+});
