@@ -317,7 +317,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     main.resumePending();
     void this.named?.checkStore();
     await this.nodes?.matchFrozenState();
-    await this.#deviceParts?.openBridges();
+    await this.#deviceParts?.openBridges(this.journal?.status().restored);
   }
 
   status(of: "mesh" | "node" = "mesh"): MeshStatus {

@@ -96,6 +96,8 @@ export interface Delivery {
   readonly queued?: boolean | undefined;
   /** The message belongs to an operation, so other devices may be about to get it too. */
   readonly isShared?: boolean | undefined;
+  /** For a service: an earlier worker, process or node may have sent the message. */
+  readonly isInherited?: boolean | undefined;
   /** No caller waits for the message's outcome. */
   readonly isOneWay?: boolean | undefined;
   /** The message has priority 3, and the device starts it even if it is busy. */

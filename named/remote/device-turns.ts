@@ -168,14 +168,18 @@ export class DeviceTurns implements TimerTarget {
     const isInherited =
       known === undefined &&
       (part ? operations.isInherited(part) : (frameFlags(type) & FrameFlag.REDELIVERED) !== 0);
-    if (error !== undefined || (isInherited && messages.mustNotResend(row, delivery))) {
+    const mayRunTwice = isInherited && messages.mustNotResend(row, delivery);
+    // A service's session on main outlives the worker, and so may know that it has not sent the message.
+    const isService = kind?.remote?.members !== undefined;
+    if (error !== undefined || (mayRunTwice && !isService)) {
       const refused = new OpenMessage(delivery);
       if (error === undefined) refused.noteUncertain("the mesh or its worker restarted");
       else refused.noteFailed(error);
       return refused;
     }
-    if (part === undefined) return messages.add(row, known?.delivery ?? delivery);
-    return messages.add(row, delivery, part.holds && !part.closed ? part : undefined);
+    const sent = mayRunTwice ? { ...delivery, isInherited } : delivery;
+    if (part === undefined) return messages.add(row, known?.delivery ?? sent);
+    return messages.add(row, sent, part.holds && !part.closed ? part : undefined);
   }
 
   #suspend(wait: Wait): TurnEnd {

@@ -11,6 +11,7 @@ import type { KeyStore } from "./key-records.ts";
 import { KeyRegistry } from "./key-registry.ts";
 import { MqttBridge } from "./mqtt/bridge.ts";
 import { ServiceBridge } from "./services/bridge.ts";
+import type { SentRequests } from "./services/session.ts";
 
 const MAX_CONNECTIONS = 100_000;
 
@@ -52,6 +53,12 @@ export class DeviceDirectory {
     return bridge instanceof ServiceBridge ? bridge.membersOfClass(impedanceClass) : undefined;
   }
 
+  /** After the stop: the latest requests that were sent to services. */
+  sentRequests(): SentRequests {
+    const services = [...this.#bridges.values()].filter((each) => each instanceof ServiceBridge);
+    return Object.assign({}, ...services.map((bridge) => bridge.sentRequests()));
+  }
+
   /** Adds the keys and a join endpoint to a hub. */
   openDevices(hub: DeviceHub, log: Log): Devices & { readonly endpoint: JoinEndpoint } {
     const keys = this.#keys;
@@ -63,8 +70,8 @@ export class DeviceDirectory {
   }
 
   /** Connects the kinds with `mqtt` or `http` to their brokers and services, until the hub stops. Rejects with MESH_MQTT. */
-  async openBridges(hub: LocalDevices, log: Log): Promise<void> {
-    const ports = { ...this.#ports, tags: this.#keys.tags, log };
+  async openBridges(hub: LocalDevices, log: Log, sentBefore?: SentRequests): Promise<void> {
+    const ports = { ...this.#ports, tags: this.#keys.tags, log, sentBefore };
     hub.onCalled = (name) => {
       const bridge = this.#bridges.get(kindOfName(name));
       if (bridge instanceof MqttBridge) bridge.presence(keyOfName(name), true);

@@ -1,4 +1,6 @@
 // What becomes of services and their requests when a worker or the mesh restarts.
+import { cpSync } from "node:fs";
+import { basename } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { joinMesh } from "../../dist/client/node.js";
 import { serveMesh } from "../../dist/index.js";
@@ -45,26 +47,28 @@ test("after a worker's death, a request that may have arrived fails, and the oth
   const timed = mesh.all("service", { at: "in 3s", windowMs: 30_000 }).flush();
   await mesh.kill(worker);
   const { ready, failed } = await timed;
-  // A replacement that starts only near T cannot know whether the request has left.
+  // On a slow machine, the worker may die just as the request is under way.
   expect(ready + failed).toBe(1);
-  expect(auth.posts.map(({ url }) => url)).toEqual([
-    "/charge",
-    "/queued",
-    ...(ready ? ["/flush"] : []),
-  ]);
+  expect(auth.posts.map(({ url }) => url)).toEqual(["/charge", "/queued", "/flush"]);
 });
 
-test("one-way calls that wait for a down service are sent after a restart of the mesh", async () => {
+test.each([
+  { how: "a graceful stop", isCrash: false, sent: ["1", "2", "3", "4"], deadLetters: 1 },
+  { how: "a crash", isCrash: true, sent: ["1", "4"], deadLetters: 3 },
+])("after $how, only one-way calls that cannot have arrived are sent", async (expected) => {
   const auth = await mock();
-  const dataDir = temporaryDirectory();
-  await auth.stop();
-  const first = await start({ auth: auth.url }, { dataDir });
+  const [dataDir, crashed] = [temporaryDirectory(), temporaryDirectory()];
+  auth.onPost = (response, request) => request.body === "1" || answer(200)(response, request);
+  const first = await start({ auth: auth.url }, { dataDir, control: false });
   for (const n of [1, 2, 3]) await first.get("service", "auth", { oneWay: true }).note(n);
-  await first.stop();
-  await auth.start();
-  const second = await start({ auth: auth.url }, { dataDir });
+  await until("the first hangs", () => auth.posts.length === 1);
+  // The files of a running mesh are what a crash leaves.
+  cpSync(dataDir, crashed, { recursive: true, filter: (path) => !/lock/.test(basename(path)) });
+  await first.stop({ deadlineMs: 0 });
+  const second = await start({ auth: auth.url }, { dataDir: expected.isCrash ? crashed : dataDir });
   await second.get("service", "auth").note(4);
-  expect(auth.posts.map(({ body }) => body)).toEqual(["1", "2", "3", "4"]);
+  expect(auth.posts.map(({ body }) => body)).toEqual(expected.sent);
+  await until("dead letters", () => second.deadLetters.list().length === expected.deadLetters);
 });
 
 test("adding and removing members changes nothing for the others", async () => {

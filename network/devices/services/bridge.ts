@@ -8,13 +8,15 @@ import { HttpPool } from "../../../platform/http/http-pool.ts";
 import { Deferred, withinMs } from "../../../platform/promises.ts";
 import type { LocalDevices } from "../hub/hub.ts";
 import type { TagRegistry } from "../tags.ts";
-import { ServiceHealth, type ServicePorts, type ServiceState } from "./health.ts";
+import { ServiceHealth, type ServiceState } from "./health.ts";
 import { isSuccess } from "./messages.ts";
 import { type Member, readMembers } from "./options.ts";
-import { ServiceSession, type SessionPorts } from "./session.ts";
+import { type SentRequests, ServiceSession, type SessionPorts } from "./session.ts";
 
 /** How soon a service is probed after its sector has come to this node, ms. */
 const TICK_MS = 1000;
+/** The time between the first probes of two members, ms. A probe that waits for this thread overstates the latency. */
+const FIRST_PROBE_MS = 3;
 /** How long the start of a mesh waits for the first probes, ms. */
 const START_MS = 2000;
 /** How long an idle connection is kept, unless its server announces a time, ms. Many servers close it after 5 s. */
@@ -22,7 +24,7 @@ const KEEP_ALIVE_MS = 4000;
 const NO_KEYS: ReadonlySet<string> = new Set();
 
 /** The dependencies of {@link ServiceBridge}. */
-export interface ServiceBridgePorts extends Pick<ServicePorts, "clock" | "later"> {
+export interface ServiceBridgePorts extends Pick<SessionPorts, "clock" | "later" | "sentBefore"> {
   readonly tags: TagRegistry;
   readonly log: Log;
 }
@@ -63,8 +65,10 @@ export class ServiceBridge {
       carriesResult: isSuccess,
     });
     const { heartbeatMs } = hub;
-    const shared = { ...ports, pool: this.#pool, heartbeatMs, idleMs: kind.idleMs };
-    this.#services = readMembers(kind.name, kind).map((member) => this.#serviceOf(member, shared));
+    const members = readMembers(kind.name, kind);
+    const spreadMs = Math.min(heartbeatMs, members.length * FIRST_PROBE_MS);
+    const shared = { ...ports, pool: this.#pool, heartbeatMs, spreadMs, idleMs: kind.idleMs };
+    this.#services = members.map((member) => this.#serviceOf(member, shared));
     const valid = new Set(this.#services.map(({ name }) => name));
     const removed = { has: (name: string) => !valid.has(name), size: Number.POSITIVE_INFINITY };
     this.enrolment = { valid, removed };
@@ -82,6 +86,11 @@ export class ServiceBridge {
     const probed = Promise.all(here.map((service) => service.probed.promise));
     await withinMs(probed, START_MS, this.#ports.later);
     await Promise.all(here.map(({ name, attaching }) => attaching ?? this.#hub.ensureRow(name)));
+  }
+
+  /** After the stop: the latest requests that were sent. */
+  sentRequests(): SentRequests {
+    return Object.fromEntries(this.#services.map(({ name, session }) => [name, session.sentIds]));
   }
 
   /** The keys of the members that have this impedance class. */

@@ -23,7 +23,7 @@ async function probed(server = { status: 200, delayMs: 10, probes: 0 }) {
     },
   };
   const clock = { nowMs: () => Date.now() };
-  const ports = { pool, clock, later: systemLater, heartbeatMs: HEARTBEAT_MS };
+  const ports = { pool, clock, later: systemLater, heartbeatMs: HEARTBEAT_MS, spreadMs: 3 };
   const health = new ServiceHealth(member, ports, 0.5, () => {});
   health.start();
   while (server.probes < 6) await vi.advanceTimersToNextTimerAsync();
@@ -58,10 +58,10 @@ test("a 4xx is an answer, and failures count only if they are consecutive", asyn
   }
 });
 
-test("the latency ignores two outliers, and follows a change", async () => {
+test("the latency ignores three outliers, and follows a change", async () => {
   const { health, server } = await probed();
   server.delayMs = 300;
-  await heartbeats(2.1);
+  await heartbeats(3.1);
   expect(health.latencyMs).toBe(5);
   await heartbeats(1);
   expect(health.latencyMs).toBe(150);

@@ -12,11 +12,11 @@ import { urlUnder } from "./urls.ts";
 
 /**
  * The latency comes from this many recent round trips, without the longest ones, which include waits for either side.
- * That gives their median, and the shortest while there are only a few.
+ * That gives the second shortest, and the shortest while there are only a few.
  */
-const [SAMPLES, OUTLIERS] = [5, 2];
-/** The first probes follow each other within this time, ms, because the very first one is slowed down by the start. */
-const [QUICK_PROBES, QUICK_MS] = [3, 400];
+const [SAMPLES, OUTLIERS] = [5, 3];
+/** The start slows the first probe down, so this many come sooner than a heartbeat: after three spreads, or this many ms. */
+const [QUICK_PROBES, QUICK_SPREADS, MIN_QUICK_MS] = [3, 3, 300];
 /**
  * A probe's time limit is a number of steps of a tenth of a heartbeat. Steps are counted, so that a pause of this thread
  * is not taken for the service's silence. With eight, a service that hangs is down within three heartbeats.
@@ -29,6 +29,8 @@ export interface ServicePorts {
   readonly clock: Clock;
   readonly later: Scheduler;
   readonly heartbeatMs: number;
+  /** The time over which the members' first probes are spread, ms. */
+  readonly spreadMs: number;
 }
 
 /** A service is `unknown` until its first probe has ended. */
@@ -97,13 +99,15 @@ export class ServiceHealth {
   }
 
   #delayMs(): number {
-    const { heartbeatMs } = this.#ports;
-    const quickMs = Math.min(QUICK_MS, heartbeatMs);
-    if (this.#probes === 0) return this.#phase * quickMs;
+    const { heartbeatMs, spreadMs } = this.#ports;
+    const quickMs = Math.min(heartbeatMs, Math.max(MIN_QUICK_MS, QUICK_SPREADS * spreadMs));
+    // Where the period grows, the phase spreads the members' probes over the new one.
+    const between = (fromMs: number, toMs: number): number =>
+      fromMs + this.#phase * (toMs - fromMs);
+    if (this.#probes === 0) return between(0, spreadMs);
+    if (this.#probes === 1) return between(spreadMs, quickMs);
     if (this.#probes < QUICK_PROBES) return quickMs;
-    return this.#probes === QUICK_PROBES
-      ? quickMs + this.#phase * (heartbeatMs - quickMs)
-      : heartbeatMs;
+    return this.#probes === QUICK_PROBES ? between(quickMs, heartbeatMs) : heartbeatMs;
   }
 
   async #probe(): Promise<void> {

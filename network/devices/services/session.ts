@@ -30,10 +30,15 @@ const MAX_TIMER_MS = 60_000;
 /** The longest delay that a timer of Node can have, ms. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
+/** The ids of the latest requests that were sent to each service, by its name. */
+export type SentRequests = Readonly<Record<string, readonly string[]>>;
+
 /** The dependencies of {@link ServiceSession}. */
 export interface SessionPorts extends ServicePorts {
   /** How long a request without a deadline may take, ms. */
   readonly idleMs: number;
+  /** The latest requests of earlier processes. Undefined if another process or node may have sent any. */
+  readonly sentBefore: SentRequests | undefined;
 }
 
 /** A message that has not been answered. */
@@ -61,7 +66,7 @@ export class ServiceSession implements DeviceSession {
   readonly #health: ServiceHealth;
   readonly #ports: SessionPorts;
   readonly #open = new Map<string, Exchange>();
-  readonly #finished = new Set<string>();
+  readonly #finished: Set<string>;
   readonly #reports = new Map<string, Report>();
   #attempts = 0;
 
@@ -70,6 +75,12 @@ export class ServiceSession implements DeviceSession {
     this.#member = member;
     this.#health = health;
     this.#ports = ports;
+    this.#finished = new Set(ports.sentBefore?.[name]);
+  }
+
+  /** After {@link close}: the ids of the latest messages that must not be sent again, oldest first. */
+  get sentIds(): string[] {
+    return [...this.#finished];
   }
 
   deliver(delivery: Delivery): void {
@@ -77,6 +88,10 @@ export class ServiceSession implements DeviceSession {
     const { id, act, atMs } = delivery;
     if (link === undefined) return;
     if (this.#finished.has(id)) return void this.#repeatReport(id, link);
+    if (delivery.isInherited && this.#mayHaveArrived(id)) {
+      const message = `${this.#name}: the mesh or its worker restarted before the request was answered; it may have run, and is not sent again`;
+      return void this.#fail(id, { code: "MESH_CALL_UNCERTAIN", message });
+    }
     let request: ServiceRequest | undefined;
     try {
       request = requestOf(this.#member, delivery);
@@ -125,8 +140,18 @@ export class ServiceSession implements DeviceSession {
 
   /** Detaches, and ends all requests and timers. */
   close(): void {
-    for (const id of this.#open.keys()) this.#drop(id);
+    for (const [id, { sentMs }] of this.#open) {
+      if (sentMs !== undefined) this.#finished.add(id);
+      this.#drop(id);
+    }
     this.detach();
+  }
+
+  /** Whether an inherited message was sent before it was inherited, or may have been. */
+  #mayHaveArrived(id: string): boolean {
+    const exchange = this.#open.get(id);
+    if (exchange === undefined) return this.#ports.sentBefore === undefined;
+    return exchange.sentMs !== undefined && exchange.delivery.isInherited !== true;
   }
 
   #repeatReport(id: string, link: DeviceLink): void {
