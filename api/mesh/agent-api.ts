@@ -2,9 +2,9 @@ import type { ImpedanceClass } from "../../coordination/topology/impedance-class
 import type { Topology } from "../../coordination/topology/topology.ts";
 import type { Behavior } from "../actor/behavior.ts";
 import type { Clock, Log } from "../actor/ports.ts";
+import type { Secret } from "../actor/secret.ts";
 import type { LlmAgentOptions } from "./llm-api.ts";
 import type { Mesh } from "./mesh-api.ts";
-import type { Secret } from "./secret.ts";
 
 export type * from "./llm-api.ts";
 export type { Secret };

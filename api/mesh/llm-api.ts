@@ -1,5 +1,5 @@
 import type { LlmChatMessage, LlmPart } from "../actor/llm-message.ts";
-import type { Secret } from "./secret.ts";
+import type { Secret } from "../actor/secret.ts";
 
 export { LlmError } from "../actor/llm-error.ts";
 export type { LlmChatMessage, LlmPart };

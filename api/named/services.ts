@@ -1,6 +1,6 @@
 /** Ordinary HTTP services as the members of a remote kind. */
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
-import type { Secret } from "../mesh/agent-api.ts";
+import type { Secret } from "../actor/secret.ts";
 import type { Tags } from "./device-access.ts";
 
 /** The services of one remote kind. */
