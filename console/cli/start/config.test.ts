@@ -37,6 +37,30 @@ function problemsOf(sources: Sources): readonly string[] {
   return assert.fail("expected a ConfigError");
 }
 
+test("a service's name and tags are the user's own, and its options may have dashes", () => {
+  const { settings } = read({
+    yaml: `remote-kinds:
+  service:
+    http:
+      members:
+        my-auth: http://127.0.0.1:1
+        headers:
+          url: http://127.0.0.1:2
+          impedance-class: CLASS_D_GPU
+          headers: { x-api-key: 1234 }
+          tags: { model: 3, online: true, rack-id: 7 }`,
+  });
+  assert.deepEqual(settings.remoteKinds?.service.http?.members, {
+    "my-auth": "http://127.0.0.1:1",
+    headers: {
+      url: "http://127.0.0.1:2",
+      impedanceClass: "CLASS_D_GPU",
+      headers: { "x-api-key": "1234" },
+      tags: { model: 3, online: true, "rack-id": 7 },
+    },
+  });
+});
+
 test("a file may have CR line ends", () => {
   const [problem] = problemsOf({ yaml: "workers: 1\ragents: many\r" });
   assert.match(problem, /^agents: .*"many".*:2/);

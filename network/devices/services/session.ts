@@ -20,7 +20,7 @@ import { isSuccess, requestOf, resultOf, type ServiceRequest, statusError } from
 import type { Member } from "./options.ts";
 
 /** Maximum requests of one service that have a connection. Only timed and urgent calls run alongside others. */
-export const MAX_SERVICE_REQUESTS = 64;
+const MAX_SERVICE_REQUESTS = 64;
 /** For when the mesh delivers a message again: the finished ones whose ids are kept, and whose outcomes. */
 const [REMEMBERED_IDS, REMEMBERED_REPORTS] = [256, 16];
 /** A timed request connects this long before it is written, ms, and earlier by the latencies of TCP and TLS handshakes. */

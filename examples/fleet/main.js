@@ -1,0 +1,42 @@
+// Starts a mock for each service in mesh.yaml, and then a mesh with its prompt. See docs/services.md.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { parse } from "yaml";
+import { isOneStuck, startService } from "./services.js";
+
+const config = fileURLToPath(new URL("./mesh.yaml", import.meta.url));
+const { members } = parse(readFileSync(config, "utf8"))["remote-kinds"].service.http;
+for (const [place, [name, member]] of Object.entries(members).entries())
+  await startService(name, member.url ?? member, place);
+
+const program = fileURLToPath(new URL("../runtime/index.js", import.meta.resolve("mesh-30k")));
+const data = mkdtempSync(join(tmpdir(), "fleet-"));
+// The mocks are on this machine, where a proxy could not reach them.
+const env = { ...process.env, no_proxy: "*" };
+const run = (words, stdio) =>
+  spawn(process.execPath, [program, ...words, "--data", data], { env, stdio });
+
+// For your own fleet, this one command is all: mesh-30k start --config mesh.yaml
+const mesh = run(["start", "--config", config], "inherit");
+let task;
+// Ctrl-C reaches the mesh too, and its end ends this program.
+process.on("SIGINT", () => {});
+process.on("SIGTERM", () => mesh.kill());
+mesh.once("exit", (code) => {
+  task?.kill();
+  rmSync(data, { recursive: true, force: true });
+  process.exit(code ?? 1);
+});
+
+// Gives the fleet a task to get stuck on, as soon as the mesh runs.
+const work = ["classify", "--to", "service:*", "--requires", "inference", "--timeout", "1h"];
+for (let attempt = 0; attempt < 60 && !isOneStuck(); attempt++) {
+  await sleep(1000);
+  task = run(["delegate", ...work], "ignore");
+  await once(task, "exit");
+}
