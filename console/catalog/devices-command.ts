@@ -158,6 +158,8 @@ async function keyOf({ keys, kinds }: Devices, address: string): Promise<DeviceK
       address,
       "a device with a key; MQTT devices are managed at their broker",
     );
+  if (kinds.get(kindOfName(address))?.http)
+    throw new UnknownActorError(address, "a device with a key; `agents` lists services");
   throw new UnknownActorError(address, "a device that has enrolled; `devices` lists them");
 }
 

@@ -1,6 +1,8 @@
 // Ordinary HTTP services as the members of a remote kind.
 import { afterAll, assert, beforeAll, beforeEach, expect, test } from "vitest";
+import { testMesh } from "../../dist/testing/index.js";
 import type { MeshWithKinds } from "../../index.ts";
+import * as kinds from "../agents/twin-kinds.mjs";
 import { createMesh, until } from "../support/mesh.ts";
 import { answer, MockService } from "../support/mock-service.ts";
 
@@ -131,6 +133,20 @@ test("all reports each failure with its status", async () => {
   assert.equal(conflict, 1);
 });
 
+test("a task that one service turns away goes to another, and one that fails is sent once", async () => {
+  auth.onPost = vision.onPost = answer(503);
+  proxy.onPost = (response, request) =>
+    answer(request.url === "/right/work" ? 200 : 429, "done")(response, request);
+  assert.equal(await mesh.any("service").work(), "done");
+  vision.onPost = answer(500);
+  const failed = mesh.any("service", { requiresCapabilities: ["inference"] }).classify();
+  assert.include(await failure(failed), { code: "MESH_SERVICE_ERROR", status: 500 });
+  assert.lengthOf(
+    vision.posts.filter(({ url }) => url.includes("classify")),
+    1,
+  );
+});
+
 test("bad requests cut nobody off", async () => {
   auth.onPost = answer(400);
   for (let i = 0; i < 12; i++) await failure(service("auth").bad());
@@ -245,4 +261,9 @@ test("all sends nothing before its requests are due", async () => {
   assert.lengthOf(posts, 4);
   // Half of a probe's round trip, which is under 80 % of a heartbeat.
   for (const { atMs } of posts) assert.isAbove(atMs, result.arrivalMs - 300);
+});
+
+test("testMesh says what to do instead of using services", async () => {
+  const remoteKinds = { service: { http: { members: { auth: auth.url } } } };
+  await expect(testMesh({ kinds, remoteKinds })).rejects.toThrow("let mesh.join() stand in");
 });

@@ -197,7 +197,8 @@ export class ServiceSession implements DeviceSession {
     attempt.abort();
     exchange.cancelTimer?.();
     if (this.#open.get(exchange.delivery.id) !== exchange) return;
-    const problem = isAborted ? `${signal.reason}` : connectionProblem(failure);
+    const cause = reply === undefined ? connectionProblem(failure) : `an early ${reply.status}`;
+    const problem = isAborted ? `${signal.reason}` : cause;
     if (exchange.sentMs !== undefined) {
       if (reply === undefined) this.#unanswered(exchange, failure, problem);
       else this.#answered(exchange, reply);
@@ -211,11 +212,11 @@ export class ServiceSession implements DeviceSession {
   async #awaitWrite(exchange: Exchange, attempt: AbortController): Promise<void> {
     const { clock, later, idleMs } = this.#ports;
     const { signal } = attempt;
-    const waitMs = this.#writeInMs(exchange);
-    if (waitMs >= 1 && !signal.aborted)
+    // A probe may show meanwhile that the latency is shorter.
+    while (this.#writeInMs(exchange) >= 1 && !signal.aborted)
       await new Promise<void>((resolve) => {
-        exchange.cancelTimer = later(waitMs, resolve);
-        signal.addEventListener("abort", () => resolve());
+        exchange.cancelTimer = later(this.#writeInMs(exchange), resolve);
+        signal.onabort = () => resolve();
       });
     const nowMs = clock.nowMs();
     const { untilMs } = exchange.delivery;
