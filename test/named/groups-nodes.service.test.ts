@@ -1,9 +1,11 @@
 // Streams, `all` and `delegate` across two nodes, with a real NATS server and a real PostgreSQL.
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh, until } from "../support/mesh.ts";
+import { answer, MockService } from "../support/mock-service.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
@@ -12,7 +14,7 @@ const test = testWith("nats-server", "postgresql");
 const KEYS = Array.from({ length: 16 }, (_, i) => `key ${i}`);
 const TIMED = { at: "in 3s", windowMs: 30_000 };
 
-async function twoNodes() {
+async function twoNodes(options = {}) {
   const postgres = await PostgresServer.start({ durable: false });
   onTestFinished(() => postgres.stop());
   for (const name of ["postgres-tables.sql", "postgres-agents.sql"])
@@ -31,6 +33,7 @@ async function twoNodes() {
       dataDir: join(root, name),
       store: { url: postgres.url("postgres", "mesh_writer"), password: "w", node: name },
       nodes: { join: nats.url, name, secret, expected: 2, leaseMs: 15_000 },
+      ...options,
     });
   return Promise.all([start("a"), start("b")]);
 }
@@ -73,4 +76,33 @@ test("streams, all and delegate reach the agents of another node", async () => {
   const pair = [keyOn(a, "lamp"), keyOn(b, "lamp")];
   for (const key of KEYS) if (!pair.includes(key)) await a.get("lamp", key).remove();
   expect((await a.get("lamp", pair[0]).pass("blue")).key).toBe(pair[1]);
+}, 300_000);
+
+test("a service on either node hands a task back, and both nodes count the queue", async () => {
+  const server = await new MockService().start();
+  onTestFinished(() => server.stop());
+  const keys = [..."abcdefgh"];
+  const members = Object.fromEntries(keys.map((key) => [key, `${server.url}/${key}`]));
+  const [a, b] = await twoNodes({ remoteKinds: { service: { http: { members } } } });
+  const isUp = async (node) => (await node.all("service").ping()).ready === keys.length;
+  await until("all are up", async () => (await isUp(a)) && isUp(b), 60_000);
+  const rowsOn = (node) => keys.filter((key) => node.named.rowOf(`service:${key}`) >= 0);
+  const [good, ...refusing] = rowsOn(b);
+  expect([rowsOn(a).length, refusing.length]).not.toContain(0);
+
+  const held = [];
+  server.onPost = (response, request) =>
+    request.url.startsWith(`/${good}/`) ? held.push(response) : answer(503)(response, request);
+  const options = { to: "service:*", timeoutMs: 120_000 };
+  const tasks = keys.map(() => a.delegate(["service", "work"], options));
+  const open = ({ waiting, running }) => waiting + running;
+  await until("b counts them", () => open(b.status().tasks) === keys.length, 60_000);
+  await until("one has begun", () => held.length === 1);
+  server.onPost = (response, request) =>
+    answer(request.url.startsWith(`/${good}/`) ? 200 : 503, "done")(response, request);
+  held[0].end("done");
+  const results = await Promise.all(tasks);
+  for (const result of results)
+    expect(result).toMatchObject({ agent: `service:${good}`, answer: { state: 1, value: "done" } });
+  expect(results.flatMap(({ tried }) => tried)).toContain(`service:${refusing[0]}`);
 }, 300_000);

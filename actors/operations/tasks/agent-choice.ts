@@ -75,13 +75,16 @@ export class AgentChoice {
     const free = this.#free();
     if (free.length === 0) return undefined;
     const isFailing = this.#failingTest();
-    let best = this.#fastest(free.filter((agent) => !isFailing(agent)));
+    const working: number[] = [];
+    const isFirstTry = this.#task.last === undefined;
+    for (const agent of free) {
+      if (!isFailing(agent)) working.push(agent);
+      else if (isFirstTry && this.#isFailingTrialDue(agent)) return { agent, isSlowTrial: false };
+    }
+    let best = this.#fastest(working);
     if (best !== undefined && this.#othersFinishSooner(best, waiting, stalledMs, isFailing))
       best = undefined;
-    const others = this.#task.last === undefined ? free.filter((agent) => agent !== best) : [];
-    const failing = others.find((agent) => isFailing(agent) && this.#isFailingTrialDue(agent));
-    if (failing !== undefined) return { agent: failing, isSlowTrial: false };
-    const slow = this.#slowTrialAmong(others, isFailing);
+    const slow = isFirstTry ? this.#slowTrialAmong(working, best) : undefined;
     if (slow !== undefined) return { agent: slow, isSlowTrial: true };
     return best === undefined ? undefined : { agent: best, isSlowTrial: false };
   }
@@ -195,7 +198,7 @@ export class AgentChoice {
         : record.leastMs * request.weightAt(agent);
     const finishMs = this.#backlogMs(agent) + leastMs;
     // The busy agents may be serving earlier tasks of other pools.
-    if (stalledMs >= finishMs) return false;
+    if (attempts.size === 0 || stalledMs >= finishMs) return false;
     let finished = 0;
     for (const other of this.#usable) {
       const attempt = attempts.get(other);
@@ -220,17 +223,14 @@ export class AgentChoice {
   }
 
   /**
-   * The idle agent whose trial task is longest overdue. An agent that gets no task is not measured, so one slow period
+   * The idle agent other than `best` whose trial task is longest overdue. An agent that gets no task is not measured, so one slow period
    * would otherwise exclude it permanently.
    */
-  #slowTrialAmong(
-    agents: readonly number[],
-    isFailing: (agent: number) => boolean,
-  ): number | undefined {
+  #slowTrialAmong(agents: readonly number[], best: number | undefined): number | undefined {
     const { facts, history, freshMs, nowMs } = this.#input;
     if (history.assigned < history.lastTrialAt + TASKS_PER_TRIAL) return undefined;
     const dueMs = (agent: number): number => {
-      if (isFailing(agent) || facts.isPerson(agent) || this.#backlogMs(agent) > 0) return Infinity;
+      if (agent === best || facts.isPerson(agent) || this.#backlogMs(agent) > 0) return Infinity;
       const record = history.of(agent);
       const knownMs = record?.endedMs ?? facts.measuredMs(agent) ?? Infinity;
       return knownMs + freshMs * 2 ** Math.min(MAX_PAUSE_DOUBLINGS, record?.slowTrials ?? 0);

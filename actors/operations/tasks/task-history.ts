@@ -110,7 +110,7 @@ export class TypeHistory {
   /** Undefined if the agent that is now in this row has had no such task. */
   of(agent: number): AgentRecord | undefined {
     const record = this.#records.get(agent);
-    return record?.generation === this.#facts.generationOf(agent) ? record : undefined;
+    return record && record.generation === this.#facts.generationOf(agent) ? record : undefined;
   }
 
   /** Counts an attempt at `agent`, and returns that agent's record. */

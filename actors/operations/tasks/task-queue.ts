@@ -94,8 +94,11 @@ export class TaskQueue {
     const nowMs = this.#ports.nowMs();
     const task = new Task(request, this.#sequence++);
     const members = request.pool.members();
-    if (!this.#choiceFor(task, members, nowMs).isPossible) return undefined;
     this.#assign([this.#enqueue(task, members, nowMs)], nowMs);
+    if (task.isWaiting && !this.#choiceFor(task, members, nowMs).isPossible) {
+      this.#lines.remove(task);
+      return undefined;
+    }
     try {
       if (task.isWaiting) this.#admit(task);
     } catch (error) {
