@@ -167,6 +167,14 @@ describe("a message to a remote A2A agent", () => {
     assert.equal(mesh.status().restarts.agents, 0);
   });
 
+  test("that is a task goes to another agent after a 503", async () => {
+    await using remote = await startA2aServer(() => [done("elsewhere")]);
+    remote.trouble.push({ status: 503 });
+    await using mesh = await start(remote.url);
+    const { answer, tried } = await mesh.delegate("work");
+    assert.deepEqual([answer, tried.length], [{ state: 1, value: "elsewhere" }, 2]);
+  });
+
   test("whose answer is too large is an agent failure", async () => {
     await using remote = await startA2aServer(() => [done("x".repeat(9_000))]);
     await using mesh = await start(remote.url, { maxResponseBytes: 5_000 });

@@ -1,6 +1,6 @@
 /** Decides which free agent gets a task now, or that the task waits. It changes nothing. */
 import type { AgentFacts, Attempt, Task } from "./task.ts";
-import type { TypeHistory } from "./task-history.ts";
+import type { AgentRecord, TypeHistory } from "./task-history.ts";
 
 /** An agent is late at this quantile of its predicted time, or at this multiple of its longest recent task. */
 const LATE_QUANTILE = 0.95;
@@ -16,9 +16,10 @@ const LONG_TURN_MS = 1000;
 /** An agent keeps failing after this many failures in a row, if the others would fail as often with at most this chance. */
 const MIN_FAILURES = 2;
 const BY_CHANCE = 0.01;
-/** At most one task in this many is a trial task. */
-const TASKS_PER_TRIAL = 10;
-/** A failing agent's first pause before a trial task, ms. */
+/** One task in this many may be a slow agent's trial. It is prime, so that pools which take turns all get trials. */
+const TASKS_PER_SLOW_TRIAL = 11;
+/** A failing agent's first pause before a trial task, in other tasks and in ms. */
+const FAILING_PAUSE_TASKS = 10;
 const FAILING_PAUSE_MS = 1000;
 /** How often the time between an agent's trial tasks doubles, and how often the number of tasks between them. */
 const MAX_PAUSE_DOUBLINGS = 5;
@@ -41,30 +42,64 @@ export interface Choice {
   readonly isSlowTrial: boolean;
 }
 
+/** The agents that may get a task, now or when they are free. */
+class Candidates {
+  size = 0;
+  readonly free: number[] = [];
+  /** The free agents whose latest task has failed. */
+  readonly failed: number[] = [];
+  readonly busy: Attempt[] = [];
+  /** The usual times of those that have one, for a weight of 1, ms. */
+  readonly timesMs: number[] = [];
+  /** How many have neither failed nor handed back their latest task, and the sum of their failure rates. */
+  working = 0;
+  failureRateSum = 0;
+
+  add(
+    agent: number,
+    attempt: Attempt | undefined,
+    record: AgentRecord | undefined,
+    nowMs: number,
+  ): void {
+    const isFree = attempt === undefined && (record?.pausedUntilMs ?? 0) <= nowMs;
+    this.size++;
+    if (isFree) this.free.push(agent);
+    else if (attempt !== undefined) this.busy.push(attempt);
+    if (record === undefined || record.failures + record.refusals === 0) {
+      this.working++;
+      this.failureRateSum += record?.failureRate ?? 0;
+    } else if (isFree && record.failures > 0) this.failed.push(agent);
+    const usualMs = record?.usualMs;
+    if (usualMs !== undefined) this.timesMs.push(usualMs);
+  }
+}
+
 /** The choice of an agent for one task at one moment. */
 export class AgentChoice {
   readonly #input: ChoiceInput;
   readonly #task: Task;
-  /** The agents that may get the task, now or when they are free. */
-  readonly #usable: readonly number[];
+  readonly #candidates: Candidates;
 
   constructor(input: ChoiceInput, task: Task, members: ArrayLike<number>) {
     this.#input = input;
     this.#task = task;
-    const up: number[] = [];
-    const doubtful: number[] = [];
+    const { attempts, history, nowMs } = input;
+    const { excluded, request } = task;
+    const [up, doubtful] = [new Candidates(), new Candidates()];
+    // One pass, because a pool may have 30,000 agents.
     for (let i = 0; i < members.length; i++) {
       const agent = members[i];
-      const status = task.excluded.has(agent) ? "down" : task.request.pool.statusOf(agent);
-      if (status === "down") continue;
-      (status === "up" && this.#otherTurnMs(agent) < LONG_TURN_MS ? up : doubtful).push(agent);
+      const status = request.pool.statusOf(agent);
+      if (status === "down" || (excluded.size > 0 && excluded.has(agent))) continue;
+      const group = status === "up" && this.#otherTurnMs(agent) < LONG_TURN_MS ? up : doubtful;
+      group.add(agent, attempts.get(agent), history.of(agent), nowMs);
     }
-    this.#usable = up.length > 0 ? up : doubtful;
+    this.#candidates = up.size > 0 ? up : doubtful;
   }
 
   /** Whether any agent could take the task, now or later. */
   get isPossible(): boolean {
-    return this.#usable.length > 0;
+    return this.#candidates.size > 0;
   }
 
   /**
@@ -72,18 +107,14 @@ export class AgentChoice {
    * `stalledMs` is for how long their line has not moved.
    */
   forWaiting(waiting: number, stalledMs: number): Choice | undefined {
-    const free = this.#free();
-    if (free.length === 0) return undefined;
-    const isFailing = this.#failingTest();
-    const working: number[] = [];
     const isFirstTry = this.#task.last === undefined;
-    for (const agent of free) {
-      if (!isFailing(agent)) working.push(agent);
-      else if (isFirstTry && this.#isFailingTrialDue(agent)) return { agent, isSlowTrial: false };
-    }
+    const failing = this.#candidates.failed.find(
+      (agent) => isFirstTry && this.#isFailing(agent) && this.#isFailingTrialDue(agent),
+    );
+    if (failing !== undefined) return { agent: failing, isSlowTrial: false };
+    const working = this.#freeAndWorking();
     let best = this.#fastest(working);
-    if (best !== undefined && this.#othersFinishSooner(best, waiting, stalledMs, isFailing))
-      best = undefined;
+    if (best !== undefined && this.#othersFinishSooner(best, waiting, stalledMs)) best = undefined;
     const slow = isFirstTry ? this.#slowTrialAmong(working, best) : undefined;
     if (slow !== undefined) return { agent: slow, isSlowTrial: true };
     return best === undefined ? undefined : { agent: best, isSlowTrial: false };
@@ -91,8 +122,7 @@ export class AgentChoice {
 
   /** The agent for a further attempt of a late task; undefined if none is free that could finish it in time. */
   forHedge(): Choice | undefined {
-    const isFailing = this.#failingTest();
-    const agent = this.#fastest(this.#free().filter((each) => !isFailing(each)));
+    const agent = this.#fastest(this.#freeAndWorking());
     if (agent === undefined || this.#finishMs(agent) >= this.#leftMs) return undefined;
     return { agent, isSlowTrial: false };
   }
@@ -107,9 +137,9 @@ export class AgentChoice {
   lateMs(agent: number): number {
     const ownMs = this.#ownLateMs(agent);
     if (ownMs !== undefined) return this.#backlogMs(agent) + ownMs;
-    const known = this.#usable.flatMap((other) => this.usualMs(other) ?? []).sort((a, b) => a - b);
+    const known = this.#candidates.timesMs.toSorted((a, b) => a - b);
     if (known.length === 0) return UNKNOWN_LATE_MS;
-    return LATE_FACTOR * known[known.length >> 1] + NOISE_MS;
+    return LATE_FACTOR * known[known.length >> 1] * this.#task.request.weightAt(agent) + NOISE_MS;
   }
 
   get #leftMs(): number {
@@ -123,29 +153,19 @@ export class AgentChoice {
     return LATE_FACTOR * record.longestMs * request.weightAt(agent) + NOISE_MS;
   }
 
-  #free(): number[] {
-    const { attempts, history, nowMs } = this.#input;
-    return this.#usable.filter(
-      (agent) => !attempts.has(agent) && (history.of(agent)?.pausedUntilMs ?? 0) <= nowMs,
-    );
+  #freeAndWorking(): readonly number[] {
+    const { free, failed } = this.#candidates;
+    return failed.length === 0 ? free : free.filter((agent) => !this.#isFailing(agent));
   }
 
-  /** Tells the agents that keep failing while others do not. If all fail, the tasks may be at fault, and none does. */
-  #failingTest(): (agent: number) => boolean {
-    const { history } = this.#input;
-    let working = 0;
-    let rateSum = 0;
-    for (const agent of this.#usable) {
-      const record = history.of(agent);
-      if (record !== undefined && record.failures + record.refusals > 0) continue;
-      working++;
-      rateSum += record?.failureRate ?? 0;
-    }
-    if (working === 0) return () => false;
-    const unlikely = Math.log(BY_CHANCE) / Math.log(rateSum / working);
+  /** Whether an agent keeps failing while others do not. If all fail, the tasks may be at fault, and none does. */
+  #isFailing(agent: number): boolean {
+    const { working, failureRateSum } = this.#candidates;
+    const failures = this.#input.history.of(agent)?.failures ?? 0;
+    if (failures === 0 || working === 0) return false;
     // A task that has already failed takes no further risk.
-    const limit = this.#task.failures.length > 0 ? 1 : Math.max(MIN_FAILURES, unlikely);
-    return (agent) => (history.of(agent)?.failures ?? 0) >= limit;
+    if (this.#task.failures.length > 0) return true;
+    return failures >= MIN_FAILURES && (failureRateSum / working) ** failures <= BY_CHANCE;
   }
 
   /** For how long a free agent has been in a turn that it has not answered, ms. Another node's row may be outdated. */
@@ -159,9 +179,11 @@ export class AgentChoice {
   /** The time that a free agent needs for messages from other senders, ms. One of them may be another node's task. */
   #backlogMs(agent: number): number {
     const { facts } = this.#input;
+    const all = facts.messagesOf(agent);
+    if (all === 0) return 0;
     const turnMs = this.#otherTurnMs(agent);
     const isTurnOver = turnMs === 0 && facts.turnSinceMs(agent) > 0;
-    const messages = facts.messagesOf(agent) - Number(isTurnOver);
+    const messages = all - Number(isTurnOver);
     if (messages <= 0) return 0;
     return Math.max(messages * facts.messageMs(agent), turnMs, this.usualMs(agent) ?? 0);
   }
@@ -183,13 +205,8 @@ export class AgentChoice {
    * Whether the busy agents would finish all `waiting` tasks before `agent` has finished one. A wrong yes leaves an agent
    * idle, so `agent` counts at its best, and a busy agent only while it keeps to its usual time.
    */
-  #othersFinishSooner(
-    agent: number,
-    waiting: number,
-    stalledMs: number,
-    isFailing: (agent: number) => boolean,
-  ): boolean {
-    const { attempts, history, nowMs } = this.#input;
+  #othersFinishSooner(agent: number, waiting: number, stalledMs: number): boolean {
+    const { history, nowMs } = this.#input;
     const { request } = this.#task;
     const record = history.of(agent);
     const leastMs =
@@ -198,12 +215,11 @@ export class AgentChoice {
         : record.leastMs * request.weightAt(agent);
     const finishMs = this.#backlogMs(agent) + leastMs;
     // The busy agents may be serving earlier tasks of other pools.
-    if (attempts.size === 0 || stalledMs >= finishMs) return false;
+    if (stalledMs >= finishMs) return false;
     let finished = 0;
-    for (const other of this.#usable) {
-      const attempt = attempts.get(other);
-      if (attempt?.usualMs === undefined || isFailing(other)) continue;
-      const eachMs = this.usualMs(other);
+    for (const attempt of this.#candidates.busy) {
+      if (attempt.usualMs === undefined || this.#isFailing(attempt.agent)) continue;
+      const eachMs = this.usualMs(attempt.agent);
       const ranMs = nowMs - attempt.startedMs;
       if (eachMs === undefined || ranMs > OVERRUN_FACTOR * attempt.usualMs + NOISE_MS) continue;
       const spareMs = finishMs - Math.max(0, attempt.usualMs - ranMs);
@@ -218,7 +234,7 @@ export class AgentChoice {
     const { failures = 0, endedMs = 0, assignedAt = 0 } = history.of(agent) ?? {};
     const trials = failures - MIN_FAILURES;
     const pauseMs = FAILING_PAUSE_MS * 2 ** Math.min(MAX_PAUSE_DOUBLINGS, trials);
-    const tasks = TASKS_PER_TRIAL * 2 ** Math.min(MAX_TASK_DOUBLINGS, trials);
+    const tasks = FAILING_PAUSE_TASKS * 2 ** Math.min(MAX_TASK_DOUBLINGS, trials);
     return nowMs >= endedMs + pauseMs && history.assigned >= assignedAt + tasks;
   }
 
@@ -228,7 +244,7 @@ export class AgentChoice {
    */
   #slowTrialAmong(agents: readonly number[], best: number | undefined): number | undefined {
     const { facts, history, freshMs, nowMs } = this.#input;
-    if (history.assigned < history.lastTrialAt + TASKS_PER_TRIAL) return undefined;
+    if (history.assigned % TASKS_PER_SLOW_TRIAL !== TASKS_PER_SLOW_TRIAL - 1) return undefined;
     const dueMs = (agent: number): number => {
       if (agent === best || facts.isPerson(agent) || this.#backlogMs(agent) > 0) return Infinity;
       const record = history.of(agent);

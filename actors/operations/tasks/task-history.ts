@@ -46,9 +46,9 @@ export class AgentRecord {
   /** Its likely time, ms; undefined before its first task. It follows a speed-up at once, and ignores one long task. */
   get usualMs(): number | undefined {
     const { timesMs } = this;
-    if (timesMs.length < SAMPLES) return timesMs.length === 0 ? undefined : Math.min(...timesMs);
-    const [oldest, middle, latest] = timesMs;
-    return Math.min(latest, Math.max(oldest, middle));
+    if (timesMs.length < 2) return timesMs.at(0);
+    if (timesMs.length === 2) return Math.min(timesMs[0], timesMs[1]);
+    return Math.min(timesMs[2], Math.max(timesMs[0], timesMs[1]));
   }
 
   /** A time that it is unlikely to beat, ms. A single long task may say more about that task than about the agent. */
@@ -99,9 +99,8 @@ export class AgentRecord {
 export class TypeHistory {
   readonly #facts: AgentFacts;
   readonly #records = new Map<number, AgentRecord>();
-  /** Attempts so far, and their number at the latest trial task of a slow agent. */
+  /** The number of attempts so far. */
   assigned = 0;
-  lastTrialAt = 0;
 
   constructor(facts: AgentFacts) {
     this.#facts = facts;

@@ -1,4 +1,7 @@
-import type { Pool, Task } from "./task.ts";
+import type { AgentFacts, Pool, Task } from "./task.ts";
+
+/** For how long a line uses one listing of its agents, ms. Listing a kind reads every row of named agents. */
+const LISTING_MS = 10;
 
 /** The waiting tasks of one pool, in the order in which they are assigned. Never empty. */
 export interface Line {
@@ -6,27 +9,47 @@ export interface Line {
   readonly tasks: Task[];
   /** The pool's agents when they were last listed. */
   members: ArrayLike<number>;
+  /** When that was, and the generation of each. Undefined after the first listing, which most lines do not outlast. */
+  listing: { readonly atMs: number; readonly generations: readonly number[] } | undefined;
   /** When one of its tasks was last assigned, or when it began, ms of the mesh clock. */
   movedMs: number;
 }
 
 /** The waiting tasks, in one line for each pool, so that a busy pool delays no other. */
 export class TaskLines {
+  readonly #facts: Pick<AgentFacts, "generationOf">;
   readonly #lines = new Map<string, Line>();
   /** The number of waiting tasks, and the memory that they occupy. */
   size = 0;
   bytes = 0;
 
+  constructor(facts: Pick<AgentFacts, "generationOf">) {
+    this.#facts = facts;
+  }
+
   get all(): Line[] {
     return [...this.#lines.values()];
   }
 
-  /** Puts a task at its place. `members` are its pool's agents now. */
-  add(task: Task, members: ArrayLike<number>, nowMs: number): Line {
+  /** Lists a line's agents again, unless that was just done and all their rows still have the same agents. */
+  update(line: Line, nowMs: number): void {
+    const { generationOf } = this.#facts;
+    const { listing, members } = line;
+    const isRecent = listing !== undefined && nowMs < listing.atMs + LISTING_MS;
+    if (isRecent && listing.generations.every((each, i) => each === generationOf(members[i])))
+      return;
+    line.members = line.pool.members();
+    line.listing = { atMs: nowMs, generations: Array.from(line.members, generationOf) };
+  }
+
+  /** Puts a task at its place, and returns its line with current members. Throws what its pool's `members` throws. */
+  add(task: Task, nowMs: number): Line {
     const { pool } = task.request;
-    const line = this.#lines.get(pool.key) ?? { pool, tasks: [], members, movedMs: nowMs };
-    this.#lines.set(pool.key, line);
-    line.members = members;
+    let line = this.#lines.get(pool.key);
+    if (line === undefined) {
+      line = { pool, tasks: [], members: pool.members(), listing: undefined, movedMs: nowMs };
+      this.#lines.set(pool.key, line);
+    } else this.update(line, nowMs);
     if (task.isWaiting) return line;
     line.tasks.splice(placeOf(task, line.tasks), 0, task);
     task.isWaiting = true;

@@ -47,7 +47,7 @@ export interface TaskQueuePorts {
 export class TaskQueue {
   readonly #ports: TaskQueuePorts;
   readonly #history: TaskHistory;
-  readonly #lines = new TaskLines();
+  readonly #lines: TaskLines;
   /** By agent. An attempt stays after another has decided its task, because its agent is still busy. */
   readonly #attempts = new Map<number, Attempt>();
   /** The running attempts that a poll has to look at: those of idempotent tasks, and reservations. */
@@ -63,6 +63,7 @@ export class TaskQueue {
   constructor(ports: TaskQueuePorts) {
     this.#ports = ports;
     this.#history = new TaskHistory(ports.facts);
+    this.#lines = new TaskLines(ports.facts);
   }
 
   get counts(): TaskCounts {
@@ -93,9 +94,12 @@ export class TaskQueue {
     if (this.#closed !== undefined) throw this.#closed.outcome.error;
     const nowMs = this.#ports.nowMs();
     const task = new Task(request, this.#sequence++);
-    const members = request.pool.members();
-    this.#assign([this.#enqueue(task, members, nowMs)], nowMs);
-    if (task.isWaiting && !this.#choiceFor(task, members, nowMs).isPossible) {
+    const line = this.#enqueue(task, nowMs);
+    this.#assign([line], nowMs);
+    const isAnyUp = (members: ArrayLike<number>): boolean =>
+      this.#choiceFor(task, members, nowMs).isPossible;
+    // The line's listing may lack an agent that has just joined.
+    if (task.isWaiting && !isAnyUp(line.members) && !isAnyUp(request.pool.members())) {
       this.#lines.remove(task);
       return undefined;
     }
@@ -131,7 +135,7 @@ export class TaskQueue {
     if (task.request.isReservation || !this.#choiceFor(task, members, nowMs).isPossible)
       return false;
     task.attempts.delete(attempt);
-    if (task.attempts.size === 0) this.#assign([this.#enqueue(task, members, nowMs)], nowMs);
+    if (task.attempts.size === 0) this.#assign([this.#enqueue(task, nowMs)], nowMs);
     this.#noteEvent(nowMs);
     return true;
   }
@@ -152,9 +156,9 @@ export class TaskQueue {
     return new AgentChoice(input, task, members);
   }
 
-  #enqueue(task: Task, members: ArrayLike<number>, nowMs: number): Line {
+  #enqueue(task: Task, nowMs: number): Line {
     this.#expiryMs = Math.min(this.#expiryMs, task.request.startByMs);
-    return this.#lines.add(task, members, nowMs);
+    return this.#lines.add(task, nowMs);
   }
 
   /** Assigns the tasks of these lines, whose members must be current, in their common order. */
@@ -170,7 +174,8 @@ export class TaskQueue {
 
   /** Takes one task out of a line, if it can. */
   #advance(line: Line, nowMs: number): boolean {
-    for (const [place, task] of line.tasks.slice(0, MAX_PASSED).entries()) {
+    for (let place = 0; place < Math.min(MAX_PASSED, line.tasks.length); place++) {
+      const task = line.tasks[place];
       const choices = this.#choiceFor(task, line.members, nowMs);
       const hasRunOut = !choices.isPossible && task.last !== undefined;
       if (hasRunOut || task.request.startByMs < nowMs) {
@@ -198,10 +203,8 @@ export class TaskQueue {
     const { request } = task;
     const [usualMs, lateMs] = [choices.usualMs(agent), choices.lateMs(agent)];
     const attempt: Attempt = { task, agent, startedMs: nowMs, usualMs, lateMs, activeMs: nowMs };
-    const history = this.#history.of(request);
-    const record = history.assign(agent, request);
+    const record = this.#history.of(request).assign(agent, request);
     record.slowTrials = isSlowTrial ? record.slowTrials + 1 : 0;
-    if (isSlowTrial) history.lastTrialAt = history.assigned;
     if (task.attempts.size > 0) task.hedges++;
     // Further hedges are rare, so that a task that is simply long does not occupy every idle agent.
     const halfMs = (request.deadlineMs - nowMs) / 2;
@@ -228,7 +231,7 @@ export class TaskQueue {
       ({ pool, members }) =>
         pool.key === task.request.pool.key || Array.prototype.includes.call(members, agent),
     );
-    for (const line of lines) line.members = line.pool.members();
+    for (const line of lines) this.#lines.update(line, nowMs);
     this.#assign(lines, nowMs);
     this.#noteEvent(nowMs);
   }
@@ -237,7 +240,7 @@ export class TaskQueue {
   #proceed(ending: Required<Ending>, wasFailing: boolean, nowMs: number): void {
     const { task, agent } = ending.attempt;
     const { kind } = ending.outcome;
-    const { pool, isReservation, isIdempotent } = task.request;
+    const { isReservation, isIdempotent } = task.request;
     if (kind === "finished" || kind === "answered" || isReservation) {
       this.#end(task, ending);
       return;
@@ -250,7 +253,7 @@ export class TaskQueue {
     if (this.#isUnderway(task)) return;
     const isFinal = kind === "abandoned" || (kind === "failed" && !isIdempotent);
     if (isFinal || this.#isSpent(task)) this.#giveUp(task);
-    else this.#enqueue(task, pool.members(), nowMs);
+    else this.#enqueue(task, nowMs);
   }
 
   /** Whether an agent that is still up is working on the task. */
@@ -308,7 +311,7 @@ export class TaskQueue {
       this.#refreshedMs = nowMs;
       for (const { pool } of lines) pool.refresh();
     }
-    for (const line of lines) line.members = line.pool.members();
+    for (const line of lines) this.#lines.update(line, nowMs);
     this.#assign(lines, nowMs);
     this.#hedge(late, nowMs);
     this.#armPoll(nowMs);
@@ -329,14 +332,14 @@ export class TaskQueue {
     const late = new Set<Task>();
     for (const attempt of this.#watched) {
       const { task, agent } = attempt;
-      const { pool, isReservation, startByMs } = task.request;
+      const { isReservation, startByMs } = task.request;
       if (isReservation) {
         if (facts.messagesOf(agent) > 0) attempt.activeMs = nowMs;
         else if (nowMs >= attempt.activeMs + IDLE_RESERVATION_MS) endReservation(attempt);
       } else if (task.isOver) this.#watched.delete(attempt);
       else if (task.isWaiting || startByMs <= nowMs || !isRunning() || this.#isSpent(task))
         continue;
-      else if (!this.#isUnderway(task)) this.#enqueue(task, pool.members(), nowMs);
+      else if (!this.#isUnderway(task)) this.#enqueue(task, nowMs);
       else if (task.hedgeAtMs <= nowMs) late.add(task);
     }
     return late;

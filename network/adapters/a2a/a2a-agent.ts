@@ -1,9 +1,11 @@
 // Adapter for remote A2A agents. Sends each message with an idempotency key and polls its task until it ends.
+
 import { type Behavior, defineAgent } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Result } from "../../../api/actor/result.ts";
 import type { A2aAgentOptions, AgentHost } from "../../../api/mesh/agent-api.ts";
+import { notBegun } from "../../../api/operation/not-begun.ts";
 import { partsOf } from "../../../platform/a2a/a2a-parts.ts";
 import { requireA2a } from "../../../platform/a2a/a2a-sdk.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
@@ -99,8 +101,13 @@ export function createAgent(options: A2aAgentOptions, host: AgentHost): Behavior
     const sent = { url, key: messageKey(ctx), parts, metadata, signal: ctx.signal };
     let taskId: string | undefined;
     let pace = backOff;
+    // Once a request may have begun, only this agent can repeat it safely.
+    let mayHandBack = ctx.envelope.isTask === true && !ctx.envelope.redelivered;
     for (let failed = 0, polls = 0, wait = 1; ; wait++) {
       const heard = await exchange({ ...sent, taskId }, ctx.self);
+      if (mayHandBack && "notBegun" in heard && heard.notBegun)
+        throw notBegun(heard.why, heard.waitMs);
+      mayHandBack = false;
       switch (heard.kind) {
         case "result":
           return heard.result;

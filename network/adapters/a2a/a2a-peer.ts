@@ -19,7 +19,12 @@ import { retryAfterMs } from "../../../platform/back-off.ts";
 import { detailOf } from "../../../platform/http/http-answer.ts";
 import { splitLogin } from "../../../platform/http/http-headers.ts";
 import { type HttpPool, originOf } from "../../../platform/http/http-pool.ts";
-import { isRetryableError, isRetryableStatus } from "../../../platform/http/http-retry.ts";
+import {
+  isBusyStatus,
+  isRetryableError,
+  isRetryableStatus,
+  wasNeverSent,
+} from "../../../platform/http/http-retry.ts";
 import { untilAborted } from "../../../platform/until-aborted.ts";
 
 type A2aClient = InstanceType<A2aClientSdk["Client"]>;
@@ -35,6 +40,8 @@ export type A2aHeard =
       readonly kind: "retry" | "crowded";
       readonly why: string;
       readonly waitMs?: number | undefined;
+      /** The server has not begun the request: there was no connection, or it said that it is busy. */
+      readonly notBegun?: boolean | undefined;
     }
   /** The server no longer knows the task, so the message is resent. */
   | { readonly kind: "forgotten"; readonly why: string }
@@ -67,6 +74,7 @@ export interface A2aRequest {
 
 /** Details of a transient request failure. `waitMs` is the delay that the server requested. */
 interface Trouble {
+  notBegun?: boolean;
   why?: string;
   isCrowd?: boolean;
   /** The status of the latest response. */
@@ -147,6 +155,7 @@ export class A2aPeers {
           kind: trouble.isCrowd ? "crowded" : "retry",
           why: `${originOf(url)}: ${trouble.why}`,
           waitMs: trouble.waitMs,
+          notBegun: trouble.notBegun,
         };
       const { message, envelopeCode } = error as { message?: string; envelopeCode?: unknown };
       const why = `${originOf(url)}: ${String(message).slice(0, MAX_WHY)}`;
@@ -163,7 +172,7 @@ export class A2aPeers {
     const options = this.#sdkOptions(request.url, request.signal, trouble);
     const known = this.#cardOf(sdk, request.url, CARD_MS);
     const card = await untilAborted(known.card, [request.signal]).catch((error) => {
-      Object.assign(trouble, known.trouble, { status: undefined });
+      Object.assign(trouble, known.trouble, { status: undefined, notBegun: true });
       throw error;
     });
     const factory = new sdk.ClientFactory({
@@ -215,6 +224,7 @@ export class A2aPeers {
         trouble.status = reply.status;
         if (isRetryableStatus(reply.status)) {
           trouble.why = `status ${reply.status}`;
+          trouble.notBegun = isBusyStatus(reply.status);
           trouble.isCrowd = reply.status === TOO_MANY;
           trouble.waitMs = retryAfterMs(reply.retryAfter, clock.nowMs());
         }
@@ -224,6 +234,7 @@ export class A2aPeers {
         });
       } catch (error) {
         const { code, message } = error as NodeJS.ErrnoException;
+        trouble.notBegun = wasNeverSent(error);
         if (isRetryableError(error)) trouble.why = message || String(code);
         throw error;
       }
