@@ -95,6 +95,8 @@ test("the pod starts on an empty volume of root with secrets of root, and again 
       MESH_HTTP_NAME: "mesh.example.com",
       MESH_SECTORS: "1",
       MESH_WORKERS: "1",
+      // The copy of Node would look for this in its installation.
+      OPENSSL_CONF: "/dev/null",
       ...more,
     };
     const args = container.args.map((word) => (word.endsWith("mesh.yaml") ? config : word));
