@@ -17,7 +17,7 @@ import { JOURNAL_DIRECTORY } from "../../storage/journal/journal-files.ts";
 import { isOfNodes, sqlitePathOf } from "../agent-store.ts";
 import { contentsOfCopy, labelled, needsStore } from "./check.ts";
 import { journalBehind } from "./journal-behind.ts";
-import { deleteDamaged, saveSnapshots } from "./salvaged-agents.ts";
+import { deleteDamaged, nameOfSnapshot, saveSnapshots } from "./salvaged-agents.ts";
 
 /** What `salvage` has copied, and what it could not. */
 export interface SalvageReport {
@@ -99,7 +99,7 @@ async function salvageStore(
     const store = await openSqliteStore(target, false, progress);
     return use(store).finally(() => store.close());
   };
-  const groups = journal.snapshotsAfter(isCurrent ? storeCommits : header.commits);
+  const groups = journal.snapshotsAfter(isCurrent ? storeCommits : header.commits, nameOfSnapshot);
   const hasSnapshots = groups.some((group) => group.length > 0);
   const stale = hasSnapshots ? await withStore((store) => saveSnapshots(store, groups)) : [];
   const { agents, damaged: lost } = await contentsOfCopy(target);

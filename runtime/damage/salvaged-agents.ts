@@ -15,6 +15,13 @@ import { createLog } from "../../platform/logging/log.ts";
 /** A transaction ends with the record that reaches this many bytes. */
 const BATCH_BYTES = 4 * 1024 * 1024;
 
+const codec = new StateCodec();
+
+/** The name of the agent that has this snapshot. Undefined for a fixed agent, whose snapshot is no record. */
+export function nameOfSnapshot(snapshot: Uint8Array): string | undefined {
+  return attempt(() => readHead(codec.decode(snapshot) as Uint8Array).name);
+}
+
 /**
  * Saves groups of snapshots in order, without index fields, which the next start adds. Resolves to the agents with a
  * snapshot that depends on a state which the store has lost. Rejects with the store's error.
@@ -23,7 +30,6 @@ export async function saveSnapshots(
   store: AgentStore,
   groups: readonly Uint8Array[][],
 ): Promise<string[]> {
-  const codec = new StateCodec();
   const log = createLog({ level: "warn", file: undefined, thread: "main" });
   const contentsOf = storedContents({ store, codec, thread: { ports: { log } } });
   const stale = new Set<string>();
@@ -48,10 +54,8 @@ export async function saveSnapshots(
     const batch: StoredAgent[] = [];
     let bytes = 0;
     for (const snapshot of snapshots) {
-      // The snapshot of a fixed agent is no record.
-      const record = attempt(() => codec.decode(snapshot)) as Uint8Array;
-      const head = attempt(() => readHead(record));
-      const agent = head && (await agentOf(record, head));
+      const record = codec.decode(snapshot) as Uint8Array;
+      const agent = await agentOf(record, readHead(record));
       if (agent === undefined) continue;
       batch.push(agent);
       bytes += agent.record?.length ?? 0;

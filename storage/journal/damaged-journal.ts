@@ -114,21 +114,39 @@ export class DamagedJournal {
 
   /**
    * The snapshots of named agents that a store with this count of commits lacks, in groups that have to be saved in
-   * order: those that were live at each of its lost commits, and last those that are live now. Without {@link mesh},
-   * they include the snapshots of fixed agents.
+   * order: those that were live at each of its lost commits, and last those that are live now. `nameOf` gives undefined
+   * for the snapshot of a fixed agent.
    */
-  snapshotsAfter(commits: number): Uint8Array[][] {
+  snapshotsAfter(
+    commits: number,
+    nameOf: (snapshot: Uint8Array) => string | undefined,
+  ): Uint8Array[][] {
     const isNamed = this.#namedRows();
     const groups: Uint8Array[][] = [];
-    const unsaved = new Map<number, Uint8Array>();
+    // By name: if the end of a row is lost, the agent's next snapshot in any row must still replace the old one.
+    const unsaved = new Map<string, Uint8Array>();
+    const names = new Map<number, string>();
+    const rows = new Map<string, number>();
+    const endRow = (row: number): void => {
+      const name = names.get(row);
+      if (name !== undefined && rows.get(name) === row) unsaved.delete(name);
+    };
+    const setSnapshot = (row: number, snapshot: Uint8Array): void => {
+      const name = nameOf(snapshot);
+      if (name === undefined) return;
+      endRow(row);
+      names.set(row, name);
+      rows.set(name, row);
+      unsaved.set(name, snapshot);
+    };
     for (const { memory, batch } of this.#batches)
       visitEntries(memory, batch, (word) => {
         const kind = Frame.kind(memory.words, word);
         const row = memory.words[word + ENTRY_SUBJECT];
         const from = (word + ENTRY_DATA) * 4;
         if (kind === EntryKind.STATE && isNamed(row))
-          unsaved.set(row, memory.bytes.subarray(from, from + memory.words[word + ENTRY_DETAIL]));
-        else if (kind === EntryKind.ENDED) unsaved.delete(row);
+          setSnapshot(row, memory.bytes.subarray(from, from + memory.words[word + ENTRY_DETAIL]));
+        else if (kind === EntryKind.ENDED) endRow(row);
         else if (isEmptyStop(memory, word)) unsaved.clear();
         else if (
           kind === EntryKind.STORED &&

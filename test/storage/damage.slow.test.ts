@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
-import { optionsOf } from "../proofs/damage-history.ts";
+import { copyDirectory, KEYS, optionsOf } from "../proofs/damage-history.ts";
 import { damageRounds } from "../proofs/damage-proof.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
@@ -160,6 +160,24 @@ test("a journal that is behind the store is refused; once that is accepted, new 
   expect(await second.get("ledger", "ada").change({})).toBe(22);
   await second.stop();
   expect(await (await start(dataDir)).get("ledger", "ada").view()).toMatchObject({ count: 22 });
+});
+
+test("salvage does not bring back a destroyed agent whose earlier unloading is lost", async () => {
+  const dataDir = join(temporaryDirectory(), "data");
+  const segment = "journal/segment-000000000001.journal";
+  const first = await start(dataDir);
+  for (const key of KEYS) await first.get("ledger", key).change({});
+  const bytesBeforeUnloading = statSync(join(dataDir, segment)).size;
+  await first.stop();
+  const second = await start(dataDir);
+  // The later agents of a sector now get the rows of the earlier ones.
+  for (const key of KEYS.slice(60)) await second.get("ledger", key).close();
+  await second.named.flush();
+  const killed = copyDirectory(dataDir, join(dataDir, "../killed"));
+  rmSync(join(killed, "journal.lock"));
+  truncateSync(join(killed, segment), bytesBeforeUnloading);
+  const to = join(dataDir, "../salvaged");
+  expect(await command(killed, "salvage", "--to", to)).toMatchObject({ agents: 60 });
 });
 
 test("what an earlier release stored gets its checksums from compact", async () => {
