@@ -25,11 +25,11 @@ export function confirmCycle(
   const version = waits.versionOf(edge);
   const onTimer = (_: number, nowMs: number): void => {
     if (version % 2 === 0 || waits.versionOf(edge) !== version) return;
-    const path = waits.findCycle(asker, target);
-    if (path === undefined) return;
+    if (waits.findCycle(asker, target) === undefined) return;
     // The asker's code may still be running on its own thread.
     const isRunning = registry.currentSinceMs[asker] === 0 && registry.state[asker] !== STARTING;
-    if (isRunning) thread.wheel.schedule(nowMs + CONFIRM_MS, { onTimer }, 0);
+    const path = isRunning ? undefined : waits.breakCycle(asker, target, edge);
+    if (path === undefined) thread.wheel.schedule(nowMs + CONFIRM_MS, { onTimer }, 0);
     else onCycle([...path, asker]);
   };
   thread.wheel.schedule(thread.nowMs + CONFIRM_MS, { onTimer }, 0);

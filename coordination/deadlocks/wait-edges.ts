@@ -8,6 +8,8 @@
  * An edge's version is odd while the edge is live. It is the only word that two threads write: the asker's thread adds
  * and removes the edge, and the target's thread settles it. Every change to an edge changes its version, so a reader
  * that sees the same version before and after has a consistent read (a seqlock).
+ *
+ * One more word, after the edges, is a lock for breaking a cycle. It has the number of its thread + 1, or 0.
  */
 import { wholeNumber } from "../primitives/check.ts";
 
@@ -35,7 +37,7 @@ export function waitGraphBytes(size: WaitGraphSize): number {
   wholeNumber("rows", size.rows, 1, 0x3fff_ffff);
   wholeNumber("threads", size.threads, 1, 256);
   wholeNumber("edgesPerThread", size.edgesPerThread, 1, 1 << 20);
-  return 4 * (size.rows + EDGE_WORDS * size.threads * size.edgesPerThread);
+  return 4 * (size.rows + EDGE_WORDS * size.threads * size.edgesPerThread + 1);
 }
 
 /** One thread's view of the edges. `WaitGraph` adds the search for cycles. */
@@ -58,6 +60,7 @@ export abstract class WaitEdges {
   /** Marks the local edges that {@link endAll} has ended, so that it visits each only once. */
   readonly #isDetached: Uint8Array;
   readonly #firstEdge: number;
+  readonly #thread: number;
 
   /**
    * Takes over `thread`'s region and clears the edges of its previous incarnation, whose asks died with it. Throws
@@ -76,6 +79,8 @@ export abstract class WaitEdges {
     this.#before = new Int32Array(size.edgesPerThread);
     this.#isDetached = new Uint8Array(size.edgesPerThread);
     this.#firstEdge = thread * size.edgesPerThread;
+    this.#thread = thread;
+    this.unlock();
     this.#fresh = this.#firstEdge;
     while (this.#fresh < this.#firstEdge + size.edgesPerThread && !this.#isFresh(this.#fresh))
       this.#fresh++;
@@ -149,9 +154,25 @@ export abstract class WaitEdges {
       // The list has its newest edge first.
       if (this.#isDetached[edge - this.#firstEdge] !== 0) return;
       this.#isDetached[edge - this.#firstEdge] = 1;
-      const version = this.versionOf(edge);
-      if (version & 1) this.#end(edge, version);
+      this.end(edge);
     }
+  }
+
+  /** Ends a wait of one of this thread's actors, if it still lasts. Its edge must still be removed. */
+  protected end(edge: number): void {
+    const version = this.versionOf(edge);
+    // If another thread settles it between these two lines, the edge has ended either way.
+    if (version & 1) this.#end(edge, version);
+  }
+
+  /** Takes the lock for breaking a cycle. Returns false if another thread has it. */
+  protected tryLock(): boolean {
+    return Atomics.compareExchange(this.#words, this.#words.length - 1, 0, this.#thread + 1) === 0;
+  }
+
+  /** Releases that lock if this thread, or its previous incarnation, has it. */
+  protected unlock(): void {
+    Atomics.compareExchange(this.#words, this.#words.length - 1, this.#thread + 1, 0);
   }
 
   /**
@@ -218,9 +239,7 @@ export abstract class WaitEdges {
 
   /** Frees an edge that is no longer linked. */
   #release(edge: number): void {
-    const version = this.versionOf(edge);
-    // If another thread settles it between these two lines, the edge has ended either way.
-    if (version & 1) this.#end(edge, version);
+    this.end(edge);
     this.#words[this.#wordOf(edge) + ASKER] = 0;
     this.#free[this.#freeCount++] = edge;
   }

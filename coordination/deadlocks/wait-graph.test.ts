@@ -22,6 +22,26 @@ describe("the wait graph", () => {
     expect(graphs[1].findCycle(1, 2)).toEqual([1, 2, 3]);
   });
 
+  test("lets only one of the asks that found a cycle break it", () => {
+    const { graphs } = threeThreads();
+    const [first, second] = [graphs[1].add(1, 2), graphs[2].add(2, 1)];
+    expect(graphs[1].breakCycle(1, 2, first)).toEqual([1, 2]);
+    expect(graphs[2].breakCycle(2, 1, second)).toBeUndefined();
+  });
+
+  test("breaks no cycle while another thread does, unless that thread has been replaced", () => {
+    const { buffer, graphs } = threeThreads();
+    graphs[0].add(0, 2);
+    const edge = graphs[2].add(2, 0);
+    graphs[1].findCycle = () => {
+      throw new Error("killed");
+    };
+    expect(() => graphs[1].breakCycle(1, 2, graphs[1].add(1, 2))).toThrow("killed");
+    expect(graphs[2].breakCycle(2, 0, edge)).toBeUndefined();
+    new WaitGraph(buffer, SIZE, 1);
+    expect(graphs[2].breakCycle(2, 0, edge)).toEqual([2, 0]);
+  });
+
   test("finds no cycle in a chain, or in a cycle that the asker is not part of", () => {
     const { graphs } = threeThreads();
     graphs[1].add(1, 2);

@@ -9,7 +9,7 @@
  *                                            settle(asker, target)
  *     remove(asker, edge)  ◀──────────────── send the answer
  *
- * Why this is correct without a lock:
+ * Why a search is correct without a lock:
  * - All accesses are sequentially consistent. An asker adds its edge before searching, so when several asks close a
  *   cycle together, the one that added its edge last sees all the others.
  * - The target settles the edge before it answers. If the edge lasted until the answer arrived, the target's next turn
@@ -63,6 +63,18 @@ export class WaitGraph extends WaitEdges {
       if (this.#isPathCurrent(last)) return this.#pathTo(last);
     }
     return undefined;
+  }
+
+  /**
+   * Ends the wait `edge` of `asker` for `target` if it is in a cycle, and returns that cycle. Several asks can find the
+   * same cycle, and only one of them breaks it. Returns undefined if it is gone, or another thread is breaking one.
+   */
+  breakCycle(asker: number, target: number, edge: number): number[] | undefined {
+    if (!this.tryLock()) return undefined;
+    const cycle = this.findCycle(asker, target);
+    if (cycle !== undefined) this.end(edge);
+    this.unlock();
+    return cycle;
   }
 
   /** Breadth-first search from `target`. Returns the position at which `asker` was reached, or −1. */
