@@ -180,6 +180,11 @@ export class Custody {
     this.doubles[(slot >>> 1) + SLOT_ORDER_F64] = this.#rank++;
   }
 
+  /** The thread on whose lane a message came; −1 if this thread has sent it. */
+  senderThreadOf(slot: number): number {
+    return this.words[slot + SLOT_LANE] >> 1;
+  }
+
   /** Rank that the next message gets. */
   get nextRank(): number {
     return this.#rank;

@@ -24,6 +24,7 @@ import { EMPTY } from "../mailbox/mailboxes.ts";
 import { isOverflowed, type MessageEntry } from "../mailbox/overflow-store.ts";
 import { FULL } from "../mailbox/ring.ts";
 import { Activation, type ActivationParts } from "./activation.ts";
+import { ArrivalHolds } from "./arrival-holds.ts";
 import { errorReply, isNameAt, peekHash, peekName, quickHashOf } from "./calls/calls.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Profiles } from "./loading/profiles.ts";
@@ -75,12 +76,14 @@ export class Directory {
   readonly #sectors = new Map<number, SectorRows>();
   /** Calls from other workers that overtook the command to open their sector. */
   readonly #early: number[] = [];
+  readonly #holds: ArrivalHolds;
   /** By row: the agents that were active on the node that is handing their sector over. */
   readonly #expected = new Map<number, string>();
 
   constructor(parts: DirectoryParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
+    this.#holds = new ArrivalHolds(parts.thread.view);
     this.#byRow = new Array(parts.thread.view.topology.agents).fill(undefined);
     this.#bytes = Buffer.from(parts.thread.view.custody.bytes.buffer);
   }
@@ -168,6 +171,24 @@ export class Directory {
     for (const [row, name] of names) if (row >= from && row < to) this.#expected.set(row, name);
   }
 
+  /** Holds back a sector's calls from other workers, and those made after `sinceMs`, until {@link releaseNewCalls}. */
+  holdNewCalls(sector: number, sinceMs: number): void {
+    this.#holds.begin(sector, sinceMs);
+  }
+
+  releaseNewCalls(sector: number): void {
+    for (const slot of this.#holds.end(sector)) this.#thread.inbox.deliver(slot);
+  }
+
+  /** Held calls cannot move to the overflow, so the hold ends before they block the lanes by filling custody. */
+  #hold(slot: number): boolean {
+    const { view, inbox } = this.#thread;
+    if (!this.#holds.keep(slot)) return false;
+    if (!inbox.overflow.mayStay(slot))
+      this.releaseNewCalls(sectorOf(view.topology, view.custody.targetOf(slot)));
+    return true;
+  }
+
   #deliverEarly(): void {
     for (const slot of this.#early.splice(0)) this.#thread.inbox.deliver(slot);
   }
@@ -190,6 +211,7 @@ export class Directory {
     this.#sectors.delete(sector);
     this.#countWaiting(sector, -waiting.flat().length);
     this.#redeliver(waiting.flat());
+    this.releaseNewCalls(sector);
     this.#deliverEarly();
   }
 
@@ -246,6 +268,7 @@ export class Directory {
    * message is not a call that this thread can route.
    */
   route(slot: number): boolean {
+    if (!this.#holds.isEmpty && this.#hold(slot)) return true;
     const { words } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     const known = this.#byQuickHash.get(peekHash(words, this.#bytes, at));

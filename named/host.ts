@@ -251,13 +251,18 @@ export class NamedHost implements NamedRouter {
     this.#directory.toCoordinator(slot);
   }
 
-  adopt(sector: number, hasStates: boolean): void {
+  adopt(sector: number, hasStates: boolean, holdSinceMs: number | undefined): void {
     if (this.#directory.isOpen(sector)) return;
     const { from, to } = namedRowsOf(this.#parts.thread.view.topology, sector);
     for (let row = from; !hasStates && row < to; row++) this.#parts.thread.checkpoints.forget(row);
+    if (holdSinceMs !== undefined) this.#directory.holdNewCalls(sector, holdSinceMs);
     this.#directory.open(sector, false);
     this.#parts.lists.onSectorsChanged();
     this.#begin([sector]);
+  }
+
+  releaseNewCalls(sector: number): void {
+    this.#directory.releaseNewCalls(sector);
   }
 
   namesIn(from: number, to: number): NamedRow[] {

@@ -35,6 +35,11 @@ export class ControlSender {
     throw new MeshError("MESH_REQUEST", `${address}: ${value.error}`);
   }
 
+  /** Like {@link ask}, but the request follows main's earlier messages to that shard, and its answer is ignored. */
+  async askInOrder(target: number, request: Request, timeoutMs: number): Promise<void> {
+    await this.#send(timeoutMs, (id) => this.#outbox.posts.controlInOrder(target, id, request));
+  }
+
   /** Whether the agent is taking turns: a probe goes through its mailbox, and is answered without calling `receive`. */
   async probe(agent: number, timeoutMs: number): Promise<boolean> {
     const deadlineMs = this.#thread.ports.clock.nowMs() + timeoutMs;

@@ -50,9 +50,11 @@ export interface NamedRouter {
   readdress(slot: number): void;
   /**
    * A sector arrives from another node: call it before its agents start. Without `hasStates`, the snapshots here are
-   * stale. Repeating it does nothing.
+   * stale. With `holdSinceMs`, new calls wait for {@link releaseNewCalls}. Repeating it does nothing.
    */
-  adopt(sector: number, hasStates: boolean): void;
+  adopt(sector: number, hasStates: boolean, holdSinceMs: number | undefined): void;
+  /** Main has delivered the calls that waited for a sector that has arrived. */
+  releaseNewCalls(sector: number): void;
   /** The active agents in the rows [from, to). */
   namesIn(from: number, to: number): NamedRow[];
   /** Keeps these agents' rows for them when the rows [from, to) arrive. */

@@ -144,6 +144,12 @@ export class Posts {
     this.#post(this.#prepare(FrameKind.CONTROL, source, target, request, 3, id, 0, true));
   }
 
+  /** Sends a control request of main that does not overtake the messages that main has put on the same worker's lanes. */
+  controlInOrder(target: number, id: number, request: unknown): void {
+    const main = this.#thread.view.topology.orchestrator;
+    this.#post(this.#prepare(FrameKind.CONTROL, main, target, request, 1, id, 0, true));
+  }
+
   /** Answers a control request. */
   replyControl(target: number, asker: number, id: number, value: unknown): void {
     const priority = answerPriority(3, 1);

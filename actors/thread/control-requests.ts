@@ -52,6 +52,13 @@ export interface MoveRequest extends IndexRange {
   readonly verb: "move-in" | "move-out";
   /** The states they start with: this thread's earlier ones, those of a cut, those handed off to it, or none. */
   readonly states: "own" | "cut" | "given" | "none";
+  /** When the sector became reachable here, ms. If set, new calls of named agents wait for a {@link ReleaseCallsRequest}. */
+  readonly holdSinceMs?: number;
+}
+
+/** Follows the calls that have waited for a sector, on their lane. */
+interface ReleaseCallsRequest {
+  readonly verb: "release-calls";
 }
 
 /** Reads agents' current states. With `isLast`, another node continues from them, so the agents are halted first. */
@@ -174,6 +181,7 @@ export type Request =
   | AbortRequest
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
   | MoveRequest
+  | ReleaseCallsRequest
   | StatesRequest
   | (IndexRange & {
       readonly verb: "adopt";

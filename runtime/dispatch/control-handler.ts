@@ -119,6 +119,9 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         return {};
       case "move-in":
         return adoptAgents(request);
+      case "release-calls":
+        hooks.named?.releaseNewCalls(sectorOf(view.topology, target));
+        return {};
       case "move-out":
         sectorCoordinator.leave(sectorOf(view.topology, request.from));
         for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent, OFFLINE);
@@ -227,10 +230,10 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
   }
 
   /** Starts agents that another node, or no node, was running. With `states: "none"`, local snapshots are stale. */
-  function adoptAgents({ from, to, states }: MoveRequest): unknown {
+  function adoptAgents({ from, to, states, holdSinceMs }: MoveRequest): unknown {
     const starting: Promise<void>[] = [];
     if (states !== "cut") resourceSnapshots.forget(from, to);
-    hooks.named?.adopt(sectorOf(view.topology, from), states !== "none");
+    hooks.named?.adopt(sectorOf(view.topology, from), states !== "none", holdSinceMs);
     for (let agent = from; agent < to; agent++) {
       if (states === "none" && cells.cellOf(agent)?.alive !== true) checkpoints.forget(agent);
       // It was down in the cut, or was isolated for a threat on its previous node.

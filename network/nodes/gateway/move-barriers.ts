@@ -7,15 +7,17 @@ import type { SectorMap } from "./sector-map.ts";
 
 const SEND_WAITING = "sector.sendWaiting";
 const RELEASE_NODE = "node.release";
-/** The longest wait for another node, and the polling interval there, ms. */
+/** The longest wait for another node's answer, and the polling interval there, ms. */
 const MAX_BARRIER_MS = 2_000;
 const POLL_MS = 10;
+/** A node that is still sending its backlog says so after this long, ms. */
+const REPORT_MS = 1_000;
 
 /** Neither rejects: a node that is lost, silent or of version 0.4.0 must not hold up a start or a stop. */
 export interface MoveBarriers {
   /**
    * Call before a sector starts under the lease `epoch`. Resolves when `nodes` have sent the messages that waited for
-   * it, so that no later call overtakes them.
+   * it, so that no later call overtakes them. Waits for a node for as long as it makes progress.
    */
   beforeArrival(sector: number, epoch: number, nodes: readonly string[]): Promise<unknown>;
   /**
@@ -32,24 +34,34 @@ export function moveBarriers(
   map: SectorMap,
   later: Scheduler,
 ): MoveBarriers {
-  async function waitUntil(isDone: () => boolean): Promise<void> {
-    for (let waitedMs = 0; waitedMs < MAX_BARRIER_MS && !isDone(); waitedMs += POLL_MS)
+  async function waitUntil(isDone: () => boolean, limitMs = MAX_BARRIER_MS): Promise<void> {
+    for (let waitedMs = 0; waitedMs < limitMs && !isDone(); waitedMs += POLL_MS)
       await pauseOn(later, POLL_MS);
   }
 
-  // The answer follows the messages on the same link.
-  rpc.handlers[SEND_WAITING] = async (sector: number, epoch: number): Promise<void> => {
-    await waitUntil(() => map.hostOf(sector).epoch >= epoch);
-    await waitUntil(gateway.watchUnsent(sector));
+  // The answer, which is the number of unsent messages, follows the sent ones on the same link.
+  rpc.handlers[SEND_WAITING] = async (sector: number, epoch: number): Promise<number> => {
+    const knowsHost = (): boolean => map.hostOf(sector).epoch >= epoch;
+    await waitUntil(knowsHost, REPORT_MS);
+    if (!knowsHost()) return Number.MAX_SAFE_INTEGER;
+    const unsent = gateway.watchUnsent(sector);
+    await waitUntil(() => unsent() === 0, REPORT_MS);
+    return unsent();
   };
   rpc.handlers[RELEASE_NODE] = (key: string): Promise<void> =>
     waitUntil(() => !map.isHost(key) && !gateway.awaits(key));
 
+  async function collect(node: string, sector: number, epoch: number): Promise<void> {
+    for (let before = Number.POSITIVE_INFINITY; ; ) {
+      const unsent = Number(await rpc.ask(node, SEND_WAITING, [sector, epoch], MAX_BARRIER_MS));
+      if (!(unsent > 0 && unsent < before)) return;
+      before = unsent;
+    }
+  }
+
   return {
     beforeArrival: (sector, epoch, nodes) =>
-      Promise.allSettled(
-        nodes.map((node) => rpc.ask(node, SEND_WAITING, [sector, epoch], MAX_BARRIER_MS)),
-      ),
+      Promise.allSettled(nodes.map((node) => collect(node, sector, epoch))),
     beforeLeaving: (key, nodes, limitMs) =>
       Promise.allSettled(
         nodes.map((node) => rpc.ask(node, RELEASE_NODE, [key], Math.min(limitMs, MAX_BARRIER_MS))),

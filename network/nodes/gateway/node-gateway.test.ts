@@ -182,10 +182,10 @@ test("the messages that waited for a sector on several nodes are handled oldest 
     sender.main.outbox.tell(0, AGENT, { number }, undefined, undefined);
     sender.settle();
   }
-  const areSent = one.gateway.watchUnsent(SECTOR);
-  expect(areSent()).toBe(false);
+  const unsent = one.gateway.watchUnsent(SECTOR);
+  expect(unsent()).toBe(2);
   two.receive("node.one 1", one.next("node.two 1"));
-  expect(areSent()).toBe(true);
+  expect(unsent()).toBe(0);
   expect(two.next("node.one 1")).toEqual([]);
   two.map.setHost(SECTOR, { node: undefined, epoch: 1 });
   two.map.place(SECTOR, true);

@@ -379,8 +379,18 @@ export class NodeGateway implements Gateway {
     return this.#deliveries.wait(id, node, this.#thread.nowMs);
   }
 
-  /** Returns a test of whether the messages that are now held for a sector have all been sent to its host. */
-  watchUnsent(sector: number): () => boolean {
+  /** Resolves when the messages that now wait for room on a lane are on their lanes. */
+  whenPlaced(): Promise<void> {
+    return new Promise((resolve) =>
+      this.#lanes.place(() => {
+        resolve();
+        return true;
+      }),
+    );
+  }
+
+  /** Returns a function that counts how many of the messages now held for a sector are not yet sent to its host. */
+  watchUnsent(sector: number): () => number {
     const ids: number[] = [];
     for (const [id, held] of this.#held) if (held.sector === sector) ids.push(id);
     const isSent = (held: Held | undefined): boolean =>
@@ -388,7 +398,7 @@ export class NodeGateway implements Gateway {
       (held.node === this.#map.hostOf(sector).node &&
         held.unsentTo === undefined &&
         !held.isReturned);
-    return () => ids.every((id) => isSent(this.#held.get(id)));
+    return () => ids.filter((id) => !isSent(this.#held.get(id))).length;
   }
 
   /**

@@ -149,18 +149,31 @@ export class SectorMigration {
     gateway.inbound.early.arriving.delete(sector);
     rows.prepare(sector, states === "cut");
     this.listener?.onArrival(sector);
+    thread.refreshClock();
     map.place(sector, true);
     map.setStarting(sector, thread.nowMs);
     // The start command arrives before the held messages, because commands use the urgent lane, which is read first.
     const kind = typeof states === "string" ? states : states.length === 0 ? "none" : "given";
-    const started = this.#commandClusters(sector, "move-in", kind);
+    const holdSinceMs = thread.view.topology.named > 0 ? thread.nowMs : undefined;
+    const starts = this.#commandClusters(sector, "move-in", kind, holdSinceMs);
     // Adopt the lost node's open messages first. They are the oldest, and other nodes' copies of them do not record
     // what their turns already sent.
     for (const message of past.open) gateway.durable?.adopt(message, past.offsetMs);
     gateway.moved(sector);
     thread.nudge();
-    await started;
+    // The last cluster has named agents, which start at once. Meanwhile main passes on the workers' earlier calls.
+    const released = holdSinceMs && starts.at(-1)?.then(() => this.#releaseNewCalls(sector));
+    await Promise.all([...starts, released]);
     map.setStarting(sector, undefined);
+  }
+
+  /** Lets a sector's worker run the new calls, once it has those that waited. See `named/arrival-holds.ts`. */
+  async #releaseNewCalls(sector: number): Promise<void> {
+    const { gateway, requests, thread } = this.#ports;
+    const { topology } = thread.view;
+    await gateway.whenPlaced();
+    const lead = leadOf(topology, sector * topology.clustersPerSector);
+    await requests.askInOrder(lead, { verb: "release-calls" }, REQUEST_MS);
   }
 
   /** Journals the cut's durable messages before the lease points other nodes at this node's journal. */
@@ -254,7 +267,7 @@ export class SectorMigration {
   async #endDeparture(sector: number): Promise<boolean> {
     const { map, rows, gateway, thread } = this.#ports;
     map.allowForwarding(sector, thread.ports.clock.nowMs());
-    await this.#commandClusters(sector, "move-out", "none");
+    await Promise.all(this.#commandClusters(sector, "move-out", "none"));
     rows.leaving.delete(sector);
     if (map.isHere(sector)) return false;
     map.placeLeads(sector, false);
@@ -367,13 +380,14 @@ export class SectorMigration {
   }
 
   /** Sends a command to each cluster, retrying while its worker does not answer. */
-  async #commandClusters(
+  #commandClusters(
     sector: number,
     verb: "move-in" | "move-out",
     states: "own" | "cut" | "given" | "none",
-  ): Promise<void> {
+    holdSinceMs?: number,
+  ): Promise<void>[] {
     const move = async ({ from, to }: AgentRange): Promise<void> => {
-      const request = { verb, from, to, states };
+      const request = { verb, from, to, states, ...(holdSinceMs && { holdSinceMs }) };
       for (let tries = 0; tries < TRIES; tries++) {
         try {
           if ((await this.#askLead(from, request, REQUEST_MS)) !== undefined) return;
@@ -383,7 +397,7 @@ export class SectorMigration {
         }
       }
     };
-    await Promise.all(clustersOf(this.#ports.thread.view.topology, sector).map(move));
+    return clustersOf(this.#ports.thread.view.topology, sector).map(move);
   }
 
   async #askLead(agent: number, request: Request, timeoutMs: number): Promise<unknown> {
