@@ -32,6 +32,7 @@ const config: ViteUserConfig = {
     globalSetup: [
       "test/support/own-certificates.ts",
       "test/support/build.ts",
+      "test/support/compile-cache.ts",
       "test/support/temporary-files.ts",
     ],
     // Tests spend much of their time waiting, so three workers keep two cores busy.
