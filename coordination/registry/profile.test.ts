@@ -72,6 +72,12 @@ describe("the profile of an agent", () => {
     expect(registry.processingMs[0]).toBeCloseTo(after, 1);
   });
 
+  test("does not take the noise just before a change for its level", () => {
+    for (const ms of [10, 10, 10, 20, 20, 900, 900, 900, 900, 900])
+      observeProcessing(registry, 0, ms);
+    expect(registry.processingMs[0]).toBe(900);
+  });
+
   test("takes neither four outliers nor the largest of five for a change", () => {
     for (const ms of [10, 10, 900, 900, 900, 900, 10]) observeProcessing(registry, 0, ms);
     expect(registry.processingMs[0]).toBeLessThan(15);

@@ -3,7 +3,7 @@ const RUN = 5;
 /** A sample is far if it differs by more than the spread, this share of the estimate, and this many ms. */
 const FAR_SHARE = 0.25;
 const FAR_MS = 1;
-/** A sample that is this many times as far as the nearest of a run begins a new run. */
+/** A sample that is this many times as far as the nearest of a short run begins a new run. */
 const JUMP_FACTOR = 4;
 
 /**
@@ -29,9 +29,10 @@ export class ShiftDetector {
       return false;
     }
     const side = sample > centre ? 1 : -1;
+    const before = Math.max(0, side * this.#runs[row]);
     // Noise just before a large change must not become the run's level.
     const isJump = distance > JUMP_FACTOR * Math.abs(this.#nearestMs[row] - centre);
-    const length = isJump ? 1 : Math.max(0, side * this.#runs[row]) + 1;
+    const length = isJump && before < RUN / 2 ? 1 : before + 1;
     if (length === 1 || side * sample < side * this.#nearestMs[row]) this.#nearestMs[row] = sample;
     this.#runs[row] = side * length;
     return length >= RUN;
