@@ -10,7 +10,10 @@ test("a file of format 1 is read once, and a damaged one vouches for nothing", (
   const dataDir = temporaryDirectory();
   const path = join(dataDir, "sent-requests.json");
   copyFileSync(FIXTURE, path);
-  expect(Object.keys(takeSentRequests(dataDir) ?? {})).toEqual(["service:auth"]);
+  expect(takeSentRequests(dataDir)).toEqual({
+    "service:auth": ["gJydMu_IEsGiEb8AuICOHU", "VVfbpGWpymGoQUk_eLDpc9"],
+    "service:mail": [],
+  });
   expect(takeSentRequests(dataDir)).toBeUndefined();
   writeFileSync(path, '{"format":1,"sent":{"service:au');
   expect(takeSentRequests(dataDir)).toBeUndefined();
