@@ -7,7 +7,8 @@ import type { Answer, Conflict } from "../actor/result.ts";
  *
  * A task waits in a queue until an agent is free for it. It returns to the queue if its agent has not begun it: there was
  * no connection, or the status was 429 or 503. Up to three agents are tried if they cannot take it, answer
- * CAPABILITY_MISMATCH, or are fixed agents that throw. A refusal, a conflict or an action's error ends the task.
+ * CAPABILITY_MISMATCH, or are fixed agents that throw; for an `idempotent` task, up to eight that were not already failing.
+ * A refusal, a conflict or an action's error ends the task.
  */
 export interface DelegateOptions extends Omit<AskOptions, "timeoutMs"> {
   /** `best_available`, an impedance class, a capability, an address, `kind:*` or `kind:key`. Default best_available. */

@@ -14,7 +14,8 @@ import { microtasksDone } from "../../platform/scheduler.ts";
 export interface Worker {
   /** Its time for a task of size 1, ms. */
   ms: number;
-  fault?: "throws" | "busy" | "hangs" | undefined;
+  /** `throws` is an action's error, and `crashes` is a fixed agent's error or an adapter's 4xx. */
+  fault?: "throws" | "crashes" | "busy" | "hangs" | undefined;
   joinsAtMs?: number | undefined;
   /** It never answers the task that it has then. */
   diesAtMs?: number | undefined;
@@ -30,7 +31,10 @@ export interface Job {
   endedMs?: number;
 }
 
-type JobOptions = Partial<TaskRequest> & { size?: number; timeoutMs?: number; isPoison?: boolean };
+/** What a task that is itself at fault does to every worker. */
+type Poison = "throws" | "crashes";
+
+type JobOptions = Partial<TaskRequest> & { size?: number; timeoutMs?: number; poison?: Poison };
 
 export class SimulatedPool {
   nowMs = 0;
@@ -80,7 +84,7 @@ export class SimulatedPool {
     };
   }
 
-  add({ size = 1, timeoutMs = 600_000, isPoison = false, ...request }: JobOptions = {}): Job {
+  add({ size = 1, timeoutMs = 600_000, poison, ...request }: JobOptions = {}): Job {
     const job: Job = { size, begunAt: [] };
     job.task = this.queue.add({
       pool: this.poolOf(),
@@ -92,7 +96,7 @@ export class SimulatedPool {
       predictMs: () => undefined,
       weightAt: () => 1,
       retain: () => 0,
-      send: (attempt) => this.#send(job, attempt, isPoison),
+      send: (attempt) => this.#send(job, attempt, poison),
       ...request,
     });
     void job.task?.ended.promise.then((ending) =>
@@ -101,7 +105,7 @@ export class SimulatedPool {
     return job;
   }
 
-  #send(job: Job, { agent, task }: Attempt, isPoison: boolean): Promise<Outcome> {
+  #send(job: Job, { agent, task }: Attempt, poison: Poison | undefined): Promise<Outcome> {
     const { ms, fault, diesAtMs = Infinity } = this.workers[agent];
     if (fault !== "busy") job.begunAt.push(agent);
     this.#open[agent] = (this.#open[agent] ?? 0) + 1;
@@ -110,7 +114,8 @@ export class SimulatedPool {
     const tookMs = ms * job.size;
     let [afterMs, kind]: [number, Outcome["kind"]] = [tookMs, "finished"];
     if (fault === "busy") [afterMs, kind] = [1, "notBegun"];
-    else if (fault === "throws" || isPoison) [afterMs, kind] = [1, "failed"];
+    else if ((poison ?? fault) === "throws") [afterMs, kind] = [1, "failed"];
+    else if ((poison ?? fault) === "crashes") [afterMs, kind] = [1, "crashed"];
     else if (fault === "hangs" || this.nowMs + tookMs > diesAtMs || tookMs > leftMs)
       [afterMs, kind] = [leftMs, "abandoned"];
     return new Promise((resolve) =>

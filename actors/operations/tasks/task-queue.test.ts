@@ -84,7 +84,10 @@ test("whatever the other workers do, no task is lost or run twice, and no idempo
   const moment = fc.option(fc.nat(3000), { nil: undefined });
   const worker = fc.record({
     ms: fc.integer({ min: 1, max: 1000 }),
-    fault: fc.constantFrom(undefined, "throws", "busy", "hangs" as const),
+    fault: fc.oneof(
+      fc.constantFrom(undefined, "throws", "busy", "hangs" as const),
+      fc.constant("crashes"),
+    ),
     joinsAtMs: moment,
     diesAtMs: moment,
   });
@@ -97,7 +100,7 @@ test("whatever the other workers do, no task is lost or run twice, and no idempo
   const arrivals = fc.array(arrival, { minLength: 1, maxLength: 40, size: "max" });
   await fc.assert(
     fc.asyncProperty(
-      fc.array(worker, { maxLength: 7 }),
+      fc.array(worker, { maxLength: 7, size: "max" }),
       fc.nat(7),
       arrivals,
       async (others, at, all) => {
@@ -109,7 +112,12 @@ test("whatever the other workers do, no task is lost or run twice, and no idempo
         for (const job of jobs) {
           expect(job.ending).toBeDefined();
           if (job.task?.request.isIdempotent) expect(kindOf(job)).toBe("finished");
-          else expect(job.begunAt).toHaveLength(1);
+          else {
+            // Only a crash passes such a task on.
+            const passedOn = job.begunAt.slice(0, -1).map((agent) => pool.workers[agent].fault);
+            expect([[], ["crashes"], ["crashes", "crashes"]]).toContainEqual(passedOn);
+            expect(job.begunAt).not.toEqual([]);
+          }
         }
         expect(pool.mostAtOnce).toBe(1);
         expect(pool.queue.counts).toMatchObject({ waiting: 0, running: 0 });
@@ -135,16 +143,68 @@ describe("an agent that keeps failing", () => {
 
   test("is not paused if all others fail too", async () => {
     const pool = new SimulatedPool(workersOf(100, 100));
-    const { jobs, tookMs } = await pool.burst(ones(100), { isPoison: true });
+    const { jobs, tookMs } = await pool.burst(ones(100), { poison: "throws" });
     expect([countOf(jobs, "failed"), tookMs]).toEqual([100, 50]);
   });
 
   test("is not blamed for a task that fails everywhere", async () => {
     const pool = new SimulatedPool(workersOf(100, 100, 100, 100));
-    const poisoned = await oneByOne(pool, 3, { isPoison: true, isIdempotent: true });
+    const poisoned = await oneByOne(pool, 3, { poison: "throws", isIdempotent: true });
     expect(poisoned.map(({ begunAt }) => begunAt.length)).toEqual([4, 4, 4]);
     await pool.burst([1]);
     expect((await pool.burst(ones(40))).tookMs).toBe(1000);
+  });
+});
+
+describe("agents that crash", () => {
+  const idempotent = { isIdempotent: true };
+  const poison = { isIdempotent: true, poison: "crashes" } as const;
+  const poolWith = (broken: number, healthy: number): SimulatedPool =>
+    new SimulatedPool([
+      ...ones(broken).map((): Worker => ({ ms: 100, fault: "crashes" })),
+      ...ones(healthy).map(() => ({ ms: 100 })),
+    ]);
+  const attemptsOf = (jobs: Job[]): number[] => jobs.map(({ begunAt }) => begunAt.length);
+
+  test("end another task after three, but not an idempotent one after seven", async () => {
+    const [other] = await oneByOne(poolWith(7, 1), 1);
+    expect([kindOf(other), other.begunAt.length]).toEqual(["crashed", 3]);
+    const [job] = await oneByOne(poolWith(7, 1), 1, idempotent);
+    expect([kindOf(job), job.begunAt.length]).toEqual(["finished", 8]);
+  });
+
+  test("are remembered, so that later tasks find the healthy agent", async () => {
+    const jobs = await oneByOne(poolWith(20, 1), 50, idempotent);
+    expect(jobs.map(kindOf)).toEqual(["crashed", "crashed", ...Array(48).fill("finished")]);
+  });
+
+  test("fail no idempotent task of a burst that reaches the healthy agent", async () => {
+    const { jobs } = await poolWith(50, 1).burst(ones(80), idempotent);
+    expect(countOf(jobs, "finished")).toBe(80);
+  });
+
+  test("are eight for a poison task in an idle pool, and are all used again at once", async () => {
+    const pool = poolWith(0, 300);
+    expect(attemptsOf(await oneByOne(pool, 1, poison))).toEqual([8]);
+    expect((await pool.burst(ones(300))).tookMs).toBe(100);
+  });
+
+  test("are at most 32 for each of many poison tasks", async () => {
+    const { jobs } = await poolWith(0, 100).burst(ones(30), poison);
+    expect(countOf(jobs, "crashed")).toBe(30);
+    expect(Math.max(...attemptsOf(jobs))).toBe(32);
+  });
+
+  test("are fewer for a poison task once three of them have finished other tasks", async () => {
+    const pool = poolWith(0, 20);
+    const job = pool.add({ ...poison, priority: 0 });
+    // These agents are free for the poison task one by one, and each has other work afterwards.
+    for (let agent = 0; agent < 20; agent++)
+      for (let i = 0; i <= 2 * agent; i++) pool.add({ pool: pool.poolOf([agent]) });
+    for (let agent = 1; agent < 20; agent++)
+      pool.later(200 * agent + 150, () => pool.add({ pool: pool.poolOf([agent]) }));
+    await pool.run();
+    expect([kindOf(job), job.begunAt.length]).toEqual(["crashed", 4]);
   });
 });
 

@@ -9,8 +9,14 @@ import { type Line, TaskLines } from "./task-lines.ts";
 /** Tasks that may wait on one node, and their total size, bytes. */
 export const MAX_WAITING_TASKS = 100_000;
 const MAX_WAITING_TASK_BYTES = 256 * 1024 * 1024;
-/** A task ends after this many agents were unable to do it, or have crashed on it. */
+/**
+ * A task ends after this many agents were unable to do it, or have crashed on it. In an idle mesh nothing shows whether the
+ * task or those agents are at fault, and each further try may crash a healthy agent.
+ */
 const MAX_TRIES = 3;
+const MAX_IDEMPOTENT_TRIES = 8;
+/** An idempotent task's crashes of agents that were already failing are no tries, but count toward this total. */
+const MAX_CRASHES = 32;
 /** An idempotent task ends after this many errors, or once this many agents that failed it have since finished a task. */
 const MAX_ERRORS = 256;
 const MAX_WORKING_AGENTS = 3;
@@ -248,6 +254,7 @@ export class TaskQueue {
     if (kind === "notBegun") task.excluded.delete(agent);
     else task.last = ending;
     if (kind === "failed" || kind === "crashed") task.failures.push(ending.attempt);
+    if (kind === "crashed") task.crashes++;
     if (kind === "unable" || (kind === "crashed" && !(wasFailing && isIdempotent))) task.tries++;
     // An error never wins against a running attempt.
     if (this.#isUnderway(task)) return;
@@ -262,8 +269,9 @@ export class TaskQueue {
   }
 
   /** Whether a task gets no further attempt, because the fault is probably its own. */
-  #isSpent({ request, tries, failures }: Task): boolean {
-    if (tries >= MAX_TRIES || failures.length >= MAX_ERRORS) return true;
+  #isSpent({ request, tries, crashes, failures }: Task): boolean {
+    const maxTries = request.isIdempotent ? MAX_IDEMPOTENT_TRIES : MAX_TRIES;
+    if (tries >= maxTries || crashes >= MAX_CRASHES || failures.length >= MAX_ERRORS) return true;
     const history = this.#history.of(request);
     const working = failures.filter(
       ({ agent, startedMs }) => (history.of(agent)?.finishedMs ?? startedMs) > startedMs,
@@ -278,6 +286,8 @@ export class TaskQueue {
     task.attempts.clear();
     task.ended.resolve(ending);
     if (ending?.outcome.kind === "finished" || task.failures.length < 2) return;
+    // All of its agents may be broken. They keep their failures, so that the next task tries the others.
+    if (task.tries >= MAX_IDEMPOTENT_TRIES) return;
     // A task that no agent could do is no evidence against any of them.
     for (const { agent } of task.failures) {
       const record = this.#history.of(task.request).of(agent);

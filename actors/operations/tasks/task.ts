@@ -123,6 +123,8 @@ export class Task {
   readonly failures: Attempt[] = [];
   /** How many agents were unable to do it or crashed, without being known to fail. */
   tries = 0;
+  /** How many agents have crashed on it, including those that were known to fail. */
+  crashes = 0;
   /** How many attempts began while another was running. */
   hedges = 0;
   /** When an idempotent task gets a further attempt. */
