@@ -148,6 +148,56 @@ describe("a message", () => {
   });
 });
 
+describe("a task", () => {
+  const to = "sector-1/cluster-1";
+
+  test("is handed back if its first request is refused, but not once it may have begun", async () => {
+    let codes: number[] = [];
+    const raw = await RawNats.start(server.port, "busy.ask.>", ({ json }) =>
+      codes.length > 0 ? { code: codes.shift(), text: "not now" } : { by: json.agent },
+    );
+    await using mesh = await start("busy");
+    // A request before the connection is open would be handed back too.
+    assert.equal((await mesh.broadcast("connect")).ready, 40);
+    const delegate = async (...refusals: number[]) => {
+      codes = refusals;
+      raw.asked.length = 0;
+      const { agent, answer, tried } = await mesh.delegate("job", { to, timeoutMs: 60_000 });
+      assert.deepEqual(readyValue(answer), { by: agent });
+      return { requests: raw.asked.length, agents: tried.length };
+    };
+    assert.deepEqual(await delegate(502, 503), { requests: 3, agents: 1 });
+    assert.deepEqual(await delegate(503), { requests: 2, agents: 2 });
+    assert.deepEqual(await delegate(429), { requests: 2, agents: 2 });
+    assert.equal(mesh.status().restarts.agents, 0);
+    raw.stop();
+  });
+
+  test("leaves the agents whose subjects have no responder", async () => {
+    const raw = await RawNats.start(server.port, "few.ask.1.1.5", () => "1");
+    await using mesh = await start("few");
+    const tasks = [1, 2, 3, 4, 5].map((job) => mesh.delegate(job, { to, timeoutMs: 60_000 }));
+    const results = await Promise.all(tasks);
+    for (const result of results) assert.deepInclude(result, { agent: `${to}/agent-5` });
+    assert.isTrue(results.some(({ tried }) => tried.length > 1));
+    assert.sameMembers(
+      raw.asked.map(({ json }) => json.message),
+      [1, 2, 3, 4, 5],
+    );
+    raw.stop();
+  });
+
+  test("that is idempotent reaches the fifth agent after four have answered 4xx", async () => {
+    const raw = await RawNats.start(server.port, "gone.ask.>", () =>
+      raw.asked.length <= 4 ? { code: 404, text: "no model" } : "1",
+    );
+    await using mesh = await start("gone");
+    const { answer, tried } = await mesh.delegate("job", { to, idempotent: true });
+    assert.deepEqual([readyValue(answer), tried.length], [1, 5]);
+    raw.stop();
+  });
+});
+
 test("a server crash gives TRANSIT and quarantines no agent, and tells are delivered when the server is back", async () => {
   const own = await NatsServer.start();
   try {
