@@ -188,7 +188,9 @@ function remoteEntryOf(remote: RemoteKindSettings, index: number, codec: StateCo
   const { name, idleMs, classIndex } = remote;
   const ofClass = classIndex !== undefined && { impedanceClass: impedanceClassName(classIndex) };
   const entry = entryOf(name, index, { state: () => null, actions: {}, idleMs }, codec);
-  return { ...entry, remote, outline: { ...entry.outline, remote: true, ...ofClass } };
+  const ofServices = remote.members !== undefined && ({ http: true } as const);
+  const outline = { ...entry.outline, remote: true, ...ofServices, ...ofClass } as const;
+  return { ...entry, remote, outline };
 }
 
 /** An action that is not a plain function, as `defineKind` has checked it. */

@@ -352,6 +352,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.named?.beginStop();
     this.#localDevices?.beginStop();
     this.#mainServices.setState("stopping");
+    this.#mainServices.operations.delegations.beginStop();
     this.#mainServices.guards.close();
     await this.nodes?.leave(leftMs);
     // A frozen mesh cannot drain; its in-flight messages are in the frozen file.

@@ -191,6 +191,7 @@ export interface NamedAccess<Kinds = UntypedKinds> {
   /**
    * A handle whose calls are tasks: each waits in a queue, and runs at one active agent of the kind that is free. A call
    * rejects with what the action threw, MESH_NO_CAPABLE_AGENT if no agent is up, MESH_TIMEOUT or MESH_TASKS_FULL.
+   * A task for services that are all down waits until its timeout.
    */
   any<Name extends KindName<Kinds>>(
     kind: Name,

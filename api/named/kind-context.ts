@@ -216,7 +216,8 @@ export interface KindContext<
   ): GroupHandle<KindAt<Registered, Of>, "all">;
   /**
    * A handle whose calls each go to the active agent of a kind, other than this one, that is predicted to finish first.
-   * Takes the kind's definition, not its name. A call rejects with MESH_NO_CAPABLE_AGENT if there is no such agent.
+   * Takes the kind's definition, not its name. A call rejects with MESH_NO_CAPABLE_AGENT if there is no such agent;
+   * in a run, it waits for one until its timeout.
    */
   delegate<Of extends Kind>(kind: Of, options?: KindDelegateOptions): GroupHandle<Of, "one">;
   /** As `mesh.delegate`: gives any other value, as a task, to the best agent of the fixed topology. */

@@ -40,6 +40,8 @@ export interface KindOutline {
   readonly timeoutMs?: number;
   /** The kind's agents are devices that join from outside. They accept any action, so `actions` is empty. */
   readonly remote?: true;
+  /** Set for a remote kind whose members are HTTP services. */
+  readonly http?: true;
   /** For a remote kind: its `impedanceClass` option. */
   readonly impedanceClass?: ImpedanceClass;
 }

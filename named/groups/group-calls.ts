@@ -66,6 +66,8 @@ export interface GroupCall {
   readonly keys?: readonly string[];
   /** Set by a run's `all`: resolve to the keys of the selected agents, without calling them. */
   readonly onlySelects?: boolean;
+  /** Set if a run makes the call. */
+  readonly isOfRun?: boolean;
   /** Set by a run's `delegate`: resolve to the `Reservation` of an agent, without calling it. */
   readonly onlyReserves?: boolean;
   /** Set by a run's `delegate` afterwards: call no agent, but end the reservation with this id. */
@@ -77,6 +79,8 @@ export interface TaskCall {
   readonly verb: "task";
   readonly task: unknown;
   readonly options: { readonly signal?: AbortSignal };
+  /** Set if a run delegates the task. */
+  readonly isOfRun?: boolean;
   /** Set by a run, which sends several requests with one `id`: see `assigned-tasks.ts`. */
   readonly run?: { readonly id: string; readonly says: "begin" | "stored" | "not stored" };
 }

@@ -4,7 +4,7 @@ import {
   type ScatterOptions,
 } from "../../actors/operations/orchestrator/operation-plan.ts";
 import { RowSelection } from "../../actors/operations/orchestrator/selection.ts";
-import { neverAssigned } from "../../actors/operations/tasks/delegations.ts";
+import { neverAssigned, type TaskOptions } from "../../actors/operations/tasks/delegations.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
@@ -299,19 +299,14 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
   async function delegate(call: GroupCall): Promise<unknown> {
     const { kind, action, args, options, caller } = call;
     const isRemote = selections.isRemote(kind);
-    // After a restart no agent is active. Load some, or the run would store "no active agent" as this step's outcome.
-    if (call.onlyReserves && !(await hasOthers(kind, caller)))
-      await loadAll(
-        [...(await parts.store.names(kind, undefined, CANDIDATES))],
-        new Map(),
-        options,
-      );
+    const waitsForAgent = call.isOfRun === true;
+    if (waitsForAgent) await loadCandidates(kind, caller, options);
     const isPlain = isRemote || main.thread.view.names?.hasOldPeers;
     const task = callOf(kind, isPlain ? undefined : groupHeader(call), action, args);
     const to = `${kind}:*`;
     const isOfKind = caller !== undefined && kindOfName(caller) === kind;
     const except = isOfKind ? { except: parts.table.rowOf(caller) } : {};
-    const settings = { timeoutMs: CALL_TIMEOUT_MS, ...options, ...except, to };
+    const settings = { timeoutMs: CALL_TIMEOUT_MS, ...options, ...except, to, waitsForAgent };
     const explain = async (error: unknown): Promise<never> => {
       if (!(error instanceof NoCapableAgentError) || isRemote || (await hasOthers(kind, caller)))
         throw error;
@@ -325,13 +320,32 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
     return wholeResultOf(parts, reply, [agent, action]);
   }
 
+  /** A run's task waits for an agent: after a restart none may be up yet, and the run would store that failure. */
+  async function delegateTask(call: TaskCall): Promise<unknown> {
+    if (call.isOfRun !== true) return main.ingress.delegate(call.task, call.options);
+    const options: TaskOptions = { ...call.options, waitsForAgent: true };
+    const kind = parts.kinds().find(({ name }) => options.to === `${name}:*`);
+    if (kind !== undefined && (call.run?.says ?? "begin") === "begin")
+      await loadCandidates(kind.name, undefined, call.options);
+    return call.run ? runTask({ ...call, options }) : main.ingress.delegate(call.task, options);
+  }
+
+  /** Loads some stored agents of a kind that has no active one, as after a restart. */
+  async function loadCandidates(
+    kind: string,
+    caller: string | undefined,
+    options: GroupCall["options"],
+  ): Promise<void> {
+    if (selections.isRemote(kind) || (await hasOthers(kind, caller))) return;
+    await loadAll([...(await parts.store.names(kind, undefined, CANDIDATES))], new Map(), options);
+  }
+
   async function hasOthers(kind: string, caller: string | undefined): Promise<boolean> {
     return withoutCaller(await selections.roster(kind), caller).size > 0;
   }
 
   return function run(call: GroupCall | TaskCall): Promise<unknown> {
-    if (call.verb === "task")
-      return call.run ? runTask(call) : main.ingress.delegate(call.task, call.options);
+    if (call.verb === "task") return delegateTask(call);
     const end = call.onlyReleases;
     if (end !== undefined) return Promise.resolve(main.ingress.release(end.id, end));
     return call.verb === "all" ? runWithProgress(parts.later, call, all) : delegate(call);

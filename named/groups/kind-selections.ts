@@ -106,6 +106,11 @@ export class KindSelections implements NamedSelections {
     return Array.from(this.#rosters.values(), (roster) => roster.nameAt(row)).findLast(Boolean);
   }
 
+  isService(row: number): boolean {
+    const kind = kindOfName(this.nameAt(row) ?? ":");
+    return this.#kinds().some(({ name, http }) => name === kind && http === true);
+  }
+
   rowsOfClass(selection: string, isLocal: boolean): number[] {
     return this.#selectionsOfClass(selection).flatMap((each) => {
       const kind = kindOfName(each);

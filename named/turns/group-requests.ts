@@ -45,6 +45,7 @@ function mainRequest(parts: Parts, run: Run, call: GroupCall | TaskCall, name: s
   const send = (signal: AbortSignal | undefined): Promise<unknown> =>
     callMain(parts.callMain, parts.newId(), {
       ...call,
+      isOfRun: run.isRun,
       options: { ...options, ...defined({ signal }) },
     });
   return requesting(run, name, given, send);

@@ -37,7 +37,7 @@ function reserve(
   call: GroupCall,
   options: KindDelegateOptions,
 ): Promise<Reservation> {
-  const request = { ...call, args: [], options, onlyReserves: true };
+  const request = { ...call, args: [], options, isOfRun: true, onlyReserves: true };
   return callMain(parts.callMain, parts.newId(), request) as Promise<Reservation>;
 }
 
@@ -124,6 +124,7 @@ export function plainTask(parts: Parts, run: Run, call: TaskCall, plain: Operati
         ...call,
         task: says === "begin" ? task : undefined,
         options,
+        isOfRun: true,
         run: { id, says },
       };
       return callMain(parts.callMain, parts.newId(), step) as Promise<TaskStep>;

@@ -30,6 +30,8 @@ export class DeviceDirectory {
   readonly #enrolled: (kind: string) => Promise<Enrolment>;
   /** By kind. */
   readonly #bridges = new Map<string, MqttBridge | ServiceBridge>();
+  /** By kind of services: resolves after the first probes. */
+  readonly #probed = new Map<string, Promise<unknown>>();
 
   constructor(ports: DevicesPorts) {
     this.#ports = ports;
@@ -44,6 +46,8 @@ export class DeviceDirectory {
 
   /** The enrolled devices of a remote kind. Rejects with MESH_STORE. */
   async enrolmentOf(kind: string): Promise<Enrolment> {
+    // Otherwise the `all` of a run that resumes at the start would skip every service as offline.
+    await this.#probed.get(kind);
     return this.#bridges.get(kind)?.enrolment ?? this.#enrolled(kind);
   }
 
@@ -80,6 +84,11 @@ export class DeviceDirectory {
       if (kind.mqtt) this.#bridges.set(kind.name, new MqttBridge(hub, kind, kind.mqtt, ports));
       if (kind.http) this.#bridges.set(kind.name, new ServiceBridge(hub, kind, ports));
     }
-    await Promise.all(Array.from(this.#bridges.values(), (bridge) => bridge.open()));
+    const openings = Array.from(this.#bridges, ([kind, bridge]) => {
+      const opening = bridge.open();
+      if (bridge instanceof ServiceBridge) this.#probed.set(kind, Promise.allSettled([opening]));
+      return opening;
+    });
+    await Promise.all(openings);
   }
 }

@@ -64,6 +64,8 @@ export interface NamedSelections {
   rowsOf(selection: string, isLocal: boolean): Int32Array | undefined;
   /** The name of the agent in a row. That of another node is as of the last `refresh`. */
   nameAt(row: number): string | undefined;
+  /** Whether the agent in a row is a member of a kind with `http`. */
+  isService(row: number): boolean;
   /** The devices whose kinds name this impedance class; none for any other selection. */
   rowsOfClass(selection: string, isLocal: boolean): number[];
   /** Asks the other nodes for their agents of a selection; undefined if there is nothing to ask. */
@@ -105,6 +107,11 @@ export class Selector {
   /** See {@link NamedSelections.nameAt}; undefined for a fixed agent. */
   nameAt(row: number): string | undefined {
     return isNamedRow(this.#view.topology, row) ? this.#kinds()?.nameAt(row) : undefined;
+  }
+
+  /** See {@link NamedSelections.isService}. */
+  isService(row: number): boolean {
+    return isNamedRow(this.#view.topology, row) && this.#kinds()?.isService(row) === true;
   }
 
   /** Await it before an operation: see {@link NamedSelections.refresh}. */

@@ -78,11 +78,13 @@ class Candidates {
 export class AgentChoice {
   readonly #input: ChoiceInput;
   readonly #task: Task;
+  readonly #members: ArrayLike<number>;
   readonly #candidates: Candidates;
 
   constructor(input: ChoiceInput, task: Task, members: ArrayLike<number>) {
     this.#input = input;
     this.#task = task;
+    this.#members = members;
     const { attempts, history, nowMs } = input;
     const { excluded, request } = task;
     const [up, doubtful] = [new Candidates(), new Candidates()];
@@ -99,7 +101,10 @@ export class AgentChoice {
 
   /** Whether any agent could take the task, now or later. */
   get isPossible(): boolean {
-    return this.#candidates.size > 0;
+    if (this.#candidates.size > 0) return true;
+    const { attempts, last, request } = this.#task;
+    const isUntried = attempts.size === 0 && last === undefined;
+    return isUntried && request.waitsForAgent?.(this.#members) === true;
   }
 
   /**

@@ -13,6 +13,7 @@ import type {
 } from "../../../api/mesh/operation-api.ts";
 import { agentOf, isCall } from "../../../api/named/call.ts";
 import { kindOfName } from "../../../api/named/name.ts";
+import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { countCapable, NoCapableAgentError } from "../../../coordination/routing/routing.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
@@ -25,7 +26,7 @@ import { checkSendOptions } from "../../sending/send-options.ts";
 import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
 import { FRESH_HEARTBEATS } from "../sector/lead-times.ts";
 import { FinishedTotals } from "./finished-tasks.ts";
-import type { Attempt, Ending, Outcome, Task, TaskRequest } from "./task.ts";
+import type { Attempt, Ending, Outcome, Pool, Task, TaskRequest } from "./task.ts";
 import { outcomeOfAnswer, outcomeOfError } from "./task-outcomes.ts";
 import { ANY_AGENT, agentFacts, poolOf, predictionsOf } from "./task-pools.ts";
 import { TaskQueue } from "./task-queue.ts";
@@ -37,6 +38,8 @@ export const DELEGATE_MS = 300_000;
 export interface TaskOptions extends DelegateOptions {
   /** The row of an agent that must not get the task. */
   readonly except?: number;
+  /** Queues the task even if no agent is up. Without it, only a task for services is queued then. */
+  readonly waitsForAgent?: boolean;
   /** Awaited before each attempt is sent to `agent`. Never rejects. */
   readonly beforeSend?: (agent: string) => Promise<void>;
 }
@@ -73,6 +76,7 @@ export class Delegations {
   readonly #sent = new WeakMap<Attempt, SentTask>();
   /** What ends each open reservation, by its task's sequence number. */
   readonly #reservations = new Map<number, (outcome: Outcome) => void>();
+  readonly #open = new Set<Task>();
   readonly queue: TaskQueue;
   readonly finished: FinishedTotals = new FinishedTotals();
 
@@ -175,6 +179,17 @@ export class Delegations {
     this.#reservations.delete(id);
   }
 
+  /** Rejects the waiting tasks for which no agent is up, so that they do not hold up the stop. A run delegates its task again. */
+  beginStop(): void {
+    const isPoolUp = new Map<string, boolean>();
+    for (const task of this.#open) {
+      if (!task.isWaiting || task.attempts.size > 0) continue;
+      const { pool } = task.request;
+      if (!getOrCreate(isPoolUp, pool.key, () => isAnyUp(pool)))
+        this.queue.cancel(task, new MeshStoppedError());
+    }
+  }
+
   /** Rejects the waiting tasks, because the mesh has stopped. */
   abandon(): void {
     this.queue.close(new MeshStoppedError());
@@ -197,6 +212,8 @@ export class Delegations {
     const { thread, selector } = this.#ports;
     const nowMs = thread.refreshClock();
     const pool = poolOf(this.#ports, task, to, requiresCapabilities);
+    if (options.waitsForAgent && !this.#ports.isRunning() && !isAnyUp(pool))
+      throw new MeshStoppedError();
     const queued = this.queue.add({
       pool,
       priority,
@@ -204,6 +221,9 @@ export class Delegations {
       isIdempotent: options.idempotent === true,
       deadlineMs: nowMs + timeoutMs,
       startByMs: nowMs + Math.min(timeoutMs, ttlMs),
+      waitsForAgent: (members) =>
+        options.waitsForAgent === true ||
+        Array.from(members).some((row) => selector.isService(row)),
       ...predictionsOf(this.#ports, task),
       ...own,
     });
@@ -215,6 +235,8 @@ export class Delegations {
 
   /** Waits for a task's end. An abort of `given` ends it, and reaches the agents that have it. */
   async #endOf(task: Task, given: AbortSignal | undefined): Promise<Ending | undefined> {
+    this.#open.add(task);
+    void task.ended.promise.then(() => this.#open.delete(task));
     if (given === undefined) return task.ended.promise;
     // A derived signal, so that many tasks can share one without a max-listeners warning.
     const signal = AbortSignal.any([given]);
@@ -307,6 +329,10 @@ export class Delegations {
     const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
     return { answer: answer as Answer<V>, stages: passed, elapsedMs };
   }
+}
+
+function isAnyUp(pool: Pool): boolean {
+  return Array.from(pool.members()).some((agent) => pool.statusOf(agent) !== "down");
 }
 
 /** The error of a task that has waited in the queue until its timeout. */

@@ -79,6 +79,8 @@ export interface TaskRequest {
   readonly startByMs: number;
   /** An agent that must not get it. */
   readonly except?: number | undefined;
+  /** Whether it is queued although none of its pool's `members` is up. By default it is rejected. */
+  waitsForAgent?(members: ArrayLike<number>): boolean;
   /** The `q` quantile of its time at an agent that has had no such task, ms; undefined if there is no prediction. */
   predictMs(agent: number, q: number): number | undefined;
   /** Its size relative to the agent's usual task. */
