@@ -55,8 +55,12 @@ export const tellCommand: MeshCommand = meshCommand({
   ],
   changes: true,
   run: async ({ mesh, signal }, { address, message, priority, ttl }): Promise<TellOutcome> => {
-    const sent = isNameIn(mesh, address) ? messageFor(mesh, address, "tell", message) : message;
-    const receipt = mesh.tell(address, sent, tellOptions(priority, ttl));
+    const isNamed = isNameIn(mesh, address);
+    const sent = isNamed ? messageFor(mesh, address, "tell", message) : message;
+    // Like a one-way call, because it may have to wait for a device or service beyond a stop.
+    const isDurable = isNamed && mesh.journal !== undefined;
+    const options = { ...tellOptions(priority, ttl), ...(isDurable && { durable: true }) };
+    const receipt = mesh.tell(address, sent, options);
     return { address, status: await settled(receipt, signal) };
   },
   render: ({ address, status }, style) => `${address}: ${styleState(status, style)}`,
