@@ -123,7 +123,7 @@ export interface HttpAgentOptions {
   /**
    * Fetched with GET at each heartbeat to measure latency, once per thread for all agents that share it. A connection
    * error or a status other than 2xx is a missed heartbeat; after 30 s without an answer the agent has crashed. Two
-   * probes without an answer, or with a 5xx, make the agent offline until a probe succeeds. Default: none.
+   * probes without an answer, or with a 5xx other than 501, make the agent offline until a probe succeeds. Default: none.
    */
   readonly probeUrl?: string;
   /** What these agents can do. Default `["http"]`. */

@@ -7,7 +7,7 @@ import type { Tags } from "./device-access.ts";
 export interface ServiceOptions {
   /**
    * The path under each member's URL that gets a GET at each heartbeat. Default `/`. Two consecutive probes without an
-   * answer, or with a 5xx, mean that the service is down. One probe with any other status means that it is up.
+   * answer, or with a 5xx other than 501, mean that the service is down. One probe with any other status means that it is up.
    */
   readonly health?: string | undefined;
   /** The services by key, each as its URL or with further options. */

@@ -38,7 +38,7 @@ export class HttpConnections {
   /** By the proxy that they tunnel through; at most one for each proxy variable. */
   readonly #dispatchers = new Map<string, Dispatcher>();
 
-  /** `perOrigin` limits the connections to one server. */
+  /** `perOrigin` limits the connections to one server. With a `keepAliveMs` of 0, each request has its own. */
   constructor(perOrigin: number | undefined, keepAliveMs: number = KEEP_ALIVE_MS) {
     this.#keepAliveMs = keepAliveMs;
     this.#perOrigin = perOrigin ?? null;
@@ -97,7 +97,7 @@ export class HttpConnections {
     if (known !== undefined) return known;
     const options = {
       connections: this.#perOrigin,
-      keepAliveTimeout: this.#keepAliveMs,
+      ...(this.#keepAliveMs === 0 ? { pipelining: 0 } : { keepAliveTimeout: this.#keepAliveMs }),
       // One deadline covers the whole request. undici's own timers have a resolution of one second.
       headersTimeout: 0,
       bodyTimeout: 0,

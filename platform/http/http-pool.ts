@@ -12,7 +12,7 @@ export interface PoolBounds {
   readonly connections?: number;
   /** Maximum size of a response body that carries a result, bytes. */
   readonly maxResponseBytes: number;
-  /** How long an idle connection is kept, unless its server announces a time, ms. Default 30,000. */
+  /** How long an idle connection is kept, unless its server announces a time, ms. Default 30,000. 0 keeps none. */
   readonly keepAliveMs?: number;
   /** Whether a response with this status is a result, and not an error page. Default: {@link carriesResult}. */
   readonly carriesResult?: (status: number) => boolean;
@@ -34,7 +34,14 @@ export interface HttpReply {
   readonly status: number;
   readonly retryAfter: string | undefined;
   readonly contentType?: string | undefined;
+  /** Read as UTF-8, whatever the headers say. */
   readonly body: string;
+}
+
+/** A response with the bytes of its body, as they have arrived. */
+export interface RawHttpReply extends HttpReply {
+  readonly contentEncoding: string | undefined;
+  readonly bytes: Uint8Array;
 }
 
 /** Limits of one `fetch`. */
@@ -78,7 +85,7 @@ export class HttpPool {
   }
 
   /** Sends a request and reads the whole response. Rejects on timeout or if a result is too long. */
-  async send(wanted: HttpRequest): Promise<HttpReply> {
+  async send(wanted: HttpRequest): Promise<RawHttpReply> {
     const { url, signal } = wanted;
     const leave = signal && (await this.enter(url, signal));
     let response: OpenResponse | undefined;
@@ -86,10 +93,12 @@ export class HttpPool {
       response = await this.#open(wanted, wanted, signal);
       const pieces: Uint8Array[] = [];
       for await (const chunk of response.chunks) pieces.push(chunk);
-      const body = new TextDecoder().decode(Buffer.concat(pieces));
+      const bytes = Buffer.concat(pieces);
+      const body = new TextDecoder().decode(bytes);
       const [retryAfter] = [response.headers["retry-after"]].flat();
       const [contentType] = [response.headers["content-type"]].flat();
-      return { status: response.status, retryAfter, contentType, body };
+      const contentEncoding = response.headers["content-encoding"]?.toString();
+      return { status: response.status, retryAfter, contentType, contentEncoding, body, bytes };
     } finally {
       response?.finish();
       leave?.();

@@ -1,7 +1,7 @@
 /** The retry policy of every HTTP client of the mesh: which statuses and errors may pass. */
 import { thrownMessage } from "../../api/actor/error-details.ts";
 
-/** Consecutive probes without an answer, or with a 5xx, after which a remote system is down. */
+/** Consecutive probes without an answer, or with a 5xx other than 501, after which a remote system is down. */
 export const PROBES_UNTIL_DOWN = 2;
 
 /** Error code for a successful response that is longer than its limit. */
@@ -20,12 +20,16 @@ const UNSENT =
   /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|UND_ERR_PRX_\w+|MESH_PROXY_\w+)$|CERT|^UNABLE_TO_VERIFY/;
 /** Errors of a connection that the other side has closed. */
 const CLOSED: ReadonlySet<string> = new Set(["ECONNRESET", "EPIPE", "UND_ERR_SOCKET"]);
+/** Errors of a TLS handshake that a plain HTTP server has answered. */
+const NOT_TLS = ["ERR_SSL_WRONG_VERSION_NUMBER", "ERR_SSL_PACKET_LENGTH_TOO_LONG"];
+const NOT_IMPLEMENTED = 501;
 /** Plain words for the commonest errors of a connection. */
 const PROBLEMS: ReadonlyMap<string, string> = new Map([
   ["ECONNREFUSED", "connection refused"],
   ["ENOTFOUND", "unknown host"],
   ["UND_ERR_CONNECT_TIMEOUT", "connection timed out"],
   ...Array.from(CLOSED, (code): [string, string] => [code, "connection closed"]),
+  ...NOT_TLS.map((code): [string, string] => [code, "the port does not speak TLS; try http://"]),
 ]);
 /** Limits the walk along `cause`, which may be circular. */
 const MAX_CAUSES = 8;
@@ -40,9 +44,9 @@ export function isBusyStatus(status: number): boolean {
   return status === 429 || status === 503;
 }
 
-/** Whether a probe with this status has failed. Any other status, even 404, shows that the server runs. */
+/** Whether a probe with this status has failed. Some servers answer 501 instead of 404 if they have no such route. */
 export function isDownStatus(status: number): boolean {
-  return status >= 500;
+  return status >= 500 && status !== NOT_IMPLEMENTED;
 }
 
 /** Why a request got no response, in a few words. */

@@ -3,10 +3,11 @@ import { cpSync } from "node:fs";
 import { basename } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { joinMesh } from "../../dist/client/node.js";
+import { tellCommand } from "../../dist/console/catalog/message-commands.js";
 import { serveMesh } from "../../dist/index.js";
 import { createMesh, until } from "../support/mesh.ts";
 import { answer, MockService } from "../support/mock-service.ts";
-import { temporaryDirectory } from "../support/named.ts";
+import { kindsModule, temporaryDirectory } from "../support/named.ts";
 
 async function mock(): Promise<MockService> {
   const server = await new MockService().start();
@@ -69,6 +70,110 @@ test.each([
   await second.get("service", "auth").note(4);
   expect(auth.posts.map(({ body }) => body)).toEqual(expected.sent);
   await until("dead letters", () => second.deadLetters.list().length === expected.deadLetters);
+});
+
+const PLANNER = `export const planner = defineKind({ state: () => ({}), actions: {
+  async plan(ctx, kind, idempotent) {
+    await ctx.step("think", () => 1);
+    const task = ctx.delegate([kind, "work", 1], { to: kind + ":*", idempotent });
+    ctx.state.result = await task.then(({ answer }) => answer.value, ({ code }) => code);
+  },
+  async online(ctx) {
+    ctx.state.result = (await ctx.all("service").flush()).ready;
+  },
+  result: (ctx) => ctx.state.result,
+} });
+export const clerk = defineKind({ state: () => ({}), actions: {
+  work: (ctx, n) => (ctx.state.n = n),
+} });`;
+
+test("a run's task outlasts a restart, and waits for a service or device that comes later", async () => {
+  const auth = await mock();
+  auth.onProbe = answer(503);
+  const remoteKinds = { service: { http: { members: { auth: auth.url } } }, lamp: {} };
+  const options = { dataDir: temporaryDirectory(), kinds: kindsModule(PLANNER), remoteKinds };
+  const plans = ["service", "lamp", "clerk"].flatMap((kind) =>
+    [true, false].map((idempotent) => ({ kind, idempotent, key: `${kind}-${idempotent}` })),
+  );
+  const plan = async (mesh, some) => {
+    for (const { key, kind, idempotent } of some)
+      await mesh.get("planner", key, { oneWay: true }).plan(kind, idempotent);
+  };
+  const first = await start({}, options);
+  await first.get("clerk", "stored").work(0);
+  await plan(first, plans.slice(0, 4));
+  await until("the tasks wait", () => first.status().tasks?.waiting === 4);
+  // The test times out if the stop waits for them.
+  await first.stop({ deadlineMs: 3_600_000 });
+
+  const second = await start({}, options);
+  await until("they wait again", () => second.status().tasks?.waiting === 4);
+  await plan(second, plans.slice(4));
+  auth.onProbe = answer(200);
+  const server = await serveMesh(second, { port: 0 });
+  onTestFinished(() => server.close());
+  const { joinToken } = second.devices.kinds.get("lamp");
+  const lamp = await joinMesh({
+    url: server.origin,
+    kind: "lamp",
+    key: "porch",
+    joinToken,
+    keyStore: new Map(),
+    actions: { work: (_, n) => n },
+    onStatus() {},
+  });
+  onTestFinished(() => lamp.close());
+  const results = () => Promise.all(plans.map(({ key }) => second.get("planner", key).result()));
+  await until("all have ended", async () => !(await results()).includes(undefined));
+  expect(await results()).toEqual(plans.map(() => 1));
+});
+
+test("an action's all during the start waits for the first probes", async () => {
+  const [fast, slow] = [await mock(), await mock()];
+  slow.onProbe = (response) => setTimeout(() => response.end(), 300);
+  const options = { kinds: kindsModule(PLANNER), heartbeatMs: 5000 };
+  const mesh = await start({ fast: fast.url, slow: slow.url }, options, { twin: "planner" });
+  const result = () => mesh.get("planner", "fast").result();
+  await until("it has ended", async () => (await result()) !== undefined);
+  expect(await result()).toBe(2);
+});
+
+test("the command tell outlasts a stop, and a twin hears only of its service's own state", async () => {
+  const [up, down, gone] = [await mock(), await mock(), await mock()];
+  const kinds = new URL("../agents/twin-kinds.mjs", import.meta.url);
+  const options = { kinds, dataDir: temporaryDirectory(), heartbeatMs: 1500 };
+  const members = {
+    up: up.url,
+    down: down.url,
+    gone: gone.url,
+    tls: up.url.replace("http", "https"),
+  };
+  const first = await start(members, options, { twin: "twin" });
+  const heardLast = (mesh, key, word) =>
+    until(`${key} is ${word}`, async () => (await mesh.get("twin", key).log()).at(-1) === word);
+  for (const key of ["up", "down", "gone"]) await heardLast(first, key, "online");
+  down.onProbe = answer(503);
+  await heardLast(first, "down", "offline");
+  await until("the wrong scheme is explained", async () =>
+    JSON.stringify(await first.why("service:tls")).includes("does not speak TLS"),
+  );
+  const context = { mesh: first, signal: new AbortController().signal };
+  for (const message of ["job 1", { plain: 2 }]) {
+    const told = await tellCommand.run(context, { address: "service:down", message });
+    expect(told.status).toBe("accepted");
+  }
+  await first.stop();
+  expect(down.posts).toEqual([]);
+
+  down.onProbe = answer(200);
+  await gone.stop();
+  const second = await start(members, options, { twin: "twin" });
+  await until("both have arrived", () => down.posts.length === 2);
+  expect(down.posts.map(({ body }) => body)).toEqual(["1", '{"plain":2}']);
+  await heardLast(second, "gone", "offline");
+  const heard = () => second.get("twin", "up").log();
+  await until("the first probe", async () => (await heard()).length > 1);
+  expect(await heard()).toEqual(["online", "online"]);
 });
 
 test("adding and removing members changes nothing for the others", async () => {

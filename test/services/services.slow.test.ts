@@ -1,4 +1,5 @@
 // Ordinary HTTP services as the members of a remote kind.
+import { gzipSync } from "node:zlib";
 import { afterAll, assert, beforeAll, beforeEach, expect, test } from "vitest";
 import { testMesh } from "../../dist/testing/index.js";
 import type { MeshWithKinds } from "../../index.ts";
@@ -120,6 +121,74 @@ test.each([
     ![302, 409].includes(status),
   );
   assert.lengthOf(auth.posts, 1);
+});
+
+test.each([
+  [{ "content-type": "text/plain; charset=ISO-8859-1" }, Buffer.from("café", "latin1"), "café"],
+  [{ "content-encoding": "gzip" }, gzipSync('{"a":1}'), { a: 1 }],
+])("a body with %j is decoded", async (headers, body, value) => {
+  auth.onPost = (response) => response.writeHead(200, headers).end(body);
+  assert.deepEqual(await service("auth").read(), value);
+});
+
+test.each([
+  [{ "content-type": "image/png" }, "is not text", Buffer.from("89504e47", "hex")],
+  [{ "content-type": "text/plain" }, "is not text", Buffer.from("café!", "latin1")],
+  [{ "content-type": "application/json" }, "is not the JSON", '{"a":'],
+  [{ "content-encoding": "gzip" }, "is not the gzip", "plain"],
+  [{ "content-encoding": "gzip" }, "is longer than", gzipSync(Buffer.alloc(2 ** 25))],
+])("a call whose answer has %j and %s says that it has run", async (headers, problem, body) => {
+  auth.onPost = (response) => response.writeHead(200, headers).end(body);
+  assert.include(
+    (await failure(service("auth").read())).message,
+    `has run, but its answer ${problem}`,
+  );
+});
+
+test("an error shows no secret that its service quotes, even where the quote ends", async () => {
+  vision.onPost = (response, { headers }) =>
+    response.writeHead(401).end(`${"x".repeat(196)} ${headers["x-api-key"]}`);
+  assert.match((await failure(service("vision").classify())).message, /x \*\*\*$/);
+  assert.notInclude(JSON.stringify(await mesh.why("service:vision")), "s3c");
+});
+
+test("no POST uses a connection that its server could be closing", async () => {
+  const sockets = new Set();
+  const requests: boolean[] = [];
+  auth.onProbe = (response) => sockets.add(response.socket) && response.end();
+  auth.onPost = (response) => {
+    requests.push(sockets.has(response.socket));
+    sockets.add(response.socket);
+    response.writeHead(200, { connection: "keep-alive" }).end();
+  };
+  await until("a probe has left a connection", () => sockets.size > 0);
+  for (let i = 0; i < 20; i++) await service("auth").work();
+  assert.deepEqual(requests, Array(20).fill(false));
+});
+
+test("a server that answers its probes with 501 is up", async () => {
+  auth.onProbe = answer(501);
+  const { length } = auth.probes;
+  await until("four probes", () => auth.probes.length >= length + 4);
+  await untilUp("auth");
+});
+
+test("messages about a service do not call it a device", async () => {
+  await expect(mesh.why("service:auht")).rejects.toThrow("remoteKinds.service.http.members");
+  expect(() => service("auth", { idempotencyKey: "k" })).toThrow("service stores no results");
+});
+
+test("a task waits while all its services are down", async () => {
+  vision.onProbe = answer(500);
+  await untilDown("vision");
+  const options = { requiresCapabilities: ["inference"] };
+  const brief = await failure(mesh.any("service", { ...options, timeoutMs: 50 }).classify(0));
+  assert.match(brief.message, /did not run/);
+  const task = mesh.any("service", options).classify(1);
+  vision.onProbe = answer(200);
+  assert.equal(await task, 1);
+  const nobody = await failure(mesh.delegate("work", { to: "service:auth", ...options }));
+  assert.equal(nobody.code, "MESH_NO_CAPABLE_AGENT");
 });
 
 test("all reports each failure with its status", async () => {

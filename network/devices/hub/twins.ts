@@ -42,9 +42,10 @@ export class Twins {
     if (kind !== undefined && !hasMoved) void this.tell(kind, name, "offline");
   }
 
-  /** The mesh stops. `hasSuccessor`: other nodes take over its devices. */
+  /** The mesh stops. `hasSuccessor`: other nodes take over its devices. A service is up without the mesh too. */
   close(hasSuccessor: boolean): void {
-    for (const name of this.#online.keys()) this.offline(name, hasSuccessor);
+    for (const [name, { http }] of this.#online)
+      if (http === undefined) this.offline(name, hasSuccessor);
     this.#isClosed = true;
   }
 

@@ -19,7 +19,7 @@ const TICK_MS = 1000;
 const FIRST_PROBE_MS = 3;
 /** How long the start of a mesh waits for the first probes, ms. */
 const START_MS = 2000;
-/** How long an idle connection is kept, unless its server announces a time, ms. Many servers close it after 5 s. */
+/** How long a probe's idle connection is kept, unless its server announces a time, ms. Many servers close it after 5 s. */
 const KEEP_ALIVE_MS = 4000;
 const NO_KEYS: ReadonlySet<string> = new Set();
 
@@ -47,7 +47,7 @@ export class ServiceBridge {
   readonly #hub: LocalDevices;
   readonly #kind: RemoteKind;
   readonly #ports: ServiceBridgePorts;
-  readonly #pool: HttpPool;
+  readonly #pools: { readonly pool: HttpPool; readonly postPool: HttpPool };
   readonly #services: Service[];
   readonly #keysByClass = new Map<string | undefined, Set<string>>();
   #tags: "unstored" | "storing" | "stored" = "unstored";
@@ -59,15 +59,16 @@ export class ServiceBridge {
     this.#kind = kind;
     this.#ports = ports;
     // Each service limits its own connections. With a limit for the origin, hung ones would take those of their neighbours.
-    this.#pool = new HttpPool({
-      maxResponseBytes: hub.maxPayloadBytes,
-      keepAliveMs: KEEP_ALIVE_MS,
-      carriesResult: isSuccess,
-    });
-    const { heartbeatMs } = hub;
+    const { heartbeatMs, maxPayloadBytes } = hub;
+    const bounds = { maxResponseBytes: maxPayloadBytes, carriesResult: isSuccess };
+    this.#pools = {
+      pool: new HttpPool({ ...bounds, keepAliveMs: KEEP_ALIVE_MS }),
+      // A server may close a kept connection just as a POST is written, and nothing then shows whether that has run.
+      postPool: new HttpPool({ ...bounds, keepAliveMs: 0 }),
+    };
     const members = readMembers(kind.name, kind);
     const spreadMs = Math.min(heartbeatMs, members.length * FIRST_PROBE_MS);
-    const shared = { ...ports, pool: this.#pool, heartbeatMs, spreadMs, idleMs: kind.idleMs };
+    const shared = { ...ports, ...this.#pools, heartbeatMs, spreadMs, idleMs: kind.idleMs };
     this.#services = members.map((member) => this.#serviceOf(member, shared));
     const valid = new Set(this.#services.map(({ name }) => name));
     const removed = { has: (name: string) => !valid.has(name), size: Number.POSITIVE_INFINITY };
@@ -79,7 +80,7 @@ export class ServiceBridge {
 
   /** Resolves when each service has a row, and those that answer promptly are up. */
   async open(): Promise<void> {
-    await Promise.all([this.#pool.prepare(), this.#storeTags()]);
+    await Promise.all([this.#pools.pool.prepare(), this.#storeTags()]);
     if (this.#isClosed) return;
     this.#tick();
     const here = this.#services.filter(({ name }) => this.#hub.isHere(name));
@@ -115,6 +116,9 @@ export class ServiceBridge {
     const { state, failure: reason } = health;
     if (state === "down" && before !== "down")
       this.#ports.log.warn({ service: name, reason }, "a service is down");
+    // The twin may have last heard `online` from an earlier process or another node.
+    if (state === "down" && before === "unknown")
+      void this.#hub.twins.tell(this.#kind, name, "offline");
     if (state === "up" && before === "down")
       this.#ports.log.info({ service: name }, "a service is up again");
     if (reason !== undefined) void this.#hub.noteError(name, reason);
@@ -185,6 +189,6 @@ export class ServiceBridge {
       health.stop();
       probed.resolve();
     }
-    void this.#pool.close();
+    for (const pool of Object.values(this.#pools)) void pool.close();
   }
 }

@@ -14,7 +14,6 @@ afterEach(() => void vi.useRealTimers());
 /** Probes a service that answers as `server` says, and returns just after a regular probe has been answered. */
 async function probed(server = { status: 200, delayMs: 10, probes: 0 }) {
   const pool = {
-    send: () => Promise.reject(new Error("a probe sends no message")),
     async status({ onSend }, signal: AbortSignal) {
       onSend();
       server.probes++;

@@ -25,7 +25,7 @@ const [STEPS_PER_HEARTBEAT, TIMEOUT_STEPS] = [10, 8];
 
 /** What the services of a kind share. */
 export interface ServicePorts {
-  readonly pool: Pick<HttpPool, "send" | "status">;
+  readonly pool: Pick<HttpPool, "status">;
   readonly clock: Clock;
   readonly later: Scheduler;
   readonly heartbeatMs: number;

@@ -4,10 +4,12 @@ import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
 import type { Delivery, DeviceError } from "../../../api/named/devices.ts";
 import { retryAfterMs } from "../../../platform/back-off.ts";
 import { refusalOf } from "../../../platform/http/http-answer.ts";
-import type { HttpReply } from "../../../platform/http/http-pool.ts";
+import type { RawHttpReply } from "../../../platform/http/http-pool.ts";
 import { isBusyStatus } from "../../../platform/http/http-retry.ts";
+import { textOf } from "../../../platform/http/http-text.ts";
 import { withCollections } from "../../../platform/json-collections.ts";
 import type { Member } from "./options.ts";
+import { maskSecrets } from "./secrets.ts";
 import { ACTION_NAME, isActionName, urlUnder } from "./urls.ts";
 
 const CONFLICT = 409;
@@ -70,29 +72,71 @@ export function isSuccess(status: number): boolean {
   return status >= 200 && status <= 299;
 }
 
-/** The result in a 2xx response: its JSON, or else its text, or undefined if it is empty. */
-export function resultOf({ body, contentType }: HttpReply): unknown {
-  if (body === "") return undefined;
+/** What {@link outcomeOf} needs besides the response. */
+export interface ReplyContext {
+  /** Names the service and the request. */
+  readonly subject: string;
+  readonly member: Member;
+  /** The limit of a decompressed body, bytes. */
+  readonly maxBytes: number;
+  /** The date, ms since the epoch. */
+  readonly wallMs: number;
+}
+
+/** The call's result, or its error. */
+export function outcomeOf(
+  reply: RawHttpReply,
+  context: ReplyContext,
+): { readonly value?: unknown; readonly error?: DeviceError } {
+  const { status, contentType } = reply;
+  const { subject, maxBytes } = context;
+  if (!isSuccess(status)) return { error: statusError(reply, context) };
+  const unreadable = (problem: string): { error: DeviceError } => {
+    const message = `${subject} has run, but its answer ${problem}`;
+    return { error: { code: "MESH_SERVICE_ERROR", status, message } };
+  };
+  const body = textOf(reply, maxBytes);
+  if (typeof body !== "string")
+    return body.isTooLong ? { error: tooLongError(subject) } : unreadable(body.problem);
+  const isJsonType = JSON_TYPE.test(contentType ?? "");
+  if ((isJsonType ? body.trim() : body) === "") return {};
   // Many servers send JSON under a default type. A text such as the version `1.10` must stay a text.
-  if (!JSON_TYPE.test(contentType ?? "") && !/^\s*[[{]/.test(body)) return body;
+  if (!isJsonType && !/^\s*[[{]/.test(body)) return { value: body };
   try {
-    return JSON.parse(body);
+    return { value: JSON.parse(body) };
   } catch {
-    return body;
+    return isJsonType
+      ? unreadable("is not the JSON that its Content-Type declares")
+      : { value: body };
   }
 }
 
-/** The error for any other response. `subject` names the service and the request, and `wallMs` is the date. */
-export function statusError(subject: string, reply: HttpReply, wallMs: number): DeviceError {
-  const { status, body, retryAfter } = reply;
+/** The error for a result above `maxPayloadBytes`. */
+export function tooLongError(subject: string): DeviceError {
+  const message = `${subject} has run, but its answer is longer than maxPayloadBytes`;
+  return { code: "MESH_PAYLOAD_TOO_LARGE", message };
+}
+
+function statusError(reply: RawHttpReply, context: ReplyContext): DeviceError {
+  const { status, retryAfter } = reply;
+  const { subject, wallMs } = context;
   if (status === CONFLICT) {
     // The conflict log is permanent, so it must not get the body.
     const conflict = { type: "DATA_CONTRADICTION" } as const;
     return { code: "MESH_CONFLICT", status, message: `${subject} answered ${status}`, conflict };
   }
-  const quoted = body.replace(/[\s\p{Cc}]+/gu, " ").slice(0, MAX_QUOTED);
-  const message = `${subject} answered ${refusalOf(status, quoted.toWellFormed())}`;
+  const message = `${subject} answered ${refusalOf(status, quotedPage(reply, context))}`;
   if (!isBusyStatus(status)) return { code: "MESH_SERVICE_ERROR", status, message };
   const wait = { retryAfterMs: retryAfterMs(retryAfter, wallMs) };
   return { code: "MESH_SERVICE_UNAVAILABLE", status, message, notBegun: true, ...wait };
+}
+
+/** The beginning of an error page, on one line and without secrets. */
+function quotedPage(reply: RawHttpReply, { member, maxBytes }: ReplyContext): string {
+  const text = textOf(reply, maxBytes);
+  // A long page may have been cut within a character.
+  const page = typeof text === "string" ? text : reply.contentEncoding ? "" : reply.body;
+  // Masked before it is cut, which could leave a part of a secret.
+  const line = maskSecrets(page, member).replace(/[\s\p{Cc}]+/gu, " ");
+  return line.slice(0, MAX_QUOTED).toWellFormed();
 }

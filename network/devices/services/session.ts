@@ -9,14 +9,14 @@ import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import { CALL_TIMEOUT_MS } from "../../../named/calls/calls.ts";
 import { MAX_SERVICE_LEAD_MS } from "../../../named/remote/protocol.ts";
 import { wallNowMs } from "../../../platform/clock.ts";
-import type { HttpReply } from "../../../platform/http/http-pool.ts";
+import type { HttpPool, RawHttpReply } from "../../../platform/http/http-pool.ts";
 import {
   connectionProblem,
   isTooLong,
   wasConnectionClosed,
 } from "../../../platform/http/http-retry.ts";
 import type { ServiceHealth, ServicePorts } from "./health.ts";
-import { isSuccess, requestOf, resultOf, type ServiceRequest, statusError } from "./messages.ts";
+import { outcomeOf, requestOf, type ServiceRequest, tooLongError } from "./messages.ts";
 import type { Member } from "./options.ts";
 
 /** Maximum requests of one service that have a connection. Only timed and urgent calls run alongside others. */
@@ -35,6 +35,8 @@ export type SentRequests = Readonly<Record<string, readonly string[]>>;
 
 /** The dependencies of {@link ServiceSession}. */
 export interface SessionPorts extends ServicePorts {
+  /** Opens a connection for each request. */
+  readonly postPool: Pick<HttpPool, "send" | "bounds">;
   /** How long a request without a deadline may take, ms. */
   readonly idleMs: number;
   /** The latest requests of earlier processes. Undefined if another process or node may have sent any. */
@@ -184,10 +186,17 @@ export class ServiceSession implements DeviceSession {
     const onSend = (): Promise<void> => this.#awaitWrite(exchange, attempt);
     exchange.attempt = attempt;
     this.#attempts++;
-    let reply: HttpReply | undefined;
+    let reply: RawHttpReply | undefined;
     let failure: unknown;
     try {
-      reply = await this.#ports.pool.send({ method: "POST", url, headers, body, signal, onSend });
+      reply = await this.#ports.postPool.send({
+        method: "POST",
+        url,
+        headers,
+        body,
+        signal,
+        onSend,
+      });
     } catch (error) {
       failure = error;
     }
@@ -230,16 +239,18 @@ export class ServiceSession implements DeviceSession {
     );
   }
 
-  #answered(exchange: Exchange, reply: HttpReply): void {
+  #answered(exchange: Exchange, reply: RawHttpReply): void {
     const { delivery, request, sentMs = 0 } = exchange;
     const { id, act } = delivery;
     const roundTripMs = this.#ports.clock.nowMs() - sentMs;
     this.#health.noteRoundTrip(roundTripMs);
-    if (!isSuccess(reply.status)) {
-      const subject = `${this.#name}: ${request.label}`;
-      return void this.#fail(id, statusError(subject, reply, wallNowMs(this.#ports.clock)));
-    }
-    const value = resultOf(reply);
+    const { value, error } = outcomeOf(reply, {
+      subject: `${this.#name}: ${request.label}`,
+      member: this.#member,
+      maxBytes: this.#ports.postPool.bounds.maxResponseBytes,
+      wallMs: wallNowMs(this.#ports.clock),
+    });
+    if (error !== undefined) return void this.#fail(id, error);
     const { latencyMs } = this.#health;
     this.#finish(id, (link) => {
       if (act) link.acted(id, sentMs + latencyMs, value);
@@ -249,10 +260,8 @@ export class ServiceSession implements DeviceSession {
 
   #unanswered({ delivery: { id }, request }: Exchange, error: unknown, problem: string): void {
     const subject = `${this.#name}: ${request.label}`;
-    if (isTooLong(error)) {
-      const message = `${subject} has run, but its answer is longer than maxPayloadBytes`;
-      this.#fail(id, { code: "MESH_PAYLOAD_TOO_LARGE", message });
-    } else {
+    if (isTooLong(error)) this.#fail(id, tooLongError(subject));
+    else {
       const message = `${subject} failed: ${problem}; it may have run, and is not sent again`;
       this.#fail(id, { code: "MESH_CALL_UNCERTAIN", message });
     }
