@@ -40,7 +40,7 @@ export class KindOptions {
     this.#options = options as Readonly<Record<string, unknown>>;
     const unknown = Object.keys(options).find((name) => !known.includes(name));
     if (unknown !== undefined)
-      throw new InvalidOptionError(field, unknown, `members among ${known.join(", ")}`);
+      throw new InvalidOptionError(field, unknown, `options among ${known.join(", ")}`);
   }
 
   /** The error for an option that is not what was `expected`. */

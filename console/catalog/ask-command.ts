@@ -38,7 +38,7 @@ const OF_SAMPLES: readonly string[] = ["sample", "capability", "select"];
 const ADDRESSED = /^(?:\S+\/\S*|orchestrator|(?:sector|worker|spawned|outside)[-#]\S*)$/i;
 
 const ABSENCES = {
-  offline: "its device is offline",
+  offline: "it is offline",
   unknown: "no device has enrolled under this name; `devices` lists the names",
 } as const;
 type Absence = keyof typeof ABSENCES;

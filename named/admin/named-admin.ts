@@ -203,9 +203,14 @@ export function namedAdmin(
 
   /** The error for a name that has no agent. Throws MESH_UNKNOWN_KIND if the name's kind does not exist either. */
   function missing(name: string): MeshError {
-    const { remote } = outlineIn(client.kinds, kindOfName(name));
+    const { remote, http } = outlineIn(client.kinds, kindOfName(name));
     if (keyOfName(name) === "*")
       return new InvalidOptionError("address", name, "one agent; `agents` lists those of a kind");
+    if (http)
+      return new UnknownActorError(
+        name,
+        `a member of remoteKinds.${kindOfName(name)}.http.members`,
+      );
     if (remote)
       return new UnknownActorError(
         name,
@@ -250,7 +255,11 @@ export function namedAdmin(
         incidents: incidentsOf(name),
         ...(clock && { clock }),
         state: isRemote(name)
-          ? { unavailable: "it is on the device" }
+          ? {
+              unavailable: outlineIn(client.kinds, named.kind).http
+                ? "it is in the service"
+                : "it is on the device",
+            }
           : (stored?.state ?? found.state),
         named: { ...named, ...details, ...(stored?.facts && { stored: stored.facts }) },
       };

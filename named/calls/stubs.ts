@@ -256,7 +256,11 @@ export class Stubs {
     const settings = withDefaults(options, found.defaults);
     const once = options?.idempotencyKey;
     if (once !== undefined && found.isRemote)
-      throw new InvalidOptionError("idempotencyKey", once, "none: a device stores no results");
+      throw new InvalidOptionError(
+        "idempotencyKey",
+        once,
+        "none: a device or service stores no results; after MESH_CALL_UNCERTAIN, check its state before you retry",
+      );
     // Nodes of release 0.1.0 do not understand headers, so omit the caller's address while such a node is in the mesh.
     const isPlain =
       origin !== undefined && this.#table.hasOldPeers && fieldsOf(origin).address !== undefined;

@@ -107,7 +107,7 @@ function renderWhy(why: Why, style: Style): string {
     `${style.bold(why.address)}${label}, ${styleState(why.state, style)}, on ${why.worker}`,
   ];
   if (why.lastHeardMs !== undefined)
-    lines.push(`- Its device is offline; last heartbeat at ${formatMoment(why.lastHeardMs)}`);
+    lines.push(`- It is offline; last heartbeat at ${formatMoment(why.lastHeardMs)}`);
   if (why.health !== undefined) lines.push(...healthLines(why.health));
   if (current === undefined) lines.push("- Idle: no message in progress");
   else {
