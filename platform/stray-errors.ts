@@ -21,6 +21,9 @@ export const STRAYS_PER_WINDOW = 50;
 const CONTEXT_CALL =
   /\n\s+at (?:\w+\.)?(?:tell|ask|spawn|stop|(?:un)?watch|stash|unstashAll|become|once|every|sleep) /;
 
+/** Errors that the runtime has handed to an agent's code. */
+const handedOver = new WeakSet<object>();
+
 let listener: StrayListener | undefined;
 const reported = new Set<string>();
 let windowEndMs = 0;
@@ -53,6 +56,12 @@ export function reportStrayError(thrown: unknown): void {
   skipped = 0;
 }
 
+/** Throws an error to an agent's code. If that leaves it unhandled, it is reported, and does not end the thread. */
+export function throwToAgent(error: unknown): never {
+  if (error instanceof Error) handedOver.add(error);
+  throw error;
+}
+
 /** Ends this thread with `error`, whatever handlers agent modules have installed. */
 export function crashThread(error: unknown): void {
   setImmediate(() => {
@@ -68,6 +77,7 @@ function onStray(thrown: unknown): void {
 
 /** A bug in the runtime may have left a cycle half done, which only a successor can recover from. */
 function isRuntimeFault(thrown: unknown): boolean {
+  if (handedOver.has(thrown as object)) return false;
   const frames = framesOf(thrown);
   if (frames.length === 0 || thrown instanceof MeshError) return false;
   return frames.every(isOwnFrame) && !CONTEXT_CALL.test(String((thrown as Error).stack));

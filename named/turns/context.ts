@@ -14,6 +14,7 @@ import type { EmitOptions, KindContext, Schedule } from "../../api/named/kind-co
 import type { Llm } from "../../api/named/llm.ts";
 import type { StepContext, StepOptions } from "../../api/named/steps.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { throwToAgent } from "../../platform/stray-errors.ts";
 import { largeArgumentsOf, withStoredArguments } from "../arguments/argument-size.ts";
 import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
 import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
@@ -36,6 +37,7 @@ import { openTables } from "../tables/agent-table.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 import { groupRequest } from "./group-requests.ts";
+import { explainingActions } from "./kind-name-task.ts";
 
 /** What all contexts of a thread share. */
 export interface ContextParts extends RunParts {
@@ -202,7 +204,9 @@ export class ActionContext implements KindContext {
 
   delegate(task: unknown, options: object = {}): never {
     if (isKind(task)) return this.#group("delegate", task, options) as never;
-    return this.#callMain({ verb: "task", task, options }, "a delegated task") as never;
+    const result = this.#callMain({ verb: "task", task, options }, "a delegated task");
+    const kind = typeof task === "string" ? this.#parts.catalog.find(task) : undefined;
+    return (kind === undefined ? result : explainingActions(result, kind.outline)) as never;
   }
 
   #group(verb: GroupCall["verb"], kind: unknown, options: object | undefined): object {
@@ -211,7 +215,11 @@ export class ActionContext implements KindContext {
     );
   }
 
-  async #callMain(call: GroupCall | TaskCall, what: string): Promise<unknown> {
+  #callMain(call: GroupCall | TaskCall, what: string): Promise<unknown> {
+    return this.#request(call, what).catch(throwToAgent);
+  }
+
+  async #request(call: GroupCall | TaskCall, what: string): Promise<unknown> {
     const run = runOf(this.#parts, this.#transaction);
     // Copy the arguments, because the call is sent later, and the action may change them before that.
     const copy = this.#parts.codec.clone(
