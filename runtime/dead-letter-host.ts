@@ -2,13 +2,14 @@ import type { DeadLetterHost } from "../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../actors/inspection/incidents.ts";
 import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "../actors/inspection/stored-letters.ts";
 import { coordinatorOfName, isName } from "../actors/thread/addresses.ts";
-import { HEADER_VERB } from "../actors/thread/names.ts";
+import { HEADER_VERB, MESSAGE_VERB } from "../actors/thread/names.ts";
 import type { Priority } from "../api/actor/context.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { CutDeadLetter } from "../api/mesh/cut.ts";
 import type { DeadLetter } from "../api/mesh/mesh-api.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
+import { kindOfName } from "../api/named/name.ts";
 import { frameOfLetter, markOfLetter } from "../storage/journal/letter-entries.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";
 
@@ -37,7 +38,7 @@ export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
       const target = isName(view, address)
         ? coordinatorOfName(view.topology, address)
         : (childRef ?? address);
-      const message = forReplay(dead);
+      const message = forReplay(isName(view, address) ? addressedTo(address, dead) : dead);
       const writeAhead = dispatcher.journal?.writeAhead;
       if (record === undefined || writeAhead === undefined)
         return (await main.tell(target, message)) === "accepted";
@@ -77,6 +78,12 @@ export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
       main.incidents.raise(dispatcher.ports.clock.nowMs(), "dead-letters", "shed", error);
     },
   };
+}
+
+/** A task is sent to an agent's row, so it lacks the name by which a coordinator finds the agent. */
+function addressedTo(name: string, message: unknown): unknown {
+  const isCall = Array.isArray(message) && [name, kindOfName(name)].includes(message[0]);
+  return isCall ? message.with(0, name) : [name, MESSAGE_VERB, message];
 }
 
 /** A client's call is replayed without its time, by which its agent may have refused it as late. */

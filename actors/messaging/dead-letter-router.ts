@@ -35,6 +35,23 @@ const REFUSALS: Readonly<Record<number, string>> = {
   [DeadLetterCode.UNDECODABLE]: "the message could not be decoded",
 };
 
+/** The reasons that are about the message itself, and not about the agent that it happened to be sent to. */
+const MESSAGE_FAULTS: readonly number[] = [
+  DeadLetterCode.POISON,
+  DeadLetterCode.UNTRUSTED,
+  DeadLetterCode.REVOKED,
+  DeadLetterCode.UNDECODABLE,
+];
+
+/**
+ * Whether a message is an attempt of a task that only expires. The queue gives the task to another agent, or tells its
+ * caller, so a letter would invite a replay of work that may be done.
+ */
+function isSpareAttempt(words: Int32Array, at: number, code: number): boolean {
+  const isTask = Frame.kind(words, at) === FrameKind.ASK && Frame.has(words, at, FrameFlag.TASK);
+  return isTask && !MESSAGE_FAULTS.includes(code);
+}
+
 /** The collaborators of {@link DeadLetterRouter}. */
 export interface DeadLetterRouterParts
   extends Pick<ReplyRouterParts, "thread" | "payloadReader" | "outbox"> {
@@ -71,6 +88,11 @@ export class DeadLetterRouter implements DeadLetterSink {
       else if (Frame.operation(doubles, at) >= GATEWAY_IDS)
         Frame.addFlags(words, at, FrameFlag.RECEIPT);
     }
+    if (isSpareAttempt(words, at, code)) {
+      counters.counts[Count.EXPIRED]++;
+      this.#parts.hooks.cycle.finish(slot, false);
+      return;
+    }
     counters.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
     // A durable message that a shutdown cuts off stays in the journal for the next start.
     if (code === DeadLetterCode.MESH_STOPPING) Frame.clearFlags(words, at, FrameFlag.DURABLE);
@@ -97,6 +119,11 @@ export class DeadLetterRouter implements DeadLetterSink {
     // No thread accepted it, so count it as sent and accepted here to keep the totals balanced.
     counters.counts[Count.SENT]++;
     counters.counts[Count.ACCEPTED]++;
+    if (isSpareAttempt(frame.words, 0, code)) {
+      counters.counts[Count.EXPIRED]++;
+      this.#thread.touch();
+      return;
+    }
     counters.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
     const isLeftToNextStart = isJournaled && code === DeadLetterCode.MESH_STOPPING;
     const mark = isLeftToNextStart ? undefined : this.#markOf(frame, 0, code);

@@ -68,3 +68,5 @@ export function hashRange(sector: number, sectors: number, count = 1): [from: nu
  * 0.1.0 ignores an unknown number, but keeps the call of an unknown action as a dead letter.
  */
 export const HEADER_VERB = "\0";
+/** The verb of a message that calls no action: `[name, MESSAGE_VERB, message]`. */
+export const MESSAGE_VERB = 7;

@@ -2,7 +2,7 @@
  * Calls that the runtime makes to a named agent. They have a number, the verb, where a user's call has the action's
  * name.
  */
-import { HEADER_VERB } from "../../actors/thread/names.ts";
+import { HEADER_VERB, MESSAGE_VERB } from "../../actors/thread/names.ts";
 
 /** The verbs. Each comment lists the elements that follow the verb in the call. */
 export const Verb = {
@@ -22,7 +22,7 @@ export const Verb = {
    */
   LISTED: 6,
   /** `message`: a message for a joined agent that is no call of an action. */
-  MESSAGE: 7,
+  MESSAGE: MESSAGE_VERB as typeof MESSAGE_VERB,
   /** `header, action or verb, ...args`: a call with a `CallHeader`. */
   HEADER: HEADER_VERB as typeof HEADER_VERB,
 } as const;
