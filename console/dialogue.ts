@@ -40,6 +40,8 @@ export interface DialoguePorts {
   readonly commands: readonly Command[];
   /** The names of the mesh's kinds, by which names are recognized in a sentence. */
   readonly kinds?: readonly string[];
+  /** The names of its services, which a sentence may mention by their keys alone. */
+  readonly services?: readonly string[];
   readonly style: Style;
   readonly print: (text: string) => void;
   /**
@@ -85,7 +87,7 @@ export class Dialogue {
     // Leave out commands that are not available in a REPL, such as `start`.
     const commands = ports.commands.filter(isForRepl);
     this.#ports = { ...ports, commands };
-    this.#standIns = new StandIns(ports.kinds ?? []);
+    this.#standIns = new StandIns(ports.kinds ?? [], ports.services);
   }
 
   /** True while an offer awaits confirmation. */

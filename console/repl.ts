@@ -74,6 +74,7 @@ export class Repl {
     this.#dialogue = new Dialogue({
       commands: frontEnd.commands,
       kinds: line.size.kinds ?? [],
+      services: line.size.services ?? [],
       style: styleOf(frontEnd),
       print: (text) => print(frontEnd, text),
       perform: (call, order) => this.#performCall(call, order),

@@ -127,11 +127,15 @@ export class ActionCounters {
   }
 }
 
-/** Counts a finished call to a device, among the counters of its kind. It is not timed. */
+/**
+ * Counts a finished call to a device, among the counters of its kind. It is not timed. `failure` is set if
+ * the error is the device's fault.
+ */
 export function countDeviceCall(
   all: Map<string, ActionCounters>,
   action: string,
   isFailed: boolean,
+  failure?: ActionFailure,
 ): void {
   let counters = all.get(action);
   if (counters === undefined) {
@@ -141,5 +145,6 @@ export function countDeviceCall(
     all.set(name, counters);
   }
   counters.calls++;
-  if (isFailed) counters.errors++;
+  if (failure !== undefined) counters.fail(failure.agent, failure.error, failure.atMs);
+  else if (isFailed) counters.errors++;
 }

@@ -208,7 +208,7 @@ function phasesOf(label: string, prepare: ActionFunction, act: ActionFunction): 
     act,
     async prepare(ctx, ...args) {
       const prepared = await prepare(ctx, ...args);
-      if (isConflict(prepared)) throw new ConflictError(prepared.conflict);
+      if (isConflict(prepared)) throw new ConflictError(prepared.conflict, ctx.address);
       if (Reflect.get(ctx, "isUnchanged")) return prepared;
       const text = `${label}: prepare may be repeated or never followed by act, so it must not change the state or schedule, or send one-way calls; return the data, and do that in act`;
       throw new MeshError("MESH_READ_ONLY", text);

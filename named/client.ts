@@ -324,18 +324,18 @@ export class NamedClient implements NamedAgents {
 
   /**
    * Durably deletes this node's dead letters of calls to these agents, and their quarantined data. Resolves to the
-   * number of letters.
+   * number of both.
    */
   async deleteLetters(owners: LetterOwners): Promise<number> {
     const { main, store } = this.#parts;
-    await main.conflicts.quarantine.erase((agent) => isOwner(owners, agent));
+    const erased = await main.conflicts.quarantine.erase((agent) => isOwner(owners, agent));
     const calls = main.deadLetterStore.deleteOf(owners);
-    if (calls.length === 0) return 0;
+    if (calls.length === 0) return erased;
     // The journal gets the deletions when main's cycle commits.
     main.dispatcher.cycle();
     await this.#disk?.flushJournal();
     await removeArgumentsOf(store, calls);
-    return calls.length;
+    return erased + calls.length;
   }
 
   /** Ends this process's subscriptions, watches and transfers, and suspends its waiting runs. Call it while the mesh still takes calls. */

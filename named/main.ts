@@ -34,7 +34,7 @@ export interface NamedMain {
   readonly listeners: Pick<MeshListeners, "on">;
   readonly deadLetterStore: Pick<DeadLetterStore, "deleteOf">;
   readonly conflicts: {
-    readonly quarantine: { erase(isErased: (agent: string) => boolean): Promise<void> };
+    readonly quarantine: { erase(isErased: (agent: string) => boolean): Promise<number> };
   };
   readonly isRunning: boolean;
   readonly route: Pick<MeshRoutes, "names">;

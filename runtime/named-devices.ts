@@ -81,6 +81,11 @@ export async function prepareDevices(
     directory,
     connect(main, named, capabilities) {
       log = main.thread.ports.log;
+      if (main.route.names !== undefined)
+        main.route.names.membersOf = (kind) => {
+          const members = kinds.get(kind)?.http?.members;
+          return members && Object.keys(members);
+        };
       main.listeners.on("outage", (outage) => opened.endpoint.setCutOff(outage?.isLocal === true));
       local = new LocalDevices({
         thread: main.thread,

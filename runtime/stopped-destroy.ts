@@ -40,11 +40,11 @@ export async function destroyStopped(
   }
 
   async function deleteLetters(owners: LetterOwners): Promise<number> {
-    await erase((agent) => isOwner(owners, agent));
+    const erased = await erase((agent) => isOwner(owners, agent));
     const candidates = "names" in owners ? owners.names : [...calls.keys()];
     const names = candidates.filter((name) => calls.has(name) && isOwner(owners, name));
     for (const name of names) withCalls.add(name);
-    return names.flatMap(callsOf).length;
+    return erased.length + names.flatMap(callsOf).length;
   }
 
   try {

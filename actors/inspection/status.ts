@@ -287,8 +287,10 @@ export class StatusReader {
 
   healthOf(row: number): AgentHealth {
     const { registry, lastErrors } = this.#view;
+    const down = downReason(registry, row);
     return {
-      ...defined({ downReason: downReason(registry, row), lastError: lastErrors.of(row) }),
+      ...defined({ downReason: down, lastError: lastErrors.of(row) }),
+      ...(down === undefined && lastErrors.isFailing(row) && { isFailing: true as const }),
       stateSinceMs: this.#stateTimes.sinceMs(row, this.#clock.nowMs()),
     };
   }
@@ -319,7 +321,7 @@ export class StatusReader {
         const delayMs = totalDelayOf(registry, row) ?? -1;
         const isDown = downReason(registry, row) !== undefined;
         ranks[row] = filter.worst
-          ? severityOf(isDown, nowMs - lastErrors.timeOf(row), delayMs)
+          ? severityOf(isDown, nowMs - lastErrors.timeOf(row), delayMs, lastErrors.isFailing(row))
           : delayMs;
       }
       found.sort((a, b) => ranks[b] - ranks[a]);

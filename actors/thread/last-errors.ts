@@ -1,7 +1,7 @@
 /**
  * Each agent's most recent error, as one line of text in shared memory, so that listings show it while workers hang.
  *
- *   ├ time, f64 per agent ┼ length, u8 per agent ┼ text, MAX_ERROR_BYTES per agent ┤
+ *   ├ time, f64 per agent ┼ length, u8 per agent ┼ excess failures, u8 per agent ┼ text, MAX_ERROR_BYTES per agent ┤
  *
  * Any thread may write. The text is only for display, so a read that overlaps a write is not guarded against.
  */
@@ -9,7 +9,11 @@ import type { LastError } from "../../coordination/registry/agent-health.ts";
 
 /** Bytes of UTF-8 that are kept of an error. */
 const MAX_ERROR_BYTES = 160;
-const HEAD_BYTES = Float64Array.BYTES_PER_ELEMENT + 1;
+const HEAD_BYTES = Float64Array.BYTES_PER_ELEMENT + 2;
+/** An agent keeps failing once its recent failures outnumber its other answers by this many. */
+const FAILING_FROM = 5;
+/** The cap on that excess, so that a few answers make up for any number of earlier failures. */
+const MAX_EXCESS_FAILURES = 10;
 
 /** Bytes of the shared memory of {@link LastErrors}. Only the pages of agents that have failed are touched. */
 export function lastErrorsBytes(agents: number): number {
@@ -20,11 +24,13 @@ export function lastErrorsBytes(agents: number): number {
 export class LastErrors {
   readonly #atMs: Float64Array;
   readonly #lengths: Uint8Array;
+  readonly #excessFailures: Uint8Array;
   readonly #texts: Buffer;
 
   constructor(memory: SharedArrayBuffer, agents: number) {
     this.#atMs = new Float64Array(memory, 0, agents);
     this.#lengths = new Uint8Array(memory, this.#atMs.byteLength, agents);
+    this.#excessFailures = new Uint8Array(memory, this.#atMs.byteLength + agents, agents);
     this.#texts = Buffer.from(memory, agents * HEAD_BYTES);
   }
 
@@ -49,10 +55,23 @@ export class LastErrors {
     return this.#lengths[row] > 0 ? this.#atMs[row] : Number.NEGATIVE_INFINITY;
   }
 
+  /** Counts an answer of a row's device or service. Only the row's worker may call it. */
+  countAnswer(row: number, isFailure: boolean): void {
+    const excess = this.#excessFailures[row];
+    if (isFailure) this.#excessFailures[row] = Math.min(MAX_EXCESS_FAILURES, excess + 1);
+    else if (excess > 0) this.#excessFailures[row] = excess - 1;
+  }
+
+  /** Whether a row's device or service keeps answering with errors. */
+  isFailing(row: number): boolean {
+    return this.#excessFailures[row] >= FAILING_FROM;
+  }
+
   /** Erases a row's error, because its agent has left. */
   clear(row: number): void {
     if (!(this.#lengths[row] > 0)) return;
     this.#lengths[row] = 0;
+    this.#excessFailures[row] = 0;
     this.#texts.fill(0, row * MAX_ERROR_BYTES, (row + 1) * MAX_ERROR_BYTES);
   }
 }

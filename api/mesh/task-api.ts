@@ -13,6 +13,21 @@ export interface OpenTask {
   readonly sinceMs: number;
   /** True once the agent has had the task for more than twice the 95th percentile that was predicted for it. */
   readonly overdue: boolean;
+  /** Present if the task was delegated as safe to run twice. */
+  readonly idempotent?: true;
+}
+
+/** An agent that has handed a task back without beginning it, such as a service that has answered 429 or 503. */
+export interface TaskRefusal {
+  readonly agent: string;
+  /** The action of the task, or the capabilities that it requires. Only such tasks are paused. */
+  readonly action?: string;
+  /** What the agent said. It may contain text from a remote system. */
+  readonly reason: string;
+  /** How many tasks it has refused in a row. */
+  readonly count: number;
+  /** For how much longer it gets no such task, ms; 0 if the pause is over. */
+  readonly pausedMs: number;
 }
 
 /** The performance of one class on tasks that require a capability. */
@@ -89,6 +104,8 @@ export interface ToldTasks {
   readonly finished: readonly FinishedTasks[];
   /** Absent from a node of release 0.4.0 or earlier, which has no queue. */
   readonly counts?: TaskCounts | undefined;
+  /** Also absent from such a node. */
+  readonly paused?: readonly TaskRefusal[] | undefined;
 }
 
 /** The queue of tasks, as `status` shows it. */
@@ -113,6 +130,8 @@ export interface Tasks {
   };
   /** Lists the tasks that agents have, oldest first. `status().tasks` counts those that wait in the queue. */
   list(): readonly OpenTask[];
+  /** The agents that get no tasks for now, because they have refused one; at most 100 of each node. */
+  paused(): readonly TaskRefusal[];
   /** Classes that do not finish their tasks, where another class has the same capability. */
   misassigned(): readonly Misassignment[];
   /**

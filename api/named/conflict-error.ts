@@ -11,10 +11,10 @@ export class ConflictError extends RefusalError {
   /** The whole detail, which only this thread has. */
   readonly #detail: ConflictDetail;
 
-  constructor(given: ConflictDetail) {
+  constructor(given: ConflictDetail, agent = "the agent") {
     const detail = asDetail(given);
     const { type } = detail;
-    const message = `the agent answered CONFLICT: ${type}`;
+    const message = `${agent} answered CONFLICT: ${type}`;
     super(
       CONFLICT_CODE,
       message,

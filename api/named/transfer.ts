@@ -33,6 +33,8 @@ export interface DestroyOptions extends SelectionOptions {
   readonly dryRun?: boolean | undefined;
   /** Called after each page of agents, with their number so far. */
   readonly onProgress?: ((agents: number) => void) | undefined;
+  /** Called when undelivered calls or quarantined data of the selection have been erased, with their number so far. */
+  readonly onErased?: ((items: number) => void) | undefined;
 }
 
 /**

@@ -1,6 +1,8 @@
 /** Options and results of `mesh.delegate` and `ctx.delegate`. */
+
 import type { AskOptions } from "../actor/context.ts";
 import type { Answer, Conflict } from "../actor/result.ts";
+import type { TaskRefusal } from "../mesh/task-api.ts";
 
 /**
  * Options of `mesh.delegate`.
@@ -38,4 +40,6 @@ export interface DelegationResult<Value = unknown> {
   /** All agents that were tried, in order. */
   readonly tried: readonly string[];
   readonly hedged: boolean;
+  /** If the task has timed out in the queue: the agents of its selection that have lately refused such tasks, if any. */
+  readonly refusals?: readonly TaskRefusal[];
 }

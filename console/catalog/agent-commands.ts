@@ -2,6 +2,7 @@
 
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Inspection, ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import {
   IMPEDANCE_CLASSES,
@@ -171,10 +172,13 @@ export const restartCommand: MeshCommand = meshCommand({
       : undefined,
   run: async ({ mesh }, { address, keepState, restore }) => {
     const options = { ...(keepState === true && { keepState }), ...defined({ restore }) };
-    return { address, ...(await mesh.restart(address, options)) };
+    const isRemote = isNameIn(mesh, address) && mesh.devices?.kinds.has(kindOfName(address));
+    return { address, ...(await mesh.restart(address, options)), ...(isRemote && { isRemote }) };
   },
-  render: ({ address, restarted, statesReset = 0, statesRestored, resetId }, style) => {
+  render: ({ address, restarted, statesReset = 0, statesRestored, resetId, isRemote }, style) => {
     const done = `${address}: ${style.green(`${formatCount(restarted, "agent")} restarted`)}`;
+    if (isRemote)
+      return `${done} in the mesh only. The mesh cannot restart a device or service itself; see status ${typedAddress(address)}`;
     if (statesRestored !== undefined)
       return `${done}, ${formatCount(statesRestored, "stored state")} restored`;
     if (statesReset === 0) return done;

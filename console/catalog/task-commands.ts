@@ -19,6 +19,7 @@ import { text, words } from "../command/values.ts";
 import { formatMs } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { tableOf } from "../terminal/table.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 /** Maximum stages of a pipeline, and capabilities of a task. */
 const MAX_WORDS = 64;
@@ -38,7 +39,7 @@ export const delegateCommand: MeshCommand = meshCommand({
     task: { ...MESSAGE_OR_CALL, help: "the task: JSON, or text when it is not JSON" },
     to: {
       schema: text("best_available, an impedance class, a capability or an address").optional(),
-      help: "best_available (default), an impedance class, a capability or an address",
+      help: "best_available (default), a kind such as service:*, an impedance class, a capability or an address",
       value: "target",
       complete: "address",
     },
@@ -121,6 +122,8 @@ function renderDelegation(result: DelegationResult, style: Style): string {
   if (others.length > 0) {
     lines.push(style.dim(`${hedged ? "In competition with" : "After"} ${others.join(", ")}`));
   }
+  for (const { agent: refuser, reason } of result.refusals ?? [])
+    lines.push(`${refuser} has refused such a task: ${escapeControls(reason)}`);
   const after = `${(elapsedMs / 1_000).toFixed(elapsedMs < 100 ? 3 : 1)} seconds`;
   switch (answer.state) {
     case 1:

@@ -163,6 +163,8 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
    * the target named by the arguments. A command with its own `dryRun` parameter does its own planning.
    */
   readonly touches?: (args: Arguments<P>, mesh: Mesh) => string | readonly string[] | Drawn | null;
+  /** Risks that `--dry-run` and a confirmation warn of, one line each. */
+  readonly warnings?: (args: Arguments<P>, mesh: Mesh) => readonly string[];
   /** Looks up the record to change, for `--dry-run`. Throws the same error as the command if it does not exist. */
   readonly find?: (mesh: Mesh, args: Arguments<P>) => unknown;
   /**
@@ -285,7 +287,10 @@ export function meshCommand<const P extends Parameters, Data>(
       const args = forNamedAgents(mesh, spec.name, given);
       if (!isPlanned(args)) return spec.run(session, args);
       await spec.find?.(mesh, args);
-      if (touches !== undefined) return blastRadius(mesh, spec.name, touches(args, mesh));
+      if (touches !== undefined) {
+        const radius = blastRadius(mesh, spec.name, touches(args, mesh));
+        return { ...radius, notes: [...radius.notes, ...(spec.warnings?.(args, mesh) ?? [])] };
+      }
       const target = targetOf(args);
       // Reject a target that the command itself would reject, such as a worker.
       mesh.select(target);

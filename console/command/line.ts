@@ -123,7 +123,17 @@ export function sizeOf(mesh: Mesh): Size {
   const { sectors, startingClusters: clustersPerSector, agentsPerCluster } = mesh.topology;
   const kinds = mesh.named?.kinds.map(({ name }) => name);
   const workers = mesh.status().workers.length;
-  return { sectors, clustersPerSector, agentsPerCluster, workers, ...(kinds && { kinds }) };
+  const services = [...(mesh.devices?.kinds.values() ?? [])].flatMap(({ name, http }) =>
+    Object.keys(http?.members ?? {}).map((key) => `${name}:${key}`),
+  );
+  return {
+    sectors,
+    clustersPerSector,
+    agentsPerCluster,
+    workers,
+    ...(kinds && { kinds }),
+    ...(services.length > 0 && { services }),
+  };
 }
 
 /** A connection to a mesh in this process. */

@@ -6,6 +6,8 @@ export interface Size {
   readonly workers: number;
   /** The names of its kinds; absent if it has none. */
   readonly kinds?: readonly string[];
+  /** The names of its services, as `kind:key`; absent if it has none. */
+  readonly services?: readonly string[];
 }
 
 /** The input and output of a command, in the process of its user. Await each call before the next. */

@@ -1,5 +1,7 @@
 /** How commands that were made for a fixed topology apply to named agents. */
+
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
 import { usageError } from "../terminal/exit.ts";
 import { callIn, isDevicePayload, isNameIn } from "./named-call.ts";
 
@@ -51,8 +53,7 @@ export function forNamedAgents(mesh: Mesh, command: string, args: Given): Given 
   const mayBeCapability =
     mesh.devices !== undefined && (args[field] ?? args.capability) !== undefined;
   if (hasOnlyKinds && !mayBeCapability && !isNameIn(mesh, args[field])) {
-    const [action = "ACTION"] = Object.keys(kinds[0].actions);
-    const example = `${command} ${action} --${field} '${kinds[0].name}:*'`;
+    const example = exampleFor(kinds, command, field, args.task ?? args.message);
     refuse(field, `this mesh has only named agents, so give an action and a kind: ${example}`);
   }
   const kind = kindOf(args[field]);
@@ -74,4 +75,20 @@ export function forNamedAgents(mesh: Mesh, command: string, args: Given): Given 
       `expected an action of ${kind.name} (${Object.keys(kind.actions).join(", ")})`,
     );
   return { ...args, [sent]: [kind.name, ...call] };
+}
+
+/** A command line with the action that the user gave, for the kinds that may have it; otherwise with any kind's action. */
+function exampleFor(
+  kinds: readonly KindOutline[],
+  command: string,
+  field: string,
+  given: unknown,
+): string {
+  const word = typeof given === "string" ? /^[\w$-]+/.exec(given)?.[0] : undefined;
+  const own = kinds.filter(({ actions }) => word !== undefined && Object.hasOwn(actions, word));
+  // A device or service accepts any action.
+  const able = own.length > 0 ? own : kinds.filter(({ remote }) => word !== undefined && remote);
+  const [action = "ACTION"] = able.length > 0 ? [word] : Object.keys(kinds[0].actions);
+  const selections = (able.length > 0 ? able : [kinds[0]]).map(({ name }) => `'${name}:*'`);
+  return `${command} ${action} --${field} ${selections.join(" or ")}`;
 }

@@ -3,6 +3,7 @@
  * each name is replaced with the address of an agent that no mesh has, each kind with that of a sector, and the names
  * are put back into the result.
  */
+import { keyOfName } from "../../api/named/name.ts";
 import type { Understanding } from "./understand.ts";
 
 /** The number of the first sector that stands for something. No mesh has so many sectors. */
@@ -11,16 +12,24 @@ const STAND_IN = /sector-9\d{5}(?:\/cluster-1\/agent-1)?/g;
 /** The commands for which a kind's plain word, as in "the services", may mean that kind. They carry no free text. */
 const TAKES_KIND: ReadonlySet<string | null> = new Set(["status", "agents", "top", "heal"]);
 
+/** The places in a sentence where a word can only be a name. Elsewhere, a key such as `slow` is an ordinary word. */
+const KEY_PLACES: readonly RegExp[] = [
+  /(?<=^(?:why )?is )[^\s:]+(?= [a-z]+[\s.?!]*$)/i,
+  /(?<=\b(?:route around|stop avoiding) )[^\s:]+?(?=[\s.?!]*$)/i,
+];
+
 /** The stand-ins of one conversation. */
 export class StandIns {
   readonly #kinds: readonly string[];
+  readonly #services: readonly string[];
   /** Matches a name in a sentence, without the punctuation after it. */
   readonly #namePattern: RegExp;
   /** The names that have a stand-in, in the order of their sectors. */
   #names: string[] = [];
 
-  /** `kinds` are the names of the mesh's kinds. */
-  constructor(kinds: readonly string[]) {
+  /** `kinds` are the names of the mesh's kinds, and `services` those of its services. */
+  constructor(kinds: readonly string[], services: readonly string[] = []) {
+    this.#services = services;
     this.#kinds = kinds;
     const anyKind = kinds.map(escaped).join("|") || "(?!)";
     const name = String.raw`(?<![\p{L}\p{N}_$-])(?:${anyKind}):[^\s"]+?(?=[.,;?!]*(?:[\s"]|$))`;
@@ -42,7 +51,16 @@ export class StandIns {
 
   /** The sentence with stand-ins in place of its names. */
   hide(sentence: string): string {
-    return sentence.replaceAll(this.#namePattern, (name) => this.of(name));
+    let said = sentence;
+    for (const place of KEY_PLACES)
+      said = said.replace(place, (key) => this.#serviceOf(key) ?? key);
+    return said.replaceAll(this.#namePattern, (name) => this.of(name));
+  }
+
+  /** The name of the only service that has this key. */
+  #serviceOf(key: string): string | undefined {
+    const names = this.#services.filter((name) => keyOfName(name) === key);
+    return names.length === 1 ? names[0] : undefined;
   }
 
   /** An interpretation with names in place of its stand-ins. */

@@ -1,5 +1,7 @@
 /** The named agents, devices and services that need an operator's attention, and what to do about them. */
+
 import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { TaskRefusal } from "../../api/mesh/task-api.ts";
 import type { AgentHealth } from "../../coordination/registry/agent-health.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
 import { formatDuration, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
@@ -12,6 +14,10 @@ import { escapeControls } from "../terminal/text-width.ts";
 export const SLOW_SCORE = 500;
 /** A slow agent stands out only above this multiple of its usual score: some agents are always slow. */
 const UNUSUAL = 1.5;
+/** The highest impedance score. */
+const MAX_SCORE = 1000;
+/** A shorter pause after a refused task is ordinary backpressure, ms. */
+const LONG_PAUSE_MS = 5000;
 /** Maximum agents examined for each problem, and concerns reported. */
 const MAX_CONCERNS = 50;
 /** Maximum concerns in a text report. */
@@ -21,8 +27,11 @@ const MAX_SHOWN = 5;
 export interface Concern {
   /** `kind:key`, or the address of an adapter's agent. */
   readonly address: string;
-  /** `failed`: quarantined or stopped, which `heal` repairs. `stuck`: a task is overdue, or no message finishes. */
-  readonly problem: "unreachable" | "failed" | "stuck" | "slow";
+  /**
+   * `failed`: quarantined or stopped, which `heal` repairs. `failing`: its device or service keeps answering with errors.
+   * `paused`: it has refused a task, and gets none for now. `stuck`: a task is overdue, or no message finishes.
+   */
+  readonly problem: "unreachable" | "failed" | "failing" | "paused" | "stuck" | "slow";
   /** The evidence, in words. */
   readonly what: string;
   readonly isAvoided: boolean;
@@ -31,6 +40,33 @@ export interface Concern {
 /** Whether an agent is slow, and slower than it usually is. */
 export function isUnusuallySlow({ impedanceScore, usualScore }: AgentImpedance): boolean {
   return impedanceScore > Math.max(SLOW_SCORE, UNUSUAL * usualScore);
+}
+
+/** Whether an agent's score would be high without its failures, which also raise it. */
+function isSlowInTime({ impedanceScore, reliabilityScore }: AgentImpedance): boolean {
+  return MAX_SCORE - impedanceScore < reliabilityScore * (MAX_SCORE - SLOW_SCORE);
+}
+
+/** The last error of an agent that keeps failing, as the end of a sentence about it. */
+export function describeFailing({ lastError }: AgentHealth): string {
+  if (lastError === undefined) return "keeps failing";
+  return `keeps failing, last at ${formatMoment(lastError.atMs)}: ${lastError.message}`;
+}
+
+/** For how long an agent gets no tasks, and why, as the end of a sentence about it. */
+export function describePause({ action, pausedMs, reason }: TaskRefusal): string {
+  const tasks = action === undefined ? "tasks" : `${action} tasks`;
+  return `gets no ${tasks} for ${formatDuration(pausedMs)} more, because it refused one: ${reason}`;
+}
+
+/** Some of the devices and services that are reachable, but keep answering with errors. */
+export async function failingAgents(mesh: Mesh): Promise<ListedAgent[]> {
+  if (mesh.devices === undefined) return [];
+  const rows = await mesh.listAgents({
+    worst: true,
+    limit: mesh.status().agents.offline + MAX_CONCERNS,
+  });
+  return rows.filter(({ isFailing }) => isFailing);
 }
 
 /** Why an agent is down, since when, and its last error, for an agent that is down. */
@@ -62,7 +98,12 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
   for (const { agent, overdue, sinceMs } of mesh.tasks.list())
     if (overdue && !stuck.has(agent))
       stuck.set(agent, `has had a task for ${formatDuration(sinceMs)}`);
-  const names = [...stuck.keys()].filter((address) => NAME.test(address)).slice(0, MAX_CONCERNS);
+  const paused = new Map<string, string>();
+  for (const refusal of mesh.tasks.paused())
+    if (refusal.pausedMs > LONG_PAUSE_MS) paused.set(refusal.agent, describePause(refusal));
+  const names = [...stuck.keys(), ...paused.keys()]
+    .filter((address) => NAME.test(address))
+    .slice(0, MAX_CONCERNS);
   const [worst, slowest, ...waiting] = await Promise.all([
     mesh.listAgents({ ...scope, worst: true }),
     mesh.listAgents({ ...scope, slow: true, state: "active" }),
@@ -80,10 +121,14 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
     if (row.downReason === "unreachable") add(row, "unreachable", `is ${describeDown(row)}`);
     else if (row.downReason === "quarantined" || row.downReason === "stopped")
       add(row, "failed", `is ${describeDown(row)}`);
+    else if (row.isFailing) add(row, "failing", describeFailing(row));
   }
-  for (const row of waiting.flat().filter((each) => isWithin(each, within)))
-    add(row, "stuck", stuck.get(row.agentId) ?? "is stuck");
-  for (const row of slowest.filter(isUnusuallySlow))
+  for (const row of waiting.flat().filter((each) => isWithin(each, within))) {
+    const pause = paused.get(row.agentId);
+    if (pause !== undefined) add(row, "paused", pause);
+    else add(row, "stuck", stuck.get(row.agentId) ?? "is stuck");
+  }
+  for (const row of slowest.filter(isUnusuallySlow).filter(isSlowInTime))
     add(row, "slow", `is slower than usual, at ${formatMs(delayOf(row))} a message`);
   return [...concerns.values()].slice(0, MAX_CONCERNS);
 }
@@ -105,6 +150,8 @@ export function recommendationFor(concerns: readonly Concern[]): string | null {
       return `Check the process, power and network of ${subject}. The mesh cannot restart a device or service, and uses it again once it answers.`;
     case "failed":
       return `Heal ${subject} (heal ${others === 0 ? typedAddress(address) : "auto"}).`;
+    case "failing":
+    case "paused":
     case "stuck":
     case "slow":
       return `Investigate ${subject} (why ${typedAddress(address)}).`;

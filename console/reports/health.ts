@@ -21,7 +21,7 @@ import {
 } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { backupLine } from "./backup-health.ts";
-import { describeDown, unreachableAgents } from "./concerns.ts";
+import { describeDown, describeFailing, failingAgents, unreachableAgents } from "./concerns.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 import { describeOutage } from "./silent-nodes.ts";
 import { statusDocument } from "./status.ts";
@@ -56,6 +56,8 @@ const MAX_CONFLICTS = 1_000;
 const AVAILABLE = 0.95;
 /** Keys that cannot be renewed become critical this many days before they expire. */
 const LAST_DAYS_OF_KEYS = 3;
+/** What the availability is a share of. It would otherwise be read as the share of agents that are up. */
+export const AVAILABILITY_MEANING = "of the time with at least 95% of the agents up";
 const NAMED = 3;
 /** Suffix that names the scale of impedance figures. */
 const SCALE = " (impedance, 0 to 1,000)";
@@ -72,7 +74,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
   const unreachable = await unreachableAgents(mesh);
   const lines = [
     modeLine(mesh, unreachable.length),
-    ...unreachableLines(unreachable),
+    ...remoteLines(unreachable, await failingAgents(mesh)),
     ...(await absentLines(mesh)),
     threatLine(mesh),
     breakerLine(mesh),
@@ -87,7 +89,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     kpiLine(mesh),
     conflictTrend(mesh, nowMs),
     ...(await unresolvedLines(mesh)),
-    churnLine(mesh, nowMs),
+    churnLine(mesh, nowMs, unreachable.length),
     workerLine(mesh, nowMs),
     ...impedanceLines(surveyImpedance(mesh)),
     await backupLine(mesh, nowMs),
@@ -125,13 +127,26 @@ function modeLine(mesh: Mesh, unreachable: number): HealthLine {
   return checkLine("mesh", sectors.healthy < sectors.total ? "attention" : "ok", found, fix);
 }
 
-/** Empty while every device and service answers. */
-function unreachableLines(down: readonly ListedAgent[]): readonly HealthLine[] {
-  if (down.length === 0) return [];
-  const named = down
-    .slice(0, NAMED)
-    .map((row) => `${shownAddress(row.agentId)} is ${firstLine(describeDown(row))}`);
-  const found = `${formatNumber(down.length)} down: ${named.join("; ")}`;
+/** Empty while every device and service answers, and none keeps failing. */
+function remoteLines(
+  down: readonly ListedAgent[],
+  failing: readonly ListedAgent[],
+): readonly HealthLine[] {
+  const listed = (
+    rows: readonly ListedAgent[],
+    state: string,
+    describe: (row: ListedAgent) => string,
+  ): string | false => {
+    const named = rows
+      .slice(0, NAMED)
+      .map((row) => `${shownAddress(row.agentId)} ${describe(row)}`);
+    return rows.length > 0 && `${formatNumber(rows.length)} ${state}: ${named.join("; ")}`;
+  };
+  const found = present([
+    listed(down, "down", (row) => `is ${firstLine(describeDown(row))}`),
+    listed(failing, "failing", (row) => firstLine(describeFailing(row))),
+  ]).join("; ");
+  if (found === "") return [];
   return [checkLine("devices and services", "attention", found, "agents --remote --worst")];
 }
 
@@ -211,7 +226,8 @@ function kpiLine(mesh: Mesh): HealthLine {
   const missed = lastHour.missed.map((key) => {
     const { name, value = 0, target, unit } = lastHour[key];
     const format = unit === "share" ? percentOf : formatMs;
-    return `${name.replaceAll("_", " ")} ${format(value)} (target ${format(target)})`;
+    const meaning = key === "meshAvailability" ? ` ${AVAILABILITY_MEANING}` : "";
+    return `${name.replaceAll("_", " ")} ${format(value)}${meaning} (target ${format(target)})`;
   });
   const found = `missed in the last hour: ${missed.join(", ")}${skipped}`;
   return checkLine("KPIs", "attention", found, "kpis");
@@ -376,15 +392,18 @@ async function unresolvedLines(mesh: Mesh): Promise<readonly HealthLine[]> {
   return [checkLine("unresolved conflicts", grade, found, "conflicts list --state review")];
 }
 
-function churnLine(mesh: Mesh, nowMs: number): HealthLine {
+/** An unreachable device or service is no churn: the mesh has not lost its agent, and another line reports it. */
+function churnLine(mesh: Mesh, nowMs: number, unreachable: number): HealthLine {
   const { agents, restarts } = mesh.status();
+  const offline = Math.max(0, agents.offline - unreachable);
+  const besides = unreachable > 0 ? ` besides the ${formatNumber(unreachable)} unreachable` : "";
   const lastDay = mesh.incidents().filter(({ atMs }) => atMs > nowMs - DAY_MS);
   const restarted = lastDay.filter(({ decision }) => decision === "restart").length;
   const found =
-    `${formatNumber(agents.offline)} offline, ${formatNumber(agents.quarantined)} quarantined; ` +
+    `${formatNumber(offline)} offline${besides}, ${formatNumber(agents.quarantined)} quarantined; ` +
     `${formatNumber(restarted)} restarts in the last day, ${formatNumber(restarts.agents)} since the start`;
   const fix = agents.quarantined > 0 ? "agents --state quarantined" : "agents --state offline";
-  const lost = agents.offline + agents.quarantined;
+  const lost = offline + agents.quarantined;
   if (lost > (1 - AVAILABLE) * agents.total) return checkLine("churn", "critical", found, fix);
   return checkLine("churn", lost > 0 ? "attention" : "ok", found, fix);
 }

@@ -41,6 +41,8 @@ export interface AgentHealth {
   readonly stateSinceMs: number;
   /** Absent if it has had none since it was loaded. It stays after the agent has recovered. */
   readonly lastError?: LastError;
+  /** Present if its device or service is reachable, but its recent errors outnumber its other answers by five. */
+  readonly isFailing?: true;
 }
 
 /** An error counts as recent for this long, ms. */
@@ -49,11 +51,17 @@ const RECENT_ERROR_MS = 300_000;
 const CONDITION_STEP = 1e12;
 
 /**
- * Ranks agents for a list with the worst first: those that are down, then those with a recent error, and then the
- * slowest. `errorAgeMs` is Infinity without an error. Higher is worse.
+ * Ranks agents for a list with the worst first: those that are down, those that keep failing, those with a recent
+ * error, and then the slowest. `errorAgeMs` is Infinity without an error. Higher is worse.
  */
-export function severityOf(isDown: boolean, errorAgeMs: number, delayMs: number): number {
-  if (isDown) return 2 * CONDITION_STEP;
+export function severityOf(
+  isDown: boolean,
+  errorAgeMs: number,
+  delayMs: number,
+  isFailing = false,
+): number {
+  if (isDown) return 3 * CONDITION_STEP;
+  if (isFailing) return 2 * CONDITION_STEP;
   return (
     (errorAgeMs < RECENT_ERROR_MS ? CONDITION_STEP : 0) + Math.min(delayMs, CONDITION_STEP - 1)
   );

@@ -30,14 +30,22 @@ export class NoCapableAgentError extends Error {
   /** Address of the cluster, or `the mesh`. */
   readonly cluster: string;
 
-  constructor(capability: string, cluster: string, counts?: CapableCounts) {
+  /** `selection` is given if the task was for any agent of a selection, and required no capability. */
+  constructor(capability: string, cluster: string, counts?: CapableCounts, selection?: string) {
     super(
-      `no active agent of ${cluster} can ${JSON.stringify(capability)}${counts === undefined ? "" : because(counts)}`,
+      selection === undefined
+        ? `no active agent of ${cluster} can ${JSON.stringify(capability)}${counts === undefined ? "" : because(counts)}`
+        : `no agent of ${selection} can take the task${counts === undefined ? "" : whyNone(counts)}`,
     );
     this.name = "NoCapableAgentError";
     this.capability = capability;
     this.cluster = cluster;
   }
+}
+
+function whyNone({ capable, inactive, routedAround }: CapableCounts): string {
+  if (capable === 0) return ": it has no active agent";
+  return `: of ${capable}, ${inactive} down and ${routedAround} routed around`;
 }
 
 function because({ capable, inactive, routedAround }: CapableCounts): string {

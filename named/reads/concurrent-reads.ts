@@ -219,7 +219,7 @@ export class ConcurrentReads {
     const replyFor = (result: unknown): unknown => {
       if (result === COMMIT_LOST) return TOO_LATE;
       if (isRefusal(result)) throw result;
-      if (isConflict(result)) throw new ConflictError(result.conflict);
+      if (isConflict(result)) throw new ConflictError(result.conflict, activation.name);
       const place = activation.subscribers?.place;
       const reply = thread.replyRouter.copyOf(results.fit(resultReply(result, place), place));
       endSample?.();

@@ -404,13 +404,7 @@ export class DeviceTurns implements TimerTarget {
     cell.measured(Number.NaN, Number.NaN);
     cell.more.prepareMs = message.processingMs;
     if (!holds) this.#observeOutcome(wait);
-    const { action, act } = message.delivery;
-    if (!holds && act && action !== undefined && activation.kind !== undefined)
-      countDeviceCall(
-        activation.kind.counters,
-        action,
-        !isAnswered(wait) || message.error !== undefined,
-      );
+    if (!holds) this.#countOutcome(wait);
     if (!isAnswered(wait)) return this.#giveUp(wait);
     activation.usedMs = this.#thread.context.nowMs;
     if (holds) {
@@ -419,12 +413,32 @@ export class DeviceTurns implements TimerTarget {
     }
     const { error } = message;
     if (error?.conflict !== undefined)
-      return this.#conflict(wait, withStatus(new ConflictError(error.conflict), error.status));
-    if (error?.notBegun === true && isTask(wait))
+      return this.#conflict(
+        wait,
+        withStatus(new ConflictError(error.conflict, activation.name), error.status),
+      );
+    if (error?.notBegun === true && isTask(wait)) {
+      this.#thread.view.lastErrors.set(activation.row, error.message, this.#thread.context.nowMs);
       return notBegun(error.message, error.retryAfterMs);
+    }
     if (error !== undefined) return this.#failure(wait, error);
     if (isActing) cell.remote.actedAt(message.actedMs);
     return this.#success(wait, message.value);
+  }
+
+  /** Counts the end of a message for its agent and its action, which shows whether either keeps failing. */
+  #countOutcome(wait: Wait): void {
+    const { row, name, kind } = wait.activation;
+    const { error, delivery } = wait.message;
+    const { view, context } = this.#thread;
+    const failure =
+      error !== undefined && isOwnFailure(error, kind?.remote?.members !== undefined)
+        ? { agent: name, error: error.message, atMs: context.nowMs }
+        : undefined;
+    if (isAnswered(wait)) view.lastErrors.countAnswer(row, failure !== undefined);
+    if (!delivery.act || delivery.action === undefined || kind === undefined) return;
+    const isFailed = !isAnswered(wait) || error !== undefined;
+    countDeviceCall(kind.counters, delivery.action, isFailed, failure);
   }
 
   /** Updates the listed time and the reliability of the agent, at the end of a message. */
@@ -537,6 +551,12 @@ export class DeviceTurns implements TimerTarget {
 /** Whether an error is the fault of the service, and not of the request. */
 function isServiceFailure({ status, code, notBegun }: DeviceError): boolean {
   return status === undefined ? notBegun === true || code === "MESH_CALL_UNCERTAIN" : status >= 500;
+}
+
+/** Whether an error shows that a service or device is broken, unlike a conflict or a request that the mesh has refused. */
+function isOwnFailure(error: DeviceError, isService: boolean): boolean {
+  if (isService) return isServiceFailure(error);
+  return error.conflict === undefined && !String(error.code).startsWith("MESH_");
 }
 
 /** Adds the HTTP status of a service's response, if there was one. */

@@ -2,8 +2,9 @@
 
 import type { LetterOwners } from "../../actors/inspection/dead-letters.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { DestroyError, type DestroyFailure } from "../../api/named/destroy-error.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import type { DestroyOptions } from "../../api/named/transfer.ts";
 import { NOT_FOUND } from "../calls/call-header.ts";
 import type { RunRecord } from "../runs/records.ts";
@@ -47,6 +48,7 @@ class Destruction {
   readonly #options: DestroyOptions;
   readonly #failed = new Map<string, DestroyFailure>();
   #count = 0;
+  #erased = 0;
 
   constructor(ports: TransferPorts, selection: string, options: DestroyOptions) {
     this.#ports = ports;
@@ -68,10 +70,19 @@ class Destruction {
     } catch (error) {
       // A failed first call leaves a dead letter, and no agent.
       const isMissing = Object(error).code === NOT_FOUND;
-      if (!isMissing || (await this.#deleteLetters({ names: [selection] })) === 0) throw error;
+      if (!isMissing) throw error;
+      if ((await this.#deleteLetters({ names: [selection] })) === 0) throw this.#explained(error);
     }
     if (!selection.includes(":") && this.#failed.size === 0)
       await this.#deleteLetters({ kind: selection });
+  }
+
+  /** A device or service is never stored, so "does not exist" would be false for one that is up. */
+  #explained(notFound: unknown): unknown {
+    const name = this.#selection;
+    if (!this.#ports.isRemote?.(kindOfName(name))) return notFound;
+    const text = `the mesh stores nothing of ${name} to destroy; to remove a device, use devices forget, and to remove a service, take it out of the kind's members`;
+    return new MeshError(NOT_FOUND, text);
   }
 
   async #destroyMatches(): Promise<void> {
@@ -130,7 +141,10 @@ class Destruction {
   /** Resolves to their number; undefined after a failure. */
   async #deleteLetters(owners: LetterOwners): Promise<number | undefined> {
     try {
-      return (await this.#ports.deleteLetters?.(owners)) ?? 0;
+      const erased = (await this.#ports.deleteLetters?.(owners)) ?? 0;
+      this.#erased += erased;
+      if (erased > 0) this.#options.onErased?.(this.#erased);
+      return erased;
     } catch (error) {
       for (const name of "names" in owners ? owners.names : [owners.kind])
         this.#fail(

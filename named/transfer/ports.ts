@@ -62,6 +62,8 @@ export interface TransferPorts {
   destroy(name: string, where?: object): Promise<boolean>;
   /** Deletes the dead letters of calls to these agents, with their large arguments, and resolves to their number. Only `destroy` needs it. */
   deleteLetters?(owners: LetterOwners): Promise<number>;
+  /** Whether a kind is one of devices or services. Absent for a stopped data directory. */
+  isRemote?(kind: string): boolean;
   /** Only in a running mesh: whether a run may end before a call that waits for it times out. */
   mayEndSoon?(run: RunRecord): boolean;
   /** Rewrites the journal without the entries that are no longer needed. */

@@ -174,6 +174,7 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
         : (await call([name, DESTROY, where], CALL_TIMEOUT_MS)) === true;
     },
     deleteLetters: parts.deleteLetters,
+    isRemote: (kind) => parts.kinds().some(({ name, remote }) => name === kind && remote),
     mayEndSoon: ({ status, wakeMs = 0 }) =>
       status === "open" && wakeMs < wallNowMs(main.thread.ports.clock) + CALL_TIMEOUT_MS,
     compactJournal: async () => parts.disk?.compactJournal(),

@@ -41,7 +41,7 @@ export function agentTransfer(ports: TransferPorts): AgentTransfer {
       return importAgents(ports, source, options);
     },
     async destroy(selection, options = {}) {
-      checkOptions(options, { ...SELECTION, dryRun: BOOLEAN });
+      checkOptions(options, { ...SELECTION, dryRun: BOOLEAN, onErased: COMMON.onProgress });
       return destroyAgents(ports, selection, options);
     },
     async compact() {

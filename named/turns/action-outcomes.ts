@@ -189,7 +189,11 @@ export class ActionOutcomes {
   commitAction(transaction: Transaction, message: Call, result: unknown): TurnResult {
     if (isRefusal(result)) return this.fail(transaction, message, result);
     if (isConflict(result))
-      return this.fail(transaction, message, new ConflictError(result.conflict));
+      return this.fail(
+        transaction,
+        message,
+        new ConflictError(result.conflict, transaction.activation.name),
+      );
     const { run, activation, isDestroying } = transaction;
     if (run !== undefined || activation.runs !== undefined || isDestroying) {
       try {

@@ -152,15 +152,17 @@ export class QuarantineStore implements Quarantine {
   }
 
   /** Erases the data of the agents that `isErased` accepts. Rejects if the log cannot be read or written. */
-  async erase(isErased: (agent: string) => boolean): Promise<void> {
-    if (this.#held === 0) return;
+  async erase(isErased: (agent: string) => boolean): Promise<number> {
+    if (this.#held === 0) return 0;
     const { recorder } = this.#ports;
     await recorder.settle(SETTLE_MS);
     if (recorder.isWaitingWith(isErased)) {
       const text = "the conflict log cannot be written, so quarantined data could not be erased";
       throw new MeshError("MESH_CONFLICT_LOG", text);
     }
-    if ((await this.#erase(isErased)).length > 0) await this.resetCounts();
+    const { length } = await this.#erase(isErased);
+    if (length > 0) await this.resetCounts();
+    return length;
   }
 
   /** Runs `act` with a claim on a conflict's data. The second of two concurrent callers finds nothing. */

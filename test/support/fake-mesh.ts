@@ -80,6 +80,7 @@ export class FakeMesh {
     }),
     list: () => [],
     misassigned: () => [],
+    paused: () => [],
     reassign: async () => ({ tasks: [], released: [] }),
   };
   readonly live: FakeLive;

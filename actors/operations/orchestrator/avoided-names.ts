@@ -8,6 +8,8 @@ import { checkKey, hashOf, sectorOfName } from "../../thread/names.ts";
 
 /** The most names that can be avoided at once. */
 export const MAX_AVOIDED_NAMES = 1000;
+/** Members that an error lists. */
+const NAMED_MEMBERS = 10;
 
 /** Keeps the avoided names across restarts of the mesh. */
 export interface AvoidedNamesStore {
@@ -23,6 +25,8 @@ export interface AvoidedNamesStore {
 export class AvoidedNames {
   /** Asks another node for a sector's agents of a kind, which leads to {@link noteListing}. Main's selections set it. */
   listSector: (kind: string, sector: number) => Promise<unknown> = async () => {};
+  /** The keys of a kind of services; undefined for a kind that may have any key. Main's devices set it. */
+  membersOf: (kind: string) => readonly string[] | undefined = () => undefined;
   readonly #view: ThreadView;
   readonly #names: NameTable;
   readonly #store: AvoidedNamesStore | undefined;
@@ -46,6 +50,16 @@ export class AvoidedNames {
     if (!kinds.includes(kindOfName(name)) || keyOfName(name) === "*")
       throw new InvalidOptionError("target", name, `one agent of a kind (${kinds.join(", ")})`);
     checkKey(keyOfName(name));
+    const members = this.membersOf(kindOfName(name));
+    if (members?.includes(keyOfName(name)) === false) {
+      const listed = members.slice(0, NAMED_MEMBERS).join(", ");
+      const more = members.length > NAMED_MEMBERS ? ", …" : "";
+      throw new InvalidOptionError(
+        "target",
+        name,
+        `a member of ${kindOfName(name)} (${listed}${more})`,
+      );
+    }
     if (this.#routes.size >= MAX_AVOIDED_NAMES && !this.#routes.has(name)) {
       const expected = `at most ${MAX_AVOIDED_NAMES} avoided names; allow some first`;
       throw new InvalidOptionError("target", name, expected);

@@ -223,7 +223,11 @@ export class Selector {
  * cluster or sector, an impedance class, or a capability. InvalidOptionError when it is none of these.
  */
 export function selectAgents(
-  { topology, registry }: Pick<ThreadView, "topology" | "registry">,
+  {
+    topology,
+    registry,
+    names,
+  }: Pick<ThreadView, "topology" | "registry"> & Partial<Pick<ThreadView, "names">>,
   capabilities: CapabilityTable,
   selection: string | undefined,
 ): Iterable<number> {
@@ -240,10 +244,11 @@ export function selectAgents(
   if (classIndex >= 0) return range(0, topology.agents, (agent) => classOf(agent) === classIndex);
   const bit = capabilities.bitOf(selection);
   if (bit >= 0) return range(0, topology.agents, (agent) => hasCapability(registry, agent, bit));
+  const kinds = names?.outline.map(({ name }) => `${name}:*`).join(", ");
   throw new InvalidOptionError(
     "selection",
     selection,
-    "`all`, an address (sector-1, sector-1/cluster-1, …/agent-1), an impedance class or a capability",
+    `${kinds ? `a kind (${kinds}), ` : ""}\`all\`, an address (sector-1, sector-1/cluster-1, …/agent-1), an impedance class or a capability`,
   );
 }
 

@@ -11,6 +11,7 @@ import type {
   PipelineOptions,
   PipelineResult,
 } from "../../../api/mesh/operation-api.ts";
+import type { TaskRefusal } from "../../../api/mesh/task-api.ts";
 import { agentOf, isCall } from "../../../api/named/call.ts";
 import { kindOfName } from "../../../api/named/name.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
@@ -33,6 +34,9 @@ import { TaskQueue } from "./task-queue.ts";
 
 /** Default timeout of a delegation, ms. */
 export const DELEGATE_MS = 300_000;
+
+/** Refusals that an error names. */
+const NAMED_REFUSALS = 3;
 
 /** The options of a delegation, also of one that the runtime starts itself. */
 export interface TaskOptions extends DelegateOptions {
@@ -148,7 +152,22 @@ export class Delegations {
     }
     const agent = attempt === undefined ? queued.request.pool.name : this.sentOf(attempt).address;
     const hedged = queued.hedges > 0;
-    return { agent, answer: answer as Answer<V>, elapsedMs, tried: [...tried], hedged };
+    const refusals = ending === undefined ? this.refusals(queued.request.pool) : [];
+    return {
+      agent,
+      answer: answer as Answer<V>,
+      elapsedMs,
+      tried: [...tried],
+      hedged,
+      ...(refusals.length > 0 && { refusals }),
+    };
+  }
+
+  /** The agents that have lately handed tasks back: all of them, or those in one pool. */
+  refusals(pool?: Pool): TaskRefusal[] {
+    return this.queue.refusals
+      .list(nowOf(this.#ports), pool)
+      .map((refusal) => ({ ...refusal, agent: this.#addressAt(refusal.agent) }));
   }
 
   /**
@@ -168,7 +187,8 @@ export class Delegations {
         }),
     });
     const failed = this.#endOf(queued, options.signal).then((ending) => {
-      throw ending?.outcome.error ?? neverAssigned(queued.request.pool.name);
+      const { pool } = queued.request;
+      throw ending?.outcome.error ?? neverAssigned(pool.name, this.refusals(pool));
     });
     return Promise.race([reserved.promise, failed]);
   }
@@ -230,7 +250,14 @@ export class Delegations {
     if (queued !== undefined) return queued;
     const isRoutable = (agent: number): boolean => selector.isRoutable(agent, pool.needs);
     const counts = countCapable(thread.view.registry, pool.members(), isRoutable);
-    throw new NoCapableAgentError(requiresCapabilities.join(", ") || to, "the mesh", counts);
+    const capability = requiresCapabilities.join(", ") || to;
+    const selection = to === ANY_AGENT ? "the mesh" : to;
+    throw new NoCapableAgentError(
+      capability,
+      "the mesh",
+      counts,
+      pool.needs.length === 0 ? selection : undefined,
+    );
   }
 
   /** Waits for a task's end. An abort of `given` ends it, and reaches the agents that have it. */
@@ -250,10 +277,13 @@ export class Delegations {
     return ending;
   }
 
-  #noteSent(attempt: Attempt): SentTask {
+  #addressAt(agent: number): string {
     const { selector, thread } = this.#ports;
-    const address =
-      selector.nameAt(attempt.agent) ?? addressOf(thread.view.topology, attempt.agent);
+    return selector.nameAt(agent) ?? addressOf(thread.view.topology, agent);
+  }
+
+  #noteSent(attempt: Attempt): SentTask {
+    const address = this.#addressAt(attempt.agent);
     const sent = { address, ask: 0, abort: new AbortController() };
     this.#sent.set(attempt, sent);
     return sent;
@@ -336,7 +366,15 @@ function isAnyUp(pool: Pool): boolean {
 }
 
 /** The error of a task that has waited in the queue until its timeout. */
-export function neverAssigned(selection: string): MeshError {
-  const text = `no agent of ${selection} took the task within timeoutMs, so it did not run; add agents, or raise timeoutMs`;
+export function neverAssigned(selection: string, refusals: readonly TaskRefusal[] = []): MeshError {
+  const named = refusals.slice(0, NAMED_REFUSALS).map(({ agent, count, reason, pausedMs }) => {
+    const tasks = count === 1 ? "a task" : `${count} tasks in a row`;
+    const pause = pausedMs > 0 ? `, and gets none for ${Math.ceil(pausedMs / 1000)} s more` : "";
+    return `${agent} has refused ${tasks} (${reason})${pause}`;
+  });
+  if (refusals.length > named.length)
+    named.push(`${refusals.length - named.length} more have refused tasks`);
+  const cause = named.join("; ") || "add agents, or raise timeoutMs";
+  const text = `no agent of ${selection} took the task within timeoutMs, so it did not run; ${cause}`;
   return new MeshError("MESH_TIMEOUT", text);
 }

@@ -6,6 +6,7 @@ import type {
   OpenTask,
   Reassignment,
   ReassignResult,
+  TaskRefusal,
   Tasks,
   ToldTasks,
 } from "../../../api/mesh/task-api.ts";
@@ -104,6 +105,10 @@ export function meshTasks(ports: TaskPorts): MeshTasks {
     throw new UnknownActorError(address, "the address of an agent");
   }
 
+  function ownPaused(): TaskRefusal[] {
+    return delegations.refusals().filter(({ pausedMs }) => pausedMs > 0);
+  }
+
   function addressAt(attempt: Attempt): string {
     return delegations.sentOf(attempt).address;
   }
@@ -151,6 +156,8 @@ export function meshTasks(ports: TaskPorts): MeshTasks {
       return [...this.own().open, ...others].sort((a, b) => b.sinceMs - a.sinceMs);
     },
 
+    paused: () => [...ownPaused(), ...peers.tasks().flatMap(({ paused = [] }) => paused)],
+
     own(): ToldTasks {
       const nowMs = clock.nowMs();
       const open = queue.running.map((attempt) => ({
@@ -160,8 +167,9 @@ export function meshTasks(ports: TaskPorts): MeshTasks {
         requires: attempt.task.request.pool.needs.map((bit) => capabilities.names[bit]),
         sinceMs: nowMs - attempt.startedMs,
         overdue: nowMs - attempt.startedMs > OVERDUE * attempt.lateMs,
+        ...(attempt.task.request.isIdempotent && { idempotent: true as const }),
       }));
-      return { open, finished: totals.all };
+      return { open, finished: totals.all, paused: ownPaused() };
     },
 
     misassigned(): readonly Misassignment[] {

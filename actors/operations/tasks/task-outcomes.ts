@@ -1,4 +1,5 @@
 /** Tells from an agent's answer or error how its attempt has ended. */
+import { thrownMessage } from "../../../api/actor/error-details.ts";
 import { isRefusal } from "../../../api/actor/refusal.ts";
 import type { Answer } from "../../../api/actor/result.ts";
 import { type ErrorReply, errorIn } from "../../../api/named/call.ts";
@@ -7,6 +8,8 @@ import type { FailedTask } from "../../../api/operation/delegation.ts";
 import { notBegunIn } from "../../../api/operation/not-begun.ts";
 import type { Outcome, OutcomeKind } from "./task.ts";
 
+/** Characters that are kept of the reason for handing a task back. */
+const MAX_REASON = 200;
 /** Codes with which a named row says that it no longer has the agent that the task was meant for. */
 const GONE: readonly unknown[] = ["MESH_UNLOADED", "MESH_DESTROYED", "MESH_WRONG_AGENT"];
 /** Codes of a task that cannot be sent to any agent. */
@@ -36,7 +39,10 @@ export function outcomeOfAnswer(answer: Answer, isCall: boolean, waitedMs: numbe
 /** The outcome of an ask that has rejected. `isNamed`: the agent is a named agent, a device or a service. */
 export function outcomeOfError(error: unknown, isNamed: boolean): Outcome {
   const handedBack = notBegunIn(error);
-  if (handedBack !== undefined) return { kind: "notBegun", retryAfterMs: handedBack.retryAfterMs };
+  if (handedBack !== undefined) {
+    const reason = thrownMessage(error, MAX_REASON);
+    return { kind: "notBegun", retryAfterMs: handedBack.retryAfterMs, reason };
+  }
   return { kind: kindOfError(error, isNamed), error };
 }
 

@@ -5,6 +5,7 @@ import { AgentChoice, type Choice } from "./agent-choice.ts";
 import { type AgentFacts, type Attempt, type Ending, Task, type TaskRequest } from "./task.ts";
 import { type AgentRecord, TaskHistory } from "./task-history.ts";
 import { type Line, TaskLines } from "./task-lines.ts";
+import { TaskRefusals } from "./task-refusals.ts";
 
 /** Tasks that may wait on one node, and their total size, bytes. */
 export const MAX_WAITING_TASKS = 100_000;
@@ -58,6 +59,7 @@ export class TaskQueue {
   readonly #attempts = new Map<number, Attempt>();
   /** The running attempts that a poll has to look at: those of idempotent tasks, and reservations. */
   readonly #watched = new Set<Attempt>();
+  readonly refusals: TaskRefusals;
   #sequence = 0;
   /** No waiting task expires earlier. */
   #expiryMs = Infinity;
@@ -70,6 +72,7 @@ export class TaskQueue {
     this.#ports = ports;
     this.#history = new TaskHistory(ports.facts);
     this.#lines = new TaskLines(ports.facts);
+    this.refusals = new TaskRefusals(ports.facts);
   }
 
   get counts(): TaskCounts {
@@ -230,6 +233,7 @@ export class TaskQueue {
     const nowMs = this.#ports.nowMs();
     const wasFailing = record.failures > 0;
     record.learn(attempt, outcome, nowMs);
+    this.refusals.note(attempt, outcome, record);
     this.#attempts.delete(agent);
     this.#watched.delete(attempt);
     if (task.attempts.delete(attempt)) this.#proceed(ending, wasFailing, nowMs);

@@ -63,6 +63,8 @@ export interface Outcome {
   readonly error?: unknown;
   /** With `notBegun`: the pause that the agent has asked for, ms. */
   readonly retryAfterMs?: number | undefined;
+  /** With `notBegun`: what the agent said. */
+  readonly reason?: string;
 }
 
 /** A task as it is given to the queue. */

@@ -4,6 +4,7 @@ import type { Kpi } from "../../../coordination/kpis/kpi.ts";
 import { splitCamelCase } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceOption } from "../../command/parameters.ts";
+import { AVAILABILITY_MEANING } from "../../reports/health.ts";
 import { renderSilence, type Silence, silenceOf } from "../../reports/silent-nodes.ts";
 import {
   formatDuration,
@@ -64,7 +65,9 @@ function renderKpis(kpis: Indicators, style: Style): string {
     by === undefined
       ? renderPresent(kpis, style)
       : renderHistory((kpis[MEMBERS[by]] ?? []) as readonly Span[], by, style);
-  return renderSilence(page, kpis as Silence, style);
+  const isMissed = missedTargets(kpis).includes("meshAvailability");
+  const note = `Mesh availability is the share ${AVAILABILITY_MEANING}; agents --worst lists those that are down.`;
+  return renderSilence(isMissed ? `${page}\n\n${note}` : page, kpis as Silence, style);
 }
 
 function renderPresent(kpis: Indicators, style: Style): string {

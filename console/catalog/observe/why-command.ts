@@ -1,12 +1,19 @@
 /** `why`: shows what agents are processing and what is blocking them. */
 
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { ClassRecord, Misassignment, OpenTask } from "../../../api/mesh/task-api.ts";
+import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
+import type {
+  ClassRecord,
+  Misassignment,
+  OpenTask,
+  TaskRefusal,
+} from "../../../api/mesh/task-api.ts";
 import type { Why } from "../../../api/services/why-api.ts";
 import type { AgentHealth } from "../../../coordination/registry/agent-health.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";
+import { describePause } from "../../reports/concerns.ts";
 import {
   formatCount,
   formatDuration,
@@ -27,6 +34,10 @@ export interface WhyReport {
   readonly rootCauses: readonly Misassignment[];
   /** Their delegated tasks that are overdue; absent if there are none. */
   readonly overdue?: readonly OpenTask[];
+  /** The pauses of those that have refused a task; absent if there are none. */
+  readonly paused?: readonly TaskRefusal[];
+  /** The routes that keep traffic from them; absent if there are none. */
+  readonly avoided?: readonly AvoidedRoute[];
 }
 
 /** `why <agent[,agent…]>`. */
@@ -50,20 +61,44 @@ export const whyCommand: MeshCommand = meshCommand({
     const agents = rejoined(mesh, given);
     const causes = mesh.tasks.misassigned();
     const overdue = mesh.tasks.list().filter((task) => task.overdue && agents.includes(task.agent));
+    const paused = mesh.tasks.paused().filter(({ agent }) => agents.includes(agent));
+    const reports = await Promise.all(agents.map((address) => mesh.why(address)));
+    const avoided = mesh.route.list().filter((route) => reports.some((why) => covers(route, why)));
     return {
       ...(overdue.length > 0 && { overdue }),
-      agents: await Promise.all(agents.map((address) => mesh.why(address))),
+      ...(paused.length > 0 && { paused }),
+      ...(avoided.length > 0 && { avoided }),
+      agents: reports,
       rootCauses: causes
         .map((cause) => ({ ...cause, agents: cause.agents.filter((one) => agents.includes(one)) }))
         .filter((cause) => cause.agents.length > 0),
     };
   },
-  render: ({ agents, rootCauses }, style) =>
+  render: ({ agents, rootCauses, paused = [], avoided = [] }, style) =>
     [
-      ...agents.map((why) => renderWhy(why, style)),
+      ...agents.flatMap((why) => [
+        renderWhy(why, style),
+        ...paused
+          .filter(({ agent }) => agent === why.address)
+          .map((pause) => `- Paused: ${escapeControls(describePause(pause))}`),
+        ...avoided.filter((route) => covers(route, why)).map(routeLine),
+      ]),
       ...rootCauses.map((cause) => renderCause(cause, style)),
     ].join("\n"),
 });
+
+function covers({ target }: AvoidedRoute, { address, agentClass, isUnclassified }: Why): boolean {
+  if (target === address || (target === agentClass && !isUnclassified)) return true;
+  return !address.includes(":") && address.startsWith(`${target}/`);
+}
+
+function routeLine({ target, capability, sinceMs, reason }: AvoidedRoute): string {
+  const only = capability === undefined ? "" : ` for ${capability}`;
+  const because = reason === undefined ? "" : `: ${reason}`;
+  return escapeControls(
+    `- Routed around${only} since ${formatMoment(sinceMs)}, as ${target} (route list)${because}`,
+  );
+}
 
 /** A comma that is followed by no kind of this mesh was part of a key. */
 function rejoined(mesh: Mesh, parts: readonly string[]): readonly string[] {
@@ -91,9 +126,10 @@ function recordLine({ agentClass, agents, finished, meanMs, overdue }: ClassReco
   return `${agentClass}: ${able}, ${formatNumber(finished)} finished${mean}, ${formatNumber(overdue)} overdue`;
 }
 
-function healthLines({ downReason, stateSinceMs, lastError }: AgentHealth): string[] {
+function healthLines({ downReason, stateSinceMs, lastError, isFailing }: AgentHealth): string[] {
   return present([
     downReason && `- Down: ${downReason} since ${formatMoment(stateSinceMs)}`,
+    isFailing && "- Failing: most of its recent answers were errors",
     lastError &&
       `- Last error, at ${formatMoment(lastError.atMs)}: ${escapeControls(lastError.message)}`,
   ]);

@@ -6,6 +6,7 @@ import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument, durationOption } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";
 import { DAY_MS, formatNumber } from "../../terminal/format.ts";
+import { shownAddress } from "../../terminal/names.ts";
 import type { Style } from "../../terminal/style.ts";
 
 /** Maximum agents per command, and (below) tasks shown in the text report. */
@@ -30,6 +31,14 @@ export const reassignCommand: MeshCommand = meshCommand({
   examples: ["reassign sector-7/cluster-4/agent-12,sector-7/cluster-4/agent-19"],
   changes: true,
   touches: ({ agents }) => agents,
+  warnings: ({ agents }, mesh) =>
+    mesh.tasks
+      .list()
+      .filter(({ agent, idempotent }) => agents.includes(agent) && !idempotent)
+      .map(
+        ({ agent }) =>
+          `Warning: ${shownAddress(agent)} already has its task, which is not idempotent, so it may run twice`,
+      ),
   run: ({ mesh }, { agents, timeout }): Promise<ReassignResult> =>
     mesh.tasks.reassign(agents, defined({ timeoutMs: timeout })),
   render: renderReassigned,

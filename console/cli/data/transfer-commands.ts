@@ -266,19 +266,28 @@ export const destroyCommand: MeshCommand = dataCommand({
   run: async (session, { selection, where, dryRun = false }) => {
     const selected = withoutWildcard(selection);
     const earlierLetters = session.agents.deadLetters();
+    let erased = 0;
     const agents = await session.agents.destroy(selected, {
       ...(await conditionsOf(session, selected, where)),
       dryRun,
       signal: session.signal,
+      onErased: (count) => {
+        erased = count;
+      },
       onProgress: (count) =>
         session.tell?.(`${dryRun ? "found" : "destroyed"} ${formatNumber(count)} agents`),
     });
     const deadLetters = Math.max(0, session.agents.deadLetters() - earlierLetters);
-    return { selection, agents, dryRun, deadLetters };
+    return { selection, agents, dryRun, deadLetters, ...(erased > 0 && { erased }) };
   },
-  render: ({ selection, agents, dryRun, deadLetters }, style) =>
+  render: ({ selection, agents, dryRun, deadLetters, erased }, style) =>
     present([
       `${dryRun ? "Would destroy" : "Destroyed"} ${formatCount(agents, "agent")} (${escapeControls(selection)})`,
+      erased !== undefined &&
+        `Erased ${formatCount(erased, "item")} (undelivered calls, or quarantined data of conflicts)`,
+      erased !== undefined &&
+        agents === 0 &&
+        "No state was stored. A device or service stays in the mesh.",
       deadLetters > 0 &&
         style.yellow(
           `${formatCount(deadLetters, "call has become a dead letter", "calls have become dead letters")} meanwhile; see dead-letters`,

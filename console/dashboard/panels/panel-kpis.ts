@@ -22,7 +22,12 @@ function row(name: string, overall: Indicator, lastHour: Indicator | undefined):
   const sign = sense === "at-least" ? "≥" : "≤";
   const wanted = unit === "share" ? `${Number((target * 100).toFixed(2))}%` : wantedTime(target);
   const goal = element("span", { class: "target" }, `${sign} ${wanted}`);
-  const title = element("td", {}, `${spaced(name)} `, goal);
+  // The figure would otherwise be read as the share of agents that are up.
+  const meaning =
+    name === "meshAvailability" && overall.met === false
+      ? element("small", {}, " of the time with at least 95% of the agents up")
+      : undefined;
+  const title = element("td", {}, `${spaced(name)} `, goal, meaning);
   return element("tr", {}, title, cell(lastHour), cell(overall));
 }
 

@@ -51,6 +51,7 @@ function rankFor({ worst, slow }: AgentListFilter, nowMs: number): (row: ListedA
         row.downReason !== undefined,
         nowMs - (row.lastError?.atMs ?? -Infinity),
         delayOf(row),
+        row.isFailing,
       );
   return slow === true ? delayOf : ({ sectorId }) => -Number(sectorId.slice("sector-".length));
 }

@@ -42,7 +42,7 @@ export function openGossip({ local, endpoint, events, clock, name, origin }: Gos
 
 function countsOf(local: Sources): NodeCounts {
   const status = local.status();
-  const { open, finished } = local.tasks.own();
+  const { open, finished, paused } = local.tasks.own();
   const { heartbeats, messages, lost, restarts, workers } = status;
   const { conflictsLastHour, lastCascadeMs, frozen, threats } = status;
   return {
@@ -53,7 +53,7 @@ function countsOf(local: Sources): NodeCounts {
     workers,
     circuits: local.circuits.list().slice(0, MAX_CIRCUITS),
     threatList: local.threats.list().slice(0, MAX_THREATS),
-    tasks: { open: open.slice(0, MAX_TASKS), finished, counts: status.tasks },
+    tasks: { open: open.slice(0, MAX_TASKS), finished, paused, counts: status.tasks },
     ...defined({ threats, frozen, conflictsLastHour, lastCascadeMs }),
   };
 }

@@ -39,6 +39,7 @@ export function distributedTasks(
 
     forecast: (select) => local.forecast(select),
     list: () => local.list(),
+    paused: () => local.paused(),
     misassigned: () => local.misassigned(),
 
     async reassign(agents: readonly string[], options: Options = {}): Promise<ReassignResult> {

@@ -1,0 +1,163 @@
+// What the console and the errors say about services and devices that fail, refuse tasks, or lose them to others.
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { COMMANDS } from "../../console/cli/commands.ts";
+import { localLine } from "../../console/command/line.ts";
+import { readTyped } from "../../console/command/typed-line.ts";
+import { Repl } from "../../console/repl.ts";
+import { createStyle } from "../../console/terminal/style.ts";
+import type { Mesh } from "../../index.ts";
+import { createMesh, until } from "../support/mesh.ts";
+import { answer, MockService } from "../support/mock-service.ts";
+import { Person } from "../support/person.ts";
+import { startThreeFleets } from "../support/three-fleets.ts";
+
+const WAIT_MS = 60_000;
+
+const [auth, billing, legacy] = [new MockService(), new MockService(), new MockService()];
+let mesh: Mesh;
+
+beforeAll(async () => {
+  await Promise.all([auth, billing, legacy].map((service) => service.start()));
+  await legacy.stop();
+  mesh = await createMesh({
+    kinds: new URL("../agents/delegating-kinds.mjs", import.meta.url),
+    remoteKinds: {
+      service: { http: { members: { auth: auth.url, billing: billing.url } } },
+      old: { http: { members: { legacy: legacy.url } } },
+    },
+    workers: 1,
+    maxActive: 64,
+    heartbeatMs: 1000,
+    log: "silent",
+  });
+  await until("two are up", () => mesh.tasks.forecast("service:*").all.available === 2, WAIT_MS);
+  await until("one is down", () => mesh.status().agents.offline === 1, WAIT_MS);
+}, 120_000);
+afterAll(async () => {
+  await mesh?.stop({ deadlineMs: 0 });
+  await Promise.all([auth.stop(), billing.stop()]);
+});
+
+async function type(line: string, on: Mesh = mesh): Promise<string> {
+  const { command, invocation } = readTyped(COMMANDS, line);
+  const data = await localLine(on, COMMANDS).call(command.name, invocation.args);
+  return command.render(data, createStyle(false));
+}
+
+async function converse(...sentences: string[]): Promise<string> {
+  const person = new Person({ cwd: "/" });
+  person.type(...sentences);
+  person.stdin.end();
+  await new Repl(person.face, localLine(mesh, COMMANDS)).run();
+  return person.out + person.talk;
+}
+
+test("a kind's name in ctx.delegate gets the fix, and no unawaited task ends the worker", async () => {
+  const flow = mesh.get("flow", "a");
+  await expect(flow.byName("service")).rejects.toThrow(
+    'write ctx.delegate(["service", "ping", ...args], { to: "service:*" })',
+  );
+  await expect(flow.byName("flow")).rejects.toThrow("write ctx.delegate(flow).ping(...args)");
+  await flow.unawaited();
+  expect(await flow.ping()).toBe("pong");
+  expect(mesh.status().restarts.workers).toBe(0);
+});
+
+test("a device or service that keeps failing is named as such, until it has recovered", async () => {
+  const world = await startThreeFleets();
+  onTestFinished(() => world.stop());
+  for (const { kind, behave, error } of [world.fleets.devices, world.fleets.services]) {
+    const work = () => world.mesh.get(kind, "a").work();
+    await behave("a", { fails: true });
+    for (let i = 0; i < 12; i++) await expect(work()).rejects.toThrow();
+    const failing = new RegExp(`${kind}:a keeps failing, last at .*${error}`);
+    expect(await type(`status ${kind}:*`, world.mesh)).toMatch(failing);
+    const health = await type("health", world.mesh);
+    expect(health).toMatch(failing);
+    expect(health).toContain(`${kind}.work (12 errors in 12 calls`);
+    await behave("a", {});
+    for (let i = 0; i < 12; i++) await work();
+    expect(await type(`status ${kind}:*`, world.mesh)).not.toMatch(/failing|slower/);
+  }
+}, 120_000);
+
+test("reassign warns of a second run, and the finished task leaves no dead letter", async () => {
+  let arrived = 0;
+  auth.onPost = billing.onPost = (...request) => arrived++ > 0 && answer(200, "paid")(...request);
+  const task = mesh.any("service", { timeoutMs: WAIT_MS }).pay();
+  await until("it has arrived", () => arrived === 1, WAIT_MS);
+  const [{ agent }] = mesh.tasks.list();
+  const { expired } = mesh.status().messages;
+  expect(await type(`reassign ${agent} --dry-run`)).toContain("may run twice");
+  await type(`reassign ${agent}`);
+  expect(await task).toBe("paid");
+  await until("the first attempt has ended", () => mesh.status().messages.expired > expired);
+  // A letter would come before this answer, on the same lane.
+  await mesh.get("flow", "a").ping();
+  expect(mesh.deadLetters.list({ target: "service:*" })).toEqual([]);
+});
+
+test("the pause after a refused task shows in why, in status and in a timeout", async () => {
+  auth.onPost = billing.onPost = (response) =>
+    response.writeHead(429, { "retry-after": "3600" }).end();
+  const abort = new AbortController();
+  const first = mesh.any("service", { timeoutMs: WAIT_MS, signal: abort.signal }).limited();
+  await until("both have refused", () => mesh.tasks.paused().length === 2, WAIT_MS);
+  abort.abort();
+  await expect(first).rejects.toThrow();
+  await expect(mesh.any("service", { timeoutMs: 50 }).limited()).rejects.toThrow(
+    /service:auth has refused a task \(.*429.*\), and gets none for \d+ s more/,
+  );
+  const pause = /gets no limited tasks for .* more, because it refused one: .*429/;
+  expect(await type("why service:auth")).toMatch(pause);
+  expect(await type("status service:*")).toMatch(pause);
+});
+
+test("a conflict names its agent, and destroy says what it has erased", async () => {
+  billing.onPost = answer(409, "private");
+  await expect(mesh.get("service", "billing").agree("secret")).rejects.toThrow(
+    "service:billing answered CONFLICT",
+  );
+  await until("it is quarantined", async () => /conflict-/.test(await type("quarantine")));
+  expect(await type("destroy service:billing --yes")).toMatch(/Erased 1 item.*stays in the mesh/s);
+  await expect(type("destroy service:billing --yes")).rejects.toThrow(
+    "the mesh stores nothing of service:billing",
+  );
+});
+
+test("route takes only members, why shows the route, and restart claims no repair", async () => {
+  await expect(type("route avoid service:auht")).rejects.toThrow(
+    "a member of service (auth, billing)",
+  );
+  await type("route avoid service:auth --reason upgrade");
+  expect(await type("why service:auth")).toMatch(/Routed around since .*: upgrade/);
+  await type("route allow service:auth");
+  // `allow` does not check its target, so that the route of a former member can be removed.
+  expect(await type("route allow service:gone")).toContain("was not avoided");
+  expect(await type("restart old:legacy")).toContain("cannot restart a device or service");
+});
+
+test("a service that is down is no churn, and the availability says what it measures", async () => {
+  const meaning = "of the time with at least 95% of the agents up";
+  await until("it is missed", async () => (await type("kpis")).includes(meaning), WAIT_MS);
+  const health = await type("health");
+  expect(health).toMatch(/ok +churn +0 offline besides the 1 unreachable/);
+  expect(health).toContain(meaning);
+});
+
+test("the errors of delegate name the kinds that could take the task", async () => {
+  for (const to of ["service", "services:*"])
+    await expect(type(`delegate classify --to ${to}`)).rejects.toThrow(/a kind \(.*service:\*/);
+  await expect(type("delegate classify")).rejects.toThrow(
+    "delegate classify --to 'old:*' or 'service:*'",
+  );
+  await expect(mesh.any("old").work()).rejects.toThrow(
+    "no agent of old:* can take the task: of 1, 1 down and 0 routed around",
+  );
+});
+
+test("the prompt knows a service by its key", async () => {
+  expect(await converse("why is legacy down?")).toContain("- Down: unreachable");
+  expect(await converse("is auth up?")).toMatch(/running: \w+ service:auth/);
+  expect(await converse("route around billing", "no")).toContain("route avoid service:billing");
+});
