@@ -1,4 +1,5 @@
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
+import type { TaskRefusal } from "../operation/delegation.ts";
 
 /** A delegated task that an agent has. */
 export interface OpenTask {
@@ -15,19 +16,6 @@ export interface OpenTask {
   readonly overdue: boolean;
   /** Present if the task was delegated as safe to run twice. */
   readonly idempotent?: true;
-}
-
-/** An agent that has handed a task back without beginning it, such as a service that has answered 429 or 503. */
-export interface TaskRefusal {
-  readonly agent: string;
-  /** The action of the task, or the capabilities that it requires. Only such tasks are paused. */
-  readonly action?: string;
-  /** What the agent said. It may contain text from a remote system. */
-  readonly reason: string;
-  /** How many tasks it has refused in a row. */
-  readonly count: number;
-  /** For how much longer it gets no such task, ms; 0 if the pause is over. */
-  readonly pausedMs: number;
 }
 
 /** The performance of one class on tasks that require a capability. */

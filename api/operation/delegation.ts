@@ -2,7 +2,6 @@
 
 import type { AskOptions } from "../actor/context.ts";
 import type { Answer, Conflict } from "../actor/result.ts";
-import type { TaskRefusal } from "../mesh/task-api.ts";
 
 /**
  * Options of `mesh.delegate`.
@@ -42,4 +41,17 @@ export interface DelegationResult<Value = unknown> {
   readonly hedged: boolean;
   /** If the task has timed out in the queue: the agents of its selection that have lately refused such tasks, if any. */
   readonly refusals?: readonly TaskRefusal[];
+}
+
+/** An agent that has handed a task back without beginning it, such as a service that has answered 429 or 503. */
+export interface TaskRefusal {
+  readonly agent: string;
+  /** The action of the task, or the capabilities that it requires. Only such tasks are paused. */
+  readonly action?: string;
+  /** What the agent said. It may contain text from a remote system. */
+  readonly reason: string;
+  /** How many tasks it has refused in a row. */
+  readonly count: number;
+  /** For how much longer it gets no such task, ms; 0 if the pause is over. */
+  readonly pausedMs: number;
 }

@@ -1,7 +1,7 @@
 /** The named agents, devices and services that need an operator's attention, and what to do about them. */
 
 import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
-import type { TaskRefusal } from "../../api/mesh/task-api.ts";
+import type { TaskRefusal } from "../../api/operation/delegation.ts";
 import type { AgentHealth } from "../../coordination/registry/agent-health.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
 import { formatDuration, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";

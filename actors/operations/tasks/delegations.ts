@@ -11,9 +11,9 @@ import type {
   PipelineOptions,
   PipelineResult,
 } from "../../../api/mesh/operation-api.ts";
-import type { TaskRefusal } from "../../../api/mesh/task-api.ts";
 import { agentOf, isCall } from "../../../api/named/call.ts";
 import { kindOfName } from "../../../api/named/name.ts";
+import type { TaskRefusal } from "../../../api/operation/delegation.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { countCapable, NoCapableAgentError } from "../../../coordination/routing/routing.ts";

@@ -6,11 +6,11 @@ import type {
   OpenTask,
   Reassignment,
   ReassignResult,
-  TaskRefusal,
   Tasks,
   ToldTasks,
 } from "../../../api/mesh/task-api.ts";
 import { kindOfName } from "../../../api/named/name.ts";
+import type { TaskRefusal } from "../../../api/operation/delegation.ts";
 import { ACTIVE } from "../../../coordination/registry/agent-state.ts";
 import { hasCapability } from "../../../coordination/registry/capability.ts";
 import { reportedState } from "../../../coordination/registry/presence.ts";

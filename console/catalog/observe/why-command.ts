@@ -2,12 +2,8 @@
 
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
-import type {
-  ClassRecord,
-  Misassignment,
-  OpenTask,
-  TaskRefusal,
-} from "../../../api/mesh/task-api.ts";
+import type { ClassRecord, Misassignment, OpenTask } from "../../../api/mesh/task-api.ts";
+import type { TaskRefusal } from "../../../api/operation/delegation.ts";
 import type { Why } from "../../../api/services/why-api.ts";
 import type { AgentHealth } from "../../../coordination/registry/agent-health.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
