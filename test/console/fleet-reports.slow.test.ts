@@ -151,8 +151,11 @@ test("the errors of delegate name the kinds that could take the task", async () 
   await expect(type("delegate classify")).rejects.toThrow(
     "delegate classify --to 'old:*' or 'service:*'",
   );
-  await expect(mesh.any("old").work()).rejects.toThrow(
-    "no agent of old:* can take the task: of 1, 1 down and 0 routed around",
+  await mesh.get("flow", "a").ping();
+  mesh.route.avoid("flow:a");
+  onTestFinished(() => void mesh.route.allow("flow:a"));
+  await expect(mesh.any("flow").ping()).rejects.toThrow(
+    "no agent of flow:* can take the task: of 1, 0 down and 1 routed around",
   );
 });
 
