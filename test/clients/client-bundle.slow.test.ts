@@ -53,6 +53,7 @@ test("it contains nothing of the runtime", async () => {
   const paths = moduleIds.map((id) => relative(ROOT, id));
   expect(paths.filter((path) => !/^(client|api\/protocol)\//.test(path)).sort()).toEqual([
     "api/actor/errors.ts",
+    "api/actor/result.ts",
     "api/actor/unsupported-value.ts",
     "api/named/client-port.ts",
     "api/named/handle-display.ts",
