@@ -1,8 +1,9 @@
 // Builds dist/ incrementally: compiles the package and, separately because the browser has different globals, the
-// dashboard; bundles the package; copies static files; and writes llms-full.txt.
+// dashboard; meanwhile bundles the package; copies static files; and writes llms-full.txt.
 // Exits with the first non-zero exit code.
 // Arguments go to the compiler: `--noCheck` skips the type check, which is most of its time.
-import { spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { copyFileSync, mkdirSync, readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { buildIfChanged } from "./build-stamp.mjs";
@@ -21,22 +22,29 @@ const STATIC_FILES = {
 process.exitCode = await buildIfChanged(root, flags, build);
 writeFullText();
 
-async function build() {
+async function compile() {
   let exitCode = 0;
   for (const project of ["tsconfig.build.json", "console/dashboard/tsconfig.json"]) {
-    const run = spawnSync(process.execPath, [compiler, "-p", project, ...flags], {
+    const run = spawn(process.execPath, [compiler, "-p", project, ...flags], {
       stdio: "inherit",
       cwd: root,
     });
-    exitCode ||= run.status ?? 1;
+    const [status] = await once(run, "close");
+    exitCode ||= status ?? 1;
   }
+  return exitCode;
+}
+
+async function build() {
+  const compiled = compile();
   // Imported here, so that a build with nothing to do does not load the bundler.
   const { bundle } = await import("./bundle.mjs");
-  await bundle();
+  // Also after a failure, so that the compiler reports its errors and does not outlive the build.
+  await bundle(compiled).finally(() => compiled);
   for (const [directory, pattern] of Object.entries(STATIC_FILES)) {
     mkdirSync(`${root}dist/${directory}`, { recursive: true });
     for (const name of readdirSync(root + directory).filter((each) => pattern.test(each)))
       copyFileSync(`${root}${directory}/${name}`, `${root}dist/${directory}/${name}`);
   }
-  return exitCode;
+  return compiled;
 }

@@ -95,12 +95,20 @@ const GROUPS = [
   { name: "adapters", test: /\/adapters\//, minShareCount: 2 },
 ];
 
-export async function bundle() {
-  rmSync(`${root}dist/chunks`, { recursive: true, force: true });
+/** Bundles replace some of the compiler's files, so nothing is written before the promise `compiled` has resolved. */
+export async function bundle(compiled) {
+  const beforeWriting = {
+    name: "before-writing",
+    async generateBundle() {
+      await compiled;
+      rmSync(`${root}dist/chunks`, { recursive: true, force: true });
+    },
+  };
   const all = Object.entries(entryPoints());
   await bundleEntries(
     all.filter(([name]) => !APART.has(name)),
     GROUPS,
+    [beforeWriting],
   );
   await bundleEntries(
     all.filter(([name]) => APART.has(name)),
@@ -137,7 +145,7 @@ async function bundleClient() {
   ]);
 }
 
-async function bundleEntries(entries, groups) {
+async function bundleEntries(entries, groups, plugins = []) {
   await build({
     cwd: root,
     input: Object.fromEntries(entries),
@@ -145,8 +153,8 @@ async function bundleEntries(entries, groups) {
     external: PACKAGES,
     // The global `Buffer` is a getter, which V8 calls at every use.
     transform: { target: "node20", inject: { ...REAL_TIMERS, Buffer: ["node:buffer", "Buffer"] } },
-    plugins: [ownAddress, constantFields(root), constantBindings],
-    checks: { ineffectiveDynamicImport: false },
+    plugins: [ownAddress, constantFields(root), constantBindings, ...plugins],
+    checks: { ineffectiveDynamicImport: false, bundlerTimings: false },
     output: {
       dir: "dist",
       format: "esm",
