@@ -166,7 +166,7 @@ export class Delegations {
   /** The agents that have lately handed tasks back: all of them, or those in one pool. */
   refusals(pool?: Pool): TaskRefusal[] {
     return this.queue.refusals
-      .list(nowOf(this.#ports), pool)
+      .list(this.#ports.thread.ports.clock.nowMs(), pool)
       .map((refusal) => ({ ...refusal, agent: this.#addressAt(refusal.agent) }));
   }
 
