@@ -81,7 +81,7 @@ describe("delegation, samples, pipelines", () => {
     mesh.route.avoid(to);
     await expect(mesh.delegate({ do: "work", ms: 0 }, { to })).rejects.toMatchObject({
       code: "MESH_NO_CAPABLE_AGENT",
-      message: expect.stringMatching(/1 with the capability, of which 0 not active, 1 routed/),
+      message: `no agent of ${to} can take the task: of 1, 0 down and 1 routed around`,
     });
   });
 
