@@ -79,7 +79,7 @@ describe("on another node", () => {
     await b.do("tell", busy, { late: busy, lateMs: 60_000, add: 0 });
     const why = await until("it is at it", async () => {
       const told = await a.do<Why>("why", busy);
-      return told.current && told;
+      return told.current?.suspended && told;
     });
     expect(why).toMatchObject({ worker: "b/worker-1", current: { suspended: true } });
   });
