@@ -109,7 +109,7 @@ test("announcements decide which devices are active", async () => {
     clearInterval(beat);
   }
   await until("it has lapsed", () => mesh.status().agents.active === 0);
-  await expect(mesh.delegate("work")).rejects.toThrow("3 not active");
+  await expect(mesh.delegate("work")).rejects.toThrow("3 down");
 });
 
 test("a device counts as having acted when it reports that, at the time it reports", async () => {
