@@ -111,7 +111,7 @@ test("a broadcast counts it as CONFLICT", async () => {
   expect(result).toMatchObject({ ready: 1, conflict: 1 });
 });
 
-test("an object that only looks like a conflict is a value, and a large detail keeps its type", async () => {
+test("an object with the shape of a conflict is a value, and a large detail keeps its type", async () => {
   const { mesh, no, logged } = await start();
   expect(await no.imitate()).toEqual({ state: -1, conflict: DETAIL });
   expect(await logged()).toEqual([]);
