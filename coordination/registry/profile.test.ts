@@ -72,10 +72,16 @@ describe("the profile of an agent", () => {
     expect(registry.processingMs[0]).toBeCloseTo(after, 1);
   });
 
-  test("does not take the noise just before a change for its level", () => {
-    for (const ms of [10, 10, 10, 20, 20, 900, 900, 900, 900, 900])
-      observeProcessing(registry, 0, ms);
-    expect(registry.processingMs[0]).toBe(900);
+  test("follows a large change within five samples, whatever noise comes before it", () => {
+    const noise = fc.array(fc.integer({ min: 0, max: 100 }), { minLength: 1, maxLength: 12 });
+    fc.assert(
+      fc.property(noise, (before) => {
+        seedProfile(registry, 0, 0);
+        for (const ms of [...before, 900, 900, 900, 900, 900]) observeProcessing(registry, 0, ms);
+        expect(registry.processingMs[0]).toBe(900);
+      }),
+      { examples: [[[3, 9, 9, 9]]] },
+    );
   });
 
   test("takes neither four outliers nor the largest of five for a change", () => {

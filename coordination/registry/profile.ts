@@ -162,10 +162,11 @@ function observe(
 ): void {
   const sample = Math.min(ms, LONGEST_MS);
   const spread = spreads[row];
-  if (first || shifts.endsShift(row, sample, centres[row], spread)) {
-    centres[row] = first ? sample : shifts.levelOf(row);
+  if (first) shifts.reset(row);
+  const level = first ? sample : shifts.levelAfter(row, sample, centres[row], spread);
+  if (level >= 0) {
+    centres[row] = level;
     spreads[row] = centres[row] * FIRST_SPREAD;
-    shifts.reset(row);
     return;
   }
   const deviation = sample - centres[row];

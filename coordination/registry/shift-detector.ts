@@ -3,48 +3,54 @@ const RUN = 5;
 /** A sample is far if it differs by more than the spread, this share of the estimate, and this many ms. */
 const FAR_SHARE = 0.25;
 const FAR_MS = 1;
-/** A sample that is this many times as far as the nearest of a short run begins a new run. */
-const JUMP_FACTOR = 4;
 
 /**
  * Tells a lasting change of a time from outliers, by a run test on each row's samples. A streaming median ignores
  * outliers, and so needs dozens of samples to follow a service that has become slow.
+ *
+ * The latest samples are kept across a change of the estimate. So noise that completes a run together with the first
+ * samples of a large change does not delay the run that consists of that change alone.
  */
 export class ShiftDetector {
-  /** By row: the length of the current run of far samples; negative below the estimate. */
-  readonly #runs: Int8Array;
-  /** By row: the sample of that run that is nearest to the estimate, ms. */
-  readonly #nearestMs: Float32Array;
+  /** By row: how many consecutive samples were far, at most {@link RUN}. */
+  readonly #runs: Uint8Array;
+  /** By row: the latest {@link RUN} far samples, oldest first, ms. */
+  readonly #samplesMs: Float32Array;
 
   constructor(rows: number) {
-    this.#runs = new Int8Array(rows);
-    this.#nearestMs = new Float32Array(rows);
+    this.#runs = new Uint8Array(rows);
+    this.#samplesMs = new Float32Array(rows * RUN);
   }
 
-  /** Records a sample, and returns true if it completes a run. All times are in ms. Allocates nothing. */
-  endsShift(row: number, sample: number, centre: number, spread: number): boolean {
-    const distance = Math.abs(sample - centre);
-    if (distance <= FAR_MS || distance <= spread || distance <= FAR_SHARE * centre) {
+  /**
+   * Records a sample. If it completes a run, returns the new level: the run's least extreme sample, so that no outlier
+   * sets it. Otherwise returns −1. All times are in ms. Allocates nothing.
+   */
+  levelAfter(row: number, sample: number, centre: number, spread: number): number {
+    if (!isFar(Math.abs(sample - centre), centre, spread)) {
       this.#runs[row] = 0;
-      return false;
+      return -1;
     }
+    const samplesMs = this.#samplesMs;
+    const first = row * RUN;
     const side = sample > centre ? 1 : -1;
-    const before = Math.max(0, side * this.#runs[row]);
-    // Noise just before a large change must not become the run's level.
-    const isJump = distance > JUMP_FACTOR * Math.abs(this.#nearestMs[row] - centre);
-    const length = isJump && before < RUN / 2 ? 1 : before + 1;
-    if (length === 1 || side * sample < side * this.#nearestMs[row]) this.#nearestMs[row] = sample;
-    this.#runs[row] = side * length;
-    return length >= RUN;
-  }
-
-  /** The new level after a completed run, ms. It is the run's least extreme sample, so that no outlier sets it. */
-  levelOf(row: number): number {
-    return this.#nearestMs[row];
+    let nearest = sample;
+    for (let at = first; at < first + RUN - 1; at++) {
+      samplesMs[at] = samplesMs[at + 1];
+      if (side * samplesMs[at] < side * nearest) nearest = samplesMs[at];
+    }
+    samplesMs[first + RUN - 1] = sample;
+    this.#runs[row] = Math.min(RUN, this.#runs[row] + 1);
+    const isRun = this.#runs[row] === RUN && isFar(side * (nearest - centre), centre, spread);
+    return isRun ? nearest : -1;
   }
 
   /** Forgets a row's run. */
   reset(row: number): void {
     this.#runs[row] = 0;
   }
+}
+
+function isFar(distance: number, centre: number, spread: number): boolean {
+  return distance > FAR_MS && distance > spread && distance > FAR_SHARE * centre;
 }
