@@ -3,6 +3,7 @@ import { agentIndex, createTopology } from "../topology/topology.ts";
 import { readRow } from "./agent-impedance.ts";
 import { ACTIVE, AGENT_STATES, operationalState, QUARANTINED } from "./agent-state.ts";
 import { createCapabilityTable, setCapabilities } from "./capability.ts";
+import { ABSENT, PRESENT, UNCONFIRMED } from "./presence.ts";
 import { createRegistry, registryBytes } from "./registry.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 2, agentsPerCluster: 3 });
@@ -10,6 +11,16 @@ const registry = createRegistry(new ArrayBuffer(registryBytes(topology.rows)), t
 const capabilities = createCapabilityTable(["summarise", "vision"]);
 
 describe("an agent's impedance report", () => {
+  test("has the reliability 0 while an adapter's remote system is unreachable", () => {
+    const index = agentIndex(topology, 0, 1, 1);
+    registry.reliability[index] = 0.5;
+    const listed = [ABSENT, UNCONFIRMED, PRESENT].map((presence) => {
+      registry.presence[index] = presence;
+      return readRow(registry, topology, capabilities, index).reliabilityScore;
+    });
+    expect(listed).toEqual([0, 0, 0.5]);
+  });
+
   test("has the expected field names", () => {
     const index = agentIndex(topology, 1, 0, 2);
     registry.class[index] = 3;

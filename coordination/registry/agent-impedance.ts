@@ -6,7 +6,7 @@ import { clusterOf, sectorOf, type Topology } from "../topology/topology.ts";
 import { ACTIVE, type OperationalState, operationalState } from "./agent-state.ts";
 import { type CapabilityTable, capabilitiesOf } from "./capability.ts";
 import { queuedAt, usualScore } from "./heartbeat.ts";
-import { reportedState } from "./presence.ts";
+import { PRESENT, reportedState } from "./presence.ts";
 import {
   FLAG_DEGRADED,
   FLAG_LATENCY_MEASURED,
@@ -41,7 +41,7 @@ export interface AgentImpedance {
   readonly lastingScore: number;
   /** The score that is normal for this agent when no message waits for it. */
   readonly usualScore: number;
-  /** 0–1. */
+  /** The share of its recent messages that succeeded, 0–1. It is 0 while its device or service is unreachable. */
   readonly reliabilityScore: number;
   /** The latency's spread divided by the latency. */
   readonly driftCoefficient: number;
@@ -81,7 +81,8 @@ export function readRow(
     impedanceScore: registry.score[index],
     lastingScore,
     usualScore: usualScore(registry, index),
-    reliabilityScore: registry.reliability[index],
+    // An outage is not learned, because that would count against the agent long after its return.
+    reliabilityScore: registry.presence[index] === PRESENT ? registry.reliability[index] : 0,
     driftCoefficient: registry.drift[index],
     operationalState: isFlagged ? "degraded" : operationalState(state),
     currentContextHash: contextHash === 0 ? "" : contextHash.toString(16).padStart(8, "0"),

@@ -157,7 +157,7 @@ export function namedAdmin(
         lastingScore: 0,
         usualScore: 0,
         lastHeartbeat: null,
-        reliabilityScore: 1,
+        reliabilityScore: isRemote(name) ? 0 : 1,
         driftCoefficient: 0,
         currentContextHash: "",
         capabilities: [],
