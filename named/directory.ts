@@ -239,6 +239,7 @@ export class Directory {
   begin(row: number): Activation {
     const { table, catalog } = this.#parts;
     const name = table.nameOf(row) as string;
+    table.frozen.markRow(this.#thread.view.routes, row, name);
     const kind = catalog.find(kindOfName(name));
     const activation = new Activation(row, name, kind, this.#parts, this.#thread.context.nowMs);
     const previous = this.at(row);
@@ -504,6 +505,7 @@ export class Directory {
     this.#byRow[row] = undefined;
     this.#byQuickHash.delete(quickHashOf(activation.name));
     this.#parts.table.unbind(row);
+    this.#parts.table.frozen.markRow(this.#thread.view.routes, row, undefined);
     this.#thread.view.lastErrors.clear(row);
     this.#parts.onEnd(activation);
   }

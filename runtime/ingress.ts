@@ -8,7 +8,9 @@ import {
   type TaskOptions,
 } from "../actors/operations/tasks/delegations.ts";
 import { SAMPLE } from "../actors/operations/tasks/outside-asks.ts";
+import { runPipeline } from "../actors/operations/tasks/pipeline.ts";
 import type { Spans } from "../actors/sending/spans.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import type { DelegationResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
@@ -45,6 +47,7 @@ export function openIngress(
   }: Pick<MainOperations, "selector" | "orchestrator" | "asks" | "delegations">,
   modes: Safeguards["modes"],
   spans: Spans,
+  thread: ThreadContext,
 ): Ingress {
   /** Runs the task when the mode allows it, in a span that includes the wait. */
   function runAdmitted<T>(
@@ -171,7 +174,12 @@ export function openIngress(
         agents: () => stages.length,
       };
       return runAdmitted("mesh pipeline", request, () =>
-        delegations.pipeline(message, stages, modes.withScaledTimeout(options, USUAL_MS)),
+        runPipeline(
+          { thread, delegations, asks },
+          message,
+          stages,
+          modes.withScaledTimeout(options, USUAL_MS),
+        ),
       );
     },
   };

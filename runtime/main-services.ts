@@ -195,7 +195,7 @@ export class MainServices {
     this.conflicts = this.#createConflicts(outside, common, this.route);
     this.guards = this.#createSafeguards(outside, common, routes, this.#peers);
     if (from?.guards !== undefined && !isShared) this.guards.adopt(from.guards);
-    this.ingress = openIngress(this.operations, this.guards.modes, dispatcher.spans);
+    this.ingress = openIngress(this.operations, this.guards.modes, dispatcher.spans, thread);
     this.#monitor = statusMonitor({
       thread,
       statusReader: this.statusReader,
@@ -220,6 +220,7 @@ export class MainServices {
     return new Freezer({
       ...common,
       named: outside.named,
+      checkName: (name) => this.route.names?.checkAgent("scope", name),
       assertCanThaw: () => this.guards.threats.operators.assertCanThaw(),
       mainState: () => ({
         routes: this.route.list(),

@@ -33,6 +33,7 @@ import type {
   Operation,
   PipelineOptions,
   PipelineResult,
+  PipelineStage,
 } from "../api/mesh/operation-api.ts";
 import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
 import type { FreezeOptions, FreezeResult, ThawResult } from "../api/services/freeze-api.ts";
@@ -52,6 +53,7 @@ import type {
 import { indexOfAddress } from "../coordination/topology/address.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
 import type { NamedClient } from "../named/client.ts";
+import { withNameCircuits } from "../supervisors/safeguards/name-circuits.ts";
 import type { MainServices } from "./main-services.ts";
 
 /** The members of `Mesh` that only pass a call on to main's services. Real and virtual meshes share them. */
@@ -91,7 +93,8 @@ export abstract class MeshFacade {
   }
 
   get circuits(): Mesh["circuits"] {
-    return this.#services.circuits;
+    const { circuits, route } = this.#services;
+    return this.#mainServices.route.names ? withNameCircuits(circuits, route) : circuits;
   }
 
   get threats(): Mesh["threats"] {
@@ -184,7 +187,7 @@ export abstract class MeshFacade {
 
   pipeline<Value = unknown>(
     message: unknown,
-    stages: readonly string[],
+    stages: readonly PipelineStage[],
     options?: PipelineOptions,
   ): Promise<PipelineResult<Value>> {
     return this.#mainServices.ingress.pipeline(message, stages, options);

@@ -1,7 +1,7 @@
 import { isDeviceRow } from "../../coordination/planning/device-traffic.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
 import { isPerson } from "../../coordination/registry/timing-class.ts";
-import { RouteMark } from "../../coordination/routing/routes.ts";
+import { FROZEN_MARKS } from "../../coordination/routing/routes.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT, CONTROL_SINCE_F64 } from "../../mailbox/layout.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -15,7 +15,7 @@ import { stalledMs } from "../thread/stalls.ts";
 export function isSilent(thread: ThreadContext, agent: number, waitedMs: number): boolean {
   const { registry, routes, placement, topology } = thread.view;
   if (placement[agent] === 0 || registry.waitsOn[agent] >= 0) return false;
-  if ((routes.marks[agent] & RouteMark.FROZEN) !== 0) return false;
+  if ((routes.marks[agent] & FROZEN_MARKS) !== 0) return false;
   // A silent device goes offline by itself, and shares nothing with the others of its cluster.
   if (isDeviceRow(topology, registry, agent)) return false;
   return isTooLong(registry, agent, Math.min(waitedMs, ownTurnMs(thread, agent, waitedMs)));

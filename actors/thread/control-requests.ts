@@ -191,6 +191,7 @@ export type Request =
   | { readonly verb: "withdraw"; readonly asks: readonly number[] }
   | { readonly verb: "kill" | "share-context" }
   | { readonly verb: "pause" | "resume"; readonly from: number; readonly to: number }
+  | { readonly verb: "sync-frozen"; readonly name: string }
   | { readonly verb: "look"; readonly look: Look }
   | { readonly verb: "clock" }
   | { readonly verb: "disable"; readonly low: number; readonly high: number }

@@ -1,6 +1,7 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import { isNamedRow, namedRowsOf, type Topology } from "../../coordination/topology/topology.ts";
+import { FROZEN_NAMES_BYTES, FrozenNames } from "./frozen-names.ts";
 import { hashOf, MAX_NAME_BYTES, sectorOfHash } from "./names.ts";
 
 /** Space for the outline of the kinds as JSON, bytes. */
@@ -24,7 +25,8 @@ const READ_ATTEMPTS = 100;
 
 /** Bytes of the shared memory of a {@link NameTable}. */
 export function nameTableBytes({ named }: Topology): number {
-  return 8 + OUTLINE_BYTES + named * (ENTRY_WORDS * 4 + 8 + SHORT_BYTES + MAX_NAME_BYTES);
+  const entryBytes = ENTRY_WORDS * 4 + 8 + SHORT_BYTES + MAX_NAME_BYTES;
+  return 8 + named * entryBytes + OUTLINE_BYTES + FROZEN_NAMES_BYTES;
 }
 
 /**
@@ -32,6 +34,7 @@ export function nameTableBytes({ named }: Topology): number {
  * Any thread may read, and the table outlives a worker.
  */
 export class NameTable {
+  readonly frozen: FrozenNames;
   readonly #topology: Topology;
   readonly #words: Int32Array;
   /** By entry: when its agent got the row, ms of the mesh clock. */
@@ -52,6 +55,7 @@ export class NameTable {
     this.#shortAt = this.#words.byteLength + this.#boundMs.byteLength;
     this.#longAt = this.#shortAt + named * SHORT_BYTES;
     this.#outlineAt = this.#longAt + named * MAX_NAME_BYTES;
+    this.frozen = new FrozenNames(memory, this.#outlineAt + OUTLINE_BYTES);
   }
 
   /** The kinds in the order of their indices; empty until a worker has loaded them. */
@@ -87,7 +91,7 @@ export class NameTable {
     return this.peersTakeLargeValues;
   }
 
-  /** False while a node of version 0.4.0 or earlier has joined, which cannot route around a name. */
+  /** False while a node of version 0.4.0 or earlier has joined, which cannot route around a name or freeze one. */
   get peersAvoidNames(): boolean {
     const protocol = this.#words[this.#words.length - 1];
     return protocol === 0 || protocol > 4;

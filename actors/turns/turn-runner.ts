@@ -4,7 +4,7 @@ import type { Signal } from "../../api/actor/signal.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
 import { observeOutcome } from "../../coordination/registry/profile.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
-import { RouteMark, type RouteMarks } from "../../coordination/routing/routes.ts";
+import { FROZEN_MARKS, RouteMark, type RouteMarks } from "../../coordination/routing/routes.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import type { Custody } from "../../mailbox/custody.ts";
 import { FrameFlag, FrameKind, frameKind, frameType } from "../../mailbox/frame.ts";
@@ -61,7 +61,8 @@ const CYCLE_WITH_RELEASES_MS = 0.25;
 /** A deadline further away than this is not compared with the exact time: twice the default limit of a turn, ms. */
 const DISTANT_DEADLINE_MS = 4000;
 
-const { FROZEN, REVOKED } = RouteMark;
+const { REVOKED } = RouteMark;
+const FROZEN = FROZEN_MARKS;
 const READY = ready();
 const UNDECODABLE = Symbol("undecodable");
 

@@ -67,6 +67,7 @@ import type {
   Operation,
   PipelineOptions,
   PipelineResult,
+  PipelineStage,
   RefusalReport,
   Routes,
   SkipCounts,
@@ -407,10 +408,10 @@ export interface Mesh extends AsyncDisposable {
     task: unknown,
     options?: DelegateOptions,
   ): Promise<DelegationResult<Value>>;
-  /** Passes a message through stages (addresses, classes, capabilities); each gets the previous one's answer. */
+  /** Passes a message through stages (addresses, classes, capabilities, actions); each gets the previous one's answer. */
   pipeline<Value = unknown>(
     message: unknown,
-    stages: readonly string[],
+    stages: readonly PipelineStage[],
     options?: PipelineOptions,
   ): Promise<PipelineResult<Value>>;
   /** The mesh's key performance indicators. */
@@ -512,6 +513,7 @@ export interface Mesh extends AsyncDisposable {
   /**
    * Pauses all agents, or a sector, a cluster or one agent, between messages. Freezing the whole mesh also saves its
    * state to a file if there is a data directory. Resolves when the agents have paused, or with the late workers.
+   * `kind:key` also pauses an agent that is not in memory.
    *
    * Rejects with MESH_FROZEN if it is frozen already, and with MESH_FREEZE_BUSY during another freeze or thaw of the
    * whole mesh. After MESH_NOT_PRESERVED the mesh is frozen but its state was not saved.

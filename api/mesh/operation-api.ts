@@ -324,6 +324,16 @@ export interface AskGroups<Value = unknown> {
   }[];
 }
 
+/** A stage that calls an action with the previous stage's result as its argument, and passes on the action's result. */
+export interface ActionStage {
+  /** `kind:key`, which gets a direct call, or `kind:*` for the best of the kind's active agents. */
+  readonly to: string;
+  readonly action: string;
+}
+
+/** An action, or the address, class or capability of an agent that gets the previous answer as its message. */
+export type PipelineStage = string | ActionStage;
+
 export interface PipelineOptions {
   /**
    * Timeout of the whole pipeline, ms. Default 5,000.

@@ -13,8 +13,10 @@ export type BreakerOptions = Partial<BreakerSettings>;
 /** The status of one circuit breaker. */
 export interface CircuitStatus {
   readonly level: CircuitLevel;
-  /** Address of the cluster or the sector; `orchestrator` for the whole mesh. */
+  /** Address of the cluster or the sector; `orchestrator` for the whole mesh; or `kind:key`. */
   readonly target: string;
+  /** Set for the breaker of one `kind:key`. `level` is then that of the next breaker above it. */
+  readonly isAgent?: true;
   readonly state: CircuitState;
   /** When it entered this state, ms of the mesh clock; 0 if it never changed. */
   readonly sinceMs: number;
@@ -53,13 +55,19 @@ export interface CircuitEvent extends CircuitBreakerMessage {
  *
  * Each change emits the event `circuit` and logs CIRCUIT_BREAKER_OPEN, CIRCUIT_BREAKER_HALF_OPEN or
  * CIRCUIT_BREAKER_CLOSED.
+ *
+ * The breaker of a `kind:key` is only operated by hand, and emits no event. Tripping it is `route.avoid`, and resetting
+ * it is `route.allow`.
  */
 export interface Circuits {
-  /** All breakers that are not CLOSED, in the order in which they opened. */
+  /** The breakers of regions that are not CLOSED, in the order in which they opened. `route.list` has the open names. */
   list(): readonly CircuitStatus[];
-  /** The breaker of a cluster, a sector or the orchestrator, by address. For an agent, its cluster's breaker. */
+  /**
+   * The breaker of a cluster, a sector or the orchestrator, by address. For a fixed agent, its cluster's breaker. For
+   * `kind:key`, its own, unless only its region's is open.
+   */
   state(address: string): CircuitStatus;
-  /** Opens a breaker, which is then probed as usual. UnknownActorError if the address has no breaker. */
+  /** Opens a breaker. That of a region is then probed as usual. UnknownActorError if the address has no breaker. */
   trip(address: string, reason?: string): Promise<CircuitStatus>;
   /**
    * Closes a breaker and clears its failures.

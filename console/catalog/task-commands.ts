@@ -1,8 +1,14 @@
 /** Commands that give work to the best-suited agents: delegate, pipeline. */
 
 import { ready } from "../../api/actor/result.ts";
-import type { DelegationResult, PipelineResult } from "../../api/mesh/operation-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type {
+  DelegationResult,
+  PipelineResult,
+  PipelineStage,
+} from "../../api/mesh/operation-api.ts";
 import { type Call, isCall, resultOf } from "../../api/named/call.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
@@ -16,7 +22,9 @@ import {
 } from "../command/message.ts";
 import { argument, flagOption, option } from "../command/parameters.ts";
 import { text, words } from "../command/values.ts";
+import { usageError } from "../terminal/exit.ts";
 import { formatMs } from "../terminal/format.ts";
+import { shownAddress } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
 import { tableOf } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
@@ -81,28 +89,63 @@ export const pipelineCommand: MeshCommand = meshCommand({
   name: "pipeline",
   help: "Pass a message through stages, sending each stage's answer to the next.",
   details:
-    "A stage is an address, an impedance class or a capability. For a class or capability, the best agent is " +
-    "chosen. Exit code 1 if a stage did not answer in time (TRANSIT).",
+    "A stage is an address, kind:key, kind:*, an impedance class or a capability. If it selects several agents, the " +
+    "best is chosen. A name or kind runs its --action with the previous answer as the argument. Exit code 1 if a stage did not answer in time (TRANSIT).",
   parameters: {
     stages: argument(
       words("stages, separated by commas, at most 64", MAX_WORDS),
       "the stages in order, separated by commas",
     ),
     message: MESSAGE,
+    action: option(
+      "a,b",
+      words("actions, separated by commas", MAX_WORDS),
+      "the action of the stages that are names or kinds: one for all, or one for each",
+    ),
     timeout: timeoutParameter("5s", "time limit for the whole pipeline"),
   },
   examples: [
     `pipeline decode,rank,sector-1/cluster-1/agent-3 '{"id": 7}'`,
     "pipeline CLASS_A_EDGE,CLASS_D_GPU 'a picture' --timeout 30s",
+    `pipeline service:ocr,service:translate '{"page": 7}' --action read,translate`,
   ],
   changes: true,
   changed: () => true,
   touches: ({ stages }) => ({ from: stages, most: stages.length }),
-  run: ({ mesh, signal }, { stages, message, timeout }) =>
-    mesh.pipeline(message, stages, { ...defined({ timeoutMs: timeout }), signal }),
+  run: ({ mesh, signal }, { stages, message, action, timeout }) =>
+    mesh.pipeline(message, withActions(mesh, stages, message, action), {
+      ...defined({ timeoutMs: timeout }),
+      signal,
+    }),
   render: renderPipeline,
   failed: ({ answer }) => answer.state === 0,
 });
+
+/** Pairs the stages that are names or kinds with their actions. Throws UsageError if those do not match. */
+function withActions(
+  mesh: Mesh,
+  stages: readonly string[],
+  message: unknown,
+  actions: readonly string[] | undefined,
+): readonly PipelineStage[] {
+  const kindOf = (stage: string): KindOutline | undefined =>
+    mesh.named?.kinds.find(({ name }) => stage.startsWith(`${name}:`));
+  const named = stages.filter((stage) => kindOf(stage) !== undefined);
+  if (actions === undefined) {
+    // A device takes any message, and a message may be a call already.
+    const needy = named.find((stage) => kindOf(stage)?.remote !== true);
+    if (needy === undefined || needy !== stages[0] || isCall(message)) return stages;
+    throw usageError("pipeline", `${shownAddress(needy)} needs an action: add --action`, "action");
+  }
+  if (named.length === 0 || (actions.length !== 1 && actions.length !== named.length)) {
+    const problem = `--action: expected one action, or one for each of the ${named.length} stages that are names or kinds, got ${actions.length}`;
+    throw usageError("pipeline", problem, "action");
+  }
+  let next = 0;
+  return stages.map((to) =>
+    kindOf(to) === undefined ? to : { to, action: actions[next++ % actions.length] },
+  );
+}
 
 /** With the action's own result. Throws what the action threw. */
 function namedDelegation(result: DelegationResult, call: Call): DelegationResult {

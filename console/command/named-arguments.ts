@@ -15,8 +15,12 @@ const SELECTED_BY: Readonly<Record<string, string>> = {
   broadcast: "select",
   delegate: "to",
 };
-/** Commands whose effect stays with a row, which a named agent leaves when it is unloaded. */
-const OF_ROWS: readonly string[] = ["freeze", "thaw"];
+/** The commands about signing identities, with their arguments that are addresses. An identity stays with a row. */
+const OF_IDENTITIES: Readonly<Record<string, readonly string[]>> = {
+  keys: ["scope"],
+  tokens: ["subject", "to", "audience"],
+  evidence: ["address"],
+};
 
 /**
  * The arguments with a message for `kind:*` turned into a call of its agents. Throws UsageError if the command does not
@@ -36,8 +40,12 @@ export function forNamedAgents(mesh: Mesh, command: string, args: Given): Given 
       "action",
       "does not apply to named agents, which are created by their first call; see --max-active of start",
     );
-  if (OF_ROWS.includes(command) && kindOf(args.target ?? args.scope) !== undefined)
-    refuse("scope" in args ? "scope" : "target", "does not apply to named agents; give a sector");
+  for (const field of OF_IDENTITIES[command] ?? [])
+    if (kindOf(args[field]) !== undefined)
+      refuse(
+        field,
+        "a named agent has no signing identity; restrict its callers with the kind's allow, or shut a device out with devices revoke",
+      );
   const alone = command === "ask" && args.address === undefined ? kindOf(args.message) : undefined;
   if (alone !== undefined)
     refuse(

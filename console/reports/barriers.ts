@@ -4,6 +4,7 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { CircuitStatus } from "../../api/services/circuit-api.ts";
 import type { Frozen } from "../../api/services/freeze-api.ts";
 import { formatMoment } from "../terminal/format.ts";
+import { shownAddress } from "../terminal/names.ts";
 
 /** Maximum breakers reported for one address. */
 const MAX_CIRCUITS = 10;
@@ -29,12 +30,12 @@ export function isOneLine(one: string, other: string): boolean {
 
 /** `sector-7 is frozen since 12:00:00.000Z: it is paused until it is thawed` */
 export function frozenLine({ scope, sinceMs }: Frozen): string {
-  const what = scope === "all" ? "the whole mesh" : scope;
+  const what = scope === "all" ? "the whole mesh" : shownAddress(scope);
   return `${what} is frozen since ${formatMoment(sinceMs)}: it is paused until it is thawed`;
 }
 
 /** `the circuit of sector-7 is OPEN since 12:00:00.000Z: cooling failed` */
 export function circuitLine({ target, state, sinceMs, reason }: CircuitStatus): string {
   const why = reason === undefined ? "" : `: ${reason}`;
-  return `the circuit of ${target} is ${state} since ${formatMoment(sinceMs)}${why}`;
+  return `the circuit of ${shownAddress(target)} is ${state} since ${formatMoment(sinceMs)}${why}`;
 }

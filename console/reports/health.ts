@@ -112,8 +112,8 @@ function modeLine(mesh: Mesh, unreachable: number): HealthLine {
   const active = `${mode}, ${share} active${degraded}`;
   if (frozen[0]?.isForSnapshot) return checkLine("mesh", "ok", `${mode}, paused for a snapshot`);
   if (frozen.length > 0) {
-    const scopes = frozen.slice(0, NAMED).map(({ scope }) => scope);
-    const fix = frozen[0].scope === "all" ? "thaw" : `thaw ${frozen[0].scope}`;
+    const scopes = frozen.slice(0, NAMED).map(({ scope }) => shownAddress(scope));
+    const fix = frozen[0].scope === "all" ? "thaw" : `thaw ${typedAddress(frozen[0].scope)}`;
     return checkLine("mesh", "attention", `${active}; frozen: ${scopes.join(", ")}`, fix);
   }
   const found = `${active}; ${formatNumber(sectors.healthy)} of ${formatNumber(sectors.total)} sectors healthy`;

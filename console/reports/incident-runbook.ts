@@ -279,7 +279,7 @@ function recovery(target: string, why: string): Proposal {
 }
 
 /** Proposes a thaw for a person to run, because the mesh does not know the reason for the freeze. */
-function thawOf({ scope }: Frozen): Proposal {
+export function thawOf({ scope }: Frozen): Proposal {
   const args = scope === "all" ? {} : { scope };
   return { command: "thaw", args, why: "once the operator who froze it agrees", person: true };
 }

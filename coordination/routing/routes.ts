@@ -1,6 +1,6 @@
 /**
- * The agents that traffic avoids, as marks in shared memory. Only main writes the marks, and every thread reads them
- * before sending. A reader may see a change slightly late, but never a partial mark.
+ * The agents that traffic avoids, as marks in shared memory. Main writes all marks except NAME_FROZEN, and every
+ * thread reads them before sending. A reader may see a change slightly late, but never a partial mark.
  *
  *   words:  ├ classes avoided ┼ capabilities avoided by class, low, high word each ┼ ever ┼ mode ┼ locked ┤
  *   then two bytes per agent, then one word per spawned-child slot: the index + 1 of the topology agent that it
@@ -36,7 +36,12 @@ export const RouteMark = {
    */
   CLUSTER_SEALED: 2048,
   SECTOR_SEALED: 4096,
+  /** Its turns are suspended: its name is frozen. The row's thread writes this mark, because rows are reused. */
+  NAME_FROZEN: 8192,
 } as const;
+
+/** The marks that suspend an agent's turns. */
+export const FROZEN_MARKS: number = RouteMark.FROZEN | RouteMark.NAME_FROZEN;
 
 /** The breaker marks, which also block messages addressed directly to the agent. */
 export const CIRCUIT_MARKS: number =

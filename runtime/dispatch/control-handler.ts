@@ -145,6 +145,8 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       case "resume":
         for (let agent = request.from; agent < request.to; agent++) turnRunner.wake(agent);
         return {};
+      case "sync-frozen":
+        return { suspended: syncFrozen(request.name) };
       case "look":
         return callReadOnlyHook(target, request.look);
       case "clock":
@@ -180,6 +182,15 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
   }
 
   /** Only suspended turns can be open here, because requests are handled between turns. */
+  /** Pauses or resumes a named agent, as the list of frozen names says. Returns 1 if its turn is awaiting something. */
+  function syncFrozen(name: string): number {
+    const row = view.names?.rowOf(name) ?? -1;
+    if (row < 0) return 0;
+    view.names?.frozen.markRow(view.routes, row, name);
+    turnRunner.wake(row);
+    return countSuspended(row, row + 1);
+  }
+
   function countSuspended(from: number, to: number): number {
     let suspended = 0;
     for (let agent = from; agent < to; agent++) if (cells.cellOf(agent)?.busy === true) suspended++;

@@ -1,7 +1,7 @@
 import type { Hooks } from "../../actors/hooks.ts";
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
-import { addressIn } from "../../actors/thread/addresses.ts";
+import { addressIn, isName } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { type Cut, checkCut, type LiveCut } from "../../api/mesh/cut.ts";
@@ -69,6 +69,8 @@ export interface FreezerPorts {
   readonly dataDir: string | undefined;
   readonly later: Scheduler;
   readonly mainState: () => MainState;
+  /** Throws InvalidOptionError unless `name` is one agent that this mesh can have. */
+  readonly checkName: (name: string) => void;
   /** Throws while the whole mesh must stay frozen. */
   readonly assertCanThaw: () => void;
   readonly state: () => MeshStatus["state"];
@@ -302,11 +304,19 @@ export class Freezer {
         file,
         "no file: a partly frozen mesh keeps receiving messages, so a mesh cannot be started from that state",
       );
+    if (isName(this.#ports.thread.view, scope)) this.#checkName(scope);
     const startMs = this.#now();
     const { frozen, suspended } = await this.parts.pause(scope, startMs, timeoutMs);
     const result = { ...frozen, suspended, barrierMs: this.#now() - startMs };
     this.#ports.listeners.emit("frozen", frozen);
     return result;
+  }
+
+  #checkName(name: string): void {
+    this.#ports.checkName(name);
+    if (this.#ports.thread.view.names?.peersAvoidNames === true) return;
+    const text = `freeze: ${name} cannot be frozen while a node of version 0.4.0 or earlier runs; finish the upgrade first`;
+    throw new MeshError("MESH_UNSUPPORTED", text);
   }
 
   async #freezeAll(options: FreezeOptions, timeoutMs: number): Promise<FreezeResult> {

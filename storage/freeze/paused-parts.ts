@@ -1,5 +1,8 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
+import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
+import type { Request } from "../../actors/thread/control-requests.ts";
+import { MAX_PARTS } from "../../actors/thread/frozen-names.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { PausedPart } from "../../api/mesh/node-api.ts";
@@ -10,15 +13,14 @@ import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
 
 interface Part extends Frozen {
+  /** Empty for a name, whose row may change. */
   readonly ranges: readonly AgentRange[];
 }
 
-/** Maximum sectors, clusters and agents frozen separately at one time. For more, freeze the whole mesh. */
-const MAX_PARTS = 1000;
-
 /**
  * Parts of a mesh that are frozen while the rest runs. Each agent has a bit in shared memory that its thread checks
- * before every turn. Messages wait in the mailboxes, and operations are routed around the frozen agents.
+ * before every turn. Messages wait in the mailboxes, and operations are routed around the frozen agents. Main sets
+ * the bits of addresses, and the workers those of names: see `actors/thread/frozen-names.ts`.
  */
 export class PausedParts {
   readonly #view: ThreadView;
@@ -39,8 +41,9 @@ export class PausedParts {
   /** The number of distinct agents in all parts, which may overlap. */
   get agents(): number {
     const { state } = this.#view.registry;
-    return this.#pausedRows().filter((isPaused, row) => isPaused === 1 && !isOver(state[row]))
-      .length;
+    const paused = this.#pausedRows();
+    const inRows = paused.filter((isPaused, row) => isPaused === 1 && !isOver(state[row])).length;
+    return inRows + this.#names().filter((name) => !this.#isInRows(name, paused)).length;
   }
 
   /** The frozen parts, for the nodes that take over the sectors. */
@@ -50,21 +53,26 @@ export class PausedParts {
 
   /** Keeps frozen the parts that another node had frozen. Call it before their agents start here. */
   inherit(parts: readonly PausedPart[]): void {
-    const { routes, topology } = this.#view;
+    const { routes } = this.#view;
     for (const { subject: scope, sinceMs, agents } of parts) {
-      const ranges = selectRange(topology, scope);
+      const ranges = this.#rangesOf(scope);
       this.#parts.set(scope, { scope, sinceMs, agents, late: [], ranges });
       routes.noteAvoiding();
       for (const { from, to } of ranges)
         for (let row = from; row < to; row++) Atomics.or(routes.marks, row, RouteMark.FROZEN);
     }
+    this.#view.names?.frozen.publish(this.#names());
   }
 
   /** Forgets the parts of a sector that is moving to another node. Their marks stay, so they get no turns meanwhile. */
   pass(sector: number): void {
     const { topology } = this.#view;
-    for (const scope of this.#parts.keys())
-      if (sectorOf(topology, indexOfAddress(topology, scope)) === sector) this.#parts.delete(scope);
+    for (const scope of this.#parts.keys()) {
+      const row = isName(this.#view, scope)
+        ? coordinatorOfName(topology, scope)
+        : indexOfAddress(topology, scope);
+      if (sectorOf(topology, row) === sector) this.#parts.delete(scope);
+    }
   }
 
   /** Freezes a part. Resolves when its agents have no open turns except those that await something. */
@@ -77,15 +85,16 @@ export class PausedParts {
       throw new MeshError("MESH_FROZEN", `freeze: ${scope} is frozen already`);
     if (this.#parts.size >= MAX_PARTS)
       throw new InvalidOptionError("scope", scope, `at most ${MAX_PARTS} parts frozen at once`);
-    const ranges = selectRange(this.#view.topology, scope);
-    const part: Part = { scope, sinceMs, agents: this.#count(ranges), late: [], ranges };
+    const ranges = this.#rangesOf(scope);
+    const agents = isName(this.#view, scope) ? 1 : this.#count(ranges);
+    const part: Part = { scope, sinceMs, agents, late: [], ranges };
     this.#parts.set(scope, part);
     this.#mark();
     const late: LateWorker[] = [];
     let suspended = 0;
-    const asked = ranges.map(async ({ from, to }) => {
-      const reply = await this.#requests.ask(from, { verb: "pause", from, to }, timeoutMs);
-      const worker = `worker-${this.#view.placement[from]}`;
+    const asked = this.#requestsFor(part, "pause").map(async ([target, request]) => {
+      const reply = await this.#requests.ask(target, request, timeoutMs);
+      const worker = `worker-${this.#view.placement[target]}`;
       if (reply === undefined) late.push({ worker, sinceMs: this.#now() - sinceMs });
       else suspended += (reply as { suspended: number }).suspended;
     });
@@ -102,7 +111,7 @@ export class PausedParts {
     const part = this.#parts.get(scope);
     if (part === undefined) {
       // Throws a clearer error for an unknown address.
-      selectRange(this.#view.topology, scope);
+      this.#rangesOf(scope);
       const names = [...this.#parts.keys()].join(", ");
       const what = names === "" ? "no part of the mesh is frozen" : `frozen parts: ${names}`;
       const how = whole ? " separately, but with the whole mesh: thaw the mesh" : `; ${what}`;
@@ -111,13 +120,13 @@ export class PausedParts {
     const startMs = this.#now();
     this.#parts.delete(scope);
     this.#mark();
-    const asked = part.ranges.map(({ from, to }) =>
-      this.#requests.ask(from, { verb: "resume", from, to }, Math.max(1, timeoutMs)),
+    const asked = this.#requestsFor(part, "resume").map(([target, request]) =>
+      this.#requests.ask(target, request, Math.max(1, timeoutMs)),
     );
     // No need to wait while the whole mesh is frozen: the workers see the change when it resumes.
     if (timeoutMs > 0) await Promise.all(asked);
     // Agents that are also in another frozen part do not resume yet.
-    const agents = whole ? 0 : this.#count(part.ranges, this.#pausedRows());
+    const agents = whole ? 0 : this.#countOutside(part, this.#pausedRows());
     const { sinceMs } = part;
     return { scope, agents, stoodMs: startMs - sinceMs, thawMs: this.#now() - startMs };
   }
@@ -127,12 +136,42 @@ export class PausedParts {
     return Promise.all([...this.#parts.keys()].map((scope) => this.thaw(scope, timeoutMs)));
   }
 
+  /** Throws UnknownActorError for an unknown address. */
+  #rangesOf(scope: string): readonly AgentRange[] {
+    return isName(this.#view, scope) ? [] : selectRange(this.#view.topology, scope);
+  }
+
+  #names(): string[] {
+    return [...this.#parts.keys()].filter((scope) => isName(this.#view, scope));
+  }
+
+  /** The requests that tell a part's workers of a change, each with its target. */
+  #requestsFor({ scope, ranges }: Part, verb: "pause" | "resume"): [number, Request][] {
+    if (!isName(this.#view, scope)) return ranges.map(({ from, to }) => [from, { verb, from, to }]);
+    return [[coordinatorOfName(this.#view.topology, scope), { verb: "sync-frozen", name: scope }]];
+  }
+
+  #isInRows(name: string, rows: Uint8Array): boolean {
+    return rows[this.#view.names?.rowOf(name) ?? -1] === 1;
+  }
+
+  /** The agents of a part that are neither in `rows` nor frozen by name. */
+  #countOutside({ scope, ranges }: Part, rows: Uint8Array): number {
+    if (isName(this.#view, scope)) return this.#isInRows(scope, rows) ? 0 : 1;
+    for (const name of this.#names()) {
+      const row = this.#view.names?.rowOf(name) ?? -1;
+      if (row >= 0) rows[row] = 1;
+    }
+    return this.#count(ranges, rows);
+  }
+
   /** Rewrites the bits of all parts, because parts may overlap. */
   #mark(): void {
     const { placement, routes, topology } = this.#view;
     const { rows, agents } = topology;
     const paused = this.#pausedRows();
     routes.noteAvoiding();
+    this.#view.names?.frozen.publish(this.#names());
     for (let row = 0; row < rows; row++) {
       // The marks of remote agents come from their own node.
       if (row < agents && placement[row] === 0) continue;

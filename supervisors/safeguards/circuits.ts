@@ -26,6 +26,9 @@ const PROBE_MS = 5_000;
 const CLUSTER_PROBES = 3;
 const WIDE_PROBES = 30;
 
+/** The reason of a breaker that was opened by hand without one. */
+export const TRIPPED_BY_OPERATOR = "tripped by the operator";
+
 const ACTIONS: Readonly<Record<CircuitState, CircuitBreakerMessage["action"]>> = {
   OPEN: "OPEN",
   HALF_OPEN: "HALF_OPEN",
@@ -216,7 +219,7 @@ export class MeshCircuits implements Circuits {
     return this.#statusOf(this.#placeOf(address, true));
   }
 
-  async trip(address: string, reason = "tripped by the operator"): Promise<CircuitStatus> {
+  async trip(address: string, reason: string = TRIPPED_BY_OPERATOR): Promise<CircuitStatus> {
     const place = this.#placeOf(address);
     if (this.#tree.trip(place, this.#ports.nowMs(), reason))
       this.#manuallyOpened.add(this.#addressOf(place));

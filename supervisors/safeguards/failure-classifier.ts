@@ -9,7 +9,7 @@ import { defined } from "../../coordination/primitives/values.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
 import { FLAG_SPIKING, type Registry } from "../../coordination/registry/registry.ts";
 import { isPerson } from "../../coordination/registry/timing-class.ts";
-import { RouteMark } from "../../coordination/routing/routes.ts";
+import { FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
 import { FailureGrowth } from "../../coordination/safeguards/failure-growth.ts";
 import { SpikeWatch } from "../../coordination/safeguards/spike-watch.ts";
 import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
@@ -116,7 +116,7 @@ export class FailureClassifier implements FailureReport {
       for (const bit of share.bits()) {
         const agent = share.sector * topology.agentsPerSector + bit;
         if (isPerson(registry, agent) || share.has(ProgressMap.SKIPPED, bit)) continue;
-        if ((routes.marks[agent] & RouteMark.FROZEN) !== 0) continue;
+        if ((routes.marks[agent] & FROZEN_MARKS) !== 0) continue;
         const cluster = clusterOf(topology, agent);
         const counts = getOrCreate(asked, cluster, () => ({ agents: [], all: 0 }));
         counts.all++;

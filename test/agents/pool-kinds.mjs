@@ -8,6 +8,7 @@ const actions = {
     if (ctx.state.fails) throw new Error("out of paper");
     return ctx.state.disagrees ? conflict({ type: "DATA_CONTRADICTION" }) : "done";
   },
+  double: (_ctx, number) => 2 * number,
   behave(ctx, behavior) {
     ctx.state = behavior;
   },

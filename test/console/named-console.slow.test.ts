@@ -57,7 +57,8 @@ describe("a mesh of kinds", () => {
     await expect(type("reload")).rejects.toThrow(/kinds cannot be reloaded/);
     await expect(type("cascade sync")).rejects.toThrow(/only named agents/);
     await expect(type("scale")).rejects.toThrow(/does not apply/);
-    await expect(type("freeze lamp:porch")).rejects.toThrow(/does not apply/);
+    for (const line of ["keys revoke", "evidence", "tokens grant --capabilities pay"])
+      await expect(type(`${line} lamp:porch`)).rejects.toThrow(/has no signing identity/);
     expect((await type("status sector-1")).data.agents.total).toBe(0);
     await type("incident sector-1");
   });

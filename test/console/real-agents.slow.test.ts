@@ -45,6 +45,8 @@ async function converse(...sentences: string[]): Promise<string> {
   return person.out;
 }
 
+const ignore = (): void => {};
+
 const untilReason = (name: string, reason: string | undefined) =>
   until(
     `${name} is ${reason}`,
@@ -176,6 +178,17 @@ const OPERATIONS: Record<string, (fleet: Fleet) => Promise<void>> = {
     expect((await mesh.all(kind).work()).ready).toBe(3);
   },
 
+  async "a tripped name affects no neighbour"({ kind }) {
+    const name = `${kind}:a`;
+    expect((await type(`circuits trip ${name} --reason overheats`)).page).toMatch(
+      new RegExp(`${name} +OPEN .*overheats`),
+    );
+    expect((await type("circuits")).data.circuits).toMatchObject([{ target: name, state: "OPEN" }]);
+    expect([...(await mesh.all(kind).work()).values.keys()].sort()).toEqual(["b", "c"]);
+    expect(await mesh.circuits.reset(name)).toMatchObject({ target: name, state: "CLOSED" });
+    expect((await mesh.all(kind).work()).ready).toBe(3);
+  },
+
   async "a degraded mode restricts operations"({ kind }) {
     onTestFinished(() => mesh.mode.set("FULL").then(() => void mesh.mode.auto()));
     await type("mode set DEGRADED_SEVERE");
@@ -243,6 +256,65 @@ const OPERATIONS: Record<string, (fleet: Fleet) => Promise<void>> = {
     expect(await call).toBe("done");
   },
 
+  async "a frozen name waits, and its neighbours work"({ kind }) {
+    const name = `${kind}:a`;
+    onTestFinished(() => mesh.thaw().then(ignore, ignore));
+    expect((await type(`freeze ${name}`)).page).toContain(`${name} FROZEN\n1 agent paused`);
+    const { handled } = await mesh.inspect(name);
+    const call = mesh.get(kind, "a", { timeoutMs: WAIT_MS }).work();
+    const { outcomes, ready } = await mesh.all(kind).work();
+    expect([outcomes.get("a"), ready]).toMatchObject([{ status: "skipped", reason: "frozen" }, 2]);
+    expect(await mesh.inspect(name)).toMatchObject({ handled, queue: { depth: 1 } });
+    expect((await type("health")).data.todo).toContain(`thaw ${name}`);
+    expect((await type(`incident ${name} --yes`)).page).toContain(`manual thaw ${name}`);
+    expect((await type(`thaw ${name}`)).data).toMatchObject({ agents: 1, still: [] });
+    expect(await call).toBe("done");
+  },
+
+  async "a pipeline passes each action's result to the next"({ kind, behave, error }) {
+    const { data } = await type(
+      `pipeline ${kind}:a,${kind}:*,${kind}:c 3 --action double --timeout 60s`,
+    );
+    expect(data.answer).toEqual({ state: 1, value: 24 });
+    expect(data.stages.map(({ agent }) => agent).join()).toMatch(
+      new RegExp(`^${kind}:a,${kind}:[abc],${kind}:c$`),
+    );
+    await behave("b", { fails: true });
+    const stages = KEYS.map((key) => ({ to: `${kind}:${key}`, action: "work" }));
+    expect(await mesh.pipeline(undefined, stages, { timeoutMs: WAIT_MS })).toMatchObject({
+      answer: { state: -1, conflict: { about: expect.stringContaining(error) } },
+      stages: [{ state: 1 }, { agent: `${kind}:b`, state: -1 }],
+    });
+  },
+
+  async "the runbook heals what the mesh can, and keeps nothing out of use"(fleet) {
+    const name = `${fleet.kind}:b`;
+    await takeDown(fleet, "b");
+    const { data, page } = await type(`incident ${name}`);
+    expect(data.resolved).toBe(false);
+    expect(page).toContain(`${name} is ${fleet.downReason} since`);
+    const isRemote = fleet.downReason === "unreachable";
+    expect(page).toContain(isRemote ? "decide check the process" : `proposed heal ${name}`);
+    await type(`incident ${name} --yes`);
+    expect((await world.rowOf(name)).downReason).toBe(isRemote ? "unreachable" : undefined);
+    expect([mesh.route.list(), mesh.circuits.list()]).toEqual([[], []]);
+  },
+
+  async "the runbook routes around an agent that is stuck"({ kind, behave }) {
+    const name = `${kind}:c`;
+    await behave("c", HANGS);
+    const abort = new AbortController();
+    const options = { to: name, timeoutMs: 600_000, signal: abort.signal };
+    const task = mesh.delegate([kind, "work"], options).catch(ignore);
+    await until("it is overdue", () => mesh.tasks.list()[0]?.overdue, WAIT_MS);
+    const { page } = await type(`incident ${name} --yes`);
+    expect(page).toContain(`manual reassign ${name}`);
+    expect(mesh.route.list()).toMatchObject([{ target: name }]);
+    abort.abort();
+    await task;
+    await until("it is idle", async () => !(await mesh.why(name)).current, WAIT_MS);
+  },
+
   async "the conversation about a stuck task ends with its reassignment"({ kind, behave }) {
     const name = `${kind}:a`;
     await behave("a", HANGS);
@@ -295,4 +367,56 @@ describe.each(["named agents", "devices", "services"])("%s", (sort) => {
     },
     120_000,
   );
+});
+
+test.each(["devices", "services"])(
+  "%s: one that is unreachable has the reliability 0, until it returns",
+  async (sort) => {
+    const fleet = world.fleets[sort];
+    const name = `${fleet.kind}:a`;
+    const before = (await world.rowOf(name)).reliabilityScore;
+    await fleet.takeDown("a");
+    await untilReason(name, "unreachable");
+    const listed = (await type(`agents ${name}`)).data[0];
+    const { impedance } = await mesh.inspect(name);
+    await fleet.bringBack("a");
+    await untilReason(name, undefined);
+    expect([listed.reliabilityScore, impedance.reliabilityScore]).toEqual([0, 0]);
+    expect((await world.rowOf(name)).reliabilityScore).toBe(before);
+    expect((await mesh.all(fleet.kind).work()).ready).toBe(3);
+  },
+  120_000,
+);
+
+test("an agent that is not in memory can be frozen, and stays so when its worker dies", async () => {
+  await mesh.freeze("temp:x");
+  let isAnswered = false;
+  const call = mesh.get("temp", "x", { timeoutMs: WAIT_MS }).double(2);
+  void call.finally(() => (isAnswered = true));
+  await until("it waits", async () => (await world.rowOf("temp:x"))?.currentQueueDepth === 1);
+  await mesh.kill("worker-1");
+  expect(await mesh.get("temp", "y", { timeoutMs: WAIT_MS }).double(1)).toBe(2);
+  await until("its neighbour is unloaded", async () => !(await world.rowOf("temp:y")), WAIT_MS);
+  expect(isAnswered).toBe(false);
+  await mesh.thaw();
+  expect(await call).toBe(4);
+  expect((await type("incident temp:x")).data.resolved).toBe(true);
+  const { answer } = await mesh.pipeline(4, [{ to: "temp:z", action: "double" }], {
+    timeoutMs: WAIT_MS,
+  });
+  expect(answer).toEqual({ state: 1, value: 8 });
+}, 120_000);
+
+test.each([
+  ["freeze service:d", "a member of service (a, b, c)"],
+  ["freeze clerk:*", "one agent of a kind"],
+  ["thaw clerk:a", "clerk:a is not frozen"],
+  ["circuits trip clerks:a", "one agent of a kind"],
+  ["incident clerk:*", "one name such as service:auth"],
+  ["incident service:d", "a member of remoteKinds.service"],
+  ["pipeline clerk:a 1", "clerk:a needs an action"],
+  ["pipeline lamp:a,clerk:a 1 --action double,triple", "an action of clerk"],
+  ["pipeline clerk:a,clerk:b,clerk:c 1 --action double,work", "one for each of the 3 stages"],
+])("%s is refused", async (line, message) => {
+  await expect(async () => type(line)).rejects.toThrow(message);
 });

@@ -15,7 +15,7 @@ export interface Behavior {
   readonly disagrees?: boolean;
 }
 
-/** The agents `a`, `b` and `c` of one kind. */
+/** The agents `a`, `b` and `c` of one kind. They also have the action `double`. */
 export interface Fleet {
   readonly kind: string;
   /** The reason that the mesh gives for an agent that was taken down. */
@@ -78,7 +78,7 @@ export async function startThreeFleets() {
         return disagrees ? conflict({ type: "DATA_CONTRADICTION" }) : "done";
       }
       const options = { url: server.origin, joinToken, keyStore, capabilities: ["shine"] };
-      const actions = { work };
+      const actions = { work, double: (_ctx, number: number) => 2 * number };
       joined.set(key, await joinMesh({ ...options, kind: "lamp", key, actions, onStatus() {} }));
     },
   };
@@ -89,7 +89,10 @@ export async function startThreeFleets() {
     error: "500",
     behave(key, { delayMs = 0, fails, disagrees }) {
       const respond = answer(fails ? 500 : disagrees ? 409 : 200, "done");
-      servers.get(key).onPost = (...request) => setTimeout(respond, delayMs, ...request).unref();
+      servers.get(key).onPost = (response, request) =>
+        request.url === "/double"
+          ? answer(200, 2 * JSON.parse(request.body))(response, request)
+          : setTimeout(respond, delayMs, response, request).unref();
     },
     takeDown: (key) => servers.get(key).stop(),
     bringBack: (key) => servers.get(key).start(),

@@ -44,22 +44,27 @@ export class AvoidedNames {
     this.#apply(new Map(store?.read().map((route) => [route.target, route])));
   }
 
-  /** Throws InvalidOptionError unless a name can be avoided now, and MESH_UNSUPPORTED during an upgrade from 0.4.0. */
-  check(name: string): void {
+  /** Throws InvalidOptionError for `field` unless `name` is one agent that this mesh can have. */
+  checkAgent(field: string, name: string): void {
     const kinds = this.#names.outline.map((kind) => kind.name);
     if (!kinds.includes(kindOfName(name)) || keyOfName(name) === "*")
-      throw new InvalidOptionError("target", name, `one agent of a kind (${kinds.join(", ")})`);
+      throw new InvalidOptionError(field, name, `one agent of a kind (${kinds.join(", ")})`);
     checkKey(keyOfName(name));
     const members = this.membersOf(kindOfName(name));
     if (members?.includes(keyOfName(name)) === false) {
       const listed = members.slice(0, NAMED_MEMBERS).join(", ");
       const more = members.length > NAMED_MEMBERS ? ", …" : "";
       throw new InvalidOptionError(
-        "target",
+        field,
         name,
         `a member of ${kindOfName(name)} (${listed}${more})`,
       );
     }
+  }
+
+  /** Throws InvalidOptionError unless a name can be avoided now, and MESH_UNSUPPORTED during an upgrade from 0.4.0. */
+  check(name: string): void {
+    this.checkAgent("target", name);
     if (this.#routes.size >= MAX_AVOIDED_NAMES && !this.#routes.has(name)) {
       const expected = `at most ${MAX_AVOIDED_NAMES} avoided names; allow some first`;
       throw new InvalidOptionError("target", name, expected);

@@ -4,7 +4,7 @@ import type { AgentPlan, SkipCounts, SkipReason } from "../../../api/mesh/operat
 import { popCount } from "../../../coordination/primitives/bitmap.ts";
 import { isOver, QUARANTINED } from "../../../coordination/registry/agent-state.ts";
 import { ABSENT } from "../../../coordination/registry/presence.ts";
-import { CIRCUIT_MARKS, RouteMark } from "../../../coordination/routing/routes.ts";
+import { CIRCUIT_MARKS, FROZEN_MARKS, RouteMark } from "../../../coordination/routing/routes.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
 import {
@@ -31,7 +31,7 @@ type View = Pick<ThreadView, "registry" | "routes" | "topology">;
 const REASON_OF_MARKS: readonly (readonly [marks: number, reason: SkipReason])[] = [
   [RouteMark.REVOKED, "revoked"],
   [RouteMark.CLUSTER_SEALED | RouteMark.SECTOR_SEALED, "isolated"],
-  [RouteMark.FROZEN, "frozen"],
+  [FROZEN_MARKS, "frozen"],
   [RouteMark.OUTSIDE, "scaling"],
   [~CIRCUIT_MARKS, "avoided"],
   [CIRCUIT_MARKS, "circuit_open"],

@@ -1,16 +1,6 @@
-import {
-  InvalidOptionError,
-  MeshError,
-  MeshStoppedError,
-  PayloadTooLargeError,
-} from "../../../api/actor/errors.ts";
+import { MeshError, MeshStoppedError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import type { Answer } from "../../../api/actor/result.ts";
-import type {
-  DelegateOptions,
-  DelegationResult,
-  PipelineOptions,
-  PipelineResult,
-} from "../../../api/mesh/operation-api.ts";
+import type { DelegateOptions, DelegationResult } from "../../../api/mesh/operation-api.ts";
 import { agentOf, isCall } from "../../../api/named/call.ts";
 import { kindOfName } from "../../../api/named/name.ts";
 import type { TaskRefusal } from "../../../api/operation/delegation.ts";
@@ -74,7 +64,7 @@ export interface DelegationPorts extends OperationPorts {
   readonly askSender: AskSender;
 }
 
-/** Sends tasks through the {@link TaskQueue}, and runs pipelines. */
+/** Sends tasks through the {@link TaskQueue}. */
 export class Delegations {
   readonly #ports: DelegationPorts;
   readonly #sent = new WeakMap<Attempt, SentTask>();
@@ -329,35 +319,6 @@ export class Delegations {
     } catch (error) {
       return asked.signal?.aborted ? { kind: "abandoned", error } : outcomeOfError(error, isNamed);
     }
-  }
-
-  /** Passes a message through the stages; each stage gets the previous one's answer. */
-  async pipeline<V>(
-    message: unknown,
-    stages: readonly string[],
-    options: PipelineOptions = {},
-  ): Promise<PipelineResult<V>> {
-    if (!Array.isArray(stages) || stages.length === 0)
-      throw new InvalidOptionError("stages", stages, "at least one address, class or capability");
-    checkSendOptions(options as { readonly timeoutMs?: number });
-    const startedMs = nowOf(this.#ports);
-    const { timeoutMs = 5000, signal } = options;
-    const passed: PipelineResult["stages"][number][] = [];
-    let answer: Answer = { state: 1, value: message };
-    for (const to of stages) {
-      if (answer.state !== 1) break;
-      const waitedMs = nowOf(this.#ports) - startedMs;
-      if (waitedMs >= timeoutMs) {
-        answer = { state: 0, waitedMs };
-        break;
-      }
-      const stage = { to, timeoutMs: timeoutMs - waitedMs, ...defined({ signal }) };
-      const done: DelegationResult = await this.delegate(answer.value, stage);
-      answer = done.answer;
-      passed.push({ agent: done.agent, state: answer.state, elapsedMs: done.elapsedMs });
-    }
-    const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
-    return { answer: answer as Answer<V>, stages: passed, elapsedMs };
   }
 }
 

@@ -1,12 +1,16 @@
-/** `incident`: runs the automatable steps of the runbook for an unresponsive sector. */
+/** `incident`: runs the automatable steps of the runbook for an unresponsive sector or named agent. */
 
+import { keyOfName } from "../../../api/named/name.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { isNameIn } from "../../command/named-call.ts";
 import { addressArgument, flagOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { writtenCommand } from "../../command/written-command.ts";
+import { walkAgentRunbook } from "../../reports/agent-runbook.ts";
 import { type Finding, type Proposal, walkRunbook } from "../../reports/incident-runbook.ts";
 import { errorMessageOf } from "../../terminal/exit.ts";
+import { NAME, typedAddress } from "../../terminal/names.ts";
 import { type Style, styleState } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
@@ -35,26 +39,32 @@ export interface IncidentReport {
   readonly target: string;
   readonly atMs: number;
   readonly steps: readonly IncidentStep[];
-  /** Whether the sector is healthy. */
+  /** Whether the sector or agent is healthy. */
   readonly resolved: boolean;
 }
 
 /** `incident TARGET [--yes]`. */
 export const incidentCommand: MeshCommand = meshCommand({
   name: "incident",
-  help: "Follow the runbook for an unresponsive sector: inspect, isolate, recover, record.",
+  help: "Follow the runbook for an unresponsive sector or name: inspect, isolate, recover, record.",
   details:
     "Read-only steps run immediately. Steps that change the mesh are printed as commands, and run only with " +
-    "--yes. Decisions that need a person are printed as questions. Exit code 1 while the sector needs attention.",
+    "--yes. Decisions that need a person are printed as questions. Exit code 1 while the target needs attention.",
   parameters: {
-    target: addressArgument(text("an address such as sector-12"), "the sector"),
+    target: addressArgument(
+      text("an address such as sector-12 or service:auth"),
+      "the sector, or a named agent, device or service",
+    ),
     yes: flagOption("also run the steps that change the mesh"),
   },
-  examples: ["incident sector-12", "incident sector-12 --yes"],
+  examples: ["incident sector-12", "incident sector-12 --yes", "incident service:auth"],
   changes: ({ yes }) => yes === true,
   check: ({ target }, refuse) => {
-    if (!/^sector-\d+$/.test(target))
-      refuse(`target: expected a sector such as sector-12, got ${JSON.stringify(target)}`);
+    const isOneName = NAME.test(target) && keyOfName(target) !== "*";
+    if (!isOneName && !/^sector-\d+$/.test(target))
+      refuse(
+        `target: expected a sector such as sector-12, or one name such as service:auth, got ${JSON.stringify(target)}`,
+      );
   },
   run: async (
     { mesh, tell, perform, commands, signal },
@@ -80,7 +90,8 @@ export const incidentCommand: MeshCommand = meshCommand({
       }
     };
     const steps: IncidentStep[] = [];
-    for await (const finding of walkRunbook(mesh, target)) {
+    const isName = isNameIn(mesh, target);
+    for await (const finding of (isName ? walkAgentRunbook : walkRunbook)(mesh, target)) {
       const { step, state, found, proposals = [], decide = [] } = finding;
       const done: IncidentCommand[] = [];
       // Run in order, so that a target is isolated before it is restarted.
@@ -91,8 +102,8 @@ export const incidentCommand: MeshCommand = meshCommand({
       target,
       atMs: systemClock.nowMs(),
       steps,
-      // The last step checks the sector again, after any repairs.
-      resolved: steps.at(-1)?.state === "ok" && steps[1].state === "ok",
+      // The last step checks the target again, after any repairs. A sector's does not cover its coordinator.
+      resolved: steps.at(-1)?.state === "ok" && (isName || steps[1].state === "ok"),
     };
   },
   render: renderIncident,
@@ -114,7 +125,7 @@ function renderIncident({ steps, resolved, target }: IncidentReport, style: Styl
     ...decide.map((question) => `  ${style.yellow("decide")} ${escapeControls(question)}`),
   ]);
   const wanted = steps.some(({ commands }) => commands.some(({ state }) => state === "wanted"));
-  if (wanted) lines.push(`To run the proposed commands: incident ${target} --yes`);
+  if (wanted) lines.push(`To run the proposed commands: incident ${typedAddress(target)} --yes`);
   lines.push(resolved ? style.green(`${target} responds`) : style.red(`${target} needs attention`));
   return lines.join("\n");
 }
@@ -128,6 +139,6 @@ const STATE_WORDS = {
 
 function commandLines({ typed, why, state, error }: IncidentCommand, style: Style): string[] {
   const [word, colour] = STATE_WORDS[state];
-  const line = `  ${style[colour](word)} ${style.cyan(typed)}  (${why})`;
+  const line = `  ${style[colour](word)} ${style.cyan(escapeControls(typed))}  (${why})`;
   return error === undefined ? [line] : [line, `    ${escapeControls(error)}`];
 }

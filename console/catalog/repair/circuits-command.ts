@@ -1,7 +1,9 @@
 /** `circuits`: lists, trips and resets circuit breakers. */
 
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { CircuitStatus } from "../../../api/services/circuit-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { isNameIn } from "../../command/named-call.ts";
 import { addressArgument, choiceArgument, textOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { formatMoment, formatNumber } from "../../terminal/format.ts";
@@ -22,13 +24,14 @@ export const circuitsCommand: MeshCommand = meshCommand({
   name: "circuits",
   help: "List circuit breakers that are not closed, or show, trip or reset one.",
   details:
-    "A target is the address of a cluster or a sector, or `orchestrator` for the mesh. show also takes an agent. " +
-    "An agent has no breaker of its own; use route to keep work from it.",
+    "A target is the address of a cluster or a sector, `orchestrator` for the mesh, or a name such as " +
+    "service:auth. Tripping a name is `route avoid`: it affects no other agent, and lasts until reset. A fixed " +
+    "agent has no breaker; show gives its cluster's.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), show, trip or reset"),
     target: addressArgument(
-      text("an address such as sector-7 or sector-7/cluster-4").optional(),
-      "a cluster, a sector or the orchestrator",
+      text("an address such as sector-7, sector-7/cluster-4 or service:auth").optional(),
+      "a cluster, a sector, the orchestrator or a name",
     ),
     reason: textOption("text", "a reason", "reason for tripping it"),
   },
@@ -36,6 +39,7 @@ export const circuitsCommand: MeshCommand = meshCommand({
     "circuits",
     "circuits show sector-7/cluster-4",
     "circuits trip sector-7 --reason 'cooling failed'",
+    "circuits trip service:auth",
     "circuits reset sector-7",
   ],
   changes: ({ action }) => action === "trip" || action === "reset",
@@ -45,7 +49,7 @@ export const circuitsCommand: MeshCommand = meshCommand({
     if (action !== "trip" && reason !== undefined) refuse("--reason applies only to trip");
   },
   run: async ({ mesh }, { action = "list", target = "", reason }): Promise<Outcome> => {
-    if (action === "list") return { circuits: mesh.circuits.list() };
+    if (action === "list") return { circuits: [...mesh.circuits.list(), ...openNames(mesh)] };
     const before = mesh.circuits.state(target);
     if (action === "show") return { circuits: [before] };
     const after =
@@ -65,11 +69,17 @@ export const circuitsCommand: MeshCommand = meshCommand({
           : `${state === "OPEN" ? "probe" : "close"} at ${formatMoment(dueMs)}`,
       REASON: ({ reason }) => escapeControls(reason ?? "–"),
     }),
-  inverse: ({ target }, { before }) => {
-    if (before?.state === "CLOSED")
+  inverse: ({ target }, { circuits: [after], before }) => {
+    if (before?.state === "CLOSED" || (after.isAgent && !before?.isAgent))
       return { command: "circuits", args: { action: "reset", target } };
     const reason = before?.reason === undefined ? {} : { reason: before.reason };
     return { command: "circuits", args: { action: "trip", target, ...reason } };
   },
-  changed: ({ circuits: [after], before }) => after.state !== before?.state,
+  changed: ({ circuits: [after], before }) =>
+    after.state !== before?.state || after.target !== before.target,
 });
+
+function openNames(mesh: Mesh): CircuitStatus[] {
+  const names = mesh.route.list().filter(({ target }) => isNameIn(mesh, target));
+  return names.map(({ target }) => mesh.circuits.state(target));
+}

@@ -24,7 +24,7 @@ const ALL = "all";
 /** `freeze [scope]`. */
 export const freezeCommand: MeshCommand = meshCommand({
   name: "freeze",
-  help: "Pause all agents, or a sector or cluster, between messages, and save the state.",
+  help: "Pause all agents, or a sector, cluster or agent, between messages, and save the state.",
   details:
     "Messages stay queued, and TTLs and timers pause. Freezing the whole mesh saves its state to a file under " +
     "frozen/ in the data directory; start --thaw FILE resumes from it elsewhere. A part of the mesh is frozen in " +
@@ -33,7 +33,7 @@ export const freezeCommand: MeshCommand = meshCommand({
   parameters: {
     scope: addressArgument(
       text("`all` or an address").optional(),
-      "all (default), or a sector, cluster or agent",
+      "all (default), or a sector, a cluster, or an agent such as service:auth",
     ),
     to: {
       schema: text("the path of a file").optional(),
@@ -43,7 +43,12 @@ export const freezeCommand: MeshCommand = meshCommand({
     },
     noFile: flagOption("do not save the state to a file"),
   },
-  examples: ["freeze", "freeze sector-7", "freeze --to /mesh/frozen/before-the-change.mesh"],
+  examples: [
+    "freeze",
+    "freeze sector-7",
+    "freeze service:auth",
+    "freeze --to /mesh/frozen/before-the-change.mesh",
+  ],
   changes: true,
   check: ({ to, noFile }, refuse) => {
     if (to !== undefined && noFile === true) refuse("--to and --no-file cannot be combined");

@@ -11,7 +11,7 @@ import {
 import { foldCluster, foldSector } from "../../../coordination/registry/aggregate.ts";
 import { queuedAt } from "../../../coordination/registry/heartbeat.ts";
 import { PRESENT } from "../../../coordination/registry/presence.ts";
-import { RouteMark } from "../../../coordination/routing/routes.ts";
+import { FROZEN_MARKS, RouteMark } from "../../../coordination/routing/routes.ts";
 import {
   coordinatorOf,
   isNamedRow,
@@ -38,7 +38,7 @@ const GOSSIPED_MARKS =
   RouteMark.SECTOR_CIRCUIT |
   RouteMark.CLUSTER_SEALED |
   RouteMark.SECTOR_SEALED |
-  RouteMark.FROZEN |
+  FROZEN_MARKS |
   RouteMark.OUTSIDE;
 
 /** The registry rows of one sector's agents in a fixed binary format, gossiped twice a second. */

@@ -2,7 +2,7 @@ import { type ControlSender, REQUEST_MS } from "../../../actors/messaging/contro
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { NamedRow, Request, SavedState } from "../../../actors/thread/control-requests.ts";
 import { MeshStoppedError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
-import { RouteMark } from "../../../coordination/routing/routes.ts";
+import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
 import {
   clusterOf,
   leadOf,
@@ -371,7 +371,7 @@ export class SectorMigration {
     const to = from + agentsPerSector;
     for (let agent = from; agent < to; agent++) {
       // Messages for an individually frozen agent cannot drain. They wait on the next node.
-      const isWaited = (marks[agent] & RouteMark.FROZEN) === 0 && queueDepth[agent] > 0;
+      const isWaited = (marks[agent] & FROZEN_MARKS) === 0 && queueDepth[agent] > 0;
       if (isWaited || currentSinceMs[agent] > 0) return false;
     }
     const control = controlOf(plan.memory.control, map.homeOf(sector));
