@@ -125,37 +125,76 @@ export async function verifyBackup(path: string): Promise<Backup> {
   }
 }
 
-/** Lists the backups in a directory from their manifests, newest first. Other entries are skipped. */
-export async function listBackups(
-  folder: string,
-  limit: number = MAX_LISTED,
-): Promise<readonly Backup[]> {
+/** A backup in a listing. */
+export interface ListedBackup extends Backup {
+  /** Why it cannot be restored, if a file is missing or has the wrong size. */
+  readonly fault?: string;
+}
+
+/** The backups in a directory, newest first. */
+export interface BackupList {
+  readonly backups: readonly ListedBackup[];
+  /** The directories that are named like a backup, but whose manifest cannot be read. Absent if there are none. */
+  readonly unreadable?: readonly { readonly path: string; readonly fault: string }[];
+}
+
+/**
+ * Lists the backups in a directory from their manifests, and compares the sizes of their files. Only
+ * {@link verifyBackup} reads those files. Other entries are skipped.
+ */
+export async function listBackups(folder: string, limit: number = MAX_LISTED): Promise<BackupList> {
   const names = await readdir(folder).catch(() => []);
-  const found: Backup[] = [];
+  const backups: ListedBackup[] = [];
+  const unreadable: { path: string; fault: string }[] = [];
   for (const name of names.sort().reverse()) {
-    if (found.length === limit) break;
+    if (backups.length + unreadable.length === limit) break;
+    if (name.endsWith(".part")) continue;
     const path = join(folder, name);
     const manifest = await readManifest(path).catch(() => undefined);
-    if (manifest !== undefined && !name.endsWith(".part")) found.push({ ...manifest, path });
+    if (manifest !== undefined) {
+      const fault = await sizeFault(path, manifest);
+      backups.push({ ...manifest, path, ...(fault !== undefined && { fault }) });
+    } else if (isBackupName(name))
+      unreadable.push({ path, fault: `${MANIFEST} is missing, corrupt or of a later release` });
   }
-  return found;
+  return { backups, ...(unreadable.length > 0 && { unreadable }) };
+}
+
+async function sizeFault(path: string, { files }: Manifest): Promise<string | undefined> {
+  for (const { name, bytes } of files) {
+    try {
+      const { size } = await stat(join(path, name));
+      if (size !== bytes) return `${name} has ${size} bytes instead of ${bytes}`;
+    } catch (error) {
+      if (Object(error).code === "ENOENT") return `${name} is missing`;
+      return `${name} cannot be read: ${thrownMessage(error, 200)}`;
+    }
+  }
+  return undefined;
+}
+
+/** Whether a directory has the name that a backup is given. */
+function isBackupName(name: string): boolean {
+  return UNFINISHED.test(`${name}.part`);
 }
 
 /** Deletes older scheduled backups of the mesh that made `latest`, so that `keep` remain in its directory. */
 export async function pruneBackups(latest: Backup, keep: number): Promise<void> {
-  const all = await listBackups(dirname(latest.path), Number.POSITIVE_INFINITY);
+  const { backups: all } = await listBackups(dirname(latest.path), Number.POSITIVE_INFINITY);
   // A backup that its owner has renamed is meant to stay.
   const others = all.filter(
     ({ path, scheduledBy }) =>
       path !== latest.path &&
       scheduledBy !== undefined &&
       scheduledBy.id === latest.scheduledBy?.id &&
-      UNFINISHED.test(`${basename(path)}.part`),
+      isBackupName(basename(path)),
   );
-  // Damaged backups go first, or they could displace the last one from before the damage.
+  // Truncated and damaged backups go first, or they could displace the last good one.
   // Next go those that a wrong clock has dated after the latest, which would otherwise stay the newest.
-  const rankOf = ({ damaged, takenMs }: Backup): number =>
-    damaged !== undefined ? 2 : Number(takenMs > latest.takenMs);
+  const rankOf = ({ fault, damaged, takenMs }: ListedBackup): number => {
+    if (fault !== undefined) return 3;
+    return damaged !== undefined ? 2 : Number(takenMs > latest.takenMs);
+  };
   others.sort((a, b) => rankOf(a) - rankOf(b));
   for (const { path } of others.slice(keep - 1)) {
     // Renamed first, so that a backup under its final name is always complete.

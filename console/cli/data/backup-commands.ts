@@ -4,7 +4,7 @@ import { dirname, resolve } from "node:path";
 import type { Backup, BackupResult } from "../../../api/mesh/backup-api.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { backupsOf } from "../../../platform/files/data-paths.ts";
-import { listBackups } from "../../../runtime/backups/backup-files.ts";
+import { type BackupList, listBackups } from "../../../runtime/backups/backup-files.ts";
 import { readBackupRecord } from "../../../runtime/backups/backup-record.ts";
 import {
   type FrontEndCommand,
@@ -36,7 +36,7 @@ const ACTIONS = ["now", "list"] as const;
 type Tell = ((progress: string) => void) | undefined;
 
 type Outcome =
-  | { readonly backups: readonly Backup[] }
+  | BackupList
   | (BackupResult & {
       /** With `--stop`: the other nodes that did not confirm that they stop. */
       readonly stopping?: { readonly unconfirmed: readonly string[] };
@@ -50,7 +50,8 @@ export const backupCommand: MeshCommand = meshCommand({
     "The mesh pauses while the snapshot is taken, but not while it is written. A frozen mesh stays frozen. The " +
     "backup is read back before it gets its final name, under backups/ in the data directory or under --to. It " +
     "contains the state, what the registry and predictors have learned, queued messages, routes, and the " +
-    "conflict log with its quarantine. `backup list` works without a running mesh. --to is not available over " +
+    "conflict log with its quarantine. `backup list` works without a running mesh, and reports missing and truncated " +
+    "files; `restore --dry-run` verifies their contents. --to is not available over " +
     "HTTP or MCP. With --stop, the mesh is frozen first and all its nodes then stop, so the backup has every answered call.",
   parameters: {
     action: choiceArgument(ACTIONS, "now (default) or list"),
@@ -69,11 +70,13 @@ export const backupCommand: MeshCommand = meshCommand({
   need: ({ stop }) => (stop === true ? { role: "admin", stepUp: true } : {}),
   run: async ({ mesh, tell }, { action = "now", to, stop }): Promise<Outcome> => {
     const folder = folderOf(mesh.dataDir, to ?? mesh.status("node").backups?.schedule?.to);
-    if (action === "list") return listOf(folder);
+    if (action === "list") return listBackups(folder);
     return stop === true ? backUpAndStop(mesh, folder, tell) : backUp(mesh, folder, tell);
   },
   withoutMesh: (dataDir, { action, to }) =>
-    action === "list" ? listOf(folderOf(dataDir, to ?? scheduledFolderOf(dataDir))) : undefined,
+    action === "list"
+      ? listBackups(folderOf(dataDir, to ?? scheduledFolderOf(dataDir)))
+      : undefined,
   render: renderOutcome,
 });
 
@@ -111,10 +114,6 @@ async function backUpAndStop(mesh: Mesh, folder: string, tell: Tell): Promise<Ou
   return { ...outcome, stopping: { unconfirmed } };
 }
 
-async function listOf(folder: string): Promise<Outcome> {
-  return { backups: await listBackups(folder) };
-}
-
 /** A stopped mesh's options are unknown, but one with a schedule has recorded where its last backup went. */
 function scheduledFolderOf(dataDir: string): string | undefined {
   const { id, last } = readBackupRecord(dataDir);
@@ -127,23 +126,29 @@ function folderOf(dataDir: string | undefined, to: string | undefined): string {
   throw usageError("backup", "this mesh has no data directory: give a destination with --to");
 }
 
+function renderList({ backups, unreadable = [] }: BackupList, style: Style): string {
+  const total = (counts: Backup["named"]) =>
+    counts && Object.values(counts).reduce((sum, count) => sum + count, 0);
+  const table = tableOf(backups, "no backups: create one with backup", style, {
+    BACKUP: ({ path, damaged }) => (damaged ? `${path} (has damaged agents)` : path),
+    TAKEN: ({ takenMs }) => new Date(takenMs).toISOString(),
+    AGENTS: { right: ({ agents }) => formatNumber(agents) },
+    STATES: { right: ({ snapshots }) => formatNumber(snapshots) },
+    NAMED: { right: ({ named }) => formatNumber(total(named)) },
+    MESSAGES: { right: ({ messages }) => formatNumber(messages) },
+    "CONFLICT LOG": {
+      right: ({ conflictEntries: count }) => (count === null ? "none" : formatNumber(count)),
+    },
+    SIZE: { right: (backup) => formatBytes(sizeOf(backup)) },
+  });
+  const faults = [...backups, ...unreadable].flatMap(({ path, fault }) =>
+    fault === undefined ? [] : style.red(escapeControls(`${path} cannot be restored: ${fault}`)),
+  );
+  return [table, ...faults].join("\n");
+}
+
 function renderOutcome(outcome: Outcome, style: Style): string {
-  if ("backups" in outcome) {
-    const total = (counts: Backup["named"]) =>
-      counts && Object.values(counts).reduce((sum, count) => sum + count, 0);
-    return tableOf(outcome.backups, "no backups: create one with backup", style, {
-      BACKUP: ({ path, damaged }) => (damaged ? `${path} (has damaged agents)` : path),
-      TAKEN: ({ takenMs }) => new Date(takenMs).toISOString(),
-      AGENTS: { right: ({ agents }) => formatNumber(agents) },
-      STATES: { right: ({ snapshots }) => formatNumber(snapshots) },
-      NAMED: { right: ({ named }) => formatNumber(total(named)) },
-      MESSAGES: { right: ({ messages }) => formatNumber(messages) },
-      "CONFLICT LOG": {
-        right: ({ conflictEntries: count }) => (count === null ? "none" : formatNumber(count)),
-      },
-      SIZE: { right: (backup) => formatBytes(sizeOf(backup)) },
-    });
-  }
+  if ("backups" in outcome) return renderList(outcome, style);
   const { backup, stoodMs, logsElsewhere = [], stopping } = outcome;
   return [
     `${style.green("Backed up")} to ${style.bold(backup.path)}`,
