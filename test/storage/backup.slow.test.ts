@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync } from "node:fs";
 import {
+  cp,
   mkdir,
   mkdtemp,
   readdir,
@@ -10,6 +11,7 @@ import {
   rm,
   stat,
   symlink,
+  truncate,
   utimes,
   writeFile,
 } from "node:fs/promises";
@@ -101,6 +103,30 @@ test("backup list shows it, with or without a running mesh", async () => {
   expect(JSON.parse(person.out)).toEqual({ backups: [made.backup] });
 });
 
+test("backup list marks a backup whose file is truncated or missing, or whose manifest is", async () => {
+  const to = join(root, "copies");
+  const [short, lacking, unreadable] = [3, 2, 1].map((day) =>
+    join(to, `2026-01-0${day}T00-00-00.000Z`),
+  );
+  for (const path of [short, lacking, unreadable])
+    await cp(made.backup.path, path, { recursive: true });
+  await mkdir(join(to, "other"));
+  await truncate(join(short, "state.mesh"), 10);
+  await rm(join(lacking, "conflicts.sqlite"));
+  await truncate(join(unreadable, "manifest.json"), 10);
+  expect(await run("backup", { action: "list", to })).toMatchObject({
+    backups: [
+      { path: short, fault: expect.stringMatching(/^state.mesh has 10 bytes instead of \d+$/) },
+      { path: lacking, fault: "conflicts.sqlite is missing" },
+    ],
+    unreadable: [{ path: unreadable, fault: expect.stringContaining("manifest.json") }],
+  });
+  const person = new Person({ cwd: root });
+  await person.run("backup", "list", "--data", data, "--to", to);
+  for (const path of [short, lacking, unreadable])
+    expect(person.out).toContain(`${path} cannot be restored: `);
+});
+
 test("a mesh started from a restored directory has the original's states and log", async () => {
   const folder = join(root, "restored");
   const dry = await restore(made.backup.path, "--data", folder, "--dry-run");
@@ -169,17 +195,23 @@ async function startRestore(folder: string) {
 }
 
 describe.skipIf(process.platform === "win32")("an interrupted restore", () => {
-  test.each(["SIGINT", "SIGTERM"])("leaves nothing after %s", async (signal) => {
-    const parent = join(root, signal);
-    await mkdir(parent);
-    for (const folder of [join(parent, "new"), parent]) {
-      using running = await startRestore(folder);
-      expect(await readdir(folder)).toContain("restore.part");
-      running.child.kill(signal);
-      expect(await running.ended).toEqual([null, signal]);
-      expect(await readdir(parent)).toEqual([]);
-    }
-  });
+  test.each(["SIGINT", "SIGTERM"])(
+    "leaves no copy after %s, and keeps a mesh out",
+    async (signal) => {
+      const existing = join(root, signal);
+      await mkdir(existing);
+      for (const folder of [`${existing}-new`, existing]) {
+        using running = await startRestore(folder);
+        expect(await readdir(folder)).toContain("restore.part");
+        running.child.kill(signal);
+        expect(await running.ended).toEqual([null, signal]);
+        expect(await readdir(folder, { recursive: true })).toEqual(["restore.part"]);
+        await expect(createMesh({ ...SMALL, agent, dataDir: folder })).rejects.toMatchObject({
+          code: "MESH_RESTORE_UNFINISHED",
+        });
+      }
+    },
+  );
 
   test("keeps others out until it is killed, and can then be repeated", async () => {
     const folder = join(root, "locked");

@@ -75,11 +75,18 @@ export async function fillDirectory(data: string, { write, beforeEnd }: Filling)
     // This fails, as it should, if something else has filled the directory meanwhile.
     if (isNew) attempt(() => rmdirSync(data));
   }
-  using _ = beforeEnd?.(undo);
+  function empty(): void {
+    for (const name of readdirSync(part)) rmSync(join(part, name), REMOVE_ALL);
+  }
+  // An interrupted command reports no failure, and its owner may start the app next. The mark refuses that start.
+  using _ = beforeEnd?.(() => {
+    if (!wasUnfinished) attempt(empty);
+    lock.release();
+  });
   try {
     mkdirSync(part, { recursive: true, mode: 0o700 });
     for (const name of leftoversIn(data)) rmSync(join(data, name), REMOVE_ALL);
-    for (const name of readdirSync(part)) rmSync(join(part, name), REMOVE_ALL);
+    empty();
     syncDirectory(data);
     if (isNew) syncDirectory(dirname(data));
     await write(part);
