@@ -12,7 +12,7 @@ const KEYS = Array.from({ length: 12 }, (_, i) => `Key ${i}`);
 const joinToken = "a-join-token-for-the-tests";
 
 testWith("postgresql")(
-  "either node lists, heals and routes around the agents of the other",
+  "either node lists, heals, freezes and routes around the agents of the other",
   async () => {
     const postgres = await PostgresServer.start({ durable: false });
     onTestFinished(() => postgres.stop());
@@ -69,6 +69,20 @@ testWith("postgresql")(
         healthy: false,
         failed: [{ subject: `lamp:${key}` }],
       });
+
+    const name = `clerk:${far}`;
+    const isSkipped = async () =>
+      (await a.all("clerk").double(1)).outcomes.get(far)?.reason === "frozen";
+    await a.freeze(name);
+    await until("a skips it", isSkipped, 60_000);
+    await b.stop();
+    await until("a runs it", () => a.nodes.hostOf(name) === "a", 60_000);
+    const call = a.get("clerk", far, { timeoutMs: 120_000 }).double(2);
+    const queued = async () => (await a.listAgents({ within: name }))[0]?.currentQueueDepth === 1;
+    await until("its call waits", queued, 60_000);
+    await until("it is still skipped", isSkipped, 60_000);
+    await a.thaw(name);
+    expect(await call).toBe(4);
   },
   300_000,
 );
