@@ -431,6 +431,10 @@ export class NamedClient implements NamedAgents {
     return fleets.flatMap(({ offline }) => offline);
   }
 
+  async damaged(): Promise<readonly string[]> {
+    return (await this.store.knownDamage?.()) ?? [];
+  }
+
   activity(): Promise<KindActivity[]> {
     return this.#readActivity(
       this.#workerTargets(),

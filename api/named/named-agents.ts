@@ -199,6 +199,11 @@ export interface NamedAgents extends NamedAccess, AgentTransfer {
    */
   absentDevices(): Promise<readonly string[]>;
   /**
+   * Up to 100 agents in which a call or query has met damage since the start, and that still have it. The command `check`
+   * finds all damage. Rejects with MESH_STORE.
+   */
+  damaged(): Promise<readonly string[]>;
+  /**
    * The activity of each kind, in the order of `kinds`. Never rejects: a worker that does not answer counts with its
    * previous figures.
    */

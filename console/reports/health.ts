@@ -66,7 +66,7 @@ const SCALE = " (impedance, 0 to 1,000)";
  * Runs the check at `nowMs`, ms since the epoch.
  *
  * Critical: under 95% active, a stalled agent, a full overflow, an open threat, a blocked worker, a tripped sector, an
- * unresolved priority-4 conflict.
+ * unresolved priority-4 conflict, a damaged agent.
  * Attention includes a KPI missed in the last hour, anything frozen, an agent offline or quarantined, a worker lost or
  * no backup within a day, a waiting review, a high conflict rate and unusually slow agents. Both exit with 1.
  */
@@ -84,6 +84,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     ...journalLines(mesh),
     ...storeLines(mesh, nowMs),
     ...localAgentLines(mesh),
+    ...(await damageLines(mesh)),
     ...storedStateLines(mesh, nowMs),
     ...keyLines(mesh, nowMs),
     kpiLine(mesh),
@@ -331,6 +332,18 @@ function localAgentLines(mesh: Mesh): readonly HealthLine[] {
   const place = mesh.dataDir === undefined ? "in memory" : "on the local disk";
   const found = `${place}, not in the database, because store is set without nodes; set \`nodes: {}\` (start --join store)`;
   return [checkLine("named agents", "attention", found)];
+}
+
+/** Empty unless a call or query has met damage in the store that is still there. */
+async function damageLines({ named }: Mesh): Promise<readonly HealthLine[]> {
+  if (named === undefined) return [];
+  const found = await named.damaged().then(
+    (names) =>
+      names.length > 0 &&
+      `at least ${formatNumber(names.length)}: ${names.slice(0, NAMED).map(shownAddress).join(", ")}`,
+    (error: Error) => `unknown: ${firstLine(error.message)}`,
+  );
+  return found === false ? [] : [checkLine("damaged agents", "critical", found, "check")];
 }
 
 /** Empty while every snapshot can be saved and restored. */

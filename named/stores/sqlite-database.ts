@@ -15,9 +15,10 @@ import { syncDirectory } from "../../platform/files/atomic-write.ts";
 import { memoryLimitBytes } from "../../platform/heap.ts";
 import { SerialTasks } from "../../platform/promises.ts";
 import { realPause, turnOfEventLoop } from "../../platform/scheduler.ts";
-import { agentDamaged } from "./damage.ts";
+import { agentDamaged, isDamaged } from "./damage.ts";
 import { type DumpPart, DumpWriter } from "./dump.ts";
 import type { IndexHit } from "./index-entries.ts";
+import { hasDamagedRow, KnownDamage } from "./known-damage.ts";
 import { NameFilter } from "./name-filter.ts";
 import type { KeyRange } from "./ordered-keys.ts";
 import { type PackedAgents, unpackAgents } from "./packed-agents.ts";
@@ -57,6 +58,8 @@ export interface SqliteFile {
   readonly filter: SharedArrayBuffer;
   /** The memory of the journal's {@link StoreProgress}. */
   readonly progress: SharedArrayBuffer;
+  /** One shared word, for {@link KnownDamage}. */
+  readonly damageCount: Int32Array;
 }
 
 /**
@@ -79,6 +82,7 @@ export class SqliteAgents {
   #isShrinking = false;
   #isClosed = false;
   readonly #compactions = new SerialTasks();
+  readonly #damage: KnownDamage;
   #compaction: SqliteCompaction | undefined;
   #failedRebuild: { readonly error: MeshError; readonly retryAtMs: number } | undefined;
 
@@ -87,13 +91,14 @@ export class SqliteAgents {
    * gets the damage that fails no request.
    */
   constructor(
-    { path, mayCreate, filter, progress }: SqliteFile,
+    { path, mayCreate, filter, progress, damageCount }: SqliteFile,
     warn: (warning: MeshError) => void,
   ) {
     this.#path = path;
     this.#filter = new NameFilter(filter);
     this.#progress = new StoreProgress(progress);
     this.#warn = warn;
+    this.#damage = new KnownDamage(damageCount);
     // Check these before SQLite opens the file, because it would delete the write-ahead log.
     if (!mayCreate && !statSync(path, { throwIfNoEntry: false })?.size)
       throw storeDamaged(path, NO_STORE);
@@ -129,7 +134,7 @@ export class SqliteAgents {
   }
 
   load(names: readonly string[], maxBytes?: number): (StoredAgent | undefined)[] {
-    return loadUpTo(names, maxBytes, (name) => {
+    const agents = loadUpTo(names, maxBytes, (name) => {
       try {
         return this.#use((file) => file.agent(name));
       } catch (error) {
@@ -138,6 +143,17 @@ export class SqliteAgents {
         return damagedAgent(name);
       }
     });
+    for (const agent of agents)
+      if (agent && isDamaged(agent.record)) this.#noteLostState(agent.name);
+    return agents;
+  }
+
+  #noteLostState(name: string): void {
+    this.#damage.note(name, () => isDamaged(this.#use((file) => file.agent(name))?.record));
+  }
+
+  knownDamage(): string[] {
+    return this.#damage.list();
   }
 
   save(packed: PackedAgents): string[] {
@@ -159,7 +175,10 @@ export class SqliteAgents {
   }
 
   rows(name: string, range: KeyRange): Uint8Array {
-    return this.#use((file) => file.rows(name, range));
+    const read = (): Uint8Array => this.#use((file) => file.rows(name, range));
+    const page = read();
+    if (hasDamagedRow(page)) this.#damage.note(name, () => hasDamagedRow(read()));
+    return page;
   }
 
   reindex(agents: readonly StoredAgent[]): void {
@@ -172,7 +191,11 @@ export class SqliteAgents {
   }
 
   scanIndex(range: KeyRange): IndexHit[] {
-    return this.#use((file) => file.scanIndex(range, (name) => this.#warn(agentDamaged(name))));
+    const onDamage = (name: string): void => {
+      this.#noteLostState(name);
+      this.#warn(agentDamaged(name));
+    };
+    return this.#use((file) => file.scanIndex(range, onDamage));
   }
 
   saveBody(name: string, _hash: number, revision: number, body: Uint8Array): void {
@@ -181,7 +204,10 @@ export class SqliteAgents {
   }
 
   loadBody(name: string, revision: number): Uint8Array | undefined {
-    return this.#use((file) => file.body(name, revision));
+    const read = (): Uint8Array | undefined => this.#use((file) => file.body(name, revision));
+    const body = read();
+    if (isDamaged(body)) this.#damage.note(name, () => isDamaged(read()));
+    return body;
   }
 
   due(query: DueQuery): DueAgent[] {

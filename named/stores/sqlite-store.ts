@@ -43,6 +43,7 @@ export async function openSqliteStore(
 ): Promise<SqliteStore> {
   /** A Bloom filter of stored names, to which the database thread adds each name that it saves. */
   const filter = new NameFilter();
+  const damageCount = new Int32Array(new SharedArrayBuffer(4));
   let thread: DatabaseThread | undefined;
   let closed: Promise<void> | undefined;
   let dumps: Promise<void> | undefined;
@@ -57,6 +58,7 @@ export async function openSqliteStore(
           mayCreate,
           filter: filter.memory,
           progress: progress.memory,
+          damageCount,
         } satisfies SqliteFile,
         toError: ({ message }) => sqliteError(path, message),
         onNotification(warning) {
@@ -94,6 +96,8 @@ export async function openSqliteStore(
     rebuild: method("rebuild"),
     journalBatch: method("journalBatch"),
     forgetJournalBatch: method("forgetJournalBatch"),
+    // A health check must not wait for a busy store that has met no damage.
+    knownDamage: async () => (Atomics.load(damageCount, 0) === 0 ? [] : method("knownDamage")()),
     load: method("load"),
     save: (agents) => method("save")(packAgents(agents)),
     swap: method("swap"),

@@ -113,6 +113,8 @@ export interface AgentStore extends StoreAccess {
   dump(): Promise<Dump>;
   /** Rewrites the files that the store has in the data directory, so that nothing deleted is left in them. */
   compact?(): Promise<void>;
+  /** The agents in which reads have met damage that is still there. Only a store with checksums has this method. */
+  knownDamage?(): Promise<readonly string[]>;
   close(): Promise<void>;
 }
 

@@ -1,4 +1,4 @@
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import {
   cpSync,
   mkdirSync,
@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
+import { healthOf } from "../../console/reports/health.ts";
 import { copyDirectory, KEYS, optionsOf } from "../proofs/damage-history.ts";
 import { damageRounds } from "../proofs/damage-proof.ts";
 import { createMesh, until } from "../support/mesh.ts";
@@ -124,6 +125,43 @@ test("damage stays with the agents that it hit, until they are destroyed", LONG,
   await command(join(dataDir, "../restored"), "salvage", "--to", `${salvaged}-2`);
   expect((await start(`${salvaged}-2`)).deadLetters.list()).toHaveLength(1);
 });
+
+test("health reports the damage that calls have met, until it is gone", LONG, async () => {
+  const dataDir = killedDirectory();
+  await damageAt(dataDir, { "1000 euros": "flip", "row-15-": "flip", "large-state": "flip" });
+  const mesh = await start(dataDir);
+  const damageLine = async () =>
+    (await healthOf(mesh, Date.now())).lines.find(({ name }) => name === "damaged agents");
+  for (const key of ["ada", "cy"])
+    await expect(mesh.get("ledger", key).change({})).rejects.toMatchObject(damagedError(key));
+  await expect(mesh.get("ledger", "bob").line(15)).rejects.toMatchObject(damagedError("bob"));
+  expect(await damageLine()).toMatchObject({
+    grade: "critical",
+    found: "at least 3: ledger:ada, ledger:bob, ledger:cy",
+    cure: "check",
+  });
+  for (const key of ["ada", "bob", "cy"]) await mesh.named.destroy(`ledger:${key}`);
+  expect(await damageLine()).toBeUndefined();
+});
+
+test.skipIf(process.platform === "win32")(
+  "no mesh starts in the target of an interrupted salvage, until that is repeated",
+  LONG,
+  async () => {
+    const dataDir = killedDirectory();
+    const to = join(dataDir, "../salvaged");
+    const preload = new URL("../support/interrupt-salvage.mjs", import.meta.url).href;
+    const program = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));
+    const argv = ["--import", preload, program, "salvage", "--data", dataDir, "--to", to];
+    expect(spawnSync(process.execPath, argv).signal).toBe("SIGINT");
+    await expect(start(to)).rejects.toMatchObject({
+      code: "MESH_RESTORE_UNFINISHED",
+      message: expect.stringContaining("run that command again"),
+    });
+    expect(await command(dataDir, "salvage", "--to", to)).toMatchObject({ code: 0, lost: [] });
+    expect(await (await start(to)).get("ledger", "bob").line(0)).toMatch(/^row-0-/);
+  },
+);
 
 test("a store with a damaged log is refused unchanged, and salvage takes its lost writes from the journal", async () => {
   const dataDir = killedDirectory();
