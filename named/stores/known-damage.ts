@@ -3,6 +3,7 @@ import { readWrites } from "./row-writes.ts";
 
 /** Maximum damaged agents that are remembered. Further ones are left to `check`. */
 const MAX_KNOWN = 100;
+const MARKER = Buffer.from(DAMAGED);
 
 /**
  * The agents in which reads have met damage. Each is listed for as long as repeating that read meets damage, so no
@@ -36,6 +37,6 @@ export class KnownDamage {
 /** Whether a page of rows has a damaged one. */
 export function hasDamagedRow(page: Uint8Array): boolean {
   // Searching the bytes first saves decoding each intact page.
-  if (!Buffer.from(page.buffer, page.byteOffset, page.length).includes(DAMAGED)) return false;
+  if (!Buffer.from(page.buffer, page.byteOffset, page.length).includes(MARKER)) return false;
   return Array.from(readWrites(page)).some(([, value]) => isDamaged(value));
 }

@@ -71,8 +71,10 @@ testWith("postgresql")(
       });
 
     const name = `clerk:${far}`;
-    const isSkipped = async () =>
-      (await a.all("clerk").double(1)).outcomes.get(far)?.reason === "frozen";
+    const isSkipped = async () => {
+      const { skips } = await a.forecast({ payload: ["clerk", "work"] }, { select: "clerk:*" });
+      return skips.some(({ reason }) => reason === "frozen");
+    };
     await a.freeze(name);
     await until("a skips it", isSkipped, 60_000);
     await b.stop();
