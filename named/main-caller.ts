@@ -1,8 +1,9 @@
 /** The way into the mesh for the calls of `mesh.get` and of clients. */
 import type { AskOptions } from "../api/actor/context.ts";
 import type { Answer } from "../api/actor/result.ts";
-import type { Call } from "../api/named/call.ts";
+import { agentOf, type Call } from "../api/named/call.ts";
 import type { OneWayOptions } from "../api/named/handle.ts";
+import { wallNowMs } from "../platform/clock.ts";
 import { type Telemetry, threadTelemetry } from "../platform/logging/telemetry.ts";
 import type { ArgumentSender } from "./arguments/argument-sender.ts";
 import { inCallSpan } from "./call-spans.ts";
@@ -11,6 +12,8 @@ import { oneWaySender, type SendOneWay } from "./calls/one-way-calls.ts";
 import type { Caller } from "./calls/stubs.ts";
 import type { NamedMain } from "./main.ts";
 import { type AnswerParts, completeAnswer } from "./main-answers.ts";
+import { deliveryIdOf } from "./remote/deliveries.ts";
+import { askService } from "./remote/request-keys.ts";
 
 /** On several nodes, a result is withheld until it would survive the loss of this node. */
 export interface Replication {
@@ -40,6 +43,8 @@ export class MainCaller implements Caller {
   readonly newId: () => string;
   readonly #parts: MainCallerParts;
   readonly #sendOneWay: SendOneWay;
+  /** How the names of services begin. */
+  #servicePrefixes: readonly string[] | undefined;
 
   constructor(parts: MainCallerParts) {
     this.newId = parts.newId;
@@ -87,7 +92,9 @@ export class MainCaller implements Caller {
     const { main, answers } = this.#parts;
     const { clock } = main.thread.ports;
     const sentMs = clock.nowMs();
-    const arrived = main.ingress.ask(target, call, options) as Promise<Answer>;
+    const arrived = this.#isForService(call)
+      ? this.#askService(target, call, options)
+      : (main.ingress.ask(target, call, options) as Promise<Answer>);
     return arrived.then((answer) => {
       const leftMs = sentMs + (options.timeoutMs ?? CALL_TIMEOUT_MS) - clock.nowMs();
       const confirmed = replication.isConfirmed(sentMs)
@@ -95,6 +102,23 @@ export class MainCaller implements Caller {
         : replication.confirm(arrived, leftMs, sentMs);
       return completeAnswer(answers, answer, call, confirmed) ?? answer;
     });
+  }
+
+  #isForService(call: Call): boolean {
+    const { names } = this.#parts.main.thread.view;
+    this.#servicePrefixes ??= names?.outline.flatMap(({ name, http }) => (http ? `${name}:` : []));
+    for (const prefix of this.#servicePrefixes ?? [])
+      if (agentOf(call).startsWith(prefix)) return true;
+    return false;
+  }
+
+  /** Gives the request a key, so that it can be resent if the service's node is lost. */
+  #askService(target: number, call: Call, options: AskOptions): Promise<Answer> {
+    const { main, newId } = this.#parts;
+    const createdMs = Math.round(wallNowMs(main.thread.ports.clock));
+    const ask = (message: Call): Promise<Answer> =>
+      main.ingress.ask(target, message, options) as Promise<Answer>;
+    return askService(ask, call, { id: deliveryIdOf(newId()), createdMs });
   }
 
   /**

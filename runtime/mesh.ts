@@ -317,7 +317,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     main.resumePending();
     void this.named?.checkStore();
     await this.nodes?.matchFrozenState();
-    await this.#deviceParts?.openBridges(this.journal?.status().restored);
+    await this.#deviceParts?.openBridges();
   }
 
   status(of: "mesh" | "node" = "mesh"): MeshStatus {
@@ -381,6 +381,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     haltMain(this.#mainServices);
     await this.#duty;
     this.nodes?.stopWaiting();
+    await this.#deviceParts?.directory.settled();
     await this.named?.store.close();
     const unsaved = await this.journal?.stop(this.#mainServices.dispatcher.journal);
     await this.#stopListening?.();

@@ -1,25 +1,21 @@
 /** Main's side of devices. Loaded only by a mesh with `remoteKinds`. */
 
-import { thrownMessage } from "../api/actor/error-details.ts";
 import type { Log } from "../api/actor/ports.ts";
 import type { MeshEvents, MeshOptions } from "../api/mesh/mesh-api.ts";
 import type { Devices } from "../api/named/device-access.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
-import type { JournalRestored } from "../api/services/journal-api.ts";
 import type { GrowingCapabilityTable } from "../coordination/registry/capability.ts";
 import type { NamedClient } from "../named/client.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import { DeviceDirectory } from "../network/devices/device-directory.ts";
 import { AbortReports } from "../network/devices/hub/abort-reports.ts";
 import { LocalDevices } from "../network/devices/hub/hub.ts";
-import type { SentRequests } from "../network/devices/services/session.ts";
 import type { NodeLayerPorts } from "../network/nodes/node-layer.ts";
 import { systemClock } from "../platform/clock.ts";
 import { type Scheduler, systemLater } from "../platform/scheduler.ts";
 import { readRemoteKinds } from "./config/remote-kinds.ts";
 import { needsStoredToken, withJoinTokens } from "./join-tokens.ts";
 import type { MainServices } from "./main-services.ts";
-import { keepSentRequests, takeSentRequests } from "./sent-requests-file.ts";
 
 /** The parts that serve a mesh's devices. Call the methods in this order. */
 export interface DeviceParts {
@@ -36,7 +32,7 @@ export interface DeviceParts {
   /** Checks the remote kinds, and on several nodes lets devices join through NATS. Returns what ends that. */
   listen(log: Log): Promise<(() => Promise<void>) | undefined>;
   /** Lets MQTT devices join, and probes the services. Call it once the mesh runs. Rejects with MESH_MQTT. */
-  openBridges(restored: JournalRestored | undefined): Promise<void>;
+  openBridges(): Promise<void>;
   /** Answers a worker's request about devices. */
   readonly serve: (...request: Parameters<LocalDevices["serve"]>) => unknown;
   /** The connections of the join endpoint; undefined until it is open. */
@@ -58,24 +54,6 @@ export async function prepareDevices(
   let local: LocalDevices;
   let opened: ReturnType<DeviceDirectory["openDevices"]>;
   let log: Log;
-  const lastSent = dataDir === undefined ? undefined : takeSentRequests(dataDir);
-
-  /** The requests that earlier processes have sent to services; undefined unless all unfinished ones are known. */
-  function sentBefore(restored: JournalRestored | undefined): SentRequests | undefined {
-    if (options.nodes !== undefined || options.from !== undefined) return undefined;
-    if (restored === undefined || restored.messages + restored.operations === 0) return {};
-    return restored.cleanly ? lastSent : undefined;
-  }
-
-  function keepSent(directoryPath: string): void {
-    try {
-      keepSentRequests(directoryPath, directory.sentRequests());
-    } catch (error) {
-      const text =
-        "the requests to services could not be recorded, so those that wait will become dead letters";
-      log.warn({ error: thrownMessage(error, 500) }, text);
-    }
-  }
 
   return {
     directory,
@@ -113,14 +91,7 @@ export async function prepareDevices(
       const { listenOnNats } = await import("../network/devices/open-nats.ts");
       return listenOnNats(options.nodes, opened.endpoint, log);
     },
-    openBridges(restored) {
-      const sent = sentBefore(restored);
-      const opening = directory.openBridges(local, log, sent);
-      // Added after the bridges' own listeners, which end their requests.
-      if (sent !== undefined && dataDir !== undefined && plans.some(({ http }) => http))
-        local.onStop(() => keepSent(dataDir));
-      return opening;
-    },
+    openBridges: () => directory.openBridges(local, log, options.from !== undefined),
     serve: (request) => local.serve(request),
     connections: () => opened?.endpoint.status(),
   };

@@ -70,3 +70,5 @@ export function hashRange(sector: number, sectors: number, count = 1): [from: nu
 export const HEADER_VERB = "\0";
 /** The verb of a message that calls no action: `[name, MESSAGE_VERB, message]`. */
 export const MESSAGE_VERB = 7;
+/** The verb of a request to a service that has a key: `[name, KEYED_VERB, key, message]`. */
+export const KEYED_VERB = 8;

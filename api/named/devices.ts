@@ -98,10 +98,23 @@ export interface Delivery {
   readonly isShared?: boolean | undefined;
   /** For a service: an earlier worker, process or node may have sent the message. */
   readonly isInherited?: boolean | undefined;
+  /** For a service: a later process or node may deliver the message again. */
+  readonly isDurable?: boolean | undefined;
+  /** For a service: identifies the request, if several messages may carry it. */
+  readonly requestKey?: RequestKey | undefined;
   /** No caller waits for the message's outcome. */
   readonly isOneWay?: boolean | undefined;
   /** The message has priority 3, and the device starts it even if it is busy. */
   readonly urgent?: boolean | undefined;
+}
+
+/** Identifies a request to a service across the attempts of its caller. */
+export interface RequestKey {
+  readonly id: string;
+  /** When the key was made, ms since the epoch. */
+  readonly createdMs: number;
+  /** An earlier message may have carried this request. */
+  readonly isRepeat?: boolean | undefined;
 }
 
 /** What a device's handler threw. */

@@ -3,6 +3,7 @@
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { Call } from "../../api/named/call.ts";
 import type { CallOrigin } from "../../api/named/client-port.ts";
+import type { RequestKey } from "../../api/named/devices.ts";
 import { identityOf, MAX_RESULT_BYTES, scopedTo, userOf } from "../users.ts";
 import { Verb } from "./protocol.ts";
 
@@ -38,6 +39,8 @@ export interface HeaderFields extends CallOrigin {
   readonly mustJoin?: boolean;
   /** The call tells the run named in `run` that one of its child runs has ended. */
   readonly isChildNotice?: boolean;
+  /** The key of an operation for services. */
+  readonly requestKey?: RequestKey;
 }
 
 /** A call's header. Between agents it is usually just the caller's address, which keeps the message small. */

@@ -2,6 +2,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { DelegationResult } from "../../api/mesh/operation-api.ts";
 import { Deferred } from "../../platform/promises.ts";
 import type { MainParts } from "../main.ts";
+import { withRequestKey } from "../remote/request-keys.ts";
 import type { TaskCall } from "./group-calls.ts";
 
 /** How long an agent is kept free while a run stores its assignment, ms. The run's worker may have died. */
@@ -40,9 +41,14 @@ export function assignedTasks({
       await task.stored.promise;
       cancelTimer();
     };
+    const { requestKey } = call;
+    const keyed = requestKey && {
+      messageForService: (agent: string, message: unknown) =>
+        withRequestKey(agent, requestKey, message),
+    };
     open.set(id, task);
     void main.ingress
-      .delegate(call.task, { ...call.options, signal: task.abort.signal, beforeSend })
+      .delegate(call.task, { ...call.options, ...keyed, signal: task.abort.signal, beforeSend })
       .then(
         (result) => task.step.resolve({ result }),
         (error) => task.step.reject(error),

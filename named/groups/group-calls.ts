@@ -7,6 +7,7 @@ import type { OnCounting } from "../../actors/operations/orchestrator/progress-r
 import type { ReservationEnd } from "../../actors/operations/tasks/delegations.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { GroupOrigin } from "../../api/named/client-port.ts";
+import type { RequestKey } from "../../api/named/devices.ts";
 import { AnonymousHandle, displayAs } from "../../api/named/handle-display.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { CallHeader } from "../calls/call-header.ts";
@@ -59,6 +60,8 @@ export interface GroupCall {
   readonly onCounting?: OnCounting;
   /** Set if a run makes the call: the idempotency key that is sent to each agent. */
   readonly key?: string;
+  /** Set by a run's `all` on services. */
+  readonly requestKey?: RequestKey;
   /**
    * Set if a run repeats an `all`: the agent keys that were selected the first time. Unloaded agents among them are
    * loaded.
@@ -81,12 +84,20 @@ export interface TaskCall {
   readonly options: { readonly signal?: AbortSignal };
   /** Set if a run delegates the task. */
   readonly isOfRun?: boolean;
+  /** The key with which a run's task is sent to a service. */
+  readonly requestKey?: RequestKey | undefined;
   /** Set by a run, which sends several requests with one `id`: see `assigned-tasks.ts`. */
   readonly run?: { readonly id: string; readonly says: "begin" | "stored" | "not stored" };
 }
 
 /** The header that each agent gets with the call. */
-export function groupHeader({ origin, caller, key }: GroupCall): CallHeader | undefined {
+export function groupHeader({
+  origin,
+  caller,
+  key,
+  requestKey,
+}: GroupCall): CallHeader | undefined {
+  if (requestKey !== undefined) return { requestKey };
   if (origin === undefined && key === undefined) return caller;
   const { admits: _, ...fields } = origin ?? {};
   return {

@@ -8,12 +8,13 @@ import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import { isOutside } from "../../actors/thread/message-id.ts";
 import { actionOf, agentOf, argumentsOf, type Call, isCall } from "../../api/named/call.ts";
-import type { Delivery } from "../../api/named/devices.ts";
+import type { Delivery, RequestKey } from "../../api/named/devices.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Activation } from "../activation.ts";
+import { fieldsOf } from "../calls/call-header.ts";
 import { Verb } from "../calls/protocol.ts";
 
 /** Characters of an id (132 bits). */
@@ -70,7 +71,14 @@ export function operationDelivery(
   const content = contentOf(message, isCalled);
   const act = part.holds || (content.action !== undefined && !part.has(OperationFlag.LOOKS));
   const urgent = part.priority === 3 || undefined;
-  return { id, ...content, act, urgent, isShared: true, ...timesOf(part) };
+  const requestKey = isCalled ? requestKeyOf(message as Call) : undefined;
+  return { id, ...content, act, urgent, isShared: true, requestKey, ...timesOf(part) };
+}
+
+/** The key in the header of an operation's call, which follows the last sector's time. */
+function requestKeyOf([, verb, listed]: Call): RequestKey | undefined {
+  if (verb !== Verb.LISTED || !Array.isArray(listed)) return undefined;
+  return fieldsOf(listed.at(-1)).requestKey;
 }
 
 /** When a device should act on an operation (`atMs`), and the latest time at which it may (`untilMs`). */

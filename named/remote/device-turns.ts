@@ -25,6 +25,7 @@ import { type Lookahead, lookahead } from "./lookahead.ts";
 import { OpenMessage, type OpenMessages } from "./open-messages.ts";
 import type { OperationDeliveries } from "./operation-deliveries.ts";
 import { isTopicLevel, memberOf } from "./protocol.ts";
+import { splitRequestKey } from "./request-keys.ts";
 
 /** Extra time after the deadline for a device to report an act that it began at the last moment, ms. */
 const REPORT_MS = 1000;
@@ -98,8 +99,10 @@ export class DeviceTurns implements TimerTarget {
   }
 
   /** The `receive` and `act` of a joined agent. */
-  run(activation: Activation, payload: unknown, cell: AgentCell): unknown {
-    const { sectorCoordinator, view } = this.#thread;
+  run(activation: Activation, received: unknown, cell: AgentCell): unknown {
+    const isService = activation.kind?.remote?.members !== undefined;
+    const [requestKey, payload] = isService ? splitRequestKey(received) : [undefined, received];
+    const { sectorCoordinator, view, plan } = this.#thread;
     const { operations } = this.#parts;
     const { row } = activation;
     const { slot } = cell;
@@ -129,12 +132,18 @@ export class DeviceTurns implements TimerTarget {
       );
     const isActing = part !== undefined && sectorCoordinator.isActing(slot, row);
     if (isActing) cell.remote.actedAt(undefined);
-    const delivery =
+    let delivery =
       part === undefined
         ? slotDelivery(view, slot, payload, isCalled)
         : operations.deliveryOf(part, payload, isCalled);
     if (part === undefined) this.#parts.messages.noteSource(slot);
     const type = view.custody.typeOf(slot);
+    if (isService && part === undefined) {
+      // On several nodes, any message may move to another node.
+      const isDurable = (frameFlags(type) & FrameFlag.DURABLE) !== 0 || plan.hasNodes === true;
+      if (isDurable && requestKey === undefined) this.#parts.messages.noteDurableRequest();
+      delivery = { ...delivery, isDurable, requestKey };
+    }
     const message = this.#open(activation, delivery, part, type);
     message.hasTurn = true;
     const wait: Wait = {
@@ -169,7 +178,7 @@ export class DeviceTurns implements TimerTarget {
       known === undefined &&
       (part ? operations.isInherited(part) : (frameFlags(type) & FrameFlag.REDELIVERED) !== 0);
     const mayRunTwice = isInherited && messages.mustNotResend(row, delivery);
-    // A service's session on main outlives the worker, and so may know that it has not sent the message.
+    // A service's session on main knows whether the message was sent.
     const isService = kind?.remote?.members !== undefined;
     if (error !== undefined || (mayRunTwice && !isService)) {
       const refused = new OpenMessage(delivery);
@@ -494,7 +503,12 @@ export class DeviceTurns implements TimerTarget {
       ? "is offline, and the mesh is stopping"
       : `has not answered for ${activation.kind?.idleMs} ms (idleMs)`;
     const message = `${activation.name} ${why}`;
-    return this.#failure(wait, { code: "MESH_DEVICE_OFFLINE", message });
+    // A run resends such a request after the next start.
+    const isResent = this.#isLeftBehind(wait) && wait.message.delivery.requestKey !== undefined;
+    return this.#failure(wait, {
+      code: isResent ? "MESH_STOPPED" : "MESH_DEVICE_OFFLINE",
+      message,
+    });
   }
 
   #conflict(wait: Wait, error: ConflictError): unknown {

@@ -18,6 +18,8 @@ const MAX_ANNOUNCED = 128;
 const MAX_RUNS = 3;
 /** How long the cancellation of an untimed message waits for its device to return, ms. */
 const CANCEL_MS = 120_000;
+/** After this many durable requests to services, the next batch waits for the journal. A service's record has twice as many. */
+const REQUESTS_PER_JOURNAL_WAIT = 32;
 
 /** A message that a device has not finished, with what it has reported so far. */
 export class OpenMessage {
@@ -114,6 +116,7 @@ export class OpenMessages {
   #outgoing: Outgoing = [];
   #isSending = false;
   #isUnsafe = false;
+  #durableRequests = 0;
 
   /** `send` must not reject. */
   constructor(
@@ -310,6 +313,14 @@ export class OpenMessages {
    */
   noteSource(slot: number): void {
     this.#isUnsafe ||= this.#thread.journal?.origins.isUnsafe(slot) === true;
+  }
+
+  /**
+   * Counts a request to a service that a crash would deliver again. The journal must have its end before the service's
+   * record forgets that it was sent.
+   */
+  noteDurableRequest(): void {
+    if (++this.#durableRequests % REQUESTS_PER_JOURNAL_WAIT === 0) this.#isUnsafe = true;
   }
 
   #queue(row: number, message: Delivery | string, prepareAtMs = 0): void {

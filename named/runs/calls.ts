@@ -8,12 +8,13 @@ import { kindOfName } from "../../api/named/name.ts";
 import { callOf, fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
-import type { KindEntry } from "../catalog.ts";
 import { linked } from "../linked-signal.ts";
+import { askService } from "../remote/request-keys.ts";
 import { ChildCall, type ChildOptions } from "./child-call.ts";
 import type { Operation, Wait } from "./history.ts";
 import { digestOf, type Entry } from "./records.ts";
 import type { Run, RunParts } from "./run.ts";
+import { isServiceKind, RequestKeys } from "./service-requests.ts";
 import { outlastTrouble } from "./trouble.ts";
 
 /** How often a read action is retried after MESH_CALL_UNCERTAIN, which means that the called agent's node was lost. */
@@ -68,22 +69,6 @@ export function requesting(
   return { type: "request", name, start, startLate: start };
 }
 
-/** Whether a request to this kind must not be resent after a crash, because a service would run it again. */
-export function isSentOnce(kind: KindEntry | undefined): boolean {
-  return kind?.remote?.members !== undefined;
-}
-
-/** The error of a request that an earlier attempt of the run may have sent to `target`. */
-export function uncertainRequest(target: string, action: string): MeshError {
-  const text = `${target} may have run ${action} for an earlier attempt of this run, and the request is not sent again; check the state of ${target} before you repeat it`;
-  return new MeshError("MESH_CALL_UNCERTAIN", text);
-}
-
-/** Whether an earlier attempt has started this entry's operation, and was cut off before its outcome. */
-export function wasCutOff(entry: Entry | undefined): boolean {
-  return entry !== undefined && entry.attempts > 0 && entry.endedMs === undefined;
-}
-
 /**
  * Stores in `entry.dueMs` when the `timeoutMs` that the program chose for a child call ends. A time stored by an
  * earlier attempt is kept.
@@ -114,17 +99,22 @@ export function calling(
   const { cell } = run.transaction;
   let digest: string | undefined;
 
+  const requestKeys = isServiceKind(kind) ? new RequestKeys(run) : undefined;
+
+  const sendCall = (wait: Wait, message: Call): Promise<Answer> =>
+    send(run, wait, options.signal, (signal) => {
+      const settings = signal === undefined ? options : { ...options, signal };
+      const askAgent = (each: Call): Promise<Answer> =>
+        parts.largeArguments.ask(cell, target, each, settings);
+      // Only a run, or the loss of a node, repeats a request.
+      if (requestKeys === undefined || !(run.isRun || run.hasNodes)) return askAgent(message);
+      return askService(askAgent, message, requestKeys.next(wait.entry as Entry, agent, action));
+    });
+
   const ask = async (wait: Wait, message: Call, retries: number): Promise<unknown> => {
     let answer: Answer;
     try {
-      answer = await send(run, wait, options.signal, (signal) =>
-        parts.largeArguments.ask(
-          cell,
-          target,
-          message,
-          signal === undefined ? options : { ...options, signal },
-        ),
-      );
+      answer = await sendCall(wait, message);
       const large = largeReplyOf(answer);
       if (large !== undefined) answer = await fetchedAnswer(parts, target, large);
     } catch (error) {
@@ -140,6 +130,7 @@ export function calling(
   };
 
   const prepare = (entry: Entry): void => {
+    requestKeys?.prepare(entry);
     // Only a call with an idempotency key can be a child. A call sent before its action became a run has no id to
     // derive a key from, and a call to a node of release 0.1.0 has no header to carry one.
     const isKeyed = key !== undefined || (header !== undefined && entry.id !== undefined);
@@ -151,7 +142,6 @@ export function calling(
   const startPlain = (wait: Wait): unknown => {
     const retries = type === "read" ? UNCERTAIN_RETRIES : 0;
     if (!run.isRun) return ask(wait, call, retries);
-    if (isSentOnce(kind) && wasCutOff(wait.entry)) throw uncertainRequest(agent, action);
     if (type !== "call")
       return outlastTrouble(run, wait, () => ask(wait, call, retries), type === "read");
     const { attempts, isUnchanged } = wait.entry as Entry;

@@ -165,6 +165,8 @@ export interface Entry extends Outcome {
   child?: ChildRef | undefined;
   /** The agent that may have been sent this delegated task, unless that is a `child`. */
   assignedTo?: string | undefined;
+  /** The key of a request to services, kept until the request has an outcome. */
+  requestKey?: { readonly id: string; readonly createdMs: number } | undefined;
   /**
    * Whether the child's agent has reported that it stored the child run. If that agent later does not know the child,
    * the child was deleted.

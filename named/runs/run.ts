@@ -536,6 +536,9 @@ export class Run {
     // failure.
     if (isError && type === "step") entry.isRepeated = undefined;
     forgetTimers(entry);
+    // A retry of the run makes a new request, unless it keeps a task's agent.
+    if (entry.requestKey !== undefined && entry.assignedTo === undefined)
+      entry.requestKey = undefined;
     if (!this.isRecorded || this.size > 2 * MAX_ENTRIES || this.#bytes > 2 * MAX_BYTES) {
       // This history will never be replayed, so drop its entries to keep it from growing without limit.
       if (this.#log === undefined) wait.history.entries.length = 0;

@@ -56,7 +56,7 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
     let selection = entry.selection;
     const work = (async (): Promise<unknown> => {
       if (selection !== undefined)
-        return callAgents(entry, key, selection, optionsOfRepeat(), signal);
+        return callAgents(entry, key, selection, optionsOfRepeat(run, options), signal);
       selection = await select(entry, signal);
       // Pass no keys unless `where` needs them: without keys, the active agents are reached in one operation, which is
       // faster.
@@ -96,17 +96,6 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
   }
 
   /**
-   * The options for a repeat of the call. If T has passed meanwhile, they have no T, so the agents that have not acted
-   * do so at once.
-   */
-  function optionsOfRepeat(): AllOptions {
-    const { at = "now", ...rest } = options;
-    const nowMs = run.wallMs();
-    const arrival = readArrivalTime(at, nowMs);
-    return arrival.kind === "time" && arrival.atMs <= nowMs ? rest : options;
-  }
-
-  /**
    * Whether an agent reported as failed was only restarted, and its call has continued. That failure is then not the
    * call's outcome.
    */
@@ -140,7 +129,7 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
       if (isRestarted || freezeBarrier.isFrozen || freezeBarrier.freezes !== freezes) {
         await thawed(parts.thread);
         sinceMs = ports.clock.nowMs();
-        own = optionsOfRepeat();
+        own = optionsOfRepeat(run, options);
       } else {
         const spentMs = ports.clock.nowMs() - sinceMs;
         const leftMs = Math.floor((ownTimeoutMs ?? Number.POSITIVE_INFINITY) - spentMs);
@@ -160,6 +149,17 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
       run.children.addGroup(wait, { kind, action, close });
     },
   };
+}
+
+/**
+ * The options for a repeat of an `all`. If T has passed meanwhile, they have no T, so the agents that have not acted do so
+ * at once.
+ */
+export function optionsOfRepeat(run: Run, options: AllOptions): AllOptions {
+  const { at = "now", ...rest } = options;
+  const nowMs = run.wallMs();
+  const arrival = readArrivalTime(at, nowMs);
+  return arrival.kind === "time" && arrival.atMs <= nowMs ? rest : options;
 }
 
 /** Whether any agent has neither a result nor an error of its own. */

@@ -1,12 +1,15 @@
 /** `ctx.all` and `ctx.delegate`, which main carries out. In a run they take effect once at each agent. */
-import type { KindDelegateOptions } from "../../api/named/all.ts";
+import { MeshStoppedError } from "../../api/actor/errors.ts";
+import type { AllOptions, AllResult, KindDelegateOptions } from "../../api/named/all.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
 import { callMain } from "../groups/group-rpc.ts";
-import { isSentOnce, requesting, uncertainRequest, wasCutOff } from "../runs/calls.ts";
+import { requesting } from "../runs/calls.ts";
 import type { Operation, Wait } from "../runs/history.ts";
+import type { Entry } from "../runs/records.ts";
 import type { Run, RunParts } from "../runs/run.ts";
-import { allRequest } from "./all-request.ts";
+import { isServiceKind, RequestKeys } from "../runs/service-requests.ts";
+import { allRequest, optionsOfRepeat } from "./all-request.ts";
 import { childTask, plainTask } from "./task-requests.ts";
 
 type Parts = RunParts & { readonly newId: () => string };
@@ -25,19 +28,41 @@ export function groupRequest(
   if (call.verb === "all" && !isRemote) return allRequest(parts, run, call, name);
   const plain = mainRequest(parts, run, call, name);
   if (call.verb === "all") {
-    if (!isSentOnce(parts.catalog.find(call.kind)) || Object(call.options).forecast === true)
-      return plain;
-    const start = (wait: Wait): unknown => {
-      if (wasCutOff(wait.entry)) throw uncertainRequest(`${call.kind}:*`, call.action);
-      return plain.start(wait);
-    };
-    return { ...plain, start };
+    const isForecast = Object(call.options).forecast === true;
+    if (isForecast || !isServiceKind(parts.catalog.find(call.kind))) return plain;
+    return allServices(parts, run, call, plain);
   }
   // With `idempotent`, it is harmless if several agents get the call, so the chosen agent need not be stored.
   if ((call.options as KindDelegateOptions).idempotent) return plain;
   return call.verb === "task"
     ? plainTask(parts, run, call, plain)
     : childTask(parts, run, call, plain);
+}
+
+/** `ctx.all` on services. A run repeats it after a restart, and only the services that were not sent it then get it. */
+function allServices(parts: Parts, run: Run, call: GroupCall, plain: Operation): Operation {
+  const { signal: given, ...first } = call.options as AllOptions;
+  const requestKeys = new RequestKeys(run);
+
+  async function send(
+    signal: AbortSignal | undefined,
+    _key: unknown,
+    wait: Wait,
+  ): Promise<unknown> {
+    const requestKey = requestKeys.next(wait.entry as Entry, `${call.kind}:*`, call.action);
+    const own = requestKey.isRepeat ? optionsOfRepeat(run, first) : first;
+    const options = { ...own, ...defined({ signal }) };
+    const request = { ...call, isOfRun: true, requestKey, options };
+    const result = (await callMain(parts.callMain, parts.newId(), request)) as AllResult<unknown>;
+    // A repeat would lose the answers, so it is made only if the stop has left the call without any.
+    const isUnanswered = result.selected > 0 && result.ready + result.failed === 0;
+    if (run.isMeshStopping && isUnanswered) throw new MeshStoppedError();
+    return result;
+  }
+
+  const keyed = requesting(run, plain.name, given, send);
+  const start = (wait: Wait): unknown => (run.isRun ? keyed : plain).start(wait);
+  return { ...plain, prepare: (entry) => requestKeys.prepare(entry), start };
 }
 
 function mainRequest(parts: Parts, run: Run, call: GroupCall | TaskCall, name: string): Operation {

@@ -21,11 +21,13 @@ import { Verb } from "../calls/protocol.ts";
 import type { TaskStep } from "../groups/assigned-tasks.ts";
 import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
 import { callMain } from "../groups/group-rpc.ts";
-import { isSentOnce, requesting, setTimeoutIn, uncertainRequest } from "../runs/calls.ts";
+import { askService, errorOfAnswer, isNodeLoss } from "../remote/request-keys.ts";
+import { requesting, setTimeoutIn } from "../runs/calls.ts";
 import { ChildCall, type ChildOptions } from "../runs/child-call.ts";
 import type { Operation, Wait } from "../runs/history.ts";
 import type { Entry } from "../runs/records.ts";
 import type { Run, RunParts } from "../runs/run.ts";
+import { isServiceKind, RequestKeys } from "../runs/service-requests.ts";
 import { isChildTrouble } from "../runs/trouble.ts";
 
 type Parts = RunParts & { readonly newId: () => string };
@@ -107,13 +109,36 @@ export function plainTask(parts: Parts, run: Run, call: TaskCall, plain: Operati
   const { signal: given, ...settings } = call.options as DelegateOptions;
   const { view, ports } = parts.thread;
 
+  const requestKeys = new RequestKeys(run);
+  const isService = (agent: string): boolean =>
+    isName(view, agent) && isServiceKind(parts.catalog.find(kindOfName(agent)));
+
   async function send(
     signal: AbortSignal | undefined,
     _key: unknown,
     wait: Wait,
   ): Promise<unknown> {
     const entry = wait.entry as Entry;
-    if (entry.assignedTo !== undefined) return resend(entry.assignedTo, signal);
+    for (;;) {
+      if (entry.assignedTo === undefined) {
+        const result = await assign(entry, signal);
+        // The service's next node knows whether the task was sent.
+        const hasServiceFailed = isService(result.agent) && result.answer.state !== 1;
+        if (!hasServiceFailed || !isNodeLoss(result.answer)) return result;
+      }
+      const agent = entry.assignedTo as string;
+      const result = await resend(entry, agent, signal);
+      if (!isService(agent) || result.answer.state === 1) return result;
+      if (errorOfAnswer(result.answer)?.code !== "MESH_SERVICE_UNAVAILABLE") return result;
+      // The service has not begun the task, which therefore returns to the queue.
+      entry.assignedTo = undefined;
+    }
+  }
+
+  /** Queues the task, and stores each assignment before main sends it. */
+  async function assign(entry: Entry, signal: AbortSignal | undefined): Promise<DelegationResult> {
+    requestKeys.renew(entry);
+    const requestKey = requestKeys.next(entry, "an agent", "the task");
     const id = parts.newId();
     const request = (
       says: "begin" | "stored" | "not stored",
@@ -125,6 +150,7 @@ export function plainTask(parts: Parts, run: Run, call: TaskCall, plain: Operati
         task: says === "begin" ? task : undefined,
         options,
         isOfRun: true,
+        requestKey,
         run: { id, says },
       };
       return callMain(parts.callMain, parts.newId(), step) as Promise<TaskStep>;
@@ -147,17 +173,26 @@ export function plainTask(parts: Parts, run: Run, call: TaskCall, plain: Operati
   }
 
   /** Sends the task to its stored agent again, and waits for that agent if it is offline. */
-  async function resend(agent: string, signal: AbortSignal | undefined): Promise<DelegationResult> {
+  async function resend(
+    entry: Entry,
+    agent: string,
+    signal: AbortSignal | undefined,
+  ): Promise<DelegationResult> {
     const isNamed = isName(view, agent);
     const kind = kindOfName(agent);
-    if (isNamed && isSentOnce(parts.catalog.find(kind))) throw uncertainRequest(agent, "the task");
     const callsAction = isNamed && isCall(task) && [agent, kind].includes(agentOf(task));
-    const named = callsAction ? [agent, ...(task as Call).slice(1)] : [agent, Verb.MESSAGE, task];
+    const named: Call = callsAction
+      ? [agent, ...(task as Call).slice(1)]
+      : [agent, Verb.MESSAGE, task];
     const { timeoutMs = DELEGATE_MS, priority } = settings;
     const options = { timeoutMs, ...defined({ signal, priority }) };
     const startedMs = ports.clock.nowMs();
     const target = isNamed ? coordinatorOfName(view.topology, agent) : agent;
-    const reply = await run.transaction.cell.ask(target, isNamed ? named : task, options);
+    const ask = (message: unknown): Promise<Answer> =>
+      run.transaction.cell.ask(target, message, options);
+    const reply = await (isService(agent)
+      ? askService(ask, named, requestKeys.next(entry, agent, "the task"))
+      : ask(isNamed ? named : task));
     const elapsedMs = ports.clock.nowMs() - startedMs;
     let answer = outcomeOfAnswer(reply, isNamed, elapsedMs).answer as Answer;
     if (isNamed && !callsAction && answer.state === 1) answer = ready(resultOf(answer, [agent]));

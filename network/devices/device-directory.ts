@@ -7,11 +7,11 @@ import { connectionLimit } from "../../platform/files/open-files.ts";
 import { JoinEndpoint } from "./endpoint.ts";
 import { cachedEnrolments, type EnrolmentsPorts } from "./enrolments.ts";
 import type { LocalDevices } from "./hub/hub.ts";
-import type { KeyStore } from "./key-records.ts";
+import { KeyRecords, type KeyStore } from "./key-records.ts";
 import { KeyRegistry } from "./key-registry.ts";
 import { MqttBridge } from "./mqtt/bridge.ts";
 import { ServiceBridge } from "./services/bridge.ts";
-import type { SentRequests } from "./services/session.ts";
+import type { SentRecord } from "./services/sent-requests.ts";
 
 const MAX_CONNECTIONS = 100_000;
 
@@ -57,10 +57,10 @@ export class DeviceDirectory {
     return bridge instanceof ServiceBridge ? bridge.membersOfClass(impedanceClass) : undefined;
   }
 
-  /** After the stop: the latest requests that were sent to services. */
-  sentRequests(): SentRequests {
+  /** After the hub has closed: resolves when the store knows which requests to services were not sent. Never rejects. */
+  async settled(): Promise<void> {
     const services = [...this.#bridges.values()].filter((each) => each instanceof ServiceBridge);
-    return Object.assign({}, ...services.map((bridge) => bridge.sentRequests()));
+    await Promise.all(services.map((bridge) => bridge.settled()));
   }
 
   /** Adds the keys and a join endpoint to a hub. */
@@ -74,8 +74,10 @@ export class DeviceDirectory {
   }
 
   /** Connects the kinds with `mqtt` or `http` to their brokers and services, until the hub stops. Rejects with MESH_MQTT. */
-  async openBridges(hub: LocalDevices, log: Log, sentBefore?: SentRequests): Promise<void> {
-    const ports = { ...this.#ports, tags: this.#keys.tags, log, sentBefore };
+  async openBridges(hub: LocalDevices, log: Log, isRestored: boolean): Promise<void> {
+    const records = new KeyRecords(this.#ports.store);
+    const readSent = (name: string) => records.sent<SentRecord>(name);
+    const ports = { ...this.#ports, tags: this.#keys.tags, log, readSent, isRestored };
     hub.onCalled = (name) => {
       const bridge = this.#bridges.get(kindOfName(name));
       if (bridge instanceof MqttBridge) bridge.presence(keyOfName(name), true);

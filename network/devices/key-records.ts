@@ -5,6 +5,7 @@
  *   #lamp:porch   { publicKey, enrolledMs, state }
  *   #:<key>       { address, isRevoked? }   the address that a key belongs to
  *   #tags.lamp:porch   { own, operator }    both together are its index fields
+ *   #sent.service:auth   the latest requests to a service: see `services/sent-requests.ts`
  *   #:changed     { mark }                  different after each change by an operator, for other nodes to notice
  */
 
@@ -17,6 +18,7 @@ import { batched } from "../../platform/batch-queue.ts";
 const FORMAT = 1;
 const KEY_PREFIX = `${RESERVED_PREFIX}:`;
 const TAGS_PREFIX = `${RESERVED_PREFIX}tags.`;
+const SENT_PREFIX = `${RESERVED_PREFIX}sent.`;
 /** Far more than the 65,000 addresses of a Zigbee network. */
 const MAX_TAGGED = 1_000_000;
 const CHANGED = `${KEY_PREFIX}changed`;
@@ -64,6 +66,10 @@ export class KeyRecords {
 
   tags(address: string): Promise<Entry<StoredTags>> {
     return this.#read(TAGS_PREFIX + address);
+  }
+
+  sent<Sent>(address: string): Promise<Entry<Sent>> {
+    return this.#read(SENT_PREFIX + address);
   }
 
   changed(): Promise<Entry<{ readonly mark: string }>> {

@@ -8,7 +8,7 @@ import type {
   MoveRequest,
   Request,
 } from "../../actors/thread/control-requests.ts";
-import { HEADER_VERB } from "../../actors/thread/names.ts";
+import { HEADER_VERB, KEYED_VERB } from "../../actors/thread/names.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { errorText } from "../../coordination/primitives/values.ts";
 import { OFFLINE, staysDown } from "../../coordination/registry/agent-state.ts";
@@ -37,6 +37,7 @@ const MAX_MESSAGE_TEXT = 1024;
 /** A named call without its header, which has a client's session, and without the ids in a built-in action's arguments. */
 function withoutSecrets(message: unknown): unknown {
   if (!Array.isArray(message)) return message;
+  if (message[1] === KEYED_VERB) return withoutSecrets(message[3]);
   const call = message[1] === HEADER_VERB ? message.toSpliced(1, 2) : message;
   return typeof call[1] === "string" && call[1].startsWith("\0") ? call.slice(0, 2) : call;
 }

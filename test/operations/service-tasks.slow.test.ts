@@ -11,14 +11,10 @@ async function mock(): Promise<MockService> {
 }
 
 const PLANNER = `export const planner = defineKind({ state: () => ({}), actions: {
-  async plan(ctx, way) {
+  async plan(ctx) {
     await ctx.step("think", () => 1);
-    const request = {
-      delegate: () => ctx.delegate("work", { to: "service:*" }).then(({ answer }) => answer.value),
-      get: () => ctx.get("service", "a").work(),
-      all: () => ctx.all("service").work(),
-    }[way]();
-    return (ctx.state.result = await request.catch(({ code }) => code));
+    const { answer } = await ctx.delegate("work", { to: "service:*" });
+    return (ctx.state.result = answer.value);
   },
   result: (ctx) => ctx.state.result,
 } });`;
@@ -50,7 +46,7 @@ test("a service that has not begun a task loses it to another, and one that may 
     expect(await Promise.all([1, 2].map(() => any()[`task${status}`]()))).toEqual(["b", "b"]);
     expect(a.posts.at(-1)?.url).toBe(`/task${status}`);
   }
-  const plans = ["p", "q"].map((key) => mesh.get("planner", key).plan("delegate"));
+  const plans = ["p", "q"].map((key) => mesh.get("planner", key).plan());
   expect(await Promise.all(plans)).toEqual(["b", "b"]);
   a.onPost = answer(500);
   const failed = await Promise.all(
@@ -71,23 +67,19 @@ test("a service that has not begun a task loses it to another, and one that may 
   await expect(any().disputed()).rejects.toMatchObject({ code: "MESH_CONFLICT" });
 });
 
-test("a run's request that a service may have begun is not sent again after a restart", async () => {
-  const ways = ["delegate", "get", "all"];
+test("a run's task that a service may have begun is not sent again after a restart", async () => {
   const [a, b] = [await mock(), await mock()];
   a.onPost = b.onPost = () => {};
   const dataDir = temporaryDirectory();
   const first = await startServices({ a, b }, { dataDir });
-  for (const way of ways) await first.get("planner", way, { oneWay: true }).plan(way);
-  const waiting = async () => (await first.named.runs.list()).length === ways.length;
-  await until("all runs wait", waiting);
-  await until("both are busy", () => a.posts.length > 0 && b.posts.length > 0);
+  await first.get("planner", "p", { oneWay: true }).plan();
+  await until("it has arrived", () => a.posts.length + b.posts.length > 0);
   await first.stop({ deadlineMs: 0 });
-  const sent = a.posts.length + b.posts.length;
   a.onPost = b.onPost = answer(200, "again");
   const second = await startServices({ a, b }, { dataDir });
-  for (const way of ways)
-    expect(await second.get("planner", way).result()).toBe("MESH_CALL_UNCERTAIN");
-  expect(a.posts.length + b.posts.length).toBe(sent);
+  const { error } = await second.get("planner", "p").result();
+  expect(JSON.parse(error).code).toBe("MESH_CALL_UNCERTAIN");
+  expect(a.posts.length + b.posts.length).toBe(1);
 });
 
 test("an agent of the http adapter hands a task back after a 503, but not after a 502", async () => {

@@ -60,11 +60,15 @@ testWith("postgresql")(
       isUnclassified: true,
     });
 
-    server.onProbe = answer(200);
+    // These wait on node b, because their service is down, and move with it.
+    for (const n of [1, 2]) await a.get("service", far, { oneWay: true }).note(n);
     await b.stop();
+    server.onProbe = answer(200);
     await untilActive(KEYS.length);
+    const notes = () => server.posts.filter(({ url }) => url.endsWith("/note"));
+    await until("the calls that waited are sent", () => notes().length === 2, WAIT_MS);
     expect((await a.all("service", { windowMs: WAIT_MS }).flush()).ready).toBe(KEYS.length);
-    expect(server.posts).toHaveLength(1 + 6 + KEYS.length);
+    expect(server.posts).toHaveLength(1 + 6 + 2 + KEYS.length);
   },
   300_000,
 );

@@ -53,23 +53,105 @@ test("after a worker's death, a request that may have arrived fails, and the oth
   expect(auth.posts.map(({ url }) => url)).toEqual(["/charge", "/queued", "/flush"]);
 });
 
-test.each([
-  { how: "a graceful stop", isCrash: false, sent: ["1", "2", "3", "4"], deadLetters: 1 },
-  { how: "a crash", isCrash: true, sent: ["1", "4"], deadLetters: 3 },
-])("after $how, only one-way calls that cannot have arrived are sent", async (expected) => {
-  const auth = await mock();
-  const [dataDir, crashed] = [temporaryDirectory(), temporaryDirectory()];
-  auth.onPost = (response, request) => request.body === "1" || answer(200)(response, request);
-  const first = await start({ auth: auth.url }, { dataDir, control: false });
-  for (const n of [1, 2, 3]) await first.get("service", "auth", { oneWay: true }).note(n);
-  await until("the first hangs", () => auth.posts.length === 1);
-  // The files of a running mesh are what a crash leaves.
-  cpSync(dataDir, crashed, { recursive: true, filter: (path) => !/lock/.test(basename(path)) });
-  await first.stop({ deadlineMs: 0 });
-  const second = await start({ auth: auth.url }, { dataDir: expected.isCrash ? crashed : dataDir });
-  await second.get("service", "auth").note(4);
-  expect(auth.posts.map(({ body }) => body)).toEqual(expected.sent);
-  await until("dead letters", () => second.deadLetters.list().length === expected.deadLetters);
+/** The files of a running mesh are what a crash leaves. */
+function copyAsCrash(dataDir: string, to: string): void {
+  cpSync(dataDir, to, { recursive: true, filter: (path) => !/lock/.test(basename(path)) });
+}
+
+test.each(["stop", "crash"])(
+  "after a %s, the one-way calls that were not sent are sent",
+  async (how) => {
+    const auth = await mock();
+    const [dataDir, crashed] = [temporaryDirectory(), temporaryDirectory()];
+    auth.onPost = (response, request) => request.body === "1" || answer(200)(response, request);
+    const first = await start({ auth: auth.url }, { dataDir, control: false });
+    for (const n of [1, 2, 3]) await first.get("service", "auth", { oneWay: true }).note(n);
+    await until("the first hangs", () => auth.posts.length === 1);
+    copyAsCrash(dataDir, crashed);
+    await first.stop({ deadlineMs: 0 });
+    const second = await start(
+      { auth: auth.url },
+      { dataDir: how === "crash" ? crashed : dataDir },
+    );
+    await second.get("service", "auth").note(4);
+    expect(auth.posts.map(({ body }) => body)).toEqual(["1", "2", "3", "4"]);
+    await until("dead letters", () => second.deadLetters.list().length === 1);
+  },
+);
+
+const CALLER = `export const caller = defineKind({ state: () => ({}), actions: {
+  async call(ctx, way) {
+    await ctx.step("think", () => 1);
+    const request = {
+      first: () => ctx.get("service", "a").first(),
+      get: () => ctx.get("service", "a").get(),
+      task: () => ctx.delegate(["service", "task"], { to: "service:a" }).then(({ answer }) => answer.value),
+      all: () => ctx.all("service").all().then(({ outcomes }) =>
+        ["a", "b"].map((key) => outcomes.get(key).value ?? outcomes.get(key).error.code)),
+    }[way]();
+    ctx.state.result = await request.catch(({ code }) => code);
+  },
+  async late(ctx, url) {
+    await ctx.step("wait", async () => void (await fetch(url, { method: "POST" })));
+    ctx.state.result = await ctx.all("service").late().then(({ ready }) => ready, ({ code }) => code);
+  },
+  result: (ctx) => ctx.state.result,
+} });`;
+
+async function resultOf(mesh, key: string): Promise<unknown> {
+  const result = () => mesh.get("caller", key).result();
+  await until(`${key} has ended`, async () => (await result()) !== undefined);
+  return result();
+}
+
+test.each(["stop", "crash"])(
+  "after a %s, a run's request is uncertain only where it was sent",
+  async (how) => {
+    const [a, b] = [await mock(), await mock()];
+    a.onPost = b.onPost = () => {};
+    const [dataDir, crashed] = [temporaryDirectory(), temporaryDirectory()];
+    const members = { a: a.url, b: b.url };
+    const options = { kinds: kindsModule(CALLER), control: false, heartbeatMs: 5000 };
+    const first = await start(members, { ...options, dataDir });
+    await first.get("caller", "first", { oneWay: true }).call("first");
+    await until("a hangs", () => a.posts.length === 1);
+    const ways = ["get", "task", "all"];
+    for (const way of ways) await first.get("caller", way, { oneWay: true }).call(way);
+    await until("b hangs", () => b.posts.length === 1);
+    await until("the task is assigned", () => first.tasks.list().length === 1);
+    copyAsCrash(dataDir, crashed);
+    await first.stop({ deadlineMs: 0 });
+
+    a.onPost = b.onPost = answer(200, "done");
+    const second = await start(members, {
+      ...options,
+      dataDir: how === "crash" ? crashed : dataDir,
+    });
+    expect(await resultOf(second, "first")).toBe("MESH_CALL_UNCERTAIN");
+    expect(await resultOf(second, "get")).toBe("done");
+    expect(await resultOf(second, "task")).toBe("done");
+    expect(await resultOf(second, "all")).toEqual(["done", "MESH_CALL_UNCERTAIN"]);
+    expect(a.posts.map(({ url }) => url).sort()).toEqual(["/all", "/first", "/get", "/task"]);
+    expect(b.posts).toHaveLength(1);
+  },
+);
+
+test("a run's all that begins during a graceful stop is sent after the restart", async () => {
+  const [auth, gate] = [await mock(), await mock()];
+  const options = { kinds: kindsModule(CALLER), dataDir: temporaryDirectory(), heartbeatMs: 5000 };
+  const first = await start({ auth: auth.url }, options);
+  const stopped = new Promise((resolve) => {
+    gate.onPost = async (response) => {
+      resolve(first.stop({ deadlineMs: 3_600_000 }));
+      await until("it stops", () => first.status().state === "stopping");
+      response.end();
+    };
+  });
+  await first.get("caller", "late", { oneWay: true }).late(gate.url);
+  await stopped;
+  expect(auth.posts).toEqual([]);
+  expect(await resultOf(await start({ auth: auth.url }, options), "late")).toBe(1);
+  expect(auth.posts).toHaveLength(1);
 });
 
 const PLANNER = `export const planner = defineKind({ state: () => ({}), actions: {

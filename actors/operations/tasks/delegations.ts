@@ -36,6 +36,8 @@ export interface TaskOptions extends DelegateOptions {
   readonly waitsForAgent?: boolean;
   /** Awaited before each attempt is sent to `agent`. Never rejects. */
   readonly beforeSend?: (agent: string) => Promise<void>;
+  /** The message that carries the task to the service `agent`. By default it is the task itself. */
+  readonly messageForService?: (agent: string, task: unknown) => unknown;
 }
 
 /** An agent that is kept free for a task that the caller sends itself. */
@@ -304,12 +306,14 @@ export class Delegations {
     const isNamed = isNamedRow(topology, agent);
     const callsAction =
       isNamed && isCall(task) && [sent.address, kindOfName(sent.address)].includes(agentOf(task));
+    const { messageForService } = options;
+    const isWrapped = messageForService !== undefined && this.#ports.selector.isService(agent);
     try {
       const { orchestrator } = topology;
       const answer = await askSender.open(
         orchestrator,
         agent,
-        task,
+        isWrapped ? messageForService(sent.address, task) : task,
         asked,
         undefined,
         undefined,

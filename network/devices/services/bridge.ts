@@ -11,7 +11,7 @@ import type { TagRegistry } from "../tags.ts";
 import { ServiceHealth, type ServiceState } from "./health.ts";
 import { isSuccess } from "./messages.ts";
 import { type Member, readMembers } from "./options.ts";
-import { type SentRequests, ServiceSession, type SessionPorts } from "./session.ts";
+import { ServiceSession, type SessionPorts } from "./session.ts";
 
 /** How soon a service is probed after its sector has come to this node, ms. */
 const TICK_MS = 1000;
@@ -19,12 +19,15 @@ const TICK_MS = 1000;
 const FIRST_PROBE_MS = 3;
 /** How long the start of a mesh waits for the first probes, ms. */
 const START_MS = 2000;
+/** How long the stop of a mesh waits for the records of sent requests, ms. */
+const STOP_MS = 5000;
 /** How long a probe's idle connection is kept, unless its server announces a time, ms. Many servers close it after 5 s. */
 const KEEP_ALIVE_MS = 4000;
 const NO_KEYS: ReadonlySet<string> = new Set();
 
 /** The dependencies of {@link ServiceBridge}. */
-export interface ServiceBridgePorts extends Pick<SessionPorts, "clock" | "later" | "sentBefore"> {
+export interface ServiceBridgePorts
+  extends Pick<SessionPorts, "clock" | "later" | "readSent" | "isRestored"> {
   readonly tags: TagRegistry;
   readonly log: Log;
 }
@@ -89,9 +92,10 @@ export class ServiceBridge {
     await Promise.all(here.map(({ name, attaching }) => attaching ?? this.#hub.ensureRow(name)));
   }
 
-  /** After the stop: the latest requests that were sent. */
-  sentRequests(): SentRequests {
-    return Object.fromEntries(this.#services.map(({ name, session }) => [name, session.sentIds]));
+  /** After the stop: resolves when the records of sent requests are up to date, or the store takes too long. */
+  async settled(): Promise<void> {
+    const writes = Promise.all(this.#services.map(({ session }) => session.settled));
+    await withinMs(writes, STOP_MS, this.#ports.later);
   }
 
   /** The keys of the members that have this impedance class. */

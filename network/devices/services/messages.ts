@@ -10,6 +10,7 @@ import { textOf } from "../../../platform/http/http-text.ts";
 import { withCollections } from "../../../platform/json-collections.ts";
 import type { Member } from "./options.ts";
 import { maskSecrets } from "./secrets.ts";
+import { requestIdOf } from "./sent-requests.ts";
 import { ACTION_NAME, isActionName, urlUnder } from "./urls.ts";
 
 const CONFLICT = 409;
@@ -41,7 +42,7 @@ export function requestOf(member: Member, delivery: Delivery): ServiceRequest | 
     headers: {
       ...(body !== undefined && { "content-type": "application/json" }),
       ...member.headers,
-      "idempotency-key": `"${delivery.id}"`,
+      "idempotency-key": `"${requestIdOf(delivery)}"`,
     },
     body,
   };

@@ -1,3 +1,4 @@
+import { thrownMessage } from "../../../api/actor/error-details.ts";
 import type { MeshError } from "../../../api/actor/errors.ts";
 import type {
   Delivery,
@@ -18,6 +19,7 @@ import {
 import type { ServiceHealth, ServicePorts } from "./health.ts";
 import { outcomeOf, requestOf, type ServiceRequest, tooLongError } from "./messages.ts";
 import type { Member } from "./options.ts";
+import { type Claim, isRepeat, SentRequests, type SentRequestsPorts } from "./sent-requests.ts";
 
 /** Maximum requests of one service that have a connection. Only timed and urgent calls run alongside others. */
 const MAX_SERVICE_REQUESTS = 64;
@@ -30,17 +32,12 @@ const MAX_TIMER_MS = 60_000;
 /** The longest delay that a timer of Node can have, ms. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
-/** The ids of the latest requests that were sent to each service, by its name. */
-export type SentRequests = Readonly<Record<string, readonly string[]>>;
-
 /** The dependencies of {@link ServiceSession}. */
-export interface SessionPorts extends ServicePorts {
+export interface SessionPorts extends ServicePorts, SentRequestsPorts {
   /** Opens a connection for each request. */
   readonly postPool: Pick<HttpPool, "send" | "bounds">;
   /** How long a request without a deadline may take, ms. */
   readonly idleMs: number;
-  /** The latest requests of earlier processes. Undefined if another process or node may have sent any. */
-  readonly sentBefore: SentRequests | undefined;
 }
 
 /** A message that has not been answered. */
@@ -52,11 +49,15 @@ interface Exchange {
   /** Undefined until its first byte is written. From then on it may have arrived. */
   sentMs?: number;
   cancelTimer?: (() => void) | undefined;
-  /** It is a one-way call that got no connection, and waits for the next good probe. */
+  /** It waits for the next good probe: it is a one-way call that got no connection, or the store has failed. */
   isHeld?: boolean;
+  /** Set until the record has shown that no earlier copy was sent. */
+  isUnchecked: boolean;
+  /** Set once it has had a connection, unless no later process or node can repeat it. */
+  claim?: Claim | undefined;
 }
 
-type Report = (link: DeviceLink) => void;
+type Report = (link: DeviceLink, id: string) => void;
 
 /** Does for a service what a client does for a device: waits for T, sends each message at most once, and reports. */
 export class ServiceSession implements DeviceSession {
@@ -68,7 +69,9 @@ export class ServiceSession implements DeviceSession {
   readonly #health: ServiceHealth;
   readonly #ports: SessionPorts;
   readonly #open = new Map<string, Exchange>();
-  readonly #finished: Set<string>;
+  readonly #finished = new Set<string>();
+  readonly #sent: SentRequests;
+  /** By the id of a message, and by that of its key if the request has arrived. */
   readonly #reports = new Map<string, Report>();
   #attempts = 0;
 
@@ -77,12 +80,12 @@ export class ServiceSession implements DeviceSession {
     this.#member = member;
     this.#health = health;
     this.#ports = ports;
-    this.#finished = new Set(ports.sentBefore?.[name]);
+    this.#sent = new SentRequests(name, ports);
   }
 
-  /** After {@link close}: the ids of the latest messages that must not be sent again, oldest first. */
-  get sentIds(): string[] {
-    return [...this.#finished];
+  /** Resolves when the record of sent requests is up to date. Never rejects. */
+  get settled(): Promise<unknown> {
+    return this.#sent.settled;
   }
 
   deliver(delivery: Delivery): void {
@@ -90,10 +93,9 @@ export class ServiceSession implements DeviceSession {
     const { id, act, atMs } = delivery;
     if (link === undefined) return;
     if (this.#finished.has(id)) return void this.#repeatReport(id, link);
-    if (delivery.isInherited && this.#mayHaveArrived(id)) {
-      const message = `${this.#name}: the mesh or its worker restarted before the request was answered; it may have run, and is not sent again`;
-      return void this.#fail(id, { code: "MESH_CALL_UNCERTAIN", message });
-    }
+    if (delivery.isInherited && this.#wasUnderway(id)) return void this.#sentBefore(id);
+    const report = delivery.requestKey && this.#reports.get(delivery.requestKey.id);
+    if (report !== undefined) return void report(link, id);
     let request: ServiceRequest | undefined;
     try {
       request = requestOf(this.#member, delivery);
@@ -106,7 +108,7 @@ export class ServiceSession implements DeviceSession {
     if (atMs !== undefined) link.ready(id, undefined, 0);
     if (this.#open.get(id)?.sentMs !== undefined) return;
     this.#drop(id);
-    const exchange = { delivery, request };
+    const exchange = { delivery, request, isUnchecked: isRepeat(delivery) };
     this.#open.set(id, exchange);
     this.#connectInTime(exchange);
   }
@@ -128,7 +130,7 @@ export class ServiceSession implements DeviceSession {
     return undefined;
   }
 
-  /** Sends the one-way calls that got no connection. Call it after a good probe. */
+  /** Continues the messages that are held. Call it after a good probe. */
   retryHeld(): void {
     for (const exchange of this.#open.values()) if (exchange.isHeld) this.#connectInTime(exchange);
   }
@@ -142,23 +144,24 @@ export class ServiceSession implements DeviceSession {
 
   /** Detaches, and ends all requests and timers. */
   close(): void {
-    for (const [id, { sentMs }] of this.#open) {
-      if (sentMs !== undefined) this.#finished.add(id);
-      this.#drop(id);
-    }
+    for (const id of this.#open.keys()) this.#drop(id);
     this.detach();
   }
 
-  /** Whether an inherited message was sent before it was inherited, or may have been. */
-  #mayHaveArrived(id: string): boolean {
+  /** Whether an inherited message was sent for a worker that has died since. */
+  #wasUnderway(id: string): boolean {
     const exchange = this.#open.get(id);
-    if (exchange === undefined) return this.#ports.sentBefore === undefined;
-    return exchange.sentMs !== undefined && exchange.delivery.isInherited !== true;
+    return exchange?.sentMs !== undefined && exchange.delivery.isInherited !== true;
+  }
+
+  #sentBefore(id: string): void {
+    const message = `${this.#name}: the mesh or its worker restarted before the request was answered; it may have run, and is not sent again`;
+    this.#fail(id, { code: "MESH_CALL_UNCERTAIN", message });
   }
 
   #repeatReport(id: string, link: DeviceLink): void {
     const report = this.#reports.get(id);
-    if (report !== undefined) return void report(link);
+    if (report !== undefined) return void report(link, id);
     const message = `${this.#name} was sent this request before, and its answer is no longer known`;
     link.failed(id, { code: "MESH_CALL_UNCERTAIN", message });
   }
@@ -173,10 +176,38 @@ export class ServiceSession implements DeviceSession {
     const aheadMs = CONNECT_AHEAD_MS + HANDSHAKE_LATENCIES * this.#health.latencyMs;
     const waitMs = Math.min(this.#writeInMs(exchange) - aheadMs, MAX_TIMER_MS);
     exchange.isHeld = false;
-    if (waitMs >= 1)
+    if (exchange.isUnchecked) void this.#check(exchange);
+    else if (waitMs >= 1)
       exchange.cancelTimer = this.#ports.later(waitMs, () => this.#connectInTime(exchange));
     else if (this.#attempts < MAX_SERVICE_REQUESTS) void this.#send(exchange, true);
     else this.#notSent(exchange, `${MAX_SERVICE_REQUESTS} earlier requests have no answer yet`);
+  }
+
+  /** Looks a repeat up before it connects, because a failed connection is reported as "not sent". */
+  async #check(exchange: Exchange): Promise<void> {
+    const { id } = exchange.delivery;
+    const [result] = await Promise.allSettled([this.#sent.mayHaveArrived(exchange.delivery)]);
+    if (this.#open.get(id) !== exchange) return;
+    if (result.status === "rejected") exchange.isHeld = true;
+    else if (result.value) this.#sentBefore(id);
+    else {
+      exchange.isUnchecked = false;
+      this.#connectInTime(exchange);
+    }
+  }
+
+  /** Records a request that a later process or node may repeat. Aborts the attempt if the request must not be written. */
+  async #record(exchange: Exchange, attempt: AbortController): Promise<void> {
+    const { id, isDurable, isShared, requestKey } = exchange.delivery;
+    if (attempt.signal.aborted || !(isDurable || isShared || requestKey)) return;
+    exchange.claim ??= this.#sent.claim(exchange.delivery);
+    try {
+      if (!(await exchange.claim.isGranted) && this.#open.get(id) === exchange)
+        this.#sentBefore(id);
+    } catch (error) {
+      exchange.claim = undefined;
+      attempt.abort(`the store could not record it: ${thrownMessage(error, 200)}`);
+    }
   }
 
   async #send(exchange: Exchange, mayReconnect: boolean): Promise<void> {
@@ -221,6 +252,7 @@ export class ServiceSession implements DeviceSession {
   async #awaitWrite(exchange: Exchange, attempt: AbortController): Promise<void> {
     const { clock, later, idleMs } = this.#ports;
     const { signal } = attempt;
+    await this.#record(exchange, attempt);
     // A probe may show meanwhile that the latency is shorter.
     while (this.#writeInMs(exchange) >= 1 && !signal.aborted)
       await new Promise<void>((resolve) => {
@@ -250,11 +282,12 @@ export class ServiceSession implements DeviceSession {
       maxBytes: this.#ports.postPool.bounds.maxResponseBytes,
       wallMs: wallNowMs(this.#ports.clock),
     });
+    if (error?.notBegun && delivery.requestKey) exchange.claim?.withdraw();
     if (error !== undefined) return void this.#fail(id, error);
     const { latencyMs } = this.#health;
-    this.#finish(id, (link) => {
-      if (act) link.acted(id, sentMs + latencyMs, value);
-      else link.ready(id, value, roundTripMs - 2 * latencyMs);
+    this.#finish(id, (link, each) => {
+      if (act) link.acted(each, sentMs + latencyMs, value);
+      else link.ready(each, value, roundTripMs - 2 * latencyMs);
     });
   }
 
@@ -277,14 +310,18 @@ export class ServiceSession implements DeviceSession {
   }
 
   #fail(id: string, error: DeviceError): void {
-    this.#finish(id, (link) => link.failed(id, error));
+    this.#finish(id, (link, each) => link.failed(each, error), error.notBegun !== true);
   }
 
-  #finish(id: string, report: Report): void {
+  /** `isFinal`: the report also answers later copies of the request. */
+  #finish(id: string, report: Report, isFinal = true): void {
+    const { delivery, sentMs } = this.#open.get(id) ?? {};
+    if (isFinal && sentMs !== undefined && delivery?.requestKey !== undefined)
+      evictOldest(this.#reports.set(delivery.requestKey.id, report), REMEMBERED_REPORTS);
     this.#drop(id);
     evictOldest(this.#finished.add(id), REMEMBERED_IDS);
     evictOldest(this.#reports.set(id, report), REMEMBERED_REPORTS);
-    if (this.link !== undefined) report(this.link);
+    if (this.link !== undefined) report(this.link, id);
   }
 
   #drop(id: string): void {
@@ -292,5 +329,6 @@ export class ServiceSession implements DeviceSession {
     this.#open.delete(id);
     exchange?.cancelTimer?.();
     exchange?.attempt?.abort();
+    if (exchange?.sentMs === undefined) exchange?.claim?.withdraw();
   }
 }
