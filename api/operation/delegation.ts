@@ -8,7 +8,7 @@ import type { Answer, Conflict } from "../actor/result.ts";
  *
  * A task waits in a queue until an agent is free for it. It returns to the queue if its agent has not begun it: there was
  * no connection, or the status was 429 or 503. Up to three agents are tried if they cannot take it, answer
- * CAPABILITY_MISMATCH, or are fixed agents that throw; for an `idempotent` task, up to eight that were not already failing.
+ * CAPABILITY_MISMATCH, or are fixed agents that throw; an `idempotent` task tries further agents until its timeout.
  * A refusal, a conflict or an action's error ends the task.
  */
 export interface DelegateOptions extends Omit<AskOptions, "timeoutMs"> {

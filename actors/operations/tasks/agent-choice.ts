@@ -112,6 +112,7 @@ export class AgentChoice {
    * `stalledMs` is for how long their line has not moved.
    */
   forWaiting(waiting: number, stalledMs: number): Choice | undefined {
+    if (this.#task.isSuspect) return this.#forSuspect();
     const isFirstTry = this.#task.last === undefined;
     const failing = this.#candidates.failed.find(
       (agent) => isFirstTry && this.#isFailing(agent) && this.#isFailingTrialDue(agent),
@@ -123,6 +124,23 @@ export class AgentChoice {
     const slow = isFirstTry ? this.#slowTrialAmong(working, best) : undefined;
     if (slow !== undefined) return { agent: slow, isSlowTrial: true };
     return best === undefined ? undefined : { agent: best, isSlowTrial: false };
+  }
+
+  /** Whether an agent's latest task has succeeded, and did so after this task first failed. */
+  hasShownToWork(agent: number): boolean {
+    const record = this.#input.history.of(agent);
+    const failedMs = this.#task.failures.at(0)?.startedMs ?? Infinity;
+    return record?.failures === 0 && record.finishedMs > failedMs;
+  }
+
+  /** The free agent that has finished a task most recently, which is the most likely to work. */
+  #forSuspect(): Choice | undefined {
+    const { history, nowMs } = this.#input;
+    const ageMs = (agent: number): number => nowMs - (history.of(agent)?.finishedMs ?? -Infinity);
+    const agent = leastBy(this.#freeAndWorking(), ageMs);
+    if (agent === undefined) return undefined;
+    const isPaused = nowMs < history.suspectsPausedUntilMs && !this.hasShownToWork(agent);
+    return isPaused ? undefined : { agent, isSlowTrial: false };
   }
 
   /** The agent for a further attempt of a late task; undefined if none is free that could finish it in time. */

@@ -101,6 +101,8 @@ export class TypeHistory {
   readonly #records = new Map<number, AgentRecord>();
   /** The number of attempts so far. */
   assigned = 0;
+  /** Until then, a suspect task goes only to an agent that has just shown that it works. */
+  suspectsPausedUntilMs = 0;
 
   constructor(facts: AgentFacts) {
     this.#facts = facts;

@@ -45,10 +45,10 @@ export class TaskLines {
   /** Puts a task at its place, and returns its line with current members. Throws what its pool's `members` throws. */
   add(task: Task, nowMs: number): Line {
     const { pool } = task.request;
-    let line = this.#lines.get(pool.key);
+    let line = this.#lines.get(lineKeyOf(task));
     if (line === undefined) {
       line = { pool, tasks: [], members: pool.members(), listing: undefined, movedMs: nowMs };
-      this.#lines.set(pool.key, line);
+      this.#lines.set(lineKeyOf(task), line);
     } else this.update(line, nowMs);
     if (task.isWaiting) return line;
     line.tasks.splice(placeOf(task, line.tasks), 0, task);
@@ -67,7 +67,7 @@ export class TaskLines {
   /** Does nothing unless the task is waiting. */
   remove(task: Task): void {
     if (!task.isWaiting) return;
-    const { key } = task.request.pool;
+    const key = lineKeyOf(task);
     const { tasks } = this.#lines.get(key) as Line;
     tasks.splice(placeOf(task, tasks), 1);
     if (tasks.length === 0) this.#lines.delete(key);
@@ -75,6 +75,11 @@ export class TaskLines {
     this.size--;
     this.bytes -= task.bytes;
   }
+}
+
+/** Suspects have a separate line, so that their pauses delay no other task. */
+function lineKeyOf({ request, isSuspect }: Task): string {
+  return isSuspect ? `suspects ${request.pool.key}` : request.pool.key;
 }
 
 /** The number of `tasks` that precede `task`. */

@@ -173,9 +173,20 @@ describe("agents that crash", () => {
     expect([kindOf(job), job.begunAt.length]).toEqual(["finished", 8]);
   });
 
-  test("are remembered, so that later tasks find the healthy agent", async () => {
-    const jobs = await oneByOne(poolWith(20, 1), 50, idempotent);
-    expect(jobs.map(kindOf)).toEqual(["crashed", "crashed", ...Array(48).fill("finished")]);
+  test.each([8, 20, 300])(
+    "fail no idempotent task, although %i come before the healthy one",
+    async (broken) => {
+      const jobs = await oneByOne(poolWith(broken, 1), 50, idempotent);
+      expect(countOf(jobs, "finished")).toBe(50);
+      expect(Math.max(...attemptsOf(jobs).slice(1))).toBeLessThanOrEqual(3);
+    },
+  );
+
+  test("fail no idempotent task if they break after they have worked", async () => {
+    const pool = poolWith(0, 40);
+    await pool.burst(ones(40));
+    for (const worker of pool.workers.slice(0, -1)) worker.fault = "crashes";
+    expect(countOf(await oneByOne(pool, 5, idempotent), "finished")).toBe(5);
   });
 
   test("fail no idempotent task of a burst that reaches the healthy agent", async () => {
@@ -183,16 +194,26 @@ describe("agents that crash", () => {
     expect(countOf(jobs, "finished")).toBe(80);
   });
 
-  test("are eight for a poison task in an idle pool, and are all used again at once", async () => {
+  test("are eight and then one a second for a poison task in an idle pool, and are used again at once", async () => {
     const pool = poolWith(0, 300);
-    expect(attemptsOf(await oneByOne(pool, 1, poison))).toEqual([8]);
+    const [job] = await oneByOne(pool, 1, { ...poison, timeoutMs: 10_000 });
+    expect(kindOf(job)).toBe("crashed");
+    expect(job.begunAt.length).toBeLessThanOrEqual(8 + 10);
     expect((await pool.burst(ones(300))).tookMs).toBe(100);
   });
 
-  test("are at most 32 for each of many poison tasks", async () => {
-    const { jobs } = await poolWith(0, 100).burst(ones(30), poison);
+  test("are at most 32 for each of many poison tasks, and then one a second for all of them", async () => {
+    const { jobs } = await poolWith(0, 100).burst(ones(30), { ...poison, timeoutMs: 10_000 });
     expect(countOf(jobs, "crashed")).toBe(30);
-    expect(Math.max(...attemptsOf(jobs))).toBe(32);
+    expect(attemptsOf(jobs).reduce((a, b) => a + b)).toBeLessThanOrEqual(30 * 32 + 10);
+  });
+
+  test("keep many poison tasks waiting, which delay no other task", async () => {
+    const pool = poolWith(0, 100);
+    for (let i = 0; i < 70; i++) pool.add(poison);
+    await pool.run(() => pool.nowMs > 500);
+    expect(pool.queue.counts.waiting).toBeGreaterThan(64);
+    expect((await pool.burst([1])).tookMs).toBe(100);
   });
 
   test("are fewer for a poison task once three of them have finished other tasks", async () => {

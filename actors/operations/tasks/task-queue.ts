@@ -10,16 +10,18 @@ import { TaskRefusals } from "./task-refusals.ts";
 /** Tasks that may wait on one node, and their total size, bytes. */
 export const MAX_WAITING_TASKS = 100_000;
 const MAX_WAITING_TASK_BYTES = 256 * 1024 * 1024;
-/**
- * A task ends after this many agents were unable to do it, or have crashed on it. In an idle mesh nothing shows whether the
- * task or those agents are at fault, and each further try may crash a healthy agent.
- */
+/** A task that is not idempotent ends after this many agents were unable to do it, or have crashed on it. */
 const MAX_TRIES = 3;
+/**
+ * An idempotent task becomes a suspect after this many such tries, crashes in all, or errors. In an idle mesh nothing shows
+ * whether the task or those agents are at fault, and each further try may crash a healthy agent.
+ */
 const MAX_IDEMPOTENT_TRIES = 8;
-/** An idempotent task's crashes of agents that were already failing are no tries, but count toward this total. */
 const MAX_CRASHES = 32;
-/** An idempotent task ends after this many errors, or once this many agents that failed it have since finished a task. */
 const MAX_ERRORS = 256;
+/** All suspects of one type together try one agent in this time, besides agents that have just shown that they work, ms. */
+const MIN_SUSPECT_PAUSE_MS = 1000;
+/** A task ends once this many agents that failed it have since finished another task. */
 const MAX_WORKING_AGENTS = 3;
 /** How many tasks of a line are passed over because no free agent may take them. */
 const MAX_PASSED = 64;
@@ -187,7 +189,7 @@ export class TaskQueue {
       const task = line.tasks[place];
       const choices = this.#choiceFor(task, line.members, nowMs);
       const hasRunOut = !choices.isPossible && task.last !== undefined;
-      if (hasRunOut || task.request.startByMs < nowMs) {
+      if (hasRunOut || (task.isSuspect && this.#isSpent(task)) || task.request.startByMs < nowMs) {
         this.#giveUp(task);
         return true;
       }
@@ -212,7 +214,10 @@ export class TaskQueue {
     const { request } = task;
     const [usualMs, lateMs] = [choices.usualMs(agent), choices.lateMs(agent)];
     const attempt: Attempt = { task, agent, startedMs: nowMs, usualMs, lateMs, activeMs: nowMs };
-    const record = this.#history.of(request).assign(agent, request);
+    const history = this.#history.of(request);
+    if (task.isSuspect && !choices.hasShownToWork(agent))
+      history.suspectsPausedUntilMs = nowMs + MIN_SUSPECT_PAUSE_MS;
+    const record = history.assign(agent, request);
     record.slowTrials = isSlowTrial ? record.slowTrials + 1 : 0;
     if (task.attempts.size > 0) task.hedges++;
     // Further hedges are rare, so that a task that is simply long does not occupy every idle agent.
@@ -260,6 +265,7 @@ export class TaskQueue {
     if (kind === "failed" || kind === "crashed") task.failures.push(ending.attempt);
     if (kind === "crashed") task.crashes++;
     if (kind === "unable" || (kind === "crashed" && !(wasFailing && isIdempotent))) task.tries++;
+    if (isIdempotent && !task.isSuspect && hasFailedOften(task)) this.#markSuspect(task, nowMs);
     // An error never wins against a running attempt.
     if (this.#isUnderway(task)) return;
     const isFinal = kind === "abandoned" || (kind === "failed" && !isIdempotent);
@@ -267,15 +273,22 @@ export class TaskQueue {
     else this.#enqueue(task, nowMs);
   }
 
+  #markSuspect(task: Task, nowMs: number): void {
+    const { isWaiting } = task;
+    this.#lines.remove(task);
+    task.isSuspect = true;
+    if (isWaiting) this.#enqueue(task, nowMs);
+  }
+
   /** Whether an agent that is still up is working on the task. */
   #isUnderway({ attempts, request }: Task): boolean {
     return [...attempts].some(({ agent }) => request.pool.statusOf(agent) !== "down");
   }
 
-  /** Whether a task gets no further attempt, because the fault is probably its own. */
-  #isSpent({ request, tries, crashes, failures }: Task): boolean {
-    const maxTries = request.isIdempotent ? MAX_IDEMPOTENT_TRIES : MAX_TRIES;
-    if (tries >= maxTries || crashes >= MAX_CRASHES || failures.length >= MAX_ERRORS) return true;
+  /** Whether a task gets no further attempt, because the fault is its own, or a suspect would hold up the stop. */
+  #isSpent({ request, tries, failures, isSuspect }: Task): boolean {
+    if (!request.isIdempotent && tries >= MAX_TRIES) return true;
+    if (isSuspect && !this.#ports.isRunning()) return true;
     const history = this.#history.of(request);
     const working = failures.filter(
       ({ agent, startedMs }) => (history.of(agent)?.finishedMs ?? startedMs) > startedMs,
@@ -374,4 +387,8 @@ export class TaskQueue {
       else if (Array.prototype.every.call(members, isTaken)) fullPools.add(pool.key);
     }
   }
+}
+
+function hasFailedOften({ tries, crashes, failures }: Task): boolean {
+  return tries >= MAX_IDEMPOTENT_TRIES || crashes >= MAX_CRASHES || failures.length >= MAX_ERRORS;
 }

@@ -136,6 +136,8 @@ export class Task {
   /** The latest outcome that did not end it. */
   last: Ending | undefined;
   bytes = 0;
+  /** An idempotent task that so many agents have failed that its further attempts are paced. Never changes while it waits. */
+  isSuspect = false;
   isWaiting = false;
   isOver = false;
 
