@@ -3,7 +3,7 @@ import { DURABLE_CALL, type PendingSend } from "../../actors/commit.ts";
 import { DEFAULT_PRIORITY } from "../../actors/sending/fast-sender.ts";
 import { checkTellOptions } from "../../actors/sending/send-options.ts";
 import type { AskOptions, Envelope, TellOptions } from "../../api/actor/context.ts";
-import { InvalidOptionError, PayloadTooLargeError } from "../../api/actor/errors.ts";
+import { InvalidOptionError, MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
 import type { Clock, Log, Random } from "../../api/actor/ports.ts";
 import type { Target } from "../../api/actor/ref.ts";
 import type { Answer } from "../../api/actor/result.ts";
@@ -37,7 +37,6 @@ import { openTables } from "../tables/agent-table.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 import { groupRequest } from "./group-requests.ts";
-import { explainingActions } from "./kind-name-task.ts";
 
 /** What all contexts of a thread share. */
 export interface ContextParts extends RunParts {
@@ -204,9 +203,21 @@ export class ActionContext implements KindContext {
 
   delegate(task: unknown, options: object = {}): never {
     if (isKind(task)) return this.#group("delegate", task, options) as never;
-    const result = this.#callMain({ verb: "task", task, options }, "a delegated task");
-    const kind = typeof task === "string" ? this.#parts.catalog.find(task) : undefined;
-    return (kind === undefined ? result : explainingActions(result, kind.outline)) as never;
+    if (typeof task === "string" && Object(options).to === undefined) this.#refuseKindName(task);
+    return this.#callMain({ verb: "task", task, options }, "a delegated task") as never;
+  }
+
+  /** Explains the mistake `ctx.delegate("kind").action()`, unless the mesh has fixed agents that could take the string. */
+  #refuseKindName(name: string): void {
+    const { catalog, thread } = this.#parts;
+    const { agents, named } = thread.view.topology;
+    const kind = catalog.find(name);
+    if (kind === undefined || agents > named) return;
+    const fix = kind.remote
+      ? `ctx.delegate(["${name}", action, ...args], { to: "${name}:*" })`
+      : `ctx.delegate(${name}).action(...args), with the kind's definition`;
+    const text = `ctx.delegate("${name}") takes the string as a task, not as a kind; write ${fix}`;
+    throw new MeshError("MESH_INVALID_OPTION", text);
   }
 
   #group(verb: GroupCall["verb"], kind: unknown, options: object | undefined): object {

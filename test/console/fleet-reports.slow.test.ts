@@ -55,9 +55,9 @@ async function converse(...sentences: string[]): Promise<string> {
 test("a kind's name in ctx.delegate gets the fix, and no unawaited task ends the worker", async () => {
   const flow = mesh.get("flow", "a");
   await expect(flow.byName("service")).rejects.toThrow(
-    'write ctx.delegate(["service", "ping", ...args], { to: "service:*" })',
+    'write ctx.delegate(["service", action, ...args], { to: "service:*" })',
   );
-  await expect(flow.byName("flow")).rejects.toThrow("write ctx.delegate(flow).ping(...args)");
+  await expect(flow.byName("flow")).rejects.toThrow("write ctx.delegate(flow).action(...args)");
   await flow.unawaited();
   expect(await flow.ping()).toBe("pong");
   expect(mesh.status().restarts.workers).toBe(0);
