@@ -1,6 +1,6 @@
 /** The way into the mesh for the calls of `mesh.get` and of clients. */
 import type { AskOptions } from "../api/actor/context.ts";
-import type { Answer } from "../api/actor/result.ts";
+import type { Answer, Transit } from "../api/actor/result.ts";
 import { agentOf, type Call } from "../api/named/call.ts";
 import type { OneWayOptions } from "../api/named/handle.ts";
 import { wallNowMs } from "../platform/clock.ts";
@@ -14,6 +14,7 @@ import type { NamedMain } from "./main.ts";
 import { type AnswerParts, completeAnswer } from "./main-answers.ts";
 import { deliveryIdOf } from "./remote/deliveries.ts";
 import { askService } from "./remote/request-keys.ts";
+import { downServiceTimeout } from "./remote/service-timeouts.ts";
 
 /** On several nodes, a result is withheld until it would survive the loss of this node. */
 export interface Replication {
@@ -128,6 +129,10 @@ export class MainCaller implements Caller {
   complete(answer: Answer, call: Call): Promise<Answer> | undefined {
     const { answers, replication } = this.#parts;
     return replication === undefined ? completeAnswer(answers, answer, call) : undefined;
+  }
+
+  explainTimeout(answer: Transit, call: Call): Error | undefined {
+    return downServiceTimeout(this.#parts.main.thread, call, answer);
   }
 
   oneWay(target: number, call: Call, options: Omit<OneWayOptions, "oneWay">): Promise<void> {

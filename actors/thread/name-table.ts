@@ -44,9 +44,12 @@ export class NameTable {
   readonly #shortAt: number;
   readonly #longAt: number;
   readonly #outlineAt: number;
+  /** The shared memory of the named rows, which begins with this table. */
+  readonly memory: SharedArrayBuffer;
 
   constructor(memory: SharedArrayBuffer, topology: Topology) {
     const { named, sectors } = topology;
+    this.memory = memory;
     this.#topology = topology;
     this.#words = new Int32Array(memory, 0, 2 + named * ENTRY_WORDS);
     this.#bytes = Buffer.from(memory);

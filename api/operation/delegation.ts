@@ -41,6 +41,8 @@ export interface DelegationResult<Value = unknown> {
   readonly hedged: boolean;
   /** If the task has timed out in the queue: the agents of its selection that have lately refused such tasks, if any. */
   readonly refusals?: readonly TaskRefusal[];
+  /** Set if the task has timed out in the queue while all agents that can do it were down or routed around. */
+  readonly allDown?: true;
 }
 
 /** An agent that has handed a task back without beginning it, such as a service that has answered 429 or 503. */

@@ -165,6 +165,7 @@ function renderDelegation(result: DelegationResult, style: Style): string {
   if (others.length > 0) {
     lines.push(style.dim(`${hedged ? "In competition with" : "After"} ${others.join(", ")}`));
   }
+  if (result.allDown) lines.push("All that can do it are down or routed around");
   for (const { agent: refuser, reason } of result.refusals ?? [])
     lines.push(`${refuser} has refused such a task: ${escapeControls(reason)}`);
   const after = `${(elapsedMs / 1_000).toFixed(elapsedMs < 100 ? 3 : 1)} seconds`;

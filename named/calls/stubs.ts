@@ -10,7 +10,7 @@ import {
   MeshStoppedError,
   UndeliverableError,
 } from "../../api/actor/errors.ts";
-import type { Answer } from "../../api/actor/result.ts";
+import type { Answer, Transit } from "../../api/actor/result.ts";
 import { actionOf, agentOf, type Call, resultOf } from "../../api/named/call.ts";
 import type { CallOptions, OneWayOptions } from "../../api/named/handle.ts";
 import { displayAs, NOT_ACTIONS } from "../../api/named/handle-display.ts";
@@ -46,6 +46,8 @@ export interface Caller {
    * used at once.
    */
   complete?(answer: Answer, call: Call): Promise<Answer> | undefined;
+  /** A more precise error for a call that has just timed out, if there is one. */
+  explainTimeout?(answer: Transit, call: Call): Error | undefined;
   /** An id that no other stream has. */
   newId(): string;
   /** Cancels the streams that have no signal of their own. */
@@ -152,6 +154,8 @@ class Stub {
   }
 
   #resultOf(answer: Answer, call: Call): unknown {
+    const timeout = answer.state === 0 ? this.#caller.explainTimeout?.(answer, call) : undefined;
+    if (timeout !== undefined) throw timeout;
     const whole = this.#caller.complete?.(answer, call);
     return whole === undefined ? valueIn(answer, call) : whole.then((it) => valueIn(it, call));
   }

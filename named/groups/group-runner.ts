@@ -314,8 +314,9 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
       throw new MeshError("MESH_NO_CAPABLE_AGENT", text);
     };
     if (call.onlyReserves) return main.ingress.reserve(task, settings).catch(explain);
-    const { agent, answer, refusals } = await main.ingress.delegate(task, settings).catch(explain);
-    if (agent === to) throw neverAssigned(to, refusals);
+    const result = await main.ingress.delegate(task, settings).catch(explain);
+    const { agent, answer } = result;
+    if (agent === to) throw neverAssigned(result);
     const reply = "value" in answer ? ready(answer.value) : answer;
     return wholeResultOf(parts, reply, [agent, action]);
   }

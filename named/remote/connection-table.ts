@@ -12,6 +12,8 @@ const INSTANCE = 6;
 const ENTRY_WORDS = 7;
 /** Bytes of a thread's two counters. */
 const THREAD_BYTES = 16;
+/** Bytes of a row's time and entry. */
+const ROW_BYTES = 8 + ENTRY_WORDS * 4;
 
 /** An online device, as its row's entry describes it. */
 export interface Connection {
@@ -32,7 +34,7 @@ function offsetOf(topology: Topology): number {
 
 /** Bytes of the named rows' shared memory, with a {@link ConnectionTable} after the name table. */
 export function withConnectionTableBytes(topology: Topology, threads: number): number {
-  return offsetOf(topology) + threads * THREAD_BYTES + topology.agents * ENTRY_WORDS * 4;
+  return offsetOf(topology) + threads * THREAD_BYTES + topology.agents * ROW_BYTES;
 }
 
 /**
@@ -47,15 +49,18 @@ export class ConnectionTable {
    * By thread, while the mesh stops: the number of messages that stay in the journal because their devices are offline.
    */
   readonly deferred: Float64Array;
+  /** By row, while its device is offline: since when its worker has sent it nothing, ms. That worker writes it. */
+  readonly offlineSinceMs: Float64Array;
   readonly #words: Int32Array;
 
   constructor(memory: SharedArrayBuffer, topology: Topology, threads: number) {
     const at = offsetOf(topology);
     this.heartbeats = new Float64Array(memory, at, threads);
     this.deferred = new Float64Array(memory, at + threads * 8, threads);
+    this.offlineSinceMs = new Float64Array(memory, at + threads * THREAD_BYTES, topology.agents);
     this.#words = new Int32Array(
       memory,
-      at + threads * THREAD_BYTES,
+      this.offlineSinceMs.byteOffset + this.offlineSinceMs.byteLength,
       topology.agents * ENTRY_WORDS,
     );
   }

@@ -153,7 +153,7 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
       if (member) setCapabilities(registry, row, thread.capabilities, member.capabilities);
       // A device's agent has nothing in the store, so there is nothing to load.
       activation.isLoaded = true;
-      rows.refresh(row);
+      rows.begin(row);
     },
 
     receive(activation: Activation, message: unknown, cell: AgentCell): unknown {

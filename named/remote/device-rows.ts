@@ -88,6 +88,8 @@ export class DeviceRows {
     const connection = this.#connections.connectionOf(row, this.#names.hashAt(row));
     const isChanged = connection !== this.#shown[row];
     this.#shown[row] = connection;
+    if (connection === 0 && isChanged)
+      this.#connections.offlineSinceMs[row] = context.refreshClock();
     context.remotes.setPresence(row, connection === 0 ? ABSENT : PRESENT);
     if (connection !== 0 && isChanged) {
       this.#wasOnline[row] = 1;
@@ -110,6 +112,12 @@ export class DeviceRows {
       registry.prepareMs[row] = Math.max(MIN_PREPARE_MS, prepareMs || 0);
     }
     observeProcessing(registry, row, wholeMs);
+  }
+
+  /** A device's agent has got the row. An earlier worker or node may have sent it messages until now. */
+  begin(row: number): void {
+    this.#connections.offlineSinceMs[row] = this.#thread.context.refreshClock();
+    this.refresh(row);
   }
 
   /** The row has no device any more. */

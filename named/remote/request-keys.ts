@@ -40,7 +40,11 @@ export async function askService(
   key: RequestKey,
 ): Promise<Answer> {
   let answer = await ask(withRequestKey(agentOf(call), key, call));
-  for (let retries = 0; retries < LOST_NODE_RETRIES && isNodeLoss(answer); retries++)
-    answer = await ask(withRequestKey(agentOf(call), { ...key, isRepeat: true }, call));
+  for (let retries = 0; retries < LOST_NODE_RETRIES && isNodeLoss(answer); retries++) {
+    const next = await ask(withRequestKey(agentOf(call), { ...key, isRepeat: true }, call));
+    // A timeout says nothing about the first copy.
+    if (next.state === 0) break;
+    answer = next;
+  }
   return answer;
 }

@@ -10,6 +10,7 @@ import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
 import { linked } from "../linked-signal.ts";
 import { askService } from "../remote/request-keys.ts";
+import { downServiceTimeout } from "../remote/service-timeouts.ts";
 import { ChildCall, type ChildOptions } from "./child-call.ts";
 import type { Operation, Wait } from "./history.ts";
 import { digestOf, type Entry } from "./records.ts";
@@ -106,10 +107,23 @@ export function calling(
       const settings = signal === undefined ? options : { ...options, signal };
       const askAgent = (each: Call): Promise<Answer> =>
         parts.largeArguments.ask(cell, target, each, settings);
-      // Only a run, or the loss of a node, repeats a request.
-      if (requestKeys === undefined || !(run.isRun || run.hasNodes)) return askAgent(message);
-      return askService(askAgent, message, requestKeys.next(wait.entry as Entry, agent, action));
+      return requestKeys === undefined ? askAgent(message) : askOnce(askAgent, wait, requestKeys);
     });
+
+  const askOnce = async (
+    askAgent: (message: Call) => Promise<Answer>,
+    { entry }: Wait,
+    keys: RequestKeys,
+  ): Promise<Answer> => {
+    // Only a run, or the loss of a node, repeats a request.
+    const requestKey =
+      run.isRun || run.hasNodes ? keys.next(entry as Entry, agent, action) : undefined;
+    const answer = await (requestKey ? askService(askAgent, call, requestKey) : askAgent(call));
+    if (answer.state !== 0) return answer;
+    const timeout = downServiceTimeout(parts.thread, call, answer, requestKey?.isRepeat);
+    if (timeout !== undefined) throw timeout;
+    return answer;
+  };
 
   const ask = async (wait: Wait, message: Call, retries: number): Promise<unknown> => {
     let answer: Answer;

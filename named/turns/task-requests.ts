@@ -182,7 +182,7 @@ export function plainTask(parts: Parts, run: Run, call: TaskCall, plain: Operati
     const kind = kindOfName(agent);
     const callsAction = isNamed && isCall(task) && [agent, kind].includes(agentOf(task));
     const named: Call = callsAction
-      ? [agent, ...(task as Call).slice(1)]
+      ? [agent, ...((task as Call).slice(1) as [string])]
       : [agent, Verb.MESSAGE, task];
     const { timeoutMs = DELEGATE_MS, priority } = settings;
     const options = { timeoutMs, ...defined({ signal, priority }) };

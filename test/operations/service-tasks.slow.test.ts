@@ -16,6 +16,7 @@ const PLANNER = `export const planner = defineKind({ state: () => ({}), actions:
     const { answer } = await ctx.delegate("work", { to: "service:*" });
     return (ctx.state.result = answer.value);
   },
+  call: (ctx) => ctx.get("service", "a", { timeoutMs: 50 }).work().catch(({ message }) => message),
   result: (ctx) => ctx.state.result,
 } });`;
 
@@ -80,6 +81,31 @@ test("a run's task that a service may have begun is not sent again after a resta
   const { error } = await second.get("planner", "p").result();
   expect(JSON.parse(error).code).toBe("MESH_CALL_UNCERTAIN");
   expect(a.posts.length + b.posts.length).toBe(1);
+});
+
+test("a timeout says that its services are down, and whether its request was sent", async () => {
+  const a = await mock();
+  const mesh = await startServices({ a }, { heartbeatMs: 500 });
+  const messageOf = (call: Promise<unknown>) => call.catch(({ message }) => message);
+  a.onPost = () => {};
+  const service = (timeoutMs: number) => mesh.get("service", "a", { timeoutMs });
+  expect(await messageOf(service(50).hang())).toMatch(/it may still have run$/);
+  a.onProbe = answer(503);
+  await until("it is down", () => mesh.tasks.forecast("service:*").all.available === 0);
+  const unsent = /^service:a was down for all of \d+ ms \(timeoutMs\), so work was never sent$/;
+  // A call that begins just as the service goes down cannot tell.
+  await until("a call says so", async () => unsent.test(await messageOf(service(50).work())));
+  await until("an action's call too", async () =>
+    unsent.test(await mesh.get("planner", "p").call()),
+  );
+  expect(await messageOf(mesh.any("service", { timeoutMs: 50 }).work())).toMatch(
+    "so it was never sent and did not run; all that can do it are down",
+  );
+  expect(await mesh.delegate("work", { to: "service:*", timeoutMs: 50 })).toMatchObject({
+    tried: [],
+    allDown: true,
+  });
+  expect(a.posts.filter(({ url }) => url === "/work")).toEqual([]);
 });
 
 test("an agent of the http adapter hands a task back after a 503, but not after a 502", async () => {

@@ -152,6 +152,7 @@ export class Delegations {
       tried: [...tried],
       hedged,
       ...(refusals.length > 0 && { refusals }),
+      ...(ending === undefined && isAllDown(queued.request.pool) && { allDown: true }),
     };
   }
 
@@ -180,7 +181,15 @@ export class Delegations {
     });
     const failed = this.#endOf(queued, options.signal).then((ending) => {
       const { pool } = queued.request;
-      throw ending?.outcome.error ?? neverAssigned(pool.name, this.refusals(pool));
+      throw (
+        ending?.outcome.error ??
+        neverAssigned({
+          agent: pool.name,
+          tried: [],
+          refusals: this.refusals(pool),
+          ...(isAllDown(pool) && { allDown: true }),
+        })
+      );
     });
     return Promise.race([reserved.promise, failed]);
   }
@@ -330,8 +339,15 @@ function isAnyUp(pool: Pool): boolean {
   return Array.from(pool.members()).some((agent) => pool.statusOf(agent) !== "down");
 }
 
+function isAllDown(pool: Pool): boolean {
+  return pool.members().length > 0 && !isAnyUp(pool);
+}
+
 /** The error of a task that has waited in the queue until its timeout. */
-export function neverAssigned(selection: string, refusals: readonly TaskRefusal[] = []): MeshError {
+export function neverAssigned(
+  result: Pick<DelegationResult, "agent" | "tried" | "refusals" | "allDown">,
+): MeshError {
+  const { agent: selection, tried, refusals = [], allDown } = result;
   const named = refusals.slice(0, NAMED_REFUSALS).map(({ agent, count, reason, pausedMs }) => {
     const tasks = count === 1 ? "a task" : `${count} tasks in a row`;
     const pause = pausedMs > 0 ? `, and gets none for ${Math.ceil(pausedMs / 1000)} s more` : "";
@@ -339,7 +355,9 @@ export function neverAssigned(selection: string, refusals: readonly TaskRefusal[
   });
   if (refusals.length > named.length)
     named.push(`${refusals.length - named.length} more have refused tasks`);
+  if (allDown) named.unshift("all that can do it are down or routed around");
+  const fate = tried.length === 0 ? "was never sent and did not run" : "did not run";
   const cause = named.join("; ") || "add agents, or raise timeoutMs";
-  const text = `no agent of ${selection} took the task within timeoutMs, so it did not run; ${cause}`;
+  const text = `no agent of ${selection} took the task within timeoutMs, so it ${fate}; ${cause}`;
   return new MeshError("MESH_TIMEOUT", text);
 }
