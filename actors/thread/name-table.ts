@@ -100,6 +100,11 @@ export class NameTable {
     return protocol === 0 || protocol > 4;
   }
 
+  /** The same for a CONFLICT in the result of `all`, which such a node reports as a crash. */
+  get peersGatherConflicts(): boolean {
+    return this.peersAvoidNames;
+  }
+
   /** Sets the lowest `protocol` among the nodes. It is the last word, and 0 without nodes. */
   setPeerProtocol(protocol: number): void {
     this.#words[this.#words.length - 1] = protocol;

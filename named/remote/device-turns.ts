@@ -518,9 +518,12 @@ export class DeviceTurns implements TimerTarget {
     const call = action === undefined ? [name, Verb.MESSAGE, payload] : [name, action, ...args];
     reportConflict(this.#thread, cell, name, call, error);
     if (frameKind(type) === FrameKind.TELL) return error;
-    if (!isCalled || frameKind(type) !== FrameKind.ASK)
+    const { view, plan } = this.#thread;
+    const isAsked = frameKind(type) === FrameKind.ASK;
+    if (!isCalled || (!isAsked && view.names?.peersGatherConflicts !== false))
       return new ReportedConflict(error.data as ConflictDetail);
-    return ready(errorReply(error, this.#thread.plan.maxPayloadBytes));
+    const reply = errorReply(error, plan.maxPayloadBytes);
+    return isAsked ? ready(reply) : new RefusalError(error.code, error.message, undefined, reply);
   }
 
   #success(wait: Wait, value: unknown): unknown {
