@@ -9,12 +9,12 @@ import type { ArgumentSender } from "./arguments/argument-sender.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import { oneWaySender, type SendOneWay } from "./calls/one-way-calls.ts";
+import { askService } from "./calls/request-keys.ts";
 import type { Caller } from "./calls/stubs.ts";
 import type { NamedMain } from "./main.ts";
 import { type AnswerParts, completeAnswer } from "./main-answers.ts";
 import { deliveryIdOf } from "./remote/deliveries.ts";
-import { askService } from "./remote/request-keys.ts";
-import { downServiceTimeout } from "./remote/service-timeouts.ts";
+import { downServiceTimeout } from "./service-timeouts.ts";
 
 /** On several nodes, a result is withheld until it would survive the loss of this node. */
 export interface Replication {

@@ -1,8 +1,8 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { DelegationResult } from "../../api/mesh/operation-api.ts";
 import { Deferred } from "../../platform/promises.ts";
+import { withRequestKey } from "../calls/request-keys.ts";
 import type { MainParts } from "../main.ts";
-import { withRequestKey } from "../remote/request-keys.ts";
 import type { TaskCall } from "./group-calls.ts";
 
 /** How long an agent is kept free while a run stores its assignment, ms. The run's worker may have died. */

@@ -17,6 +17,7 @@ import type { Activation } from "../activation.ts";
 import { reportConflict } from "../call-conflicts.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
 import { UNLOADED, Verb } from "../calls/protocol.ts";
+import { splitRequestKey } from "../calls/request-keys.ts";
 import type { NamedThread } from "../thread.ts";
 import { actionTimeMs } from "./action-time.ts";
 import { isCallOf, isForEarlierAgent, slotDelivery } from "./deliveries.ts";
@@ -25,7 +26,6 @@ import { type Lookahead, lookahead } from "./lookahead.ts";
 import { OpenMessage, type OpenMessages } from "./open-messages.ts";
 import type { OperationDeliveries } from "./operation-deliveries.ts";
 import { isTopicLevel, memberOf } from "./protocol.ts";
-import { splitRequestKey } from "./request-keys.ts";
 
 /** Extra time after the deadline for a device to report an act that it began at the last moment, ms. */
 const REPORT_MS = 1000;

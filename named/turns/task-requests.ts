@@ -18,10 +18,10 @@ import type { DelegateOptions, DelegationResult } from "../../api/operation/dele
 import { defined } from "../../coordination/primitives/values.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
+import { askService, errorOfAnswer, isNodeLoss } from "../calls/request-keys.ts";
 import type { TaskStep } from "../groups/assigned-tasks.ts";
 import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
 import { callMain } from "../groups/group-rpc.ts";
-import { askService, errorOfAnswer, isNodeLoss } from "../remote/request-keys.ts";
 import { requesting, setTimeoutIn } from "../runs/calls.ts";
 import { ChildCall, type ChildOptions } from "../runs/child-call.ts";
 import type { Operation, Wait } from "../runs/history.ts";

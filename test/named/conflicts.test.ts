@@ -144,7 +144,7 @@ test("a device's conflict is treated the same", async () => {
 
 test("while a node of 0.4.0 runs, all gets a conflict as its agent's own error, which that node can show", async () => {
   const { mesh } = await start();
-  await mesh.join("till", "front", { actions: { vote: () => conflict(DETAIL) } });
+  await mesh.join({ kind: "till", key: "front", actions: { vote: () => conflict(DETAIL) } });
   mesh.named.table.setPeerProtocol(4);
   for (const [kind, key] of [
     ["voter", "no"],

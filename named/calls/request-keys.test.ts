@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { MeshError } from "../../api/actor/errors.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
-import { errorReply } from "../calls/calls.ts";
+import { errorReply } from "./calls.ts";
 import { askService, splitRequestKey } from "./request-keys.ts";
 
 const KEY = { id: "k", createdMs: 1 };

@@ -1,11 +1,11 @@
 /** Explains the timeout of a call to a service that is down. */
-import type { ThreadContext } from "../../actors/thread/context.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import type { Transit } from "../../api/actor/result.ts";
-import type { Call } from "../../api/named/call.ts";
-import { kindOfName } from "../../api/named/name.ts";
-import { ABSENT } from "../../coordination/registry/presence.ts";
-import { ConnectionTable } from "./connection-table.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import type { Transit } from "../api/actor/result.ts";
+import type { Call } from "../api/named/call.ts";
+import { kindOfName } from "../api/named/name.ts";
+import { ABSENT } from "../coordination/registry/presence.ts";
+import { ConnectionTable } from "./remote/connection-table.ts";
 
 /**
  * The MESH_TIMEOUT for a call that has just timed out. Undefined unless it is for a service of this node that is down.
