@@ -97,6 +97,7 @@ export type {
   FrameWay,
   NodeOptions,
   NodeStatus,
+  SharedRecord,
   Nodes,
   NodesStatus,
 } from "./api/mesh/node-api.ts";

@@ -33,13 +33,14 @@ export const dashboardCommand: MeshCommand = meshCommand({
       isNamed: port !== undefined,
     };
     const started = Promise.resolve(mesh);
-    const { server, sentence } = await openHttpFrontEnd(
+    const { server, announce } = await openHttpFrontEnd(
       plan,
       commands,
       started,
       watch?.authorizer,
     ).catch((error) => {
       if (codeOf(error) !== "CONSOLE_PORT_TAKEN") throw error;
+    const sentence = announce();
       throw new ConsoleError(
         "CONSOLE_PORT_TAKEN",
         `dashboard: port ${port} is in use: choose another with --port`,

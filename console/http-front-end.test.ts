@@ -85,7 +85,8 @@ describe("start", () => {
     const port = await takenPort();
     const plan = { address: { host: "127.0.0.1", port }, tokenFile: undefined, isNamed: false };
     const mesh = Promise.resolve(new FakeMesh().mesh);
-    const { server, sentence } = await openHttpFrontEnd(plan, COMMANDS, mesh);
+    const { server, announce } = await openHttpFrontEnd(plan, COMMANDS, mesh);
+    const sentence = announce();
     try {
       assert.match(sentence, new RegExp(`^port ${port} is in use; dashboard http://127.0.0.1:`));
       assert.notEqual(server.address.port, port);

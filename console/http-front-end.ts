@@ -18,8 +18,8 @@ export interface HttpPlan extends Pick<HttpServerOptions, "address" | "name" | "
 /** An open HTTP front end. */
 export interface HttpFrontEnd {
   readonly server: HttpServer;
-  /** The startup message with the dashboard URL. */
-  readonly sentence: string;
+  /** The startup message with the dashboard URL. Call it after the boot, when a node knows the mesh's operators. */
+  announce(): string;
 }
 
 /** Starts the server. Falls back to a free port if the default port is in use. */
@@ -39,7 +39,7 @@ export async function openHttpFrontEnd(
     moved = `port ${address.port} is in use; `;
     return open({ ...address, port: 0 });
   });
-  return { server, sentence: moved + announcementOf(server, authorizer) };
+  return { server, announce: () => moved + announcementOf(server, authorizer) };
 }
 
 /**

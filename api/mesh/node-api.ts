@@ -162,6 +162,16 @@ export interface NodeOutage {
   readonly isLocal: boolean;
 }
 
+/** A JSON value that all nodes share. */
+export interface SharedRecord {
+  /** Undefined until a node has written it. */
+  readonly value: unknown;
+  /** Replaces the value, as {@link Nodes.rewriteBudgets} does. */
+  rewrite(rewrite: (value: unknown) => unknown): Promise<void>;
+  /** Adds a listener that is called whenever the value may have changed. */
+  onChange(listener: () => void): void;
+}
+
 /** Other nodes of a mesh; see {@link NodeOptions}. */
 export interface Nodes {
   status(): NodesStatus;
@@ -171,6 +181,8 @@ export interface Nodes {
   readonly changes: readonly unknown[];
   /** Replaces {@link changes}, as JSON, for all nodes. Rejects with MESH_NODES_APART while they are unreachable. */
   rewriteChanges(rewrite: (changes: readonly unknown[]) => readonly unknown[]): Promise<void>;
+  /** The operators and the break-glass secret, in the console's own format. */
+  readonly credentials: SharedRecord;
   /** One key per live node, this node's first. A node gets a new key at each start. */
   readonly keys: readonly string[];
   /**
@@ -244,6 +256,8 @@ export interface SharedConfig {
   readonly size: MeshShape | null;
   /** Key revocations and renewals, with their times; absent before the first. */
   readonly keyOrders?: readonly KeyOrder[];
+  /** See {@link Nodes.credentials}; absent before the first operator. */
+  readonly credentials?: unknown;
   /** The last backup, and the node that makes the next; absent before the first. */
   readonly backups?: BackupRecord;
   /** By name: see {@link Nodes.rewriteBudgets}. */

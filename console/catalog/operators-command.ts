@@ -18,8 +18,8 @@ import {
 import { hours, words } from "../command/values.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { clientAddress } from "../operator/client-address.ts";
+import type { Limits } from "../operator/credentials.ts";
 import { INVITED_MS } from "../operator/logins.ts";
-import type { Limits } from "../operator/operators.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 import type { Style } from "../terminal/style.ts";
@@ -73,7 +73,8 @@ export const operatorsCommand: MeshCommand = meshCommand({
     "authenticator can view and freeze the mesh, and nothing else. Once an operator is enrolled, the token in " +
     "the printed URL is read-only (see --token-role). `limit` sets the addresses an operator may log in from, " +
     "and the hours in which they may destroy, grant or revoke. A violation suspends the operator and freezes the " +
-    "mesh (see threats). Operators are stored under operators/ in the data directory.",
+    "mesh (see threats). Operators are stored under operators/ in the data directory, or with several " +
+    "nodes in their shared store.",
   parameters: {
     action: choiceArgument(
       ACTIONS,
@@ -136,10 +137,10 @@ export const operatorsCommand: MeshCommand = meshCommand({
       const url = place ? `${place}/#invitation=${invitation}` : null;
       return { ...outcomeOf(authorizer, action), invitation, url, untilMs };
     }
-    if (action === "limit" && !authorizer.limit(name, defined({ from, hours: within })))
+    if (action === "limit" && !(await logins.operators.limit(name, defined({ from, hours: within }))))
       throw nobody(name);
-    if (action === "remove" && !logins.remove(name)) throw nobody(name);
-    if (action === "no-break-glass") logins.clearBreakGlass();
+    if (action === "remove" && !(await logins.remove(name))) throw nobody(name);
+    if (action === "no-break-glass") await logins.clearBreakGlass();
     const secrets = action === "break-glass" && { breakGlass: await logins.setBreakGlass() };
     return { ...outcomeOf(authorizer, action), ...secrets };
   },

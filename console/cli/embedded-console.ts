@@ -32,7 +32,13 @@ export function openEmbeddedConsole(
     warn("commands are audited in memory only", error);
   }
   const commands = COMMANDS.map(withoutStop);
-  const options = { commands, size: sizeOf(mesh), mesh: Promise.resolve(mesh), authorizer };
+  const shared =
+    mesh.nodes &&
+    authorizer.credentials.share(mesh.nodes.credentials, (text) =>
+      warn("the console has a problem", text),
+    );
+  const ready = Promise.resolve(shared).then(() => mesh);
+  const options = { commands, size: sizeOf(mesh), mesh: ready, authorizer };
   return {
     serve: (socket) => serveConnection(socket, options),
     close: () => authorizer.closeLog(),

@@ -5,6 +5,7 @@
  *   caller, command, arguments ──▶ role? ──▶ step-up? ──▶ audit ──▶ run ──▶ audit
  */
 import { randomBytes } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AuditStore } from "../../api/services/store-api.ts";
 import type { OperatorSign, Threats } from "../../api/services/threat-api.ts";
@@ -16,9 +17,10 @@ import { type AuditEntry, type AuditOutcome, withoutSecrets } from "./audit-entr
 import { type AuditSink, MemoryAudit } from "./audit-sink.ts";
 import type { AuthenticatorAllowlist } from "./authenticator-allowlist.ts";
 import { clientAddress } from "./client-address.ts";
+import { CredentialStore } from "./credential-store.ts";
+import type { Limits, Operator } from "./credentials.ts";
 import { LiftProofs } from "./lift-proof.ts";
 import { Logins } from "./logins.ts";
-import type { Limits } from "./operators.ts";
 import {
   type Caller,
   checkRole,
@@ -44,6 +46,8 @@ const BACKUP = "backup";
 export interface AuthorizerOptions {
   /** Where operators are stored. Without it, they are kept in memory. */
   readonly dataDir?: string | undefined;
+  /** The mesh will have several nodes. Logins then wait for `credentials.share`. */
+  readonly hasNodes?: boolean;
   /** Why the file at `path` does not open the root key in `dataDir`; undefined if it does. Without it, none does. */
   readonly rootSecretFault?: (dataDir: string, path: string) => string | undefined;
   /** Requires a login for HTTP access. */
@@ -76,6 +80,7 @@ interface OperatorWatcher extends Pick<Mesh, "on"> {
 /** Authorizes, audits and counts commands and logins. */
 export class Authorizer {
   readonly options: AuthorizerOptions;
+  readonly credentials: CredentialStore;
   readonly logins: Logins;
   readonly lifts: LiftProofs;
   readonly nowMs: () => number;
@@ -103,7 +108,12 @@ export class Authorizer {
     const clock = onwardClock();
     this.nowMs = options.nowMs ?? (() => clock.nowMs());
     this.wallMs = options.wallMs ?? (() => wallClock.nowMs());
-    this.logins = new Logins(this, options);
+    this.credentials = new CredentialStore(options.dataDir, options.hasNodes);
+    this.logins = new Logins(this, this.credentials);
+    this.credentials.onChange = (before) => {
+      this.logins.endRevoked(before);
+      this.#applyLimits(before.operators);
+    };
     this.lifts = new LiftProofs(this);
   }
 
@@ -121,8 +131,7 @@ export class Authorizer {
     mesh.on("threat", () => {
       if (this.isHeld) this.logins.uninviteAll();
     });
-    for (const { name, limits } of this.logins.operators.list)
-      if (limits !== undefined) this.#expect(name, limits);
+    this.#applyLimits([]);
   }
 
   /** Whether the mesh is frozen because of an operator threat. No operator can enrol until it is lifted. */
@@ -130,11 +139,12 @@ export class Authorizer {
     return this.#watch?.status().held === true;
   }
 
-  /** Sets an operator's usual addresses and hours. Returns false if there is no such operator. */
-  limit(name: string, limits: Limits): boolean {
-    if (!this.logins.operators.limit(name, limits)) return false;
-    this.#expect(name, limits);
-    return true;
+  /** Passes the limits that differ from those in `before` to threat detection. */
+  #applyLimits(before: readonly Operator[]): void {
+    for (const { name, limits } of this.logins.operators.list) {
+      const former = before.find((operator) => operator.name === name)?.limits;
+      if (limits !== undefined && !isDeepStrictEqual(limits, former)) this.#expect(name, limits);
+    }
   }
 
   #expect(name: string, { from, hours }: Limits): void {

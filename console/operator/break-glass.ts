@@ -1,16 +1,13 @@
 /**
  * Break-glass login: without an authenticator, a passphrase and a TOTP code open a session that can only read and
- * freeze. The TOTP secret (RFC 6238) is encrypted under the passphrase with scrypt and AES-256-GCM, so the file alone
+ * freeze. The TOTP secret (RFC 6238) is encrypted under the passphrase with scrypt and AES-256-GCM, so what is stored
  * reveals neither.
- *
- *   operators/break-glass.json   { salt, nonce, encrypted secret + tag, time step of the last accepted code }
  */
 import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
-import { existsSync, readFileSync, rmSync } from "node:fs";
-import { join } from "node:path";
 import { attempt } from "../../coordination/primitives/values.ts";
-import { replaceFile } from "../../platform/files/atomic-write.ts";
-import { ConsoleError } from "../terminal/exit.ts";
+import { ConsoleError, codeOf } from "../terminal/exit.ts";
+import type { CredentialStore } from "./credential-store.ts";
+import type { SealedSecret } from "./credentials.ts";
 
 /** A code is valid for its own 30 s step and one step on either side, to allow for clock skew. */
 export const PERIOD_S = 30;
@@ -28,14 +25,6 @@ const SCRYPT = { N: 2 ** 16, r: 8, p: 1, maxmem: 256 * 1_048_576 } as const;
 const PASSPHRASE_BYTES = 15;
 const MAX_PASSPHRASE = 256;
 
-interface Kept {
-  readonly salt: string;
-  readonly nonce: string;
-  readonly sealed: string;
-  /** Time step (30 s units since 1970) of the last accepted code. Codes up to that step are rejected as replays. */
-  readonly lastStep: number;
-}
-
 /** The secrets shown once at setup. */
 export interface BreakGlassSecrets {
   readonly passphrase: string;
@@ -48,17 +37,17 @@ export type BreakGlassFault = "passphrase" | "code" | "replayed";
 
 /** The break-glass credentials of one mesh. */
 export class BreakGlass {
-  readonly #path: string | undefined;
-  #kept: Kept | undefined;
+  readonly #store: CredentialStore;
+  /** The last code that was accepted while the shared store was unreachable. */
+  #unsaved: SealedSecret | undefined;
   #busy = false;
 
-  constructor(dataDir: string | undefined) {
-    this.#path = dataDir === undefined ? undefined : join(dataDir, "operators", "break-glass.json");
-    if (this.#path !== undefined && existsSync(this.#path)) this.#kept = readFrom(this.#path);
+  constructor(store: CredentialStore) {
+    this.#store = store;
   }
 
   get isSet(): boolean {
-    return this.#kept !== undefined;
+    return Boolean(this.#store.current.breakGlass);
   }
 
   /** Generates a passphrase and a TOTP secret, invalidating the previous ones. */
@@ -68,19 +57,19 @@ export class BreakGlass {
     const [salt, nonce] = [randomBytes(SALT_BYTES), randomBytes(NONCE_BYTES)];
     const cipher = createCipheriv("aes-256-gcm", await keyOf(passphrase, salt), nonce);
     const sealed = Buffer.concat([cipher.update(secret), cipher.final(), cipher.getAuthTag()]);
-    this.#keep({
+    const breakGlass = {
       salt: salt.toString("base64"),
       nonce: nonce.toString("base64"),
       sealed: sealed.toString("base64"),
       lastStep: 0,
-    });
+    };
+    await this.#store.change((credentials) => ({ ...credentials, breakGlass }));
     return { passphrase, uri: (await totpOf(secret, label)).toString() };
   }
 
   /** Deletes the credentials. */
-  clear(): void {
-    this.#kept = undefined;
-    if (this.#path !== undefined) rmSync(this.#path, { force: true });
+  clear(): Promise<void> {
+    return this.#store.change((credentials) => ({ ...credentials, breakGlass: null }));
   }
 
   /** Checks passphrase and code; undefined if both are right. A code works once. `nowMs` is wall-clock time. */
@@ -89,8 +78,8 @@ export class BreakGlass {
     code: string,
     nowMs: number,
   ): Promise<BreakGlassFault | undefined> {
-    const kept = this.#kept;
-    if (kept === undefined)
+    const kept = this.#store.current.breakGlass;
+    if (!kept)
       throw new ConsoleError("CONSOLE_BREAK_GLASS", "break-glass: it is not set up");
     if (this.#busy)
       throw new ConsoleError("CONSOLE_BUSY", "break-glass: another attempt is being checked");
@@ -106,22 +95,32 @@ export class BreakGlass {
         window: WINDOW,
       });
       if (delta === null) return "code";
-      // The credentials were replaced or cleared during the check. Saving `kept` would restore the old ones.
-      if (this.#kept !== kept) return "passphrase";
-      const step = Math.floor(nowMs / 1_000 / PERIOD_S) + delta;
-      // `lastStep` is persisted, so replays fail across restarts too.
-      if (step <= kept.lastStep) return "replayed";
-      this.#keep({ ...kept, lastStep: step });
-      return undefined;
+      const lastStep = Math.floor(nowMs / 1_000 / PERIOD_S) + delta;
+      return await this.#useCode({ ...kept, lastStep });
     } finally {
       this.#busy = false;
     }
   }
 
-  #keep(kept: Kept): void {
-    if (this.#path !== undefined)
-      replaceFile(this.#path, Buffer.from(`${JSON.stringify({ version: 1, ...kept })}\n`));
-    this.#kept = kept;
+  /** Stores the time step of a valid code, so that a replay fails after a restart and on other nodes too. */
+  async #useCode(used: SealedSecret): Promise<BreakGlassFault | undefined> {
+    if (this.#unsaved?.sealed === used.sealed && used.lastStep <= this.#unsaved.lastStep)
+      return "replayed";
+    let fault: BreakGlassFault | undefined;
+    try {
+      await this.#store.change((credentials) => {
+        const { breakGlass } = credentials;
+        // The credentials may have been replaced or cleared during the check.
+        if (breakGlass?.sealed !== used.sealed) fault = "passphrase";
+        else if (used.lastStep <= breakGlass.lastStep) fault = "replayed";
+        return fault === undefined ? { ...credentials, breakGlass: used } : undefined;
+      });
+    } catch (error) {
+      // Break-glass is for emergencies, such as this outage.
+      if (codeOf(error) !== "MESH_NODES_APART") throw error;
+      this.#unsaved = used;
+    }
+    return fault;
   }
 }
 
@@ -132,7 +131,7 @@ async function totpOf(secret: Uint8Array, label: string): Promise<import("otpaut
   return new TOTP({ issuer: "mesh-30k", label, secret: key, digits: DIGITS, period: PERIOD_S });
 }
 
-async function opened(kept: Kept, passphrase: string): Promise<Uint8Array | undefined> {
+async function opened(kept: SealedSecret, passphrase: string): Promise<Uint8Array | undefined> {
   const [salt, nonce, sealed] = [kept.salt, kept.nonce, kept.sealed].map((each) =>
     Buffer.from(each, "base64"),
   );
@@ -162,15 +161,4 @@ function wordsOf(bytes: Uint8Array): string {
   for (let i = 0; i < (bytes.length * 8) / 5; i++)
     written += letters[Number((bits >> BigInt(5 * i)) & 31n)];
   return (written.match(/.{1,6}/g) ?? []).join("-");
-}
-
-function readFrom(path: string): Kept {
-  const document = attempt(() => JSON.parse(readFileSync(path, "utf8")));
-  const { salt, nonce, sealed, lastStep } = document ?? {};
-  const isWhole = [salt, nonce, sealed].every((each) => typeof each === "string");
-  if (isWhole && Number.isSafeInteger(lastStep)) return { salt, nonce, sealed, lastStep };
-  throw new ConsoleError(
-    "CONSOLE_BREAK_GLASS",
-    `${path}: expected a file written by operators break-glass`,
-  );
 }

@@ -7,9 +7,11 @@
  *   session, command, arguments ──▶ challenge bound to these      ──▶ assertion ──▶ the command, once
  */
 import { ConsoleError } from "../terminal/exit.ts";
-import type { Authorizer, AuthorizerOptions } from "./authorizer.ts";
+import type { Authorizer } from "./authorizer.ts";
 import { BreakGlass, type BreakGlassFault, type BreakGlassSecrets } from "./break-glass.ts";
 import { Challenges } from "./challenges.ts";
+import type { CredentialStore } from "./credential-store.ts";
+import type { Credentials } from "./credentials.ts";
 import { LockOut } from "./lock-out.ts";
 import { type LoginSession, LoginSessions, type OpenSession } from "./login-sessions.ts";
 import { Operators } from "./operators.ts";
@@ -74,17 +76,19 @@ export class Logins {
   readonly breakGlass: BreakGlass;
   readonly sessions: LoginSessions;
   readonly #authorizer: Authorizer;
+  readonly #store: CredentialStore;
   readonly #nowMs: () => number;
   readonly #asked = new Challenges<Asked>(CEREMONY_MS);
   readonly #invited = new Challenges<Enrolment>(INVITED_MS);
   readonly #lockOut = new LockOut();
   readonly #codeLock = new LockOut(BREAK_GLASS_LOCK_MS);
 
-  constructor(authorizer: Authorizer, { dataDir }: AuthorizerOptions) {
+  constructor(authorizer: Authorizer, store: CredentialStore) {
+    this.#store = store;
     this.#authorizer = authorizer;
     this.#nowMs = authorizer.nowMs;
-    this.operators = new Operators(dataDir);
-    this.breakGlass = new BreakGlass(dataDir);
+    this.operators = new Operators(store);
+    this.breakGlass = new BreakGlass(store);
     this.sessions = new LoginSessions(({ id, who, role, from }, how) => {
       const more = { session: id, how, from };
       try {
@@ -95,9 +99,22 @@ export class Logins {
     });
   }
 
-  /** Whether any operator is enrolled. */
+  /** Whether any operator is enrolled. A node assumes so until it has read the shared store. */
   get isEnrolled(): boolean {
-    return this.operators.list.length > 0;
+    return this.operators.list.length > 0 || this.#store.loading !== undefined;
+  }
+
+  /** Ends the sessions and invitations that a change of the credentials has revoked, on this node or another. */
+  endRevoked(before: Credentials): void {
+    const nowMs = this.#nowMs();
+    const { breakGlass, removals = [] } = this.#store.current;
+    if (breakGlass?.sealed !== before.breakGlass?.sealed) this.sessions.kill(BREAK_GLASS, nowMs);
+    // By the removals, because another node may have removed an operator and enrolled the name again.
+    for (const { name, atMs } of removals) {
+      if (before.removals?.some((each) => each.name === name && each.atMs === atMs)) continue;
+      this.#invited.revoke(name, nowMs);
+      this.sessions.kill(name, nowMs, "removed");
+    }
   }
 
   /** Creates a single-use bearer invitation to enrol. It replaces any earlier one for this name. */
@@ -151,7 +168,8 @@ export class Logins {
       const authenticator = await verifyCreation(visit.party, answer, challenge, nowMs, allowlist);
       // Of two concurrent enrolments, only one consumes the invitation.
       if (this.#invited.take(invitation, this.#nowMs()) === undefined) throw badInvitation();
-      const { role, authenticators } = this.operators.enrol(who, asked.invited.role, authenticator);
+      const { role } = asked.invited;
+      const { authenticators } = await this.operators.enrol(who, role, authenticator);
       const { aaguid, isSynced } = authenticator;
       const more = { from: visit.from, aaguid, isSynced, authenticators: authenticators.length };
       this.#authorizer.access("enrol", who, { role, face: "dashboard", more });
@@ -165,6 +183,7 @@ export class Logins {
 
   /** The WebAuthn options for a login. */
   async beginLogin({ party, from }: Visit): Promise<unknown> {
+    await this.#store.loading;
     const challenge = this.#asked.issue({ for: "login" }, from, this.#nowMs());
     const all = this.operators.list.flatMap(({ authenticators }) => authenticators);
     return requestOptions(party, all, challenge);
@@ -181,10 +200,10 @@ export class Logins {
       if (holder === undefined) throw unknownAuthenticator();
       const { id } = holder.authenticator;
       const counter = await verifyAssertion(visit.party, answer, challenge, holder.authenticator);
+      await this.operators.used(id, counter);
       // The operator may have been removed, or the authenticator reassigned, during verification.
       const operator = this.operators.holder(id)?.operator;
       if (operator?.name !== who) throw unknownAuthenticator();
-      this.operators.used(id, counter);
       return this.#begin(operator.name, operator.role, "authenticator", visit);
     } catch (error) {
       throw error instanceof RefusedError ? this.#failed(error, "login", who, visit) : error;
@@ -193,6 +212,7 @@ export class Logins {
 
   /** Logs in with the break-glass passphrase and code. The session can only read and freeze. */
   async breakIn(passphrase: string, code: string, visit: Visit): Promise<LoggedIn> {
+    await this.#store.loading;
     const waitMs = this.#codeLock.waitMs(BREAK_GLASS, this.#nowMs());
     if (waitMs > 0) throw this.#refuse(lockedOut(waitMs), "break-glass", BREAK_GLASS, visit);
     const fault = await this.breakGlass.check(passphrase, code, this.#authorizer.wallMs());
@@ -206,16 +226,13 @@ export class Logins {
   }
 
   /** Generates new break-glass secrets, to be shown once, and ends existing break-glass sessions. */
-  async setBreakGlass(): Promise<BreakGlassSecrets> {
-    const secrets = await this.breakGlass.set(BREAK_GLASS);
-    this.sessions.kill(BREAK_GLASS, this.#nowMs());
-    return secrets;
+  setBreakGlass(): Promise<BreakGlassSecrets> {
+    return this.breakGlass.set(BREAK_GLASS);
   }
 
   /** Disables break-glass login and ends its sessions. */
-  clearBreakGlass(): void {
-    this.breakGlass.clear();
-    this.sessions.kill(BREAK_GLASS, this.#nowMs());
+  clearBreakGlass(): Promise<void> {
+    return this.breakGlass.clear();
   }
 
   /** Logs a session out. */
@@ -223,13 +240,10 @@ export class Logins {
     this.sessions.kill(id, this.#nowMs(), "logout");
   }
 
-  /** Removes an operator, revokes their invitation and ends their sessions. Returns false if neither existed. */
-  remove(name: string): boolean {
-    const nowMs = this.#nowMs();
-    const wasInvited = this.#invited.revoke(name, nowMs);
-    const isGone = this.operators.remove(name);
-    if (isGone) this.sessions.kill(name, nowMs, "removed");
-    return isGone || wasInvited;
+  /** Removes an operator, revokes their invitation and ends their sessions. Resolves with false if neither existed. */
+  async remove(name: string): Promise<boolean> {
+    const wasInvited = this.#invited.revoke(name, this.#nowMs());
+    return (await this.operators.remove(name, this.#authorizer.wallMs())) || wasInvited;
   }
 
   /**
@@ -301,9 +315,9 @@ export class Logins {
     if (holder?.operator.name !== who) throw unknownAuthenticator();
     const { authenticator } = holder;
     const counter = await verifyAssertion(party, assertion, challenge, authenticator);
+    await this.operators.used(authenticator.id, counter);
     // The session has ended if its operator was removed during verification.
     ended.throwIfAborted();
-    this.operators.used(authenticator.id, counter);
   }
 
   #begin(who: string, role: Role, way: LoginSession["way"], { from }: Visit): LoggedIn {

@@ -68,7 +68,7 @@ describe("the permission that a command needs", () => {
   });
 });
 
-test("an operator's baseline is sent to watchers, at once and by each later process", () => {
+test("an operator's baseline is sent to watchers, at once and by each later process", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "mesh-operators-"));
   const begin = (): { authorizer: Authorizer; told: unknown[] } => {
     const told: unknown[] = [];
@@ -80,25 +80,25 @@ test("an operator's baseline is sent to watchers, at once and by each later proc
   };
   const first = begin();
   const key = { id: "a", publicKey: "b", counter: 0, aaguid: "", transports: [], isSynced: false };
-  first.authorizer.logins.operators.enrol("alice", "admin", { ...key, enrolledMs: 0 });
-  assert.isFalse(first.authorizer.limit("bob", {}));
-  assert.isTrue(first.authorizer.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }));
+  await first.authorizer.logins.operators.enrol("alice", "admin", { ...key, enrolledMs: 0 });
+  assert.isFalse(await first.authorizer.logins.operators.limit("bob", {}));
+  assert.isTrue(await first.authorizer.logins.operators.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }));
   const usual = ["alice", { origins: ["http 10.0.0.7"], hours: [8, 18] }];
   assert.deepEqual(first.told, [usual]);
   assert.deepEqual(begin().told, [usual]);
   // In any notation: a dual-stack server sees the last address as IPv6.
   const from = ["2001:DB8:0::7", "::ffff:10.0.0.7"];
-  assert.isTrue(first.authorizer.limit("alice", { from }));
+  assert.isTrue(await first.authorizer.logins.operators.limit("alice", { from }));
   const places = from.map((remoteAddress) => addressOf({ socket: { remoteAddress } } as never));
   assert.deepEqual(places, ["2001:db8::7", "10.0.0.7"]);
   const origins = places.map((place) => `http ${place}`);
   assert.deepEqual(first.told.pop(), ["alice", { origins }]);
-  assert.isTrue(first.authorizer.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }));
+  assert.isTrue(await first.authorizer.logins.operators.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }));
   const byName = { action: "limit", name: "alice", from: "10.0.0.7,desk.example.com" };
   assert.throws(() => checkArguments(operatorsCommand, byName), /got "desk.example.com"/);
   // Enrolling another authenticator leaves the baseline unchanged.
   const again = begin();
-  again.authorizer.logins.operators.enrol("alice", "admin", { ...key, id: "c", enrolledMs: 0 });
+  await again.authorizer.logins.operators.enrol("alice", "admin", { ...key, id: "c", enrolledMs: 0 });
   assert.deepEqual(begin().told, [usual]);
   rmSync(dataDir, { recursive: true });
 });

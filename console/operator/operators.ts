@@ -1,75 +1,46 @@
-/** The operators of a mesh and their authenticators, in a file that only its owner can read. No secret is in it. */
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
-import { replaceFile } from "../../platform/files/atomic-write.ts";
+/** The operators of a mesh and their authenticators. */
 import { isDiskFull } from "../../platform/files/disk-full.ts";
-import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
-import { ROLES, type Role } from "./role.ts";
+import { ConsoleError, codeOf } from "../terminal/exit.ts";
+import type { CredentialStore } from "./credential-store.ts";
+import {
+  type Authenticator,
+  type Limits,
+  MAX_AUTHENTICATORS,
+  MAX_OPERATORS,
+  MAX_REMOVALS,
+  type Operator,
+} from "./credentials.ts";
+import type { Role } from "./role.ts";
 
-/** Maximum enrolled operators. */
-export const MAX_OPERATORS = 64;
-/** Maximum per operator, allowing for spares. */
-export const MAX_AUTHENTICATORS = 8;
-
-/** An authenticator that was enrolled. */
-export interface Authenticator {
-  /** Credential id, base64url. */
-  readonly id: string;
-  /** COSE key, base64url. */
-  readonly publicKey: string;
-  /** Signature counter. It only increases, unless the authenticator does not count. */
-  readonly counter: number;
-  /** The authenticator's model. */
-  readonly aaguid: string;
-  readonly transports: readonly string[];
-  /** Whether the credential can sync to other devices, and so to anyone with access to the sync account. */
-  readonly isSynced: boolean;
-  readonly enrolledMs: number;
+/** An authenticator with its operator. */
+export interface Holder {
+  readonly operator: Operator;
+  readonly authenticator: Authenticator;
 }
 
-/** A person who may log in. */
-export interface Operator {
-  readonly name: string;
-  readonly role: Role;
-  /** The operator's usual behaviour. Deviations raise an alarm. */
-  readonly limits?: Limits;
-  readonly authenticators: readonly Authenticator[];
-}
-
-/** An operator's usual login addresses, and usual hours for irreversible actions. An absent field is not checked. */
-export interface Limits {
-  /** Addresses of their browsers. */
-  readonly from?: readonly string[];
-  /** Hours of the day, UTC. */
-  readonly hours?: readonly [from: number, to: number];
-}
-
-/** The operator store. Without a data directory it is in memory only. */
+/** Reads and changes the operators. A change resolves when it is stored, and rejects like `CredentialStore.change`. */
 export class Operators {
-  readonly #path: string | undefined;
-  #list: readonly Operator[] = [];
+  readonly #store: CredentialStore;
+  /** By credential id: signature counters that could not be stored. */
+  readonly #unsavedCounters = new Map<string, number>();
 
-  /** Throws CONSOLE_OPERATORS if the file exists but is unreadable: corrupting it must not disable authentication. */
-  constructor(dataDir: string | undefined) {
-    this.#path = dataDir === undefined ? undefined : join(dataDir, "operators", "operators.json");
-    if (this.#path !== undefined && existsSync(this.#path)) this.#list = readFrom(this.#path);
+  constructor(store: CredentialStore) {
+    this.#store = store;
   }
 
   get list(): readonly Operator[] {
-    return this.#list;
+    return this.#store.current.operators;
   }
 
   named(name: string): Operator | undefined {
-    return this.#list.find((operator) => operator.name === name);
+    return this.list.find((operator) => operator.name === name);
   }
 
   /** Finds an authenticator and its operator by credential id. */
-  holder(
-    id: string,
-  ): { readonly operator: Operator; readonly authenticator: Authenticator } | undefined {
-    for (const operator of this.#list) {
-      const authenticator = operator.authenticators.find((each) => each.id === id);
-      if (authenticator !== undefined) return { operator, authenticator };
+  holder(id: string): Holder | undefined {
+    for (const operator of this.list) {
+      const found = operator.authenticators.find((each) => each.id === id);
+      if (found !== undefined) return { operator, authenticator: this.#withCounter(found) };
     }
     return undefined;
   }
@@ -77,71 +48,76 @@ export class Operators {
   /** Throws CONSOLE_OPERATORS if the operator exists with another role. Enrolling never changes a role. */
   expectRole(name: string, role: Role): void {
     const known = this.named(name);
-    if (known === undefined || known.role === role) return;
-    throw invalid(
-      `${name} is enrolled with the role ${known.role}: remove them first, or leave the role as it is`,
-    );
+    if (known !== undefined && known.role !== role) throw otherRole(known);
   }
 
   /** Adds an authenticator, and creates its operator if needed. */
-  enrol(name: string, role: Role, authenticator: Authenticator): Operator {
-    this.expectRole(name, role);
-    const known = this.named(name);
-    if (known === undefined && this.#list.length >= MAX_OPERATORS)
-      throw full(`${MAX_OPERATORS} operators are enrolled`);
-    if ((known?.authenticators.length ?? 0) >= MAX_AUTHENTICATORS)
-      throw full(`${name} has ${MAX_AUTHENTICATORS} authenticators`);
-    if (this.holder(authenticator.id) !== undefined)
-      throw invalid("this authenticator is already enrolled");
-    const operator = {
-      ...known,
-      name,
-      role,
-      authenticators: [...(known?.authenticators ?? []), authenticator],
-    };
-    this.#write([...this.#list.filter((each) => each.name !== name), operator]);
-    return operator;
+  async enrol(name: string, role: Role, authenticator: Authenticator): Promise<Operator> {
+    let enrolled: Operator | undefined;
+    await this.#store.change((credentials) => {
+      const { operators } = credentials;
+      const known = operators.find((each) => each.name === name);
+      if (known !== undefined && known.role !== role) throw otherRole(known);
+      if (known === undefined && operators.length >= MAX_OPERATORS)
+        throw full(`${MAX_OPERATORS} operators are enrolled`);
+      if ((known?.authenticators.length ?? 0) >= MAX_AUTHENTICATORS)
+        throw full(`${name} has ${MAX_AUTHENTICATORS} authenticators`);
+      if (operators.some((each) => each.authenticators.some(({ id }) => id === authenticator.id)))
+        throw invalid("this authenticator is already enrolled");
+      const authenticators = [...(known?.authenticators ?? []), authenticator];
+      enrolled = { ...known, name, role, authenticators };
+      return { ...credentials, operators: [...operators.filter((each) => each !== known), enrolled] };
+    });
+    return enrolled as Operator;
   }
 
   /** Updates an authenticator's signature counter. */
-  used(id: string, counter: number): void {
+  async used(id: string, counter: number): Promise<void> {
     if (this.holder(id)?.authenticator.counter === counter) return;
-    const next = this.#list.map((operator) => ({
-      ...operator,
-      authenticators: operator.authenticators.map((each) =>
-        each.id === id ? { ...each, counter } : each,
-      ),
-    }));
+    this.#unsavedCounters.set(id, counter);
     try {
-      this.#write(next);
+      await this.#store.change((credentials) => ({
+        ...credentials,
+        operators: credentials.operators.map((operator) => ({
+          ...operator,
+          authenticators: operator.authenticators.map((each) => this.#withCounter(each)),
+        })),
+      }));
+      if (this.#unsavedCounters.get(id) === counter) this.#unsavedCounters.delete(id);
     } catch (error) {
-      // Operators must be able to log in on a full disk. The next write stores the counter.
-      if (!isDiskFull(error)) throw error;
-      this.#list = next;
+      // Operators must be able to log in on a full disk, and during an outage. The next login stores the counter.
+      if (!isDiskFull(error) && codeOf(error) !== "MESH_NODES_APART") throw error;
     }
   }
 
-  /** Replaces an operator's usual addresses and hours. Returns false if there is no such operator. */
-  limit(name: string, limits: Limits): boolean {
+  #withCounter(authenticator: Authenticator): Authenticator {
+    const counter = this.#unsavedCounters.get(authenticator.id) ?? 0;
+    return counter > authenticator.counter ? { ...authenticator, counter } : authenticator;
+  }
+
+  /** Replaces an operator's usual addresses and hours. Resolves with false if there is no such operator. */
+  async limit(name: string, limits: Limits): Promise<boolean> {
     if (this.named(name) === undefined) return false;
-    this.#write(this.#list.map((each) => (each.name === name ? { ...each, limits } : each)));
+    await this.#store.change((credentials) => ({
+      ...credentials,
+      operators: credentials.operators.map((each) =>
+        each.name === name ? { ...each, limits } : each,
+      ),
+    }));
     return true;
   }
 
-  /** Removes an operator; false when there is none of this name. */
-  remove(name: string): boolean {
+  /** Removes an operator. Resolves with false if there is none of this name. `nowMs` is in ms since 1970. */
+  async remove(name: string, nowMs: number): Promise<boolean> {
     if (this.named(name) === undefined) return false;
-    this.#write(this.#list.filter((each) => each.name !== name));
+    await this.#store.change(({ operators, removals = [], ...rest }) => ({
+      ...rest,
+      operators: operators.filter((each) => each.name !== name),
+      removals: [...removals.filter((each) => each.name !== name), { name, atMs: nowMs }].slice(
+        -MAX_REMOVALS,
+      ),
+    }));
     return true;
-  }
-
-  #write(next: readonly Operator[]): void {
-    if (this.#path !== undefined)
-      replaceFile(
-        this.#path,
-        Buffer.from(`${JSON.stringify({ version: 1, operators: next }, null, 2)}\n`),
-      );
-    this.#list = next;
   }
 }
 
@@ -149,34 +125,12 @@ function invalid(message: string): ConsoleError {
   return new ConsoleError("CONSOLE_OPERATORS", message);
 }
 
+function otherRole({ name, role }: Operator): ConsoleError {
+  return invalid(
+    `${name} is enrolled with the role ${role}: remove them first, or leave the role as it is`,
+  );
+}
+
 function full(what: string): ConsoleError {
   return invalid(`${what}, which is the limit: see operators remove`);
-}
-
-function readFrom(path: string): readonly Operator[] {
-  let document: unknown;
-  try {
-    document = JSON.parse(readFileSync(path, "utf8"));
-  } catch (error) {
-    throw invalid(`${path}: expected operators as JSON: ${errorMessageOf(error)}`);
-  }
-  const { operators } = (document ?? {}) as { operators?: unknown };
-  if (Array.isArray(operators) && operators.every(isOperator)) return operators;
-  throw invalid(`${path}: expected operators, got something else`);
-}
-
-function isOperator(value: unknown): value is Operator {
-  const { name, role, authenticators } = (value ?? {}) as Record<string, unknown>;
-  return (
-    typeof name === "string" &&
-    ROLES.includes(role as Role) &&
-    Array.isArray(authenticators) &&
-    authenticators.every(
-      (each) =>
-        typeof each?.id === "string" &&
-        typeof each?.publicKey === "string" &&
-        Number.isSafeInteger(each?.counter) &&
-        Array.isArray(each?.transports),
-    )
-  );
 }

@@ -4,7 +4,7 @@
  */
 import { errorMessageOf } from "../terminal/exit.ts";
 import type { AuthenticatorAllowlist } from "./authenticator-allowlist.ts";
-import type { Authenticator } from "./operators.ts";
+import type { Authenticator } from "./credentials.ts";
 import { RefusedError } from "./role.ts";
 
 type Library = typeof import("@simplewebauthn/server");

@@ -23,6 +23,7 @@ import type { LocalServices } from "./services/local-services.ts";
 import type { NodeClient } from "./services/node-client.ts";
 import { distributedPeers } from "./services/peers.ts";
 import { routesConfig } from "./services/routes.ts";
+import { SharedCredentials } from "./services/shared-credentials.ts";
 
 export type { LocalServices, NodeEndpoint, NodeEndpointPorts };
 
@@ -70,6 +71,7 @@ export class NodeLayer implements Nodes {
   /** The mesh-wide services, which take the place of the local ones. */
   readonly services: DistributedServices;
   readonly devices: (DeviceHub & { tick(): void }) | undefined;
+  readonly credentials: SharedCredentials;
   readonly #ports: NodeLayerPorts;
   readonly #nodes: NodeClient;
   #publishKinds: (() => Promise<void>) | undefined;
@@ -82,6 +84,7 @@ export class NodeLayer implements Nodes {
     const origin = systemSeed().toString(36);
     this.services = distributedServices({ ...ports, origin, later: systemLater });
     this.#nodes = this.services.nodes;
+    this.credentials = new SharedCredentials(this.#nodes);
     this.#nodes.handle({ hear: (name, message) => this.#listeners.get(name)?.(message) });
     // Delay the stop, so that the answer to the stop request is sent first.
     const stop = (): void => (this.#listeners.get("stop") ?? ports.stop)(undefined);
@@ -160,6 +163,7 @@ export class NodeLayer implements Nodes {
   #applyConfig(config: SharedConfig): void {
     const { local, trust, clock } = this.#ports;
     trust?.revoked.applyKeyOrders(config.keyOrders ?? [], clock.nowMs());
+    this.credentials.onConfig(config.credentials);
     local.modes.take(config.mode, config.forced);
     this.services.route.applyConfig(config);
     if (local.state() !== "starting") this.services.freezer.applyConfig(config);

@@ -2,6 +2,7 @@
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, test } from "vitest";
 import { BreakGlass, type BreakGlassSecrets } from "../../console/operator/break-glass.ts";
+import { CredentialStore } from "../../console/operator/credential-store.ts";
 import { codeOf, OperatorWorld } from "../support/operator-world.ts";
 
 let world: OperatorWorld;
@@ -16,7 +17,7 @@ afterEach(async () => {
 });
 
 test("secrets set or cleared while old secrets are being verified stay set or cleared", async () => {
-  const breakGlass = new BreakGlass(world.dataDir);
+  const breakGlass = new BreakGlass(new CredentialStore(world.dataDir));
   const old = await breakGlass.set("old");
   const check = ({ passphrase, uri }: BreakGlassSecrets): Promise<unknown> =>
     breakGlass.check(passphrase, codeOf(uri, world.nowMs), world.nowMs);
@@ -25,10 +26,10 @@ test("secrets set or cleared while old secrets are being verified stay set or cl
   assert.isUndefined(await check(next));
   world.nowMs += 60_000;
   const checked = check(next);
-  breakGlass.clear();
+  await breakGlass.clear();
   assert.equal(await checked, "passphrase");
   assert.isFalse(breakGlass.isSet);
-  assert.isFalse(new BreakGlass(world.dataDir).isSet);
+  assert.isFalse(new BreakGlass(new CredentialStore(world.dataDir)).isSet);
 });
 
 test.each(["break-glass", "no-break-glass"])("operators %s ends open sessions", async (action) => {

@@ -1,6 +1,6 @@
 // An invitation admits only its addressee, and not after it was revoked.
 import { rmSync } from "node:fs";
-import { afterEach, assert, beforeEach, test } from "vitest";
+import { afterEach, assert, beforeEach, expect, test } from "vitest";
 import { SoftwareAuthenticator } from "../support/authenticator.ts";
 import { OperatorWorld } from "../support/operator-world.ts";
 
@@ -48,7 +48,7 @@ test("removing an operator invalidates their invitation, even if its page is alr
   await world.enrol("mallory", "admin");
   const spare = logins.invite("mallory", "admin");
   const page = await open(spare);
-  assert.isTrue(logins.remove("mallory"));
+  assert.isTrue(await logins.remove("mallory"));
   assert.equal(await page(), "CONSOLE_INVITATION");
   assert.equal(await use(spare), "CONSOLE_INVITATION");
   assert.isUndefined(logins.operators.named("mallory"));
@@ -57,7 +57,7 @@ test("removing an operator invalidates their invitation, even if its page is alr
 test("an invitee who has not enrolled yet can be removed, once", async () => {
   const { logins } = world.authorizer;
   const invitation = logins.invite("bob", "admin");
-  assert.deepEqual([logins.remove("bob"), logins.remove("bob")], [true, false]);
+  assert.deepEqual([await logins.remove("bob"), await logins.remove("bob")], [true, false]);
   assert.equal(await use(invitation), "CONSOLE_INVITATION");
 });
 
@@ -79,7 +79,7 @@ test("a new invitation corrects the role of the previous one", async () => {
   assert.equal(await use(right), "observe");
   assert.equal(await use(wrong), "CONSOLE_INVITATION");
   const authenticator = { ...logins.operators.list[0].authenticators[0], id: "another" };
-  assert.throws(() => logins.operators.enrol("bob", "admin", authenticator), /the role observe/);
+  await expect(logins.operators.enrol("bob", "admin", authenticator)).rejects.toThrow(/the role observe/);
   assert.equal(logins.operators.named("bob")?.role, "observe");
 });
 

@@ -64,7 +64,7 @@ test("an operator removed while their signature is being verified is not admitte
   const { logins } = world.authorizer;
   const visit = { party: { id: "localhost", origins: [world.origin] }, from: "127.0.0.1" };
   const login = logins.login(key.get((await logins.beginLogin(visit)) as object), visit);
-  logins.remove("alice");
+  await logins.remove("alice");
   assert.match(String(await login.catch(String)), /it is not enrolled here/);
   assert.isEmpty(logins.sessions.list(world.nowMs));
   assert.equal((await world.run("status", {}, { cookie })).status, 401);

@@ -148,7 +148,8 @@ test("behind a TLS proxy the cookie is TLS-only, and pages under the proxy's nam
   const fake = new FakeMesh();
   await fake.threats.lift("threat-1", { by: "ada" });
   const mesh = Promise.resolve(fake.mesh);
-  const { server, sentence } = await openHttpFrontEnd(plan, COMMANDS, mesh, authorizer);
+  const { server, announce } = await openHttpFrontEnd(plan, COMMANDS, mesh, authorizer);
+  const sentence = announce();
   try {
     const url = new URL(/dashboard (\S+)/.exec(sentence)?.[1] ?? assert.fail(sentence));
     assert.equal(url.origin, "https://mesh.example.com");
@@ -197,10 +198,10 @@ test("a key that others can read is rejected, and a renewed pair is loaded once 
   );
 });
 
-test("a mesh with a corrupt operator list does not start", () => {
+test("a mesh with a corrupt operator list does not start", async () => {
   const dataDir = join(cwd, "data");
   const authorizer = new Authorizer({ dataDir });
-  authorizer.logins.operators.enrol("alice", "admin", {
+  await authorizer.logins.operators.enrol("alice", "admin", {
     id: "a",
     publicKey: "b",
     counter: 0,

@@ -120,14 +120,14 @@ describe("a compromised operator", () => {
       await expect(lift(by)).rejects.toMatchObject({ code: "MESH_SUSPENDED" });
     await expect(run(mesh, OWNER, "thaw")).rejects.toMatchObject({ code: "MESH_SUSPENDED" });
     const key = { id: "key", publicKey: "", counter: 0, transports: [], enrolledMs: 0 };
-    authorizer.logins.operators.enrol("grace", "admin", key as never);
+    await authorizer.logins.operators.enrol("grace", "admin", key as never);
     await expect(lift("grace")).rejects.toMatchObject({ code: "CONSOLE_STEP_UP" });
     const grace = { name: "grace", origin: "http 10.0.0.5", local: false };
     const signed = await run(mesh, grace, "threats", { action: "lift", id }, async () => {});
     expect(signed).toMatchObject({ signedBy: "grace", threat: { state: "open" } });
     await lift();
     expect(mesh.threats.show(id)).toMatchObject({ state: "lifted", liftedBy: "grace" });
-    authorizer.logins.operators.remove("grace");
+    await authorizer.logins.remove("grace");
     await run(mesh, OWNER, "thaw");
   });
 });

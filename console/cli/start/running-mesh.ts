@@ -90,6 +90,7 @@ export async function runMesh(
     const isBeyond = plan.http !== undefined && !isLoopback(plan.http.address.host);
     return new Authorizer({
       dataDir: data,
+      hasNodes: settings.join !== undefined,
       rootSecretFault,
       requireLogin: requireLogin === true || isBeyond,
       allowlist: loadAllowlist(authenticators, authenticatorRoots),
@@ -171,7 +172,7 @@ export async function runMesh(
     const lines = present([
       restoredLine(mesh),
       plan.from && thawMessage(plan.from),
-      http?.sentence,
+      http?.announce(),
       clients && escapeControls(clients.sentence),
       ...joinLines(mesh, settings, http?.server.url),
     ]);
@@ -292,6 +293,7 @@ export async function runMesh(
       clients = await openClientServer(plan.clients, settings);
     }
     const mesh = await boot(stops.signal);
+    if (mesh.nodes !== undefined) await authorizer.credentials.share(mesh.nodes.credentials, tell);
     clients?.attach(mesh);
     keepVariables(mesh, plan.variables);
     onStopRequest(mesh, () => stops.abort(new Error("stopped by the stop command")));
