@@ -2,11 +2,18 @@ import type { ThreadView } from "../actors/thread/memory.ts";
 import { sectorOf } from "../coordination/topology/topology.ts";
 import * as Frame from "../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
+import type { MessageEntry } from "../mailbox/overflow-store.ts";
+
+/** A held call. One that is in the overflow comes with its agent's name. */
+export interface HeldCall {
+  readonly entry: MessageEntry;
+  readonly name?: string;
+}
 
 interface Hold {
   /** When the sector became reachable on this node, ms. */
   readonly sinceMs: number;
-  readonly slots: number[];
+  readonly calls: HeldCall[];
 }
 
 /**
@@ -27,24 +34,22 @@ export class ArrivalHolds {
 
   /** `sinceMs` is when the sector became reachable on this node. */
   begin(sector: number, sinceMs: number): void {
-    this.#holds.set(sector, { sinceMs, slots: [] });
+    this.#holds.set(sector, { sinceMs, calls: [] });
   }
 
-  /** Keeps the call in `slot` if its sector is held and the call has not waited for it. */
-  keep(slot: number): boolean {
+  /** The queue that the call in `slot` must join, if its sector is held and the call has not waited for it. */
+  queueOf(slot: number): HeldCall[] | undefined {
     const { custody, topology } = this.#view;
     const hold = this.#holds.get(sectorOf(topology, custody.targetOf(slot)));
-    if (hold === undefined) return false;
+    if (hold === undefined) return undefined;
     const isOld = Frame.createdMs(custody.doubles, slot + SLOT_FRAME) <= hold.sinceMs;
-    if (isOld && custody.senderThreadOf(slot) === 0) return false;
-    hold.slots.push(slot);
-    return true;
+    return isOld && custody.senderThreadOf(slot) === 0 ? undefined : hold.calls;
   }
 
   /** Ends a sector's hold, if it has one, and returns its calls in the order of their arrival. */
-  end(sector: number): number[] {
-    const slots = this.#holds.get(sector)?.slots ?? [];
+  end(sector: number): HeldCall[] {
+    const calls = this.#holds.get(sector)?.calls ?? [];
     this.#holds.delete(sector);
-    return slots;
+    return calls;
   }
 }

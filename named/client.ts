@@ -30,6 +30,7 @@ import { runAdmin } from "./admin/run-admin.ts";
 import { ArgumentSender } from "./arguments/argument-sender.ts";
 import { ArgumentStore } from "./arguments/argument-store.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
+import { drainPublished } from "./drain-published.ts";
 import type { FeatureRequest, FeatureStatus } from "./calls/code-features.ts";
 import { resultFetcher } from "./calls/large-results.ts";
 import { Verb } from "./calls/protocol.ts";
@@ -296,6 +297,7 @@ export class NamedClient implements NamedAgents {
     if (request.type === "fetch result")
       return this.#parts.fetchResult(request.target, request.reply);
     if (request.type === "arguments") return this.#argumentStore.serve(request);
+    if (request.type === "await delivery") return this.#awaitDelivery(request.targets);
     if (request.type === "deliver") this.#readAnswers();
     // A takeover may have happened while the notices waited at their worker, so confirm from the time of the oldest
     // notice.
@@ -304,6 +306,12 @@ export class NamedClient implements NamedAgents {
     if (request.type !== "restarted")
       await this.#replication?.confirm(Promise.resolve(), CALL_TIMEOUT_MS, oldest?.madeMs);
     return request.type === "confirm" ? undefined : this.events.relay.serve(request);
+  }
+
+  async #awaitDelivery(targets: readonly number[]): Promise<void> {
+    // The request came through a message port, and may have overtaken the calls that it is about.
+    drainPublished(this.#parts.main);
+    await Promise.all(targets.map((target) => this.#replication?.whenDelivered(target)));
   }
 
   /**

@@ -177,16 +177,40 @@ export class Directory {
   }
 
   releaseNewCalls(sector: number): void {
-    for (const slot of this.#holds.end(sector)) this.#thread.inbox.deliver(slot);
+    const calls = this.#holds.end(sector);
+    const rows = this.#sectors.get(sector);
+    if (rows === undefined) {
+      this.#redeliver(calls.map(({ entry }) => entry));
+      return;
+    }
+    for (const { entry, name } of calls) {
+      if (name === undefined) this.#thread.inbox.deliver(entry);
+      else this.#routeOverflowed(rows, name, entry);
+    }
+    this.admit(rows);
+    if (rows.waiting.size > 0) this.#parts.onDemand(true);
   }
 
-  /** Held calls cannot move to the overflow, so the hold ends before they block the lanes by filling custody. */
+  /** A held call moves to the overflow as one that waits for a row does, so that it cannot block the lanes. */
   #hold(slot: number): boolean {
+    const queue = this.#holds.queueOf(slot);
+    if (queue === undefined) return false;
     const { view, inbox } = this.#thread;
-    if (!this.#holds.keep(slot)) return false;
-    if (!inbox.overflow.mayStay(slot))
-      this.releaseNewCalls(sectorOf(view.topology, view.custody.targetOf(slot)));
+    const isAwaited = Frame.hash(view.custody.words, slot + SLOT_FRAME) > 0;
+    const name = isAwaited || inbox.overflow.mayStay(slot) ? undefined : this.#nameIn(slot);
+    const entry = name === undefined ? slot : inbox.overflow.put(slot);
+    queue.push(name === undefined || entry === slot ? { entry } : { entry, name });
     return true;
+  }
+
+  #routeOverflowed(rows: SectorRows, name: string, entry: MessageEntry): void {
+    const activation = this.find(name);
+    if (activation !== undefined && !activation.isRequeued) {
+      this.#thread.inbox.deliverOverflowed(activation.row, entry);
+      return;
+    }
+    rows.add(name, entry);
+    this.#countWaiting(rows.sector, 1);
   }
 
   #deliverEarly(): void {

@@ -8,10 +8,12 @@ import type { DeviceRequest } from "./remote/protocol.ts";
 import { type ClassWarning, classWarner } from "./state/stored-classes.ts";
 import type { StoreAccess } from "./stores/store.ts";
 import { type StoreRequest, serveStore } from "./stores/store-rpc.ts";
+import type { DeliveryRequest } from "./turns/delivery-holds.ts";
 
 /** The requests that `NamedClient.serve` answers. */
 export type ClientRequest =
   | ArgumentRequest
+  | DeliveryRequest
   | GroupRequest
   | EventRequest
   | FeatureRequest

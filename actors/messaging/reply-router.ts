@@ -70,7 +70,8 @@ export class ReplyRouter implements AskEnd {
   answer(slot: number, result: Result, durably: boolean): void {
     const value = result.state === 1 ? result.value : result.conflict;
     const { journal } = this.#hooks;
-    if (!durably || journal === undefined) this.relay(slot, result.state, 0, value);
+    const isHeld = this.#outbox.posts.answerHolds?.has(this.#thread.view.custody.targetOf(slot));
+    if (!(durably || isHeld) || journal === undefined) this.relay(slot, result.state, 0, value);
     else this.#answerLater(slot, result.state, 0, value, journal);
   }
 
@@ -101,9 +102,13 @@ export class ReplyRouter implements AskEnd {
     if (asker < 0 || placement[asker] === thread) {
       // This asker does not outlive the thread.
       const copy = this.copyOf(value);
-      journal.onDisk(() =>
-        this.#send(agent, asker, id, edge, urgency, trinary, flag, copy, beganMs),
-      );
+      const hold = this.#outbox.posts.answerHolds?.take(agent);
+      // A held answer must not look like a wait, or the agent's next turn could seem to close a cycle.
+      if (hold !== undefined && asker >= 0) waits.settle(asker, agent, edge);
+      const openEdge = hold === undefined ? edge : -1;
+      const send = (): void =>
+        this.#send(agent, asker, id, openEdge, urgency, trinary, flag, copy, beganMs);
+      journal.onDisk(hold ? () => hold(() => this.#hooks.freezeGate.whenRunning(send)) : send);
       return;
     }
     const priority = answerPriority(urgency, trinary);

@@ -13,12 +13,27 @@ const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
 const NO_ROOM_TO_ANSWER =
   "its answer was dropped: too many answers are queued for the asker's thread";
 
+/** Call it when the answer's turn is on disk. It calls `send` when the answer may leave. */
+export type AnswerHold = (send: () => void) => void;
+
+/** Delays answers beyond the disk. See `named/turns/delivery-holds.ts`. */
+export interface AnswerHolds {
+  /** Whether the agent's next answer needs a hold. */
+  has(agent: number): boolean;
+  /** The hold of the answer that the agent gives now; undefined if it needs none. A returned hold must be called. */
+  take(agent: number): AnswerHold | undefined;
+  /** Like `take`, for an answer that a dead worker has left. */
+  takeInherited(agent: number): AnswerHold | undefined;
+}
+
 /**
  * Sends the frames that go to no mailbox: answers, reports, incidents and control requests. They have no receipt, so
  * they are never refused; each results from something that is itself bounded: an open ask, an operation's sector, a
  * restart. They do not queue behind messages, because a full mailbox may be waiting for that very answer.
  */
 export class Posts {
+  /** Set only on the workers of a mesh with named agents and several nodes. */
+  answerHolds: AnswerHolds | undefined;
   readonly #thread: ThreadContext;
   readonly #hooks: Pick<Hooks, "journal">;
   readonly #frames: FrameRouter;
@@ -69,7 +84,9 @@ export class Posts {
     entry.slot = slot;
     // An answer may have been waiting for the disk.
     if (header.kind === FrameKind.ANSWER && this.#hooks.journal !== undefined)
-      this.#postOnDisk(entry);
+      this.#hooks.journal.onDisk(() =>
+        this.#postStaged(entry, this.answerHolds?.takeInherited(header.source)),
+      );
     else this.#backlog.push(entry);
   }
 
@@ -101,8 +118,8 @@ export class Posts {
   }
 
   /**
-   * Like {@link sendAnswer}, once the open cycle is on disk. The answer waits in custody, so that a replacement worker
-   * sends it: the turn will not be repeated.
+   * Like {@link sendAnswer}, once the open cycle is on disk and no hold delays it. The answer waits in custody, so that
+   * a replacement worker sends it: the turn will not be repeated.
    */
   sendAnswerOnDisk(
     agent: number,
@@ -117,19 +134,27 @@ export class Posts {
     this.#header.flags |= flag;
     const entry = this.#entryOf(length);
     this.#staged.keep(entry);
-    this.#postOnDisk(entry);
+    const hold = this.answerHolds?.take(agent);
+    this.#hooks.journal?.onDisk(() => this.#postStaged(entry, hold));
   }
 
-  #postOnDisk(entry: WaitingSend): void {
-    this.#hooks.journal?.onDisk(() => {
-      this.#restorePrepared(entry);
-      if (this.#tryPost(entry.length)) {
-        this.#staged.release(entry);
-        return;
-      }
-      this.#backlog.push(entry);
-      this.#onWaiting();
-    });
+  #postStaged(entry: WaitingSend, hold: AnswerHold | undefined): void {
+    if (hold !== undefined) {
+      this.#postAfter(entry, hold);
+      return;
+    }
+    this.#restorePrepared(entry);
+    if (this.#tryPost(entry.length)) {
+      this.#staged.release(entry);
+      return;
+    }
+    this.#backlog.push(entry);
+    this.#onWaiting();
+  }
+
+  /** A separate method, because this closure inside `#postStaged` would cost every answer an allocation. */
+  #postAfter(entry: WaitingSend, hold: AnswerHold): void {
+    hold(() => this.#postStaged(entry, undefined));
   }
 
   /** Reports incidents to main. They wait in the backlog if the lane is full. */

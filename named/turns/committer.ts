@@ -31,6 +31,7 @@ import { Transaction } from "../transaction.ts";
 import type { ListHost } from "../watches/lists/list-host.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
+import { DeliveryHolds } from "./delivery-holds.ts";
 import type { TurnAnswer } from "./turn-result.ts";
 
 /** MessagePack's header of the binary that a record is in a snapshot, bytes. */
@@ -64,7 +65,7 @@ export class PendingCommit {
 export type CommitResult = TurnAnswer | Commit | PendingCommit;
 
 /** The dependencies of {@link Committer}. */
-export interface CommitterParts extends Pick<WorkerParts, "thread" | "codec" | "store"> {
+export interface CommitterParts extends Pick<WorkerParts, "thread" | "codec" | "store" | "callMain"> {
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
   readonly events: EventHost;
@@ -86,6 +87,8 @@ export class Committer implements SnapshotListener {
   readonly #codec: StateCodec;
   readonly #maxSnapshotBytes: number;
   readonly #isDurable: boolean;
+  /** Undefined on a single node. */
+  readonly #deliveries: DeliveryHolds | undefined;
   /**
    * The latest cycle whose snapshots are on disk, and the latest cycle for which an `onDisk` callback is registered.
    */
@@ -99,6 +102,8 @@ export class Committer implements SnapshotListener {
     this.#codec = parts.codec;
     this.#maxSnapshotBytes = thread.plan.maxPayloadBytes - BINARY_HEADER_BYTES;
     this.#isDurable = thread.journal !== undefined;
+    if (thread.plan.hasNodes) this.#deliveries = new DeliveryHolds(thread, parts.callMain);
+    thread.outbox.posts.answerHolds = this.#deliveries;
   }
 
   /**
@@ -429,6 +434,7 @@ export class Committer implements SnapshotListener {
     if (transaction.kind.fields !== undefined)
       this.#parts.lists.afterCommit(transaction, record !== undefined);
     if (record === undefined && sends === undefined) return this.read(activation, answer);
+    if (sends !== undefined) this.#deliveries?.onSends(activation.row, sends);
     return new Commit(answer, snapshot, sends, this.#isDurable, this);
   }
 

@@ -1,37 +1,88 @@
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
+import { Fifo } from "../../../mailbox/fifo.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
 
-/** The longest that the acceptance of a one-way call waits for its agent's node, ms. */
-export const MAX_DELIVERY_WAIT_MS = 2_000;
+/** The longest that the acceptance of a one-way call waits for a node that confirms no call at all, ms. */
+export const MAX_SILENCE_MS = 2_000;
+/** Interval at which silence is counted, ms. Counting checks leaves out the time in which this node itself stood still. */
+const CHECK_MS = 50;
+
+/** A durable message's id, or a caller that waits for the messages before it. */
+type Entry = number | (() => void);
+
+const newQueue = (): Fifo<Entry> => new Fifo();
 
 /**
  * Lets a one-way call count as accepted only when its agent's node has it. Otherwise the caller's next call, made
  * through another node, could arrive there first.
  */
 export class DeliveryWaits {
-  /** By sector: the id of the latest durable message that the gateway has held for it. */
-  readonly latestIds: number[] = [];
-  /** By message id. */
-  readonly #waiting = new Map<number, (() => void)[]>();
-  /** By node: since when a call has waited without any acknowledgement from that node, ms. */
-  readonly #sinceMs = new Map<string, number>();
+  readonly #later: Scheduler;
+  readonly #awaitedNode: (id: number) => string | undefined;
+  /** By sector, oldest first. */
+  readonly #queues = new Map<number, Fifo<Entry>>();
+  /** By node: how long callers have waited without any confirmation from that node, ms. */
+  readonly #silentMs = new Map<string, number>();
+  #waiting = 0;
+  #isChecking = false;
 
-  /** Resolves when a message for `node` has ended here. Undefined if that node is silent, so that calls do not each wait. */
-  wait(id: number, node: string, nowMs: number): Promise<void> | undefined {
-    if (nowMs - getOrCreate(this.#sinceMs, node, () => nowMs) >= MAX_DELIVERY_WAIT_MS)
-      return undefined;
-    return new Promise((resolve) => getOrCreate(this.#waiting, id, () => []).push(resolve));
+  /** `awaitedNode` names the node that has yet to confirm a message; undefined if there is none to wait for. */
+  constructor(later: Scheduler, awaitedNode: (id: number) => string | undefined) {
+    this.#later = later;
+    this.#awaitedNode = awaitedNode;
   }
 
-  /** The gateway no longer holds this message. */
-  onEnded(id: number): void {
-    const waiting = this.#waiting.get(id);
-    if (waiting === undefined) return;
-    this.#waiting.delete(id);
-    for (const resolve of waiting) resolve();
+  /** The gateway holds a durable message for this sector. */
+  add(sector: number, id: number): void {
+    getOrCreate(this.#queues, sector, newQueue).push(id);
   }
 
-  /** The node has acknowledged or returned a message, or is gone. */
+  /** Resolves when the sector's messages so far are confirmed, or their node is silent. Undefined if that is so already. */
+  wait(sector: number): Promise<void> | undefined {
+    if (this.advance(sector) === undefined) return undefined;
+    this.#waiting++;
+    this.#checkLater();
+    return new Promise((resolve) => this.#queues.get(sector)?.push(resolve));
+  }
+
+  /** Releases the sector's callers that need not wait any more. Returns the node that the others wait for. */
+  advance(sector: number): string | undefined {
+    const queue = this.#queues.get(sector);
+    for (let first = queue?.at(0); first !== undefined; first = queue?.at(0)) {
+      if (typeof first === "number") {
+        const node = this.#awaitedNode(first);
+        if (node !== undefined && !this.#isSilent(node)) return node;
+      } else {
+        this.#waiting--;
+        first();
+      }
+      queue?.shift();
+    }
+    return undefined;
+  }
+
+  /** The node has confirmed a durable message, or is gone. */
   resetSilence(node: string): void {
-    this.#sinceMs.delete(node);
+    this.#silentMs.delete(node);
+  }
+
+  #isSilent(node: string): boolean {
+    return (this.#silentMs.get(node) ?? 0) >= MAX_SILENCE_MS;
+  }
+
+  #checkLater(): void {
+    if (this.#isChecking || this.#waiting === 0) return;
+    this.#isChecking = true;
+    this.#later(CHECK_MS, () => this.#check());
+  }
+
+  #check(): void {
+    this.#isChecking = false;
+    const awaited = new Set([...this.#queues.keys()].map((sector) => this.advance(sector)));
+    for (const node of this.#silentMs.keys())
+      if (!awaited.has(node) && !this.#isSilent(node)) this.#silentMs.delete(node);
+    for (const node of awaited)
+      if (node !== undefined) this.#silentMs.set(node, (this.#silentMs.get(node) ?? 0) + CHECK_MS);
+    this.#checkLater();
   }
 }

@@ -1,9 +1,7 @@
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
+import { FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { MessageBlock } from "../transport/message-block.ts";
-
-/** Maximum bytes of early messages for all sectors. Further ones go back to their senders, which resend them. */
-const MAX_EARLY_BYTES = 64 * 1024 * 1024;
 
 /** A message from `node`, whose clock is `offsetMs` ahead, in the frame at `word`. */
 export interface EarlyMessage {
@@ -20,43 +18,42 @@ export interface WaitingMessage {
 }
 
 interface SectorMessages {
-  readonly block: MessageBlock;
+  block: MessageBlock;
   messages: EarlyMessage[];
+  /** Number of messages that were dropped, and still take room in `block`. */
+  dropped: number;
   /** One clock offset for each node, because a newer measurement could reorder that node's messages. */
   readonly offsetsMs: Map<string, number>;
 }
 
 /**
  * Messages that other nodes have sent for a sector that has not started here yet. If they were returned, the messages
- * behind them would overtake them as soon as the sector starts. Their senders still have them.
+ * behind them would overtake them as soon as the sector starts. Their senders still have them, so the senders'
+ * custody limits their size.
  */
 export class EarlyMessages {
   /** The sectors whose lease this node has, and whose agents are about to start. */
   readonly arriving: Set<number> = new Set();
   readonly #sectors = new Map<number, SectorMessages>();
-  #bytes = 0;
 
   get isEmpty(): boolean {
     return this.#sectors.size === 0;
   }
 
-  /** Copies a message. Returns false at the limit. */
-  add(sector: number, { node, block: source, word, offsetMs }: EarlyMessage): boolean {
-    if (this.#bytes >= MAX_EARLY_BYTES) return false;
+  /** Copies a message. */
+  add(sector: number, { node, block: source, word, offsetMs }: EarlyMessage): void {
     const { block, messages, offsetsMs } = getOrCreate(this.#sectors, sector, () => ({
       block: new MessageBlock(),
       messages: [],
+      dropped: 0,
       offsetsMs: new Map(),
     }));
-    const before = block.length;
     messages.push({
       node,
       block,
       word: block.addCopy(source, word),
       offsetMs: getOrCreate(offsetsMs, node, () => offsetMs),
     });
-    this.#bytes += block.length - before;
-    return true;
   }
 
   /** Removes a sector's messages, and returns them in the order of their arrival. */
@@ -64,7 +61,6 @@ export class EarlyMessages {
     const found = this.#sectors.get(sector);
     if (found === undefined) return [];
     this.#sectors.delete(sector);
-    this.#bytes -= found.block.length;
     return found.messages.map((message) => ({
       createdMs: Frame.createdMs(message.block.doubles, message.word) - message.offsetMs,
       deliver: () => deliver(message),
@@ -73,7 +69,35 @@ export class EarlyMessages {
 
   /** Drops a node's messages. The node that takes over its journal sends the durable ones again. */
   onNodeGone(node: string): void {
-    for (const sector of this.#sectors.values())
-      sector.messages = sector.messages.filter((message) => message.node !== node);
+    this.#drop((message) => message.node === node);
   }
+
+  /** Drops the asks whose deadline has passed, because their senders no longer have them. */
+  dropExpired(nowMs: number): void {
+    this.#drop(({ block, word, offsetMs }) => {
+      const deadlineMs = Frame.deadlineMs(block.doubles, word);
+      const isAsk = Frame.kind(block.words, word) === FrameKind.ASK;
+      return isAsk && deadlineMs !== 0 && deadlineMs - offsetMs <= nowMs;
+    });
+  }
+
+  #drop(matches: (message: EarlyMessage) => boolean): void {
+    for (const sector of this.#sectors.values()) {
+      const kept = sector.messages.filter((message) => !matches(message));
+      sector.dropped += sector.messages.length - kept.length;
+      sector.messages = kept;
+      if (sector.dropped > kept.length) compact(sector);
+    }
+  }
+}
+
+function compact(sector: SectorMessages): void {
+  const block = new MessageBlock();
+  sector.messages = sector.messages.map((message) => ({
+    ...message,
+    block,
+    word: block.addCopy(message.block, message.word),
+  }));
+  sector.block = block;
+  sector.dropped = 0;
 }

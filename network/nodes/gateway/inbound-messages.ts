@@ -114,12 +114,10 @@ export class InboundMessages {
     // A higher epoch means that the sector has moved, and this node has not heard yet.
     const isOurs =
       sector >= 0 && map.isHere(sector) && block.epochAt(word) <= map.hostOf(sector).epoch;
-    if (
-      !isOurs &&
-      this.#isEarly(sector, block, word) &&
-      this.early.add(sector, { node, block, word, offsetMs })
-    )
+    if (!isOurs && this.#isEarly(sector, block, word)) {
+      this.early.add(sector, { node, block, word, offsetMs });
       return;
+    }
     const name = durableNameAt(block, word);
     const id = block.idAt(word);
     if (!isOurs || (name !== null && durable?.isFailing === true)) back(node, id);

@@ -10,8 +10,6 @@ import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { sectorOf, type Topology } from "../../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { SharedStore } from "../../../named/stores/store.ts";
-import { withinMs } from "../../../platform/promises.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { RunningJournal } from "../../../storage/journal/journal.ts";
 import type {
   OrphanedJournal,
@@ -20,7 +18,6 @@ import type {
 import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
-import { MAX_DELIVERY_WAIT_MS } from "./delivery-waits.ts";
 import { type CompareDiverged, divergences } from "./divergences.ts";
 import type { Gossip } from "./gossip.ts";
 import { type MoveBarriers, moveBarriers } from "./move-barriers.ts";
@@ -36,7 +33,6 @@ export interface NodeEndpointPorts extends NodeGatewayParts {
   readonly conflictReporter: ConflictReporter;
   readonly gathers: ScatterGather;
   readonly requests: ControlSender;
-  readonly later: Scheduler;
   readonly agentStore?: SharedStore | undefined;
   /** Called when agents on other nodes join or leave the mesh. */
   readonly onPopulation: () => void;
@@ -81,7 +77,6 @@ export class NodeEndpoint {
   readonly #offsets = new Map<string, number>();
   readonly topology: Topology;
   readonly operations: RelayedOperations;
-  readonly #later: Scheduler;
   readonly #thread: ThreadContext;
   readonly map: SectorMap;
   readonly rows: RemoteRows;
@@ -100,7 +95,6 @@ export class NodeEndpoint {
     const { plan, view } = thread;
     this.topology = view.topology;
     this.#thread = thread;
-    this.#later = ports.later;
     const map = new SectorMap(view, plan.threads);
     const rows = new RemoteRows(plan, view, map, ports.onPopulation);
     this.map = map;
@@ -177,10 +171,9 @@ export class NodeEndpoint {
     this.operations.moved(sector);
   }
 
-  /** Like {@link NodeGateway.whenDelivered} for the sector of a row, but resolves anyway after a while. */
+  /** Like {@link NodeGateway.whenDelivered} for the sector of a row. */
   whenDelivered(target: number): Promise<void> | undefined {
-    const delivered = this.gateway.whenDelivered(sectorOf(this.topology, target));
-    return delivered && withinMs(delivered, MAX_DELIVERY_WAIT_MS, this.#later);
+    return this.gateway.whenDelivered(sectorOf(this.topology, target));
   }
 
   /** Resolves when all journal writes so far are on disk; at once without a journal. */

@@ -15,6 +15,7 @@ import { Count, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../../mailbox/sent-digests.ts";
 import { fieldsOf, headerOf } from "../../../named/calls/call-header.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
 import { NameMap } from "../../../storage/journal/name-map.ts";
 import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journal.ts";
 import { MessageBlock } from "../transport/message-block.ts";
@@ -95,6 +96,7 @@ export interface GatewayPorts {
 export interface NodeGatewayParts extends RemoteRepliesParts {
   readonly hooks: Pick<Hooks, "cycle" | "inbox" | "journal">;
   readonly deadLetterRouter: DeadLetterRouter;
+  readonly later: Scheduler;
 }
 
 /**
@@ -125,7 +127,7 @@ export class NodeGateway implements Gateway {
   /** By node: the other protocol messages to send, in order. */
   readonly #queued = new Map<string, NodeMessage[]>();
   readonly #pendingAcks: PendingAcks;
-  readonly #deliveries = new DeliveryWaits();
+  readonly #deliveries: DeliveryWaits;
   readonly #lanes: LaneQueue;
   readonly inbound: InboundMessages;
   readonly departures: OutboundOverflow;
@@ -145,6 +147,7 @@ export class NodeGateway implements Gateway {
     this.#pendingAcks = new PendingAcks((node) =>
       (rows.leaving.size > 0 ? ports.wanted : ports.onAcksPending)(node),
     );
+    this.#deliveries = new DeliveryWaits(parts.later, (id) => this.#awaitedNode(id));
     this.#lanes = new LaneQueue(thread);
     this.departures = new OutboundOverflow(thread, rows);
     const { journal } = hooks;
@@ -213,7 +216,7 @@ export class NodeGateway implements Gateway {
     held.isTaken = isTaken;
     if (name !== null) {
       this.#named.set(...name, held);
-      this.#deliveries.latestIds[sector] = held.id;
+      this.#deliveries.add(sector, held.id);
     }
     held.row = this.#rows.rowOf(view.custody, slot + SLOT_FRAME);
     held.counted = this.#rows.count(held.row, Frame.length(words, slot + SLOT_FRAME), 1);
@@ -368,15 +371,18 @@ export class NodeGateway implements Gateway {
   }
 
   /**
-   * Resolves when the sector's node has the durable messages that were sent to it so far. Undefined if there is nothing
-   * to wait for. The next node of a sector that has none collects them before it starts.
+   * Resolves when the sector's node has the durable messages that were sent to it so far, or is silent. Undefined if
+   * there is nothing to wait for.
    */
   whenDelivered(sector: number): Promise<void> | undefined {
-    const id = this.#deliveries.latestIds[sector];
-    const { node } = this.#map.hostOf(sector);
-    if (id === undefined || node === undefined || this.#held.get(id) === undefined)
-      return undefined;
-    return this.#deliveries.wait(id, node, this.#thread.nowMs);
+    return this.#deliveries.wait(sector);
+  }
+
+  /** There is none for a sector that is between nodes, because its next node collects the messages before it starts. */
+  #awaitedNode(id: number): string | undefined {
+    const held = this.#held.get(id);
+    const host = held && this.#map.hostOf(held.sector).node;
+    return host && (held?.node ?? host);
   }
 
   /** Resolves when the messages that now wait for room on a lane are on their lanes. */
@@ -584,13 +590,14 @@ export class NodeGateway implements Gateway {
 
   /** Handles DONE from another node. `runs` holds the first and last id of each range. */
   done(node: string, runs: readonly number[]): void {
-    this.#deliveries.resetSilence(node);
     for (let run = 0; run < runs.length; run += 2) {
       const last = Math.min(runs[run + 1], this.#held.next - 1);
       for (let id = runs[run]; id <= last; id++) {
         const held = this.#held.get(id);
         // Ignore a node that no longer has the sector. The new host gets the message again.
-        if (held?.node === node) this.#end(id, held.slot);
+        if (held?.node !== node) continue;
+        if (held.name !== null) this.#deliveries.resetSilence(node);
+        this.#end(id, held.slot);
       }
     }
   }
@@ -601,7 +608,6 @@ export class NodeGateway implements Gateway {
    */
   onReturned(node: string, ids: readonly number[]): void {
     const { wheel, nowMs } = this.#thread;
-    this.#deliveries.resetSilence(node);
     const again = ids.filter((id) => this.#held.get(id)?.node === node);
     for (const id of again)
       Object.assign(this.#held.get(id) as Held, { isSentCall: false, isReturned: true });
@@ -632,6 +638,7 @@ export class NodeGateway implements Gateway {
 
   /** Dead-letters the asks whose deadline has passed. */
   sweep(nowMs: number): void {
+    this.inbound.early.dropExpired(nowMs);
     const { words, doubles } = this.#thread.view.custody;
     for (const [id, { slot }] of this.#held) {
       const at = slot + SLOT_FRAME;
@@ -666,7 +673,7 @@ export class NodeGateway implements Gateway {
     if (held === undefined) return;
     if (held.name !== null) {
       this.#named.take(...held.name);
-      this.#deliveries.onEnded(id);
+      this.#deliveries.advance(held.sector);
     }
     const { words } = this.#thread.view.custody;
     if (held.counted) this.#rows.count(held.row, Frame.length(words, slot + SLOT_FRAME), -1);
