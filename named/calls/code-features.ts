@@ -25,11 +25,13 @@ export interface FeatureRequest {
 }
 
 /**
- * - `available`: another node has the feature, had it recently, or has not published its kinds yet.
- * - `awaited`: no node has it, but a stored state proves that such code exists.
+ * - `available`: another node has the feature or has not published its kinds yet. For a kind or an action, it is enough
+ *   that a node had it recently.
+ * - `absent`: a node that has left recently had this version, and may be restarting.
+ * - `awaited`: no node has this version or is expected back with it, but a stored state proves that such code exists.
  * - `unknown`: no node has it.
  */
-export type FeatureStatus = "available" | "awaited" | "unknown";
+export type FeatureStatus = "available" | "absent" | "awaited" | "unknown";
 
 /** Stored data was written by newer code: a higher version of its kind, or a later release of the runtime. */
 export class NewerStateError extends Error {

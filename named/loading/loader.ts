@@ -207,7 +207,7 @@ export function currentState(
   const versions = `it has version ${head.version}, and the kind has version ${version}`;
   if (head.version > version)
     throw new NewerStateError(
-      `${versions}; run the release that wrote it`,
+      `a newer version of its kind stored it: ${versions}. Deploy that version again, or deploy this code with a version above ${head.version} and a migrate that converts back`,
       versionFeature(kindOfName(head.name), head.version),
     );
   if (definition.migrate === undefined)

@@ -71,6 +71,8 @@ export function rollingUpgrade(
    * ms.
    */
   let sinceMs = new Map<string, number>();
+  /** The keys of the nodes that had published their kinds before this one. */
+  let earlierKeys: readonly string[] | undefined;
   let isWriting = false;
   named.onMissingFeature(onMissing);
 
@@ -81,14 +83,18 @@ export function rollingUpgrade(
     const needed = isVersion(feature)
       ? [feature]
       : [feature, ...storedFeatures(publishedKinds(named.kinds))];
-    const isListed = Object.values(code).some(({ kinds }) =>
-      needed.every((each) => supports(kinds, each)),
-    );
+    const able = Object.values(code)
+      .filter(({ kinds }) => needed.every((each) => supports(kinds, each)))
+      .map(({ key }) => key);
     // Require a state version even if no node lists it. The stored state proves that such code exists, and no other
     // code can run the agent.
-    if (isListed || isVersion(feature)) node.require(sector, feature);
-    if (isListed || compare().unlisted.some((key) => ageMs(key) < JOINING_MS)) return "available";
-    return isVersion(feature) ? "awaited" : "unknown";
+    if (able.length > 0 || isVersion(feature)) node.require(sector, feature);
+    const { absent, unlisted } = compare();
+    if (unlisted.some((key) => ageMs(key) < JOINING_MS)) return "available";
+    if (!isVersion(feature)) return able.length > 0 ? "available" : "unknown";
+    if (able.some((key) => !absent.includes(key))) return "available";
+    // Older code that has started after the newer code is a rollback, so the newer nodes will not return.
+    return able.some((key) => !earlierKeys?.includes(key)) ? "absent" : "awaited";
   }
 
   function compare(): { absent: string[]; unlisted: string[] } {
@@ -108,6 +114,7 @@ export function rollingUpgrade(
 
   return async function tick(): Promise<void> {
     const { key, config } = node;
+    earlierKeys ??= Object.values(config.code ?? {}).map((each) => each.key);
     const { absent } = compare();
     const expired = absent.filter((each) => ageMs(each) > ABSENT_MS);
     if (isWriting || (config.code?.[nameOf(key)]?.key === key && expired.length === 0)) return;
