@@ -96,6 +96,7 @@ export type {
   FrameTransport,
   FrameWay,
   NodeOptions,
+  LostNode,
   NodeStatus,
   SharedRecord,
   Nodes,

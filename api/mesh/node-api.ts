@@ -138,8 +138,10 @@ export interface NodesStatus {
   readonly sharedStore?: SharedStoreKind;
   /** The live nodes, sorted by name. */
   readonly nodes: readonly NodeStatus[];
-  /** Nodes that were declared dead within the last hour and have not returned. Other nodes run their sectors. */
-  readonly lost: readonly { readonly name: string; readonly sinceMs: number }[];
+  /** Nodes that were declared dead within the last hour and have not returned. */
+  readonly lost: readonly LostNode[];
+  /** The option `expected` of this node. */
+  readonly expected?: number;
   /** Sectors that no node runs. */
   readonly unhosted: number;
   /** Messages of this node's agents that other nodes have not finished. */
@@ -152,6 +154,15 @@ export interface NodesStatus {
   readonly copied?: boolean;
   /** Why this node cannot serve; absent while it can. */
   readonly outage?: NodeOutage;
+}
+
+/** A node that was declared dead. */
+export interface LostNode {
+  readonly name: string;
+  /** When this node noticed, ms of the mesh clock. */
+  readonly sinceMs: number;
+  /** True once other nodes run its sectors, and have its unfinished messages and dead letters. */
+  readonly isTakenOver?: boolean;
 }
 
 /** Why a node cannot serve. */

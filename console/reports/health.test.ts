@@ -314,7 +314,7 @@ test("a cluster that is high overall is reported, though none of its agents stan
   assert.deepEqual(todo, ["status sector-1/cluster-1"]);
 });
 
-test("unresponsive nodes are critical, and lost nodes whose sectors have failed over are reported", async () => {
+test("unresponsive nodes are critical, and lost nodes need attention until they are taken over", async () => {
   const nodeLine = async (change: object): Promise<[string | undefined, string | undefined]> => {
     const made = wellMesh();
     const nodes = { name: "one", connected: true, unhosted: 0, held: 0, nodes: [], lost: [] };
@@ -329,6 +329,9 @@ test("unresponsive nodes are critical, and lost nodes whose sectors have failed 
     "1 run the mesh; two silent for 3.0s",
   ]);
   assert.equal((await nodeLine({ lost: [{ name: "three", sinceMs: 0 }] }))[0], "attention");
+  const takenOver = { nodes: [two], lost: [{ name: "three", sinceMs: 0, isTakenOver: true }] };
+  assert.deepEqual(await nodeLine(takenOver), ["ok", "1 run the mesh; three was lost and taken over"]);
+  assert.equal((await nodeLine({ ...takenOver, expected: 2 }))[0], "attention");
   assert.equal((await nodeLine({ unhosted: 2 }))[0], "critical");
   assert.equal((await nodeLine({ connected: false }))[0], "critical");
 });

@@ -194,12 +194,14 @@ function breakerLine(mesh: Mesh): HealthLine {
 function nodeLines(mesh: Mesh): readonly HealthLine[] {
   const { nodes: seen, sectors } = mesh.status();
   if (seen === undefined) return [];
-  const { nodes, lost, unhosted, connected, outage } = seen;
+  const { nodes, lost, unhosted, connected, outage, expected = 1 } = seen;
+  const isShort = lost.length > 0 && nodes.length < expected;
   const silent = nodes.filter(({ silentMs }) => silentMs !== undefined);
   const found = present([
     `${formatNumber(nodes.length)} run the mesh`,
     ...silent.map(({ name, silentMs = 0 }) => `${name} silent for ${formatDuration(silentMs)}`),
-    ...lost.map(({ name }) => `${name} lost`),
+    ...lost.map(({ name, isTakenOver }) => `${name} ${isTakenOver ? "was lost and taken over" : "lost"}`),
+    isShort && `${formatNumber(expected)} are expected`,
     unhosted > 0 &&
       `no node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`,
     !connected &&
@@ -209,9 +211,9 @@ function nodeLines(mesh: Mesh): readonly HealthLine[] {
     outage && describeOutage(outage),
   ]).join("; ");
   const isCut = silent.length > 0 || unhosted > 0 || !connected || outage !== undefined;
-  return [
-    checkLine("nodes", isCut ? "critical" : lost.length > 0 ? "attention" : "ok", found, "status"),
-  ];
+  const needsAttention = isShort || lost.some(({ isTakenOver }) => !isTakenOver);
+  const grade = isCut ? "critical" : needsAttention ? "attention" : "ok";
+  return [checkLine("nodes", grade, found, "status")];
 }
 
 function kpiLine(mesh: Mesh): HealthLine {

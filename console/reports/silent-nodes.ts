@@ -8,13 +8,18 @@ export interface Silence {
   readonly silent?: readonly string[];
 }
 
-/** Lists unresponsive and lost nodes. Empty for a single-process mesh. */
+/**
+ * Lists unresponsive and lost nodes. Empty for a single-process mesh. With PostgreSQL, a node that was taken over is
+ * not listed, because its stored dead letters and its conflicts are part of the answer.
+ */
 export function silenceOf(nodes: NodesStatus | undefined): Silence {
+  const isCovered = nodes?.sharedStore === "postgres";
+  const lost = (nodes?.lost ?? []).filter(({ isTakenOver }) => !(isTakenOver && isCovered));
   const silent = [
     ...(nodes?.nodes ?? []).flatMap(({ name, silentMs }) =>
       silentMs === undefined ? [] : [`${name} has not answered for ${formatDuration(silentMs)}`],
     ),
-    ...(nodes?.lost ?? []).map(
+    ...lost.map(
       ({ name, sinceMs }) => `${name} is lost since ${formatMoment(sinceMs)}`,
     ),
   ];

@@ -142,8 +142,10 @@ function nodeLines({ nodes, sectors }: StatusDocument, style: Style): string[] {
   });
   if (all.length > SHOWN_NODES)
     lines.push(`and ${formatNumber(all.length - SHOWN_NODES)} more nodes`);
-  for (const { name, sinceMs } of lost.slice(0, SHOWN_NODES))
-    lines.push(`Node ${name}: ${style.red(`lost since ${formatMoment(sinceMs)}`)}`);
+  for (const { name, sinceMs, isTakenOver } of lost.slice(-SHOWN_NODES)) {
+    const since = `lost since ${formatMoment(sinceMs)}`;
+    lines.push(`Node ${name}: ${isTakenOver ? `${since}, taken over` : style.red(since)}`);
+  }
   if (unhosted > 0)
     lines.push(
       style.red(`No node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`),

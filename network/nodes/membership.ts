@@ -5,6 +5,7 @@
 
 import type {
   JoinedNode,
+  LostNode,
   NodeCode,
   NodeOptions,
   NodeOutage,
@@ -94,8 +95,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
   const leaseLossCounts = new Map<number, number>();
   /** Keys of nodes that are leaving gracefully. */
   const leaving = new Set<string>();
-  /** By name: when a node was lost. */
-  const lost = new Map<string, number>();
+  /** The lost nodes, by name. */
+  const lost = new Map<string, LostNode>();
   let onDeclaredDead = Promise.resolve();
   /** Number of buckets of lease records seen so far. It grows when the server loses its data. */
   let buckets = 0;
@@ -164,11 +165,24 @@ export function membership(ports: MembershipPorts): JoinedNode {
     // After a full stop, the earlier nodes' waiting calls and dead letters come before this node's first call.
     if (tail !== undefined && leases.held === sectors && orphanedJournals().length > 0)
       return false;
+    return areOtherSectorsRunning();
+  }
+
+  /** Whether each sector that this node does not hold runs on another node. */
+  function areOtherSectorsRunning(): boolean {
     for (let sector = 0; sector < sectors; sector++) {
       if (leases.holds(sector)) continue;
       if (leases.hostOf(sector) === undefined || !endpoint.rows.isKnown(sector)) return false;
     }
     return true;
+  }
+
+  /** Marks the lost nodes as taken over, once nothing of theirs is left without a node. */
+  function noteTakeovers(): void {
+    const open = [...lost.values()].filter(({ isTakenOver }) => !isTakenOver);
+    if (open.length === 0 || moves.size > 0) return;
+    if (orphanedJournals().length > 0 || !areOtherSectorsRunning()) return;
+    for (const node of open) lost.set(node.name, { ...node, isTakenOver: true });
   }
 
   function orphanedJournals(): string[] {
@@ -204,6 +218,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     changed();
     sectorStates.poll();
     openLink();
+    noteTakeovers();
     peers.tick(nowMs);
     const formerKey = polledKey ?? ownKey();
     polledKey = ownKey();
@@ -394,7 +409,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     for (const peer of peers.all) {
       if (alive.has(peer.key)) continue;
       // A node that left gracefully is not reported as lost.
-      if (!leaving.delete(nodeKey(peer.name))) lost.set(peer.name, clock.nowMs());
+      if (!leaving.delete(nodeKey(peer.name))) lost.set(peer.name, { name: peer.name, sinceMs: clock.nowMs(), isTakenOver: false });
       peers.dropPeer(peer.key);
     }
   }

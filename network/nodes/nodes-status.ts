@@ -1,4 +1,4 @@
-import type { NodeOutage, NodeStatus, NodesStatus } from "../../api/mesh/node-api.ts";
+import type { LostNode, NodeOutage, NodeStatus, NodesStatus } from "../../api/mesh/node-api.ts";
 import { keyOf } from "./leases/lease-records.ts";
 import type { SeenNode } from "./leases/sector-leases.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -11,8 +11,9 @@ const LOST_MS = 3_600_000;
 
 interface StatusParts extends NodeParts<"bus" | "endpoint" | "clock" | "leases"> {
   readonly peers: NodePeers;
-  /** By name: when a node was lost. Expired entries are deleted from this map. */
-  readonly lost: Map<string, number>;
+  /** The lost nodes, by name. Expired entries are deleted from this map. */
+  readonly lost: Map<string, LostNode>;
+  readonly options: { readonly expected: number };
   /** Whether the server's copy of the journal is up to date; undefined without a journal. */
   readonly copied: boolean | undefined;
   readonly outage: NodeOutage | undefined;
@@ -24,14 +25,15 @@ export function nodesStatus(parts: StatusParts): NodesStatus {
   let unhosted = 0;
   for (let sector = 0; sector < endpoint.topology.sectors; sector++)
     if (leases.hostOf(sector) === undefined) unhosted++;
-  for (const [name, sinceMs] of lost) if (clock.nowMs() - sinceMs > LOST_MS) lost.delete(name);
+  for (const [name, { sinceMs }] of lost) if (clock.nowMs() - sinceMs > LOST_MS) lost.delete(name);
   return {
     name: leases.name,
     connected: bus.connected,
     messaging: bus.messaging ?? "nats",
     sharedStore: bus.sharedStore,
     nodes: leases.nodes.map((node) => statusOf(node, parts)),
-    lost: [...lost].map(([name, sinceMs]) => ({ name, sinceMs })),
+    lost: [...lost.values()],
+    expected: parts.options.expected,
     unhosted,
     held: endpoint.gateway.held,
     ...(copied !== undefined && { copied }),

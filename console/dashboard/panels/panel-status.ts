@@ -62,7 +62,7 @@ function nodeFacts({ nodes }: Status): HTMLElement[] {
     ...nodes.nodes
       .filter(({ silentMs }) => silentMs !== undefined)
       .map(({ name, silentMs = 0 }) => `${name} has not answered for ${duration(silentMs)}`),
-    ...nodes.lost.map(({ name }) => `${name} is lost`),
+    ...nodes.lost.filter(({ isTakenOver }) => !isTakenOver).map(({ name }) => `${name} is lost`),
     ...(nodes.unhosted > 0 ? [`no node runs ${count(nodes.unhosted)} sectors`] : []),
     ...(nodes.connected
       ? []
