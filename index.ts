@@ -95,12 +95,12 @@ export type { MeshWithKinds } from "./api/mesh/mesh-api.ts";
 export type {
   FrameTransport,
   FrameWay,
-  NodeOptions,
   LostNode,
+  NodeOptions,
   NodeStatus,
-  SharedRecord,
   Nodes,
   NodesStatus,
+  SharedRecord,
 } from "./api/mesh/node-api.ts";
 export type * from "./api/mesh/operation-api.ts";
 export type * from "./api/mesh/task-api.ts";

@@ -40,14 +40,13 @@ export const dashboardCommand: MeshCommand = meshCommand({
       watch?.authorizer,
     ).catch((error) => {
       if (codeOf(error) !== "CONSOLE_PORT_TAKEN") throw error;
-    const sentence = announce();
       throw new ConsoleError(
         "CONSOLE_PORT_TAKEN",
         `dashboard: port ${port} is in use: choose another with --port`,
       );
     });
     try {
-      await streams?.write(`${sentence}\n`);
+      await streams?.write(`${announce()}\n`);
       if (!signal.aborted) await once(signal, "abort");
     } catch (error) {
       if (!signal.aborted) throw error;

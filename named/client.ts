@@ -30,7 +30,6 @@ import { runAdmin } from "./admin/run-admin.ts";
 import { ArgumentSender } from "./arguments/argument-sender.ts";
 import { ArgumentStore } from "./arguments/argument-store.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
-import { drainPublished } from "./drain-published.ts";
 import type { FeatureRequest, FeatureStatus } from "./calls/code-features.ts";
 import { resultFetcher } from "./calls/large-results.ts";
 import { Verb } from "./calls/protocol.ts";
@@ -43,6 +42,7 @@ import {
   unknownAction,
   unknownKind,
 } from "./calls/stubs.ts";
+import { drainPublished } from "./drain-published.ts";
 import { type MainEvents, openEvents } from "./events/main-events.ts";
 import { type GroupCall, groupHandle } from "./groups/group-calls.ts";
 import { groupServer } from "./groups/group-rpc.ts";

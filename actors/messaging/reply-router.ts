@@ -108,7 +108,7 @@ export class ReplyRouter implements AskEnd {
       const openEdge = hold === undefined ? edge : -1;
       const send = (): void =>
         this.#send(agent, asker, id, openEdge, urgency, trinary, flag, copy, beganMs);
-      journal.onDisk(hold ? () => hold(() => this.#hooks.freezeGate.whenRunning(send)) : send);
+      journal.onDisk(hold ? () => hold(send) : send);
       return;
     }
     const priority = answerPriority(urgency, trinary);

@@ -137,7 +137,10 @@ export const operatorsCommand: MeshCommand = meshCommand({
       const url = place ? `${place}/#invitation=${invitation}` : null;
       return { ...outcomeOf(authorizer, action), invitation, url, untilMs };
     }
-    if (action === "limit" && !(await logins.operators.limit(name, defined({ from, hours: within }))))
+    if (
+      action === "limit" &&
+      !(await logins.operators.limit(name, defined({ from, hours: within })))
+    )
       throw nobody(name);
     if (action === "remove" && !(await logins.remove(name))) throw nobody(name);
     if (action === "no-break-glass") await logins.clearBreakGlass();

@@ -79,8 +79,7 @@ export class BreakGlass {
     nowMs: number,
   ): Promise<BreakGlassFault | undefined> {
     const kept = this.#store.current.breakGlass;
-    if (!kept)
-      throw new ConsoleError("CONSOLE_BREAK_GLASS", "break-glass: it is not set up");
+    if (!kept) throw new ConsoleError("CONSOLE_BREAK_GLASS", "break-glass: it is not set up");
     if (this.#busy)
       throw new ConsoleError("CONSOLE_BUSY", "break-glass: another attempt is being checked");
     this.#busy = true;

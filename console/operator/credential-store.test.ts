@@ -1,4 +1,4 @@
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -109,4 +109,19 @@ test("a break-glass code works once in the whole mesh, and a cleared secret is n
   const dataDir = newDirectory();
   await new Authorizer({ dataDir }).logins.setBreakGlass();
   expect((await start(dataDir)).breakGlass.isSet).toBe(false);
+});
+
+test("opens the stored shared record, and a node's copy of it", async () => {
+  const fixtures = new URL("../../test/fixtures/operators/", import.meta.url);
+  const { start, store } = newMesh();
+  store.value = JSON.parse(readFileSync(new URL("shared-1.json", fixtures), "utf8"));
+  const [own, copy] = ["own", "copy"].map((name) => {
+    const dataDir = newDirectory();
+    cpSync(new URL(name, fixtures), join(dataDir, "operators"), { recursive: true });
+    return dataDir;
+  });
+  for (const logins of [await start(), await start(own), await newMesh().start(copy)]) {
+    expect(namesOf(logins)).toEqual(["alice"]);
+    expect(logins.breakGlass.isSet).toBe(true);
+  }
 });

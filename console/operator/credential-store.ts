@@ -90,7 +90,8 @@ export class CredentialStore {
 
   /** Copies count only for a store without a record, so that a new database does not open the dashboard to the token. */
   #withFiles(stored: Credentials | undefined): ReturnType<typeof withImported> {
-    const files = stored === undefined ? (this.#toImport?.all ?? this.#current) : this.#toImport?.own;
+    const files =
+      stored === undefined ? (this.#toImport?.all ?? this.#current) : this.#toImport?.own;
     return withImported(stored ?? NONE, files ?? NONE);
   }
 
@@ -109,7 +110,9 @@ export class CredentialStore {
       if (this.#dataDir !== undefined)
         writeCredentials(this.#dataDir, this.#current, { isCopy: true });
     } catch (error) {
-      this.#warn(`the data directory's copy of the operators is outdated: ${errorMessageOf(error)}`);
+      this.#warn(
+        `the data directory's copy of the operators is outdated: ${errorMessageOf(error)}`,
+      );
     }
   }
 }

@@ -82,7 +82,9 @@ test("an operator's baseline is sent to watchers, at once and by each later proc
   const key = { id: "a", publicKey: "b", counter: 0, aaguid: "", transports: [], isSynced: false };
   await first.authorizer.logins.operators.enrol("alice", "admin", { ...key, enrolledMs: 0 });
   assert.isFalse(await first.authorizer.logins.operators.limit("bob", {}));
-  assert.isTrue(await first.authorizer.logins.operators.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }));
+  assert.isTrue(
+    await first.authorizer.logins.operators.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }),
+  );
   const usual = ["alice", { origins: ["http 10.0.0.7"], hours: [8, 18] }];
   assert.deepEqual(first.told, [usual]);
   assert.deepEqual(begin().told, [usual]);
@@ -93,12 +95,18 @@ test("an operator's baseline is sent to watchers, at once and by each later proc
   assert.deepEqual(places, ["2001:db8::7", "10.0.0.7"]);
   const origins = places.map((place) => `http ${place}`);
   assert.deepEqual(first.told.pop(), ["alice", { origins }]);
-  assert.isTrue(await first.authorizer.logins.operators.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }));
+  assert.isTrue(
+    await first.authorizer.logins.operators.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }),
+  );
   const byName = { action: "limit", name: "alice", from: "10.0.0.7,desk.example.com" };
   assert.throws(() => checkArguments(operatorsCommand, byName), /got "desk.example.com"/);
   // Enrolling another authenticator leaves the baseline unchanged.
   const again = begin();
-  await again.authorizer.logins.operators.enrol("alice", "admin", { ...key, id: "c", enrolledMs: 0 });
+  await again.authorizer.logins.operators.enrol("alice", "admin", {
+    ...key,
+    id: "c",
+    enrolledMs: 0,
+  });
   assert.deepEqual(begin().told, [usual]);
   rmSync(dataDir, { recursive: true });
 });

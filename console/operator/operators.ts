@@ -66,7 +66,10 @@ export class Operators {
         throw invalid("this authenticator is already enrolled");
       const authenticators = [...(known?.authenticators ?? []), authenticator];
       enrolled = { ...known, name, role, authenticators };
-      return { ...credentials, operators: [...operators.filter((each) => each !== known), enrolled] };
+      return {
+        ...credentials,
+        operators: [...operators.filter((each) => each !== known), enrolled],
+      };
     });
     return enrolled as Operator;
   }

@@ -330,7 +330,10 @@ test("unresponsive nodes are critical, and lost nodes need attention until they 
   ]);
   assert.equal((await nodeLine({ lost: [{ name: "three", sinceMs: 0 }] }))[0], "attention");
   const takenOver = { nodes: [two], lost: [{ name: "three", sinceMs: 0, isTakenOver: true }] };
-  assert.deepEqual(await nodeLine(takenOver), ["ok", "1 run the mesh; three was lost and taken over"]);
+  assert.deepEqual(await nodeLine(takenOver), [
+    "ok",
+    "1 run the mesh; three was lost and taken over",
+  ]);
   assert.equal((await nodeLine({ ...takenOver, expected: 2 }))[0], "attention");
   assert.equal((await nodeLine({ unhosted: 2 }))[0], "critical");
   assert.equal((await nodeLine({ connected: false }))[0], "critical");

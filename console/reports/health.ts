@@ -200,7 +200,9 @@ function nodeLines(mesh: Mesh): readonly HealthLine[] {
   const found = present([
     `${formatNumber(nodes.length)} run the mesh`,
     ...silent.map(({ name, silentMs = 0 }) => `${name} silent for ${formatDuration(silentMs)}`),
-    ...lost.map(({ name, isTakenOver }) => `${name} ${isTakenOver ? "was lost and taken over" : "lost"}`),
+    ...lost.map(
+      ({ name, isTakenOver }) => `${name} ${isTakenOver ? "was lost and taken over" : "lost"}`,
+    ),
     isShort && `${formatNumber(expected)} are expected`,
     unhosted > 0 &&
       `no node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`,

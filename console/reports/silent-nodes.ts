@@ -19,9 +19,7 @@ export function silenceOf(nodes: NodesStatus | undefined): Silence {
     ...(nodes?.nodes ?? []).flatMap(({ name, silentMs }) =>
       silentMs === undefined ? [] : [`${name} has not answered for ${formatDuration(silentMs)}`],
     ),
-    ...lost.map(
-      ({ name, sinceMs }) => `${name} is lost since ${formatMoment(sinceMs)}`,
-    ),
+    ...lost.map(({ name, sinceMs }) => `${name} is lost since ${formatMoment(sinceMs)}`),
   ];
   return silent.length === 0 ? {} : { silent };
 }

@@ -241,9 +241,19 @@ export class ActionRunner implements TurnSteps {
    * If another node has the `feature` that the call needs, the call waits for its sector to move there. Otherwise
    * continues with `fail`.
    */
-  #afterUpgrade(cell: AgentCell, feature: string, fail: () => TurnResult, loadError?: unknown): TurnEnd {
+  #afterUpgrade(
+    cell: AgentCell,
+    feature: string,
+    fail: () => TurnResult,
+    loadError?: unknown,
+  ): TurnEnd {
     const hasCaller = this.#outcomes.frameKind(cell) !== FrameKind.TELL;
-    return this.#outcomes.after(cell, this.#awaitUpgrade(cell, feature, hasCaller, loadError), fail, fail);
+    return this.#outcomes.after(
+      cell,
+      this.#awaitUpgrade(cell, feature, hasCaller, loadError),
+      fail,
+      fail,
+    );
   }
 
   rejectUnknown(transaction: Transaction, action: unknown, message: Call, error: Error): TurnEnd {

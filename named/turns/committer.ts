@@ -65,7 +65,8 @@ export class PendingCommit {
 export type CommitResult = TurnAnswer | Commit | PendingCommit;
 
 /** The dependencies of {@link Committer}. */
-export interface CommitterParts extends Pick<WorkerParts, "thread" | "codec" | "store" | "callMain"> {
+export interface CommitterParts
+  extends Pick<WorkerParts, "thread" | "codec" | "store" | "callMain"> {
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
   readonly events: EventHost;

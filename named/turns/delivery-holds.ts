@@ -58,7 +58,7 @@ export class DeliveryHolds implements AnswerHolds {
     return (send) => {
       sender.sent = Promise.all([sender.sent, this.#whenDelivered(targets)]).then(() => {
         if (--sender.heldAnswers === 0 && sender.targets.size === 0) this.#senders.delete(row);
-        send();
+        this.#thread.freezeBarrier.whenRunning(send);
         this.#thread.context.nudge();
       });
     };

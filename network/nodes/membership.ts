@@ -409,7 +409,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
     for (const peer of peers.all) {
       if (alive.has(peer.key)) continue;
       // A node that left gracefully is not reported as lost.
-      if (!leaving.delete(nodeKey(peer.name))) lost.set(peer.name, { name: peer.name, sinceMs: clock.nowMs(), isTakenOver: false });
+      if (!leaving.delete(nodeKey(peer.name)))
+        lost.set(peer.name, { name: peer.name, sinceMs: clock.nowMs(), isTakenOver: false });
       peers.dropPeer(peer.key);
     }
   }

@@ -79,7 +79,9 @@ test("a new invitation corrects the role of the previous one", async () => {
   assert.equal(await use(right), "observe");
   assert.equal(await use(wrong), "CONSOLE_INVITATION");
   const authenticator = { ...logins.operators.list[0].authenticators[0], id: "another" };
-  await expect(logins.operators.enrol("bob", "admin", authenticator)).rejects.toThrow(/the role observe/);
+  await expect(logins.operators.enrol("bob", "admin", authenticator)).rejects.toThrow(
+    /the role observe/,
+  );
   assert.equal(logins.operators.named("bob")?.role, "observe");
 });
 

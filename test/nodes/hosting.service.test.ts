@@ -1,6 +1,6 @@
 // Nodes on PostgreSQL alone, whose disks do not last.
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, vi } from "vitest";
@@ -106,6 +106,67 @@ test("a node that returns with its disk shares no dead letter or open question w
   await back.get("account", "a").add(2);
   expect(await back.get("account", "a").entries()).toEqual([1, 2]);
   expect(await back.inbox.show(itemId)).toMatchObject({ state: "approved" });
+});
+
+test("operators and their removals outlast every disk", async () => {
+  const mesh = "operators";
+  /** Runs console commands on a node of `start`, and returns what it has printed. */
+  async function runStart(dataDir: string, ...lines: string[]): Promise<string> {
+    const url = new URL(server.url());
+    url.password = encodeURIComponent(OWNER_PASSWORD);
+    const { code, stdout, stderr } = await commandLine(
+      dataDir,
+      `start --store "${url}" --join store --mesh-name ${mesh} --sectors 1 --clusters 1 --agents 2 --workers 1 ` +
+        `--lease 10s --http 127.0.0.1:0 --require-login ${lines.map((line) => `--run "${line}"`).join(" ")}`,
+    );
+    expect(code, stderr).toBe(0);
+    return stdout + stderr;
+  }
+  function withOperators(): string {
+    const dataDir = newDirectory();
+    cpSync(new URL("../fixtures/operators/own", import.meta.url), join(dataDir, "operators"), {
+      recursive: true,
+    });
+    return dataDir;
+  }
+  await runStart(withOperators(), "operators remove bob --yes");
+  for (const dataDir of [newDirectory(), withOperators()]) {
+    const printed = await runStart(dataDir, "operators");
+    expect(printed).toMatch(/alice +admin.*break-glass is set up/s);
+    expect(printed).not.toMatch(/bob|invitation=/);
+  }
+});
+
+test("after a rollback, calls name the newer version, also behind a one-way call", async () => {
+  function release(version: number) {
+    const kinds = join(newDirectory(), "kinds.mjs");
+    writeFileSync(
+      kinds,
+      `import { defineKind } from "${new URL("../../dist/index.js", import.meta.url)}";
+      export const account = defineKind({ version: ${version}, migrate: (state) => state, state: () => ({ sum: 0 }),
+        actions: { add: (ctx) => ++ctx.state.sum } });`,
+    );
+    return start({ mesh: "rollback", leaseMs: 10_000, upgradeDelayMs: 0, drainMs: 100 }, { kinds });
+  }
+  const newer = await release(2);
+  await newer.get("account", "a").add();
+  const older = await release(1);
+  await newer.stop();
+  // Longer than the test, which therefore fails if the call waits for the newer release.
+  const account = older.get("account", "a", { timeoutMs: 600_000 });
+  const unreadable = {
+    code: "MESH_STATE_UNREADABLE",
+    message: expect.stringMatching(/newer version.*version 2.*Deploy that version again/),
+  };
+  await expect(account.add()).rejects.toMatchObject(unreadable);
+  await older.get("account", "a", { oneWay: true }).add();
+  await expect(account.add()).rejects.toMatchObject(unreadable);
+  const again = await release(2);
+  expect(await again.get("account", "a", { timeoutMs: 120_000 }).add()).toBe(3);
+  // Now the older node was there first. It waits for the newer one, but not until the caller's timeout.
+  await again.stop();
+  const hasty = () => older.get("account", "a", { timeoutMs: 1_900 }).add().catch((error) => error);
+  await expect.poll(hasty, { timeout: 120_000 }).toMatchObject(unreadable);
 });
 
 test("a full stop switches to NATS, and another topology is refused", async () => {

@@ -514,7 +514,12 @@ describe("the orchestrator", () => {
     const { mode, state, nodes } = await c.do<MeshStatus>("status");
     assert.deepEqual([mode, state], ["DEGRADED_LIGHT", "frozen"]);
     assert.equal(nodes?.lost.map(({ name }) => name).join(), "a");
+    // No sector moves while the mesh is frozen.
+    assert.isFalse(nodes?.lost[0].isTakenOver);
     await c.do("thaw");
+    await until("a is taken over", async () => {
+      return (await c.do<MeshStatus>("status")).nodes?.lost[0].isTakenOver === true;
+    });
     await until("all agents are c's", async () => {
       const { agents, nodes: seen } = await c.do<MeshStatus>("status");
       return agents.active === 40 && seen?.unhosted === 0 && seen.nodes[0].sectors === 4;

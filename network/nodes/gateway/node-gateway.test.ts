@@ -31,6 +31,7 @@ async function node(behavior: Partial<Behavior>, other?: string) {
       replyRouter: main.replyRouter,
       asks: main.asks,
       deadLetterRouter: main.deadLetterRouter,
+      later: () => () => {},
     },
     map,
     rows,
