@@ -129,7 +129,7 @@ test("operators and their removals outlast every disk", async () => {
     });
     return dataDir;
   }
-  await runStart(withOperators(), "operators remove bob --yes");
+  await runStart(withOperators(), "operators remove bob");
   for (const dataDir of [newDirectory(), withOperators()]) {
     const printed = await runStart(dataDir, "operators");
     expect(printed).toMatch(/alice +admin.*break-glass is set up/s);
