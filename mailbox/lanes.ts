@@ -284,6 +284,12 @@ export class Lanes {
     return true;
   }
 
+  /** Returns a function that counts the cells that are on the incoming lanes now, and that have not been read yet. */
+  watchUnread(): () => number {
+    const ends = this.incoming.map(({ ring }) => ({ ring, tail: ring.tail }));
+    return () => ends.reduce((sum, { ring, tail }) => sum + Math.max(0, (tail - ring.head) | 0), 0);
+  }
+
   /** Recovers the outgoing lanes of a dead thread. */
   recoverProducer(committedCycle: number): void {
     for (let i = 0; i < this.#out.length; i++) {

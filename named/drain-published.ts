@@ -4,9 +4,7 @@ import type { NamedMain } from "./main.ts";
 export function drainPublished({ thread, dispatcher, isRunning }: NamedMain): void {
   const { lanes } = thread.view;
   if (!isRunning || lanes.empty) return;
-  const ends = lanes.incoming.map(({ ring }) => ({ ring, tail: ring.tail }));
-  const countLeft = (): number =>
-    ends.reduce((sum, { ring, tail }) => sum + Math.max(0, (tail - ring.head) | 0), 0);
+  const countLeft = lanes.watchUnread();
   let before = Number.POSITIVE_INFINITY;
   for (let left = countLeft(); left > 0 && left < before; left = countLeft()) {
     before = left;

@@ -30,6 +30,13 @@ export interface ClosedMailboxesParts {
   readonly overflow: MailboxOverflow;
 }
 
+/** How far a thread has come with the messages that follow their agents. */
+export interface ForwardingProgress {
+  /** Those that had to wait and have left since the thread's start. */
+  readonly forwarded: number;
+  readonly waiting: number;
+}
+
 /** Disposes of the messages of agents that have ended or moved: they become dead letters, or follow their agent. */
 export class ClosedMailboxes implements TimerTarget {
   readonly #parts: ClosedMailboxesParts;
@@ -38,11 +45,16 @@ export class ClosedMailboxes implements TimerTarget {
   readonly #leaving = new Fifo<MessageEntry>();
   /** References and their dead-letter codes, alternating. */
   readonly #dead = new Fifo<number>();
+  #forwarded = 0;
   #isScheduled = false;
 
   constructor(parts: ClosedMailboxesParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
+  }
+
+  get progress(): ForwardingProgress {
+    return { forwarded: this.#forwarded, waiting: this.#leaving.length };
   }
 
   /** Forwards a message to its agent's current host, behind those that already wait. */
@@ -93,6 +105,7 @@ export class ClosedMailboxes implements TimerTarget {
       this.#parts.hooks.inbox.deliver(slot);
     } else if (!this.#forwardSlot(slot)) return false;
     this.#leaving.shift();
+    this.#forwarded++;
     return true;
   }
 

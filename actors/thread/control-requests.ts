@@ -61,6 +61,11 @@ interface ReleaseCallsRequest {
   readonly verb: "release-calls";
 }
 
+/** Asks a worker for its `ForwardingProgress`. */
+export interface ForwardingRequest {
+  readonly verb: "forwarding";
+}
+
 /** Reads agents' current states. With `isLast`, another node continues from them, so the agents are halted first. */
 interface StatesRequest extends IndexRange {
   readonly verb: "states";
@@ -182,6 +187,7 @@ export type Request =
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
   | MoveRequest
   | ReleaseCallsRequest
+  | ForwardingRequest
   | StatesRequest
   | (IndexRange & {
       readonly verb: "adopt";

@@ -120,6 +120,8 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         return {};
       case "move-in":
         return adoptAgents(request);
+      case "forwarding":
+        return inbox.closed.progress;
       case "release-calls":
         hooks.named?.releaseNewCalls(sectorOf(view.topology, target));
         return {};

@@ -56,13 +56,23 @@ export class EarlyMessages {
     });
   }
 
+  /** How many of the messages have come from `node`, and were made before `beforeMs` of this node's clock. */
+  countFrom(node: string, beforeMs: number): number {
+    const matches = (message: EarlyMessage): boolean =>
+      message.node === node && createdMsOf(message) < beforeMs;
+    return [...this.#sectors.values()].reduce(
+      (sum, { messages }) => sum + messages.filter(matches).length,
+      0,
+    );
+  }
+
   /** Removes a sector's messages, and returns them in the order of their arrival. */
   take(sector: number, deliver: (message: EarlyMessage) => void): WaitingMessage[] {
     const found = this.#sectors.get(sector);
     if (found === undefined) return [];
     this.#sectors.delete(sector);
     return found.messages.map((message) => ({
-      createdMs: Frame.createdMs(message.block.doubles, message.word) - message.offsetMs,
+      createdMs: createdMsOf(message),
       deliver: () => deliver(message),
     }));
   }
@@ -89,6 +99,10 @@ export class EarlyMessages {
       if (sector.dropped > kept.length) compact(sector);
     }
   }
+}
+
+function createdMsOf({ block, word, offsetMs }: EarlyMessage): number {
+  return Frame.createdMs(block.doubles, word) - offsetMs;
 }
 
 function compact(sector: SectorMessages): void {

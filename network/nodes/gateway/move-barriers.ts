@@ -1,4 +1,6 @@
 /** Leases and messages travel separately. These requests make sure that the messages have arrived before a node acts on a lease. */
+import type { MeshError } from "../../../api/actor/errors.ts";
+import type { Clock } from "../../../api/actor/ports.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { NodeRpc } from "../transport/node-rpc.ts";
@@ -33,6 +35,7 @@ export function moveBarriers(
   gateway: NodeGateway,
   map: SectorMap,
   later: Scheduler,
+  clock: Clock,
 ): MoveBarriers {
   async function waitUntil(isDone: () => boolean, limitMs = MAX_BARRIER_MS): Promise<void> {
     for (let waitedMs = 0; waitedMs < limitMs && !isDone(); waitedMs += POLL_MS)
@@ -52,10 +55,23 @@ export function moveBarriers(
     waitUntil(() => !map.isHost(key) && !gateway.awaits(key));
 
   async function collect(node: string, sector: number, epoch: number): Promise<void> {
-    for (let before = Number.POSITIVE_INFINITY; ; ) {
-      const unsent = Number(await rpc.ask(node, SEND_WAITING, [sector, epoch], MAX_BARRIER_MS));
-      if (!(unsent > 0 && unsent < before)) return;
-      before = unsent;
+    const beganMs = clock.nowMs();
+    const countArrived = (): number => gateway.inbound.early.countFrom(node, beganMs);
+    for (let least = Number.POSITIVE_INFINITY; ; ) {
+      const arrivedBefore = countArrived();
+      const answer = await rpc
+        .ask(node, SEND_WAITING, [sector, epoch], MAX_BARRIER_MS)
+        .catch((error: MeshError) => {
+          if (error.code !== "MESH_NODE_SILENT") throw error;
+          return least;
+        });
+      const unsent = Number(answer);
+      if (!(unsent > 0)) return;
+      // On a slow link, the answer and this sector's messages wait behind the backlog of other sectors.
+      const arrived = countArrived();
+      const isArriving = arrived > 0 && arrived !== arrivedBefore;
+      if (unsent >= least && !isArriving) return;
+      least = Math.min(least, unsent);
     }
   }
 

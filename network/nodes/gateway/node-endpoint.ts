@@ -116,7 +116,7 @@ export class NodeEndpoint {
     this.gateway = gateway;
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
     this.rpc = new NodeRpc({ later: ports.later, send });
-    this.barriers = moveBarriers(this.rpc, gateway, map, ports.later);
+    this.barriers = moveBarriers(this.rpc, gateway, map, ports.later, thread.ports.clock);
     this.operations = new RelayedOperations(thread, gathers, gateway, map, {
       journal: () => hooks.journal,
       losses: () => this.losses,

@@ -1,3 +1,4 @@
+import type { ForwardingProgress } from "../../../actors/messaging/closed-mailboxes.ts";
 import { type ControlSender, REQUEST_MS } from "../../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { NamedRow, Request, SavedState } from "../../../actors/thread/control-requests.ts";
@@ -20,6 +21,8 @@ import type { SectorHost, SectorMap } from "./sector-map.ts";
 
 /** Polling interval while agents drain, ms. */
 const POLL_MS = 10;
+/** Checks without progress after which a backlog is left to follow its sector later. Main then has no room for it. */
+const STALLED_CHECKS = 100;
 /** Consecutive checks that must find the sector idle. */
 const IDLE_CHECKS = 2;
 /** Attempts to send a command to a worker, before leaving it to the worker's replacement. */
@@ -268,12 +271,44 @@ export class SectorMigration {
     const { map, rows, gateway, thread } = this.#ports;
     map.allowForwarding(sector, thread.ports.clock.nowMs());
     await Promise.all(this.#commandClusters(sector, "move-out", "none"));
+    await this.#collectBacklog(sector);
     rows.leaving.delete(sector);
     if (map.isHere(sector)) return false;
     map.placeLeads(sector, false);
     rows.vacate(sector);
     gateway.moved(sector);
     return true;
+  }
+
+  /**
+   * Resolves when main has the messages that the sector's agents have left in their mailboxes. The next node asks only
+   * for those that main has, and later calls would overtake the rest.
+   */
+  async #collectBacklog(sector: number): Promise<void> {
+    const { view } = this.#ports.thread;
+    const firstAgent = sector * view.topology.agentsPerSector;
+    let end: number | undefined;
+    await this.#untilNoneLeft(async () => {
+      const answer = await this.#askLead(firstAgent, { verb: "forwarding" }, REQUEST_MS);
+      // The worker is busy, or is being replaced. Its messages follow later.
+      if (answer === undefined) return 0;
+      const { forwarded, waiting } = answer as ForwardingProgress;
+      end ??= forwarded + waiting;
+      return Math.min(waiting, end - forwarded);
+    });
+    await this.#untilNoneLeft(view.lanes.watchUnread());
+  }
+
+  /** Polls `countLeft` for as long as its result is positive and keeps falling. */
+  async #untilNoneLeft(countLeft: () => number | Promise<number>): Promise<void> {
+    let least = Number.POSITIVE_INFINITY;
+    for (let stalledChecks = 0; stalledChecks < STALLED_CHECKS; ) {
+      const left = await countLeft();
+      if (left <= 0) return;
+      stalledChecks = left < least ? 0 : stalledChecks + 1;
+      least = Math.min(least, left);
+      await pauseOn(this.#ports.later, POLL_MS);
+    }
   }
 
   /** The final states of a sector's agents, in chunks that each fit into one message. The agents then run no turns. */
