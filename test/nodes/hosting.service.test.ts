@@ -117,7 +117,7 @@ test("operators and their removals outlast every disk", async () => {
     const { code, stdout, stderr } = await commandLine(
       dataDir,
       `start --store "${url}" --join store --mesh-name ${mesh} --sectors 1 --clusters 1 --agents 2 --workers 1 ` +
-        `--lease 10s --http 127.0.0.1:0 --require-login ${lines.map((line) => `--run "${line}"`).join(" ")}`,
+        `--lease 10s --log-level silent --http 127.0.0.1:0 --require-login ${lines.map((line) => `--run "${line}"`).join(" ")}`,
     );
     expect(code, stderr).toBe(0);
     return stdout + stderr;

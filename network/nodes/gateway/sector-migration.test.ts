@@ -73,7 +73,10 @@ test("a sector does not start if the mesh stops while its states are loading", a
 });
 
 /** A migration of a sector that runs here, whose worker answers with `answer`. */
-async function departing(answer: (request: Request, moves: SectorMigration) => unknown) {
+async function departing(
+  answer: (request: Request, moves: SectorMigration) => unknown,
+  progress = () => ({ forwarded: 0, waiting: 0 }),
+) {
   const { main } = await twoThreads({});
   const map = new SectorMap(main.view, main.plan.threads);
   const rows = new RemoteRows(main.plan, main.view, map, () => {});
@@ -94,7 +97,7 @@ async function departing(answer: (request: Request, moves: SectorMigration) => u
   const seen = { verbs: [], kept: [], looks: 0 };
   const ask = async (_lead: number, request: Request): Promise<unknown> => {
     seen.verbs.push(request.verb);
-    return answer(request, moves);
+    return request.verb === "forwarding" ? progress() : answer(request, moves);
   };
   const later = (_ms: number, act: () => void): (() => void) => {
     seen.looks++;
@@ -115,6 +118,19 @@ test("messages queued for an individually frozen agent do not block the rest of 
   main.view.routes.marks[4] = RouteMark.FROZEN;
   await giveUp();
   assert.equal(seen.looks, 2);
+});
+
+test("a handover waits until the worker has forwarded the backlog, unless that stalls", async () => {
+  for (const [limit, expected] of [[1_000, 500], [300, 300]]) {
+    let forwarded = -1;
+    const progress = () => {
+      forwarded = Math.min(forwarded + 1, limit);
+      // The backlogs of other sectors keep the queue long.
+      return { forwarded, waiting: 500 };
+    };
+    await (await departing(() => ({ states: [] }), progress)).giveUp();
+    assert.equal(forwarded, expected);
+  }
 });
 
 test.each([
