@@ -52,7 +52,7 @@ export interface Nodes {
     /** Absent for the node that serves the page. */
     readonly workers?: readonly Worker[];
   }[];
-  readonly lost: readonly { readonly name: string }[];
+  readonly lost: readonly { readonly name: string; readonly isTakenOver?: boolean }[];
 }
 
 export interface Worker {

@@ -117,7 +117,7 @@ test("operators and their removals outlast every disk", async () => {
     const { code, stdout, stderr } = await commandLine(
       dataDir,
       `start --store "${url}" --join store --mesh-name ${mesh} --sectors 1 --clusters 1 --agents 2 --workers 1 ` +
-        `--lease 10s --log-level silent --http 127.0.0.1:0 --require-login ${lines.map((line) => `--run "${line}"`).join(" ")}`,
+        `--lease 10s --log silent --http 127.0.0.1:0 --require-login ${lines.map((line) => `--run "${line}"`).join(" ")}`,
     );
     expect(code, stderr).toBe(0);
     return stdout + stderr;
@@ -165,7 +165,11 @@ test("after a rollback, calls name the newer version, also behind a one-way call
   expect(await again.get("account", "a", { timeoutMs: 120_000 }).add()).toBe(3);
   // Now the older node was there first. It waits for the newer one, but not until the caller's timeout.
   await again.stop();
-  const hasty = () => older.get("account", "a", { timeoutMs: 1_900 }).add().catch((error) => error);
+  const hasty = () =>
+    older
+      .get("account", "a", { timeoutMs: 1_900 })
+      .add()
+      .catch((error) => error);
   await expect.poll(hasty, { timeout: 120_000 }).toMatchObject(unreadable);
 });
 

@@ -87,7 +87,9 @@ test("a call through another node does not overtake the one-way call of an actio
   const calls = [
     () => slow.get("sender", poster, PATIENT).post(target),
     // Callers on the poster's worker, and on the other one.
-    ...relays.slice(0, 5).map((key) => () => slow.get("sender", key, PATIENT).relay(poster, target)),
+    ...relays
+      .slice(0, 5)
+      .map((key) => () => slow.get("sender", key, PATIENT).relay(poster, target)),
   ];
   cable.delayMs = 150;
   for (const [before, call] of calls.entries()) {

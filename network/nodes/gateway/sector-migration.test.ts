@@ -121,7 +121,10 @@ test("messages queued for an individually frozen agent do not block the rest of 
 });
 
 test("a handover waits until the worker has forwarded the backlog, unless that stalls", async () => {
-  for (const [limit, expected] of [[1_000, 500], [300, 300]]) {
+  for (const [limit, expected] of [
+    [1_000, 500],
+    [300, 300],
+  ]) {
     let forwarded = -1;
     const progress = () => {
       forwarded = Math.min(forwarded + 1, limit);
