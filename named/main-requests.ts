@@ -1,6 +1,7 @@
 /** What a worker asks of the main thread. */
 import type { ArgumentRequest } from "./arguments/argument-store.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";
+import type { DeliveryRequest } from "./calls/delivery-holds.ts";
 import type { FetchRequest } from "./calls/large-results.ts";
 import type { EventRequest } from "./events/notices.ts";
 import type { GroupRequest } from "./groups/group-rpc.ts";
@@ -8,7 +9,6 @@ import type { DeviceRequest } from "./remote/protocol.ts";
 import { type ClassWarning, classWarner } from "./state/stored-classes.ts";
 import type { StoreAccess } from "./stores/store.ts";
 import { type StoreRequest, serveStore } from "./stores/store-rpc.ts";
-import type { DeliveryRequest } from "./turns/delivery-holds.ts";
 
 /** The requests that `NamedClient.serve` answers. */
 export type ClientRequest =

@@ -3,7 +3,7 @@ import type { SharedRecord } from "../../api/mesh/node-api.ts";
 import { Deferred } from "../../platform/promises.ts";
 import { errorMessageOf } from "../terminal/exit.ts";
 import { readCredentials, type StoredCredentials, writeCredentials } from "./credential-files.ts";
-import { type Credentials, withImported } from "./credentials.ts";
+import { type CredentialImport, type Credentials, withImported } from "./credentials.ts";
 
 const NONE: Credentials = { operators: [] };
 
@@ -89,7 +89,7 @@ export class CredentialStore {
   }
 
   /** Copies count only for a store without a record, so that a new database does not open the dashboard to the token. */
-  #withFiles(stored: Credentials | undefined): ReturnType<typeof withImported> {
+  #withFiles(stored: Credentials | undefined): CredentialImport {
     const files =
       stored === undefined ? (this.#toImport?.all ?? this.#current) : this.#toImport?.own;
     return withImported(stored ?? NONE, files ?? NONE);

@@ -59,14 +59,15 @@ export interface Credentials {
   readonly removals?: readonly { readonly name: string; readonly atMs: number }[];
 }
 
-/**
- * Adds a node's `own` credentials to the mesh's. Removals stay in force. `refused` names the operators with an
- * authenticator that was left out, because the mesh has them with another role or a limit is reached.
- */
-export function withImported(
-  shared: Credentials,
-  own: Credentials,
-): { readonly credentials: Credentials; readonly refused: readonly string[] } {
+/** The result of {@link withImported}. */
+export interface CredentialImport {
+  readonly credentials: Credentials;
+  /** The operators with an authenticator that was left out: the mesh has them with another role, or a limit is reached. */
+  readonly refused: readonly string[];
+}
+
+/** Adds a node's `own` credentials to the mesh's. Removals stay in force. */
+export function withImported(shared: Credentials, own: Credentials): CredentialImport {
   const operators = new Map(shared.operators.map((operator) => [operator.name, operator]));
   const ids = new Set(shared.operators.flatMap((each) => each.authenticators.map(({ id }) => id)));
   const refused: string[] = [];

@@ -4,6 +4,7 @@ import { hashOf } from "../../actors/thread/names.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Activation } from "../activation.ts";
+import { DeliveryHolds } from "../calls/delivery-holds.ts";
 import type { KindEntry } from "../catalog.ts";
 import type { EventHost } from "../events/event-host.ts";
 import { sizeOfSchedule, writeSchedule } from "../schedules/schedule-rows.ts";
@@ -31,7 +32,6 @@ import { Transaction } from "../transaction.ts";
 import type { ListHost } from "../watches/lists/list-host.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
-import { DeliveryHolds } from "./delivery-holds.ts";
 import type { TurnAnswer } from "./turn-result.ts";
 
 /** MessagePack's header of the binary that a record is in a snapshot, bytes. */
