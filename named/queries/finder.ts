@@ -68,12 +68,18 @@ export async function* findAgents(
   if (limit === 0) return;
   let count = 0;
   const query = { kind: indexedKind(outline), conditions, orderBy, reverse, after, signal };
+  // The rule needs each agent's state, so check no more matches than the limit, and then twice as many each time.
+  let batch = limit;
   for await (const page of scanIndex(parts.store, query))
-    for (const found of hasUser(asker)
-      ? await visibleMatches(parts.main, outline, asker, page, query)
-      : page) {
-      yield found;
-      if (++count === limit) return;
+    for (; page.length > 0; batch *= 2) {
+      const some = page.splice(0, batch);
+      const visible = hasUser(asker)
+        ? await visibleMatches(parts.main, outline, asker, some, query)
+        : some;
+      for (const found of visible) {
+        yield found;
+        if (++count === limit) return;
+      }
     }
   if (count === 0) await checkFields(parts, outline, used);
 }

@@ -8,10 +8,9 @@ import { NewerStateError } from "../calls/code-features.ts";
 import { fittingNames } from "../calls/name-batches.ts";
 import { requestFeature } from "../calls/request-feature.ts";
 import { currentState } from "../loading/loader.ts";
-import { completed } from "../loading/whole-record.ts";
+import { mapRecords } from "../loading/unloaded-records.ts";
 import type { ScheduleTable } from "../schedules/schedule-table.ts";
-import { hasSchedule, readHead, scheduleIn } from "../state/record.ts";
-import { isDamaged } from "../stores/damage.ts";
+import { hasSchedule, scheduleIn } from "../state/record.ts";
 import { pause } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
@@ -67,12 +66,12 @@ export async function checkKeys(
   if (!directory.isOpen(sector)) return askAgain();
   // Check the loaded agents first, because they may be unloaded while the store answers.
   const loaded = names.map((_, i) => verdictOf(i));
-  const records = await recordsOf(
-    parts,
-    names.filter((_, i) => loaded[i] === undefined),
+  const unloaded = names.filter((_, i) => loaded[i] === undefined);
+  const stored = await mapRecords(parts, unloaded, (name, record) =>
+    verdictOf(names.indexOf(name), record),
   );
   const verdicts = loaded.map((verdict, i) =>
-    verdict === undefined ? (verdictOf(i, records.get(names[i])) ?? null) : verdict,
+    verdict === undefined ? (stored.get(names[i]) ?? null) : verdict,
   );
   if (missing !== undefined && (await requestFeature(parts, sector, missing)) === "available")
     return askAgain();
@@ -85,23 +84,4 @@ function mayHaveOpenRun({ codec }: Pick<WorkerParts, "codec">, record: Buffer): 
   if (!hasSchedule(record)) return false;
   const { hasRuns, calls } = codec.decode(scheduleIn(record)) as ScheduleTable;
   return hasRuns === true && calls.length > 0;
-}
-
-/** The whole records of agents that are not loaded, by name. Agents that are damaged or do not exist are left out. */
-export async function recordsOf(
-  parts: Pick<WorkerParts, "codec" | "store" | "directory">,
-  names: readonly string[],
-): Promise<Map<string, () => Buffer>> {
-  const { store, directory } = parts;
-  const snapshots: (Uint8Array | undefined)[] = names.map((name) => directory.find(name)?.snapshot);
-  const stored = names.filter((_, i) => snapshots[i] === undefined);
-  if (stored.length > 0)
-    for (const agent of await store.load(stored)) snapshots.push(agent?.record);
-  const records = new Map<string, () => Buffer>();
-  for (const snapshot of snapshots) {
-    if (snapshot === undefined || isDamaged(snapshot)) continue;
-    const { name, isDestroyed } = readHead(snapshot);
-    if (!isDestroyed) records.set(name, await completed(parts, snapshot));
-  }
-  return records;
 }

@@ -7,9 +7,9 @@ import { attempt } from "../../../coordination/primitives/values.ts";
 import { NO_ACTION, RuleScope } from "../../access/rule.ts";
 import type { KindEntry } from "../../catalog.ts";
 import { currentState } from "../../loading/loader.ts";
+import { mapRecords } from "../../loading/unloaded-records.ts";
 import { type Condition, meets } from "../../queries/conditions.ts";
 import { decodeFields } from "../../queries/fields.ts";
-import { recordsOf } from "../../queries/key-checks.ts";
 import { CommittedContext } from "../../reads/read-context.ts";
 import type { ScheduleTable } from "../../schedules/schedule-table.ts";
 import { hasSchedule, readHead, scheduleIn } from "../../state/record.ts";
@@ -67,8 +67,7 @@ export async function changesOf(
       if (directory.find(name)?.isLoaded) judge(name);
       else unloaded.push(name);
     }
-    const records = await recordsOf(parts, unloaded);
-    for (const name of unloaded) judge(name, records.get(name));
+    await mapRecords(parts, unloaded, judge);
   }
   return changes;
 }
