@@ -23,8 +23,10 @@ export function putAgents(file: SqliteReader, agents: readonly StoredAgent[]): v
   const hasBodies = file.sql("SELECT 1 FROM bodies LIMIT 1").get() !== undefined;
   for (const agent of agents) {
     const name = Buffer.from(agent.name);
-    const isPlain = agent.record !== undefined && (agent.rows ?? agent.fields) === undefined;
-    if (!isPlain || !upsert(file, UPSERT_PLAIN, name, agent)) putWithContents(file, name, agent);
+    const { record, rows, fields } = agent;
+    const isPlain = record !== undefined && fields === undefined && !replacesRows(rows);
+    if (isPlain && upsert(file, UPSERT_PLAIN, name, agent)) putRows(file, name, rows);
+    else putWithContents(file, name, agent);
     if (hasBodies)
       file.sql("DELETE FROM bodies WHERE name = ? AND revision < ?").run(name, agent.revision);
   }
@@ -57,19 +59,23 @@ function putWithContents(file: SqliteReader, name: Buffer, agent: StoredAgent): 
   if (old === "damaged" && record === undefined) deleteAll(file, "bodies", name);
   if (old !== undefined && (record === undefined || replacesRows(rows)))
     deleteAll(file, "table_rows", name);
-  for (const [text, value] of readWrites(rows)) {
-    const key = blobOf(text);
-    if (value !== undefined) putValue(file, name, key, value);
-    else {
-      sql(DELETE_ROW).run(name, key);
-      file.assertAbsent("table_rows", name, key);
-    }
-  }
+  putRows(file, name, rows);
   const { removed, added } = changedEntries(agent.name, trusted?.fields, fields);
   for (const entry of removed)
     sql("DELETE FROM index_entries WHERE entry = ? AND name = ?").run(blobOf(entry), name);
   for (const entry of added)
     sql("INSERT INTO index_entries VALUES (?, ?)").run(blobOf(entry), name);
+}
+
+function putRows(file: SqliteReader, name: Buffer, rows: Uint8Array | undefined): void {
+  for (const [text, value] of readWrites(rows)) {
+    const key = blobOf(text);
+    if (value !== undefined) putValue(file, name, key, value);
+    else {
+      file.sql(DELETE_ROW).run(name, key);
+      file.assertAbsent("table_rows", name, key);
+    }
+  }
 }
 
 /** Returns whether the statement has written the agent. */
