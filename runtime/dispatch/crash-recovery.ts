@@ -200,10 +200,12 @@ function redeliver(
   const { view, plan, inbox, deadLetterRouter, sectorCoordinator, ports } = dispatcher;
   const { counters } = dispatcher.thread;
   const { words } = view.custody;
-  const isLastAttempt = [...suspects]
-    .filter((slot) => !poison.has(slot) && words[slot + SLOT_DEATHS] >= plan.maxDeliveries - 1)
+  // Most suspects of a death between turns are innocent, so they are held back only before their last attempt.
+  const leastDeaths = hungAgent >= 0 ? 1 : plan.maxDeliveries - 1;
+  const held = [...suspects]
+    .filter((slot) => !poison.has(slot) && words[slot + SLOT_DEATHS] >= leastDeaths)
     .map((slot) => Frame.target(words, slot + SLOT_FRAME));
-  if (isLastAttempt.length > 1) replaySuspects(dispatcher, isLastAttempt);
+  if (held.length > 0) replaySuspects(dispatcher, held);
   const receivers = new Set<number>();
   for (const slot of messages) {
     if (isOverflowed(slot)) {

@@ -2,6 +2,9 @@ import type { AgentCell } from "../../actors/cell.ts";
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
+/** Other agents have the worker to themselves for this long, and up to the longer time while they have work, ms. */
+const OTHERS_MS = 100;
+const OTHERS_AT_MOST_MS = 400;
 /** A suspect runs alone for this long at most, ms. */
 const ALONE_MS = 1_000;
 /** All suspects together are held back for about this long at most, ms. */
@@ -10,21 +13,25 @@ const HELD_MS = 10_000;
 const CHECK_MS = 2;
 
 /**
- * Lets the agents whose turns were all open at several deaths of their worker take those turns one after another. If
- * the worker dies again, the turn that began last caused it, and the others need not become dead letters with it.
+ * Holds back agents whose turns may kill their worker again. The calls that have waited for other agents meanwhile are
+ * answered first. The suspects then take their turns one after another: if the worker dies again, the turn that began
+ * last caused it, and the others need not become dead letters with it.
  */
 export function replaySuspects(dispatcher: Dispatcher, agents: readonly number[]): void {
-  const { wheel, mailboxes } = dispatcher.thread;
+  const { wheel, mailboxes, runQueue } = dispatcher.thread;
   const cells = agents.flatMap((agent) => dispatcher.cells.cellOf(agent) ?? []);
   const held = cells.filter(({ alive, busy }) => alive && !busy).reverse();
   const aloneMs = Math.min(ALONE_MS, HELD_MS / agents.length);
+  const startMs = dispatcher.ports.clock.nowMs();
   let running: AgentCell | undefined;
-  let untilMs = 0;
+  let untilMs = startMs + OTHERS_AT_MOST_MS;
+  const isAtWork = (): boolean =>
+    running === undefined
+      ? runQueue.length > 0 || !dispatcher.view.lanes.empty
+      : running.alive && (running.busy || mailboxes.depth[running.self] > 0);
   const timer: TimerTarget = {
     onTimer(_data, nowMs) {
-      const isAtWork =
-        running?.alive === true && (running.busy || mailboxes.depth[running.self] > 0);
-      if (!isAtWork || nowMs >= untilMs) {
+      if (!isAtWork() || nowMs >= untilMs) {
         running = held.pop();
         if (running === undefined) return;
         untilMs = nowMs + aloneMs;
@@ -35,5 +42,5 @@ export function replaySuspects(dispatcher: Dispatcher, agents: readonly number[]
     },
   };
   for (const cell of held) cell.busy = true;
-  wheel.schedule(dispatcher.ports.clock.nowMs(), timer, 0);
+  wheel.schedule(startMs + OTHERS_MS, timer, 0);
 }
