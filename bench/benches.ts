@@ -13,6 +13,8 @@ import { hang } from "./faults/hang.ts";
 import { restart } from "./faults/restart.ts";
 import { workerKill } from "./faults/worker-kill.ts";
 import type { Bench } from "./harness/harness.ts";
+import { BYSTANDERS } from "./load/bystanders.ts";
+import { transfers } from "./load/transfers.ts";
 import { durable } from "./messages/durable.ts";
 import { flood } from "./messages/flood.ts";
 import { overload } from "./messages/overload.ts";
@@ -37,6 +39,8 @@ export const BENCHES: readonly Bench[] = [
   ...WORKLOADS,
   ...NODE_BENCHES,
   ...NAMED,
+  ...BYSTANDERS,
+  transfers,
   ...MODELS,
   ...CLIENTS,
   chatToken,

@@ -40,6 +40,7 @@ async function bench(...args: string[]): Promise<Ended> {
 
 function programsOf(bench: string): ProgramName[] {
   if (bench.startsWith("nodes.")) return ["nats-server", "postgresql"];
+  if (bench === "load.transfers") return ["postgresql"];
   if (bench.startsWith("link.")) return ["nats-server"];
   if (bench === "stored-actors.calls") return ["ps"];
   if (bench === "stored-actors.sync") return ["ps", "strace"];
