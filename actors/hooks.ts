@@ -292,6 +292,8 @@ export interface JournalHooks {
   readonly fault: Error | undefined;
   /** True if the ring has space for the end of a durable turn, whatever the size of its state. */
   readonly hasRoom: boolean;
+  /** True while anything waits for the disk. */
+  readonly isWaiting: boolean;
   /** True if messages with these payload lengths, bytes, would all be accepted. */
   hasRoomFor(lengths: readonly number[]): boolean;
   /** True when `dead` would write a message with a payload of `length` bytes at once. */

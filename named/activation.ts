@@ -94,6 +94,8 @@ export class Activation {
   writtenIn = 0;
   /** When a call last began or ended, ms of the mesh clock. */
   usedMs: number;
+  /** The action of its latest call. */
+  latestAction: string | undefined = undefined;
   /** When the agent got its row, ms of the mesh clock; 0 if that was before this worker started. */
   boundMs = 0;
   /** The agent will be unloaded as soon as it is saved, unless a call comes first. */

@@ -5,6 +5,7 @@ import { chargeProducer } from "../actors/sending/producer-pacing.ts";
 import type { NamedRow } from "../actors/thread/control-requests.ts";
 import type { NameTable } from "../actors/thread/name-table.ts";
 import { MAX_NAME_BYTES, sectorOfName } from "../actors/thread/names.ts";
+import { workClassOf } from "../actors/thread/work-class.ts";
 import { AskCycleError } from "../api/actor/errors.ts";
 import { ready } from "../api/actor/result.ts";
 import { agentOf, isCall } from "../api/named/call.ts";
@@ -23,14 +24,15 @@ import { Count, SLOT_FRAME } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
 import { isOverflowed, type MessageEntry } from "../mailbox/overflow-store.ts";
 import { FULL } from "../mailbox/ring.ts";
+import { WorkClass } from "../mailbox/run-queue.ts";
 import { Activation, type ActivationParts } from "./activation.ts";
+import { SectorRows } from "./admission/sector-rows.ts";
 import { ArrivalHolds } from "./arrival-holds.ts";
 import { errorReply, isNameAt, peekHash, peekName, quickHashOf } from "./calls/calls.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Profiles } from "./loading/profiles.ts";
 import { REQUEST_PRIORITY } from "./runs/child-protocol.ts";
 import { earlierCopies, entriesOf } from "./runs/waiting-calls.ts";
-import { SectorRows } from "./sector-rows.ts";
 import { readHead } from "./state/record.ts";
 import type { NamedThread } from "./thread.ts";
 
@@ -49,6 +51,8 @@ export interface DirectoryParts extends ActivationParts {
    * the cycle times out.
    */
   readonly mayCloseCycle: (slot: number, activation: Activation) => boolean;
+  /** Called when a call in the foreground reaches an agent that is not loaded. */
+  readonly onAwaitedLoad: (row: number) => void;
   /** Called when an activation has lost its row, or is replaced. */
   readonly onEnd: (activation: Activation) => void;
   /** Called when an agent has got a row, and when a call has to wait for one. */
@@ -424,6 +428,7 @@ export class Directory {
     table.startCount(row, this.#thread.view.registry.handled[row]);
     profiles.clear(row);
     this.#thread.view.gauge.clearRow(row);
+    this.#thread.context.runQueue.turnMs[row] = 0;
     this.#thread.lifecycle.join(row);
     const activation = this.at(row) ?? this.begin(row);
     activation.boundMs = boundMs;
@@ -434,7 +439,6 @@ export class Directory {
   #deliver(slot: number, activation: Activation): void {
     const { row, hash } = activation;
     const { view, inbox } = this.#thread;
-    const { runQueue } = this.#thread.context;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
     const sequence = Frame.sequence(doubles, at);
@@ -448,10 +452,9 @@ export class Directory {
     const closesCycle = asker >= 0 && view.waits.findCycle(asker, row) !== undefined;
     if (closesCycle && !this.#parts.mayCloseCycle(slot, activation))
       this.#refuseCycle(slot, { asker, target: row, edge: Frame.hash(words, at) - 1 });
-    // An awaited call runs ahead of a flood of one-way calls to other agents.
-    const isHurried = runQueue.isFlooded && Frame.kind(words, at) === FrameKind.ASK;
+    if (!activation.isLoaded && workClassOf(view, slot) === WorkClass.FOREGROUND)
+      this.#parts.onAwaitedLoad(row);
     inbox.deliver(slot);
-    if (isHurried) runQueue.hurry(row);
   }
 
   #refuseCycle(slot: number, wait: Wait): void {

@@ -29,6 +29,7 @@ import { StateCodec } from "./state/state-codec.ts";
 import { namedThread, pause, type ThreadParts } from "./thread.ts";
 import { checkImport } from "./transfer/worker-actions.ts";
 import { ActionRunner } from "./turns/action-runner.ts";
+import { blockingReport } from "./turns/blocking-actions.ts";
 import {
   buildComponents,
   type NamedHostOptions,
@@ -154,6 +155,12 @@ export class NamedHost implements NamedRouter {
     if (activation !== undefined) this.#parts.earlyCalls.onAborted(slot, activation);
   }
 
+  onBlocked(row: number, ms: number): void {
+    const activation = this.#directory.at(row);
+    const report = activation && blockingReport(activation, ms);
+    if (report !== undefined) this.#parts.callMain(report).catch(() => {});
+  }
+
   checkClock(): void {
     this.#parts.wakeups.checkClock();
   }
@@ -276,6 +283,7 @@ export class NamedHost implements NamedRouter {
   release(sector: number): void {
     if (this.#directory.isOpen(sector)) this.#parts.lists.onSectorsChanged();
     this.#directory.close(sector);
+    this.#parts.loader.clearCache();
     this.#parts.snapshots.lose();
     this.#parts.watches.release(sector);
     this.#parts.progress.release(sector, this.#parts.thread.view.topology.sectors);

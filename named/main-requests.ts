@@ -9,6 +9,7 @@ import type { DeviceRequest } from "./remote/protocol.ts";
 import { type ClassWarning, classWarner } from "./state/stored-classes.ts";
 import type { StoreAccess } from "./stores/store.ts";
 import { type StoreRequest, serveStore } from "./stores/store-rpc.ts";
+import { type BlockingReport, blockingLogger } from "./turns/blocking-actions.ts";
 
 /** The requests that `NamedClient.serve` answers. */
 export type ClientRequest =
@@ -20,13 +21,19 @@ export type ClientRequest =
   | FetchRequest;
 
 /** Any request from a worker to main. */
-export type MainRequest = ClientRequest | StoreRequest | DeviceRequest | ClassWarning;
+export type MainRequest =
+  | ClientRequest
+  | StoreRequest
+  | DeviceRequest
+  | ClassWarning
+  | BlockingReport;
 
 /** The components on main that answer workers' requests. */
 export interface MainServers {
   readonly store: StoreAccess;
   client(request: ClientRequest): Promise<unknown>;
   devices(request: DeviceRequest): unknown;
+  warn(fields: object, text: string): void;
 }
 
 /**
@@ -34,6 +41,7 @@ export interface MainServers {
  */
 export function mainServer(servers: MainServers): (request: unknown) => Promise<unknown> {
   const warn = classWarner();
+  const logBlocking = blockingLogger(servers.warn);
   return async (given) => {
     const request = given as MainRequest;
     switch (request.type) {
@@ -44,6 +52,8 @@ export function mainServer(servers: MainServers): (request: unknown) => Promise<
         return servers.devices(request);
       case "class warning":
         return warn(request);
+      case "blocking action":
+        return logBlocking(request);
       default:
         return servers.client(request);
     }

@@ -2,6 +2,8 @@ import { NameTable } from "../actors/thread/name-table.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { activeAgentBytes } from "../platform/heap.ts";
 import type { Activation } from "./activation.ts";
+import { LoadQueue } from "./admission/load-queue.ts";
+import { RowStalls } from "./admission/row-stalls.ts";
 import { WorkerArguments } from "./arguments/worker-arguments.ts";
 import { LargeResults } from "./calls/large-results.ts";
 import { callIds } from "./calls/stream-reader.ts";
@@ -25,7 +27,6 @@ import { deviceHost } from "./remote/device-host.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { EarlyCalls } from "./runs/early-calls.ts";
 import { Interrupts } from "./runs/interrupts.ts";
-import { RowStalls } from "./runs/row-stalls.ts";
 import type { Run } from "./runs/run.ts";
 import { StoredErrors } from "./runs/stored-errors.ts";
 import { Suspensions } from "./runs/suspensions.ts";
@@ -94,6 +95,7 @@ export function buildComponents(
   table.publish(outline);
   const profiles = new Profiles(plan, view);
   const memory = new MemoryBudget(activeAgentBytes(plan.threads - 1), () => unloader.shed());
+  const loads = new LoadQueue(memory, view.registry.turnClass);
   const directory: Directory = new Directory({
     thread,
     catalog,
@@ -109,6 +111,10 @@ export function buildComponents(
       rowStalls.watch();
     },
     mayCloseCycle: (slot, activation) => earlyCalls.isFromParent(slot, activation),
+    onAwaitedLoad(row) {
+      const cell = thread.cells.cellOf(row);
+      if (cell !== undefined) loads.promote(cell);
+    },
     onEnd(activation) {
       progress.onEnd(activation);
       loadHooks.unload(activation);
@@ -191,12 +197,13 @@ export function buildComponents(
     devices?.needsRow(activation) === true ||
     thread.sectorCoordinator.isAddressed(activation.row);
   const rowStalls: RowStalls = new RowStalls({ ...base, suspensions, isNeeded });
-  const unloader = new Unloader({ ...base, writeBehind, wakeups, memory, isNeeded });
+  const unloader = new Unloader({ ...base, writeBehind, wakeups, loader, memory, isNeeded });
   const devices =
     remoteKinds.length > 0 ? deviceHost({ ...base, unloader, shared: options.table }) : undefined;
   return {
     ...contextParts,
     loader,
+    loads,
     loadHooks,
     reads,
     wakeups,

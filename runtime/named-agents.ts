@@ -1,5 +1,6 @@
 /** Main's side of named agents. Loaded only by a mesh with `kinds` or `remoteKinds`. */
 
+import type { Log } from "../api/actor/ports.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { NamedClient } from "../named/client.ts";
 import { mainServer } from "../named/main-requests.ts";
@@ -54,10 +55,12 @@ export async function openNamed(
   if (dataDir !== undefined && kinds !== undefined) recordKindsPath(dataDir, kinds);
   const sharedStore = options.nodes && (store as PostgresStore);
   let client: NamedClient;
+  let log: Log;
   const call = mainServer({
     store,
     client: (request) => client.serve(request),
     devices: (request) => devices?.serve(request),
+    warn: (fields, text) => log.warn(fields, text),
   });
   const attend = model?.attendWithModel(call) ?? (() => ({ call }));
   return {
@@ -73,6 +76,7 @@ export async function openNamed(
     devices,
     connect(main) {
       nodes = main.nodes;
+      log = main.thread.ports.log;
       const replication = nodes && {
         confirm: callConfirmer(nodes, systemClock, systemLater),
         isConfirmed: isConfirmed.bind(undefined, nodes),

@@ -118,6 +118,7 @@ export class VirtualProcess
     const modules = mainModules(code, machine, {
       client: (request) => (this.named as NamedClient).serve(request),
       devices: (request) => this.#devices?.hub.serve(request),
+      warn: (fields, text) => machine.log.warn(fields, text),
     });
     this.#modules = modules;
     const behaviors = modules.map(({ behavior }) => behavior);

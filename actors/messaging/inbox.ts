@@ -11,6 +11,7 @@ import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { hasRoom } from "../../mailbox/overflow.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import { WorkClass } from "../../mailbox/run-queue.ts";
 import type { CellTable } from "../cell-table.ts";
 import type { Hooks, LocalDelivery } from "../hooks.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
@@ -18,6 +19,7 @@ import type { MailboxOverflow } from "../sending/mailbox-overflow.ts";
 import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ThreadView } from "../thread/memory.ts";
+import { workClassOf } from "../thread/work-class.ts";
 import type { Aborts } from "./aborts.ts";
 import { childStampAt } from "./child-stamp.ts";
 import { ClosedMailboxes, type ClosedMailboxesParts } from "./closed-mailboxes.ts";
@@ -212,6 +214,7 @@ export class Inbox implements LocalDelivery {
       return;
     }
     mailboxes.push(agent, framePriority(type), slot, bytes);
+    runQueue.noteMessage(agent, workClassOf(view, slot));
     if (!cell.busy && cell.alive) runQueue.push(agent);
   }
 
@@ -272,9 +275,11 @@ export class Inbox implements LocalDelivery {
       if (view.names !== undefined && isNamedRow(view.topology, agent))
         view.gauge.noteFullRow(view.names.hashAt(agent), agent, mailboxes.depth);
     }
+    const workClass = workClassOf(view, slot);
     // A message whose turn was open goes first, so that the repeated turn sees the same state.
     if (this.#deduplicator.isOpen(agent, slot)) mailboxes.pushFront(agent, 3, slot, bytes);
     else this.overflow.enqueue(agent, slot, isOverLimit, cell?.busy !== false);
+    runQueue.noteMessage(agent, workClass);
     if (cell !== undefined && !cell.busy && cell.alive) runQueue.push(agent);
   }
 
@@ -292,7 +297,10 @@ export class Inbox implements LocalDelivery {
     const { view, mailboxes, runQueue } = this.#thread;
     const { overflow } = view;
     overflow.retarget(ref, agent);
-    mailboxes.push(agent, framePriority(overflow.typeOf(ref)), ref, overflow.lengthOf(ref));
+    const type = overflow.typeOf(ref);
+    const isAsk = frameKind(type) === FrameKind.ASK;
+    mailboxes.push(agent, framePriority(type), ref, overflow.lengthOf(ref));
+    runQueue.noteMessage(agent, isAsk ? WorkClass.FOREGROUND : WorkClass.BACKGROUND);
     runQueue.push(agent);
   }
 

@@ -27,6 +27,8 @@ export interface NamedRouter {
   onSpared(row: number): void;
   /** Called before a waiting ask is dropped because its caller has aborted it. */
   onAborted(row: number, slot: number): void;
+  /** Called after the turn of any row has kept the thread for as long as `ms`. */
+  onBlocked(row: number, ms: number): void;
   /** Called at each heartbeat: follows a step of the wall clock. */
   checkClock(): void;
   /** The reply to a `list-named` request. */

@@ -24,6 +24,7 @@ import { addFlags } from "../../mailbox/frame-fields.ts";
 import type { OutLane } from "../../mailbox/lanes.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
+import { WorkClass } from "../../mailbox/run-queue.ts";
 import type { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { CellTable } from "../cell-table.ts";
 import type { Hooks, JournalHooks } from "../hooks.ts";
@@ -195,6 +196,7 @@ export class FastSender {
     counts[Count.IN_FLIGHT]++;
     thread.touch();
     thread.mailboxes.push(agent, DEFAULT_PRIORITY, slot, bytes);
+    thread.runQueue.noteMessage(agent, WorkClass.BACKGROUND);
     if (!cell.busy && cell.alive) thread.runQueue.push(agent);
   }
 }

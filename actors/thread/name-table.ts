@@ -17,7 +17,7 @@ const KIND = 2;
 const HASH = 3;
 /** The row's `handled` in the registry when its agent came. */
 const HANDLED_BEFORE = 4;
-/** The tier at which the row's agent holds a reserved row, or is awaited by one that does: see `named/row-reserve.ts`. */
+/** The tier at which the row's agent holds a reserved row, or is awaited by one that does: see `named/admission/row-reserve.ts`. */
 const TIER = 5;
 const ENTRY_WORDS = 6;
 /** Reads of an entry that keeps changing, or whose writer died, before it counts as empty. */

@@ -19,6 +19,7 @@ import {
 } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { FULL } from "../../mailbox/ring.ts";
+import { WorkClass } from "../../mailbox/run-queue.ts";
 import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
 import type { AgentCell } from "../cell.ts";
 import type { CellTable } from "../cell-table.ts";
@@ -36,13 +37,18 @@ import { turnsMsPerCommit } from "../thread/commit-size.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { DeferredEnd } from "../turn-end.ts";
 import { isThenable } from "./awaiting-turns.ts";
+import { Continuations } from "./continuations.ts";
+import { LongTurns } from "./long-turns.ts";
 import { OpenTurns } from "./open-turns.ts";
 import { isRevoked, NO_BAR, PROBE, skipReason } from "./turn-guards.ts";
 import { TurnOutcomes, type TurnOutcomesParts, UNMEASURED } from "./turn-outcomes.ts";
 import { TurnTimes } from "./turn-times.ts";
 
-/** Consecutive turns of one agent before the next agent is served: trades fairness against throughput. */
+/** An agent is served for this many turns or this many ms, before the next one is: trades fairness against throughput. */
 const TURNS_AN_AGENT = 16;
+const QUANTUM_MS = 1;
+/** A turn that keeps the thread for longer is reported, ms. */
+const BLOCKING_MS = 100;
 /**
  * Turns before the cycle commits and checks timers, lanes and the event loop again. Each commit may wake another
  * thread, which costs as much as a hundred short turns.
@@ -102,6 +108,7 @@ export interface TurnRunnerParts extends TurnOutcomesParts {
  */
 export class TurnRunner implements TurnHooks {
   readonly times: TurnTimes;
+  readonly continuations: Continuations;
   readonly #thread: ThreadContext;
   readonly #hooks: TurnRunnerHooks;
   readonly #cells: CellTable;
@@ -113,6 +120,7 @@ export class TurnRunner implements TurnHooks {
   readonly #deathWatch: DeathWatch;
   readonly #outcomes: TurnOutcomes;
   readonly #open: OpenTurns;
+  readonly #longTurns: LongTurns;
   readonly #pacing: ProducerPacing;
   readonly #marks: Uint16Array;
   readonly #delayedUntilMs: Float64Array;
@@ -139,6 +147,7 @@ export class TurnRunner implements TurnHooks {
     this.#deadLetterRouter = parts.deadLetterRouter;
     this.#capabilityGuard = parts.capabilityGuard;
     this.#deathWatch = parts.deathWatch;
+    this.#longTurns = new LongTurns(thread, hooks);
     this.#pacing = new ProducerPacing(thread);
     this.#marks = thread.view.routes.marks;
     this.#delayedUntilMs = thread.view.gauge.delayedUntilMs;
@@ -148,6 +157,7 @@ export class TurnRunner implements TurnHooks {
     this.#control = thread.view.control;
     this.#controlDoubles = thread.view.controlDoubles;
     this.times = new TurnTimes(thread);
+    this.continuations = new Continuations(thread, this.times);
     this.#outcomes = new TurnOutcomes(parts);
     this.#open = new OpenTurns(thread, hooks, this.times, this.#outcomes);
   }
@@ -183,6 +193,7 @@ export class TurnRunner implements TurnHooks {
 
   /** Runs the `act` of an {@link idleCell} for the operation in `slot`. Pass what it returns to {@link finishAct}. */
   act(cell: AgentCell, slot: number, message: unknown): DeferredEnd | undefined {
+    this.#registry.turnClass[cell.self] = WorkClass.TIMED;
     this.#enter(cell, slot, false);
     let result: unknown;
     try {
@@ -209,9 +220,10 @@ export class TurnRunner implements TurnHooks {
   run(): number {
     const { runQueue, releases, trust } = this.#thread;
     const startMs = this.#thread.nowMs;
-    const budgetMs = releases.size > 0 ? CYCLE_WITH_RELEASES_MS : turnsMsPerCommit(trust);
+    const commitMs = turnsMsPerCommit(trust);
+    const budgetMs = releases.size > 0 ? CYCLE_WITH_RELEASES_MS : commitMs;
     const suspendable = this.#mostSuspensions(startMs - this.times.sinceMs);
-    const mostSuspended = this.#open.suspended + suspendable;
+    let mostSuspended = this.#open.suspended + suspendable;
     this.times.sinceMs = startMs;
     this.#mayShareClock = releases.size === 0;
     const first = this.#first;
@@ -219,13 +231,38 @@ export class TurnRunner implements TurnHooks {
     let turns = first === undefined ? 0 : first();
     // What `first` did besides turns is no part of the next one's time.
     if (first !== undefined) this.times.sinceMs = this.#thread.refreshClock();
-    while (runQueue.length > 0 && turns < TURNS_PER_CYCLE) {
-      turns += this.#serve(runQueue.shift());
+    while (runQueue.canRun && turns < TURNS_PER_CYCLE) {
+      const agent = runQueue.peek();
+      const turnMs = runQueue.turnMs[agent];
+      // A long turn gets a cycle of its own, so that the answers of this one do not wait for it.
+      if (turnMs > commitMs) {
+        if (turns > 0) break;
+        if (!this.#longTurns.mayBegin(turnMs)) continue;
+      }
+      runQueue.take();
+      const sinceMs = this.#thread.nowMs;
+      if (this.continuations.has(agent)) {
+        this.continuations.run(agent);
+        this.wake(agent);
+        turns++;
+        // If the turn is still suspended, it has begun another wait.
+        mostSuspended--;
+      } else {
+        turns += this.#serve(agent);
+      }
+      // Brief turns share a reading of the clock, so most have nothing to account for.
+      if (this.#thread.nowMs !== sinceMs || runQueue.isContended) this.#account(agent, sinceMs);
       if (this.#thread.nowMs - startMs > budgetMs || this.#open.suspended >= mostSuspended) break;
     }
     this.times.catchUp();
     this.#suspendable = runQueue.length > 0 ? suspendable : 0;
     return turns;
+  }
+
+  #account(agent: number, sinceMs: number): void {
+    const servedMs = this.#thread.nowMs - sinceMs;
+    this.#thread.runQueue.charge(servedMs);
+    if (servedMs > BLOCKING_MS) this.#hooks.named?.onBlocked(agent, servedMs);
   }
 
   #mostSuspensions(gapMs: number): number {
@@ -237,8 +274,10 @@ export class TurnRunner implements TurnHooks {
   }
 
   #serve(agent: number): number {
-    const { mailboxes, runQueue } = this.#thread;
-    for (let turns = 0; turns < TURNS_AN_AGENT; turns++) {
+    const { mailboxes, runQueue, nowMs } = this.#thread;
+    const untilMs = nowMs + QUANTUM_MS;
+    let turns = 0;
+    for (; turns < TURNS_AN_AGENT && this.#thread.nowMs <= untilMs; turns++) {
       const cell = this.#cells.cellOf(agent);
       if (!this.#isReady(cell)) return turns;
       if (this.#delayedUntilMs[agent] > 0 && this.#isDelayed(agent)) return turns;
@@ -249,14 +288,15 @@ export class TurnRunner implements TurnHooks {
         if (slot === FULL) return turns;
         if (slot === EMPTY) continue;
       }
+      this.#registry.turnClass[agent] = runQueue.classOf(agent);
       if (this.#isOrdinary(cell, slot)) this.#ordinaryTurn(cell, slot);
       else if (this.#isHeld(cell, slot)) return turns;
       else if (this.#isImmediate(slot)) this.#immediateTurn(cell, slot);
       else this.#turn(cell, slot);
       if (mailboxes.depth[agent] === 0) return turns + 1;
     }
-    runQueue.push(agent);
-    return TURNS_AN_AGENT;
+    runQueue.pushBacklogged(agent);
+    return turns;
   }
 
   #isDelayed(agent: number): boolean {

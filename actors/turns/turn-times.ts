@@ -26,6 +26,8 @@ export class TurnTimes {
   readonly #beforeAwaitMs: Float32Array;
   /** By agent: 1 if its last timed turn was brief. */
   readonly #wasBrief: Uint8Array;
+  /** See `RunQueue.turnMs`. */
+  readonly #turnMs: Float32Array;
   /** The agents of the turns that have ended since the last reading. */
   readonly #run = new Int32Array(LONGEST_RUN + 1);
   #runLength = 0;
@@ -39,6 +41,7 @@ export class TurnTimes {
     this.#thread = thread;
     this.#beforeAwaitMs = new Float32Array(rows);
     this.#wasBrief = new Uint8Array(rows);
+    this.#turnMs = thread.runQueue.turnMs;
   }
 
   /** A turn begins. `mayShare`: nothing in it depends on the exact time, so it may be part of a run. */
@@ -78,6 +81,7 @@ export class TurnTimes {
     let isOneAgent = true;
     for (let i = 0; i < turns; i++) {
       this.#wasBrief[run[i]] = Number(isBrief);
+      this.#turnMs[run[i]] = mostMs;
       isOneAgent &&= run[i] === run[0];
     }
     this.lastMs = this.#unpausedMs(sinceMs, nowMs) / turns;
@@ -94,8 +98,15 @@ export class TurnTimes {
     const { sinceMs } = this;
     const nowMs = this.#readClock();
     this.#wasBrief[agent] = 0;
+    this.#turnMs[agent] = nowMs - sinceMs;
     this.#beforeAwaitMs[agent] = this.#unpausedMs(sinceMs, nowMs);
     return nowMs;
+  }
+
+  /** A later step of a suspended turn, which ran within a cycle after {@link begin}, has ended. */
+  continued(agent: number): void {
+    const { sinceMs } = this;
+    this.#turnMs[agent] = this.#readClock() - sinceMs;
   }
 
   /**

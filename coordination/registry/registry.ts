@@ -79,6 +79,8 @@ export const REGISTRY_LAYOUT = {
   stoppedItself: "u8",
   /** 1 while its turn waits in line for a limited resource, such as a slot at a model's endpoint. That is no stall. */
   isQueued: "u8",
+  /** The `WorkClass` of its open or latest turn; 0 before the first. */
+  turnClass: "u8",
   /** The FLAG_… bits below. */
   flags: "u8",
   /** Its status in its most recent operation: see `operation-mark.ts`. For display only. */

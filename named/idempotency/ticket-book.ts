@@ -40,6 +40,9 @@ interface Session {
   usedMs: number;
 }
 
+/** Each entry is its row, followed by its numbers. */
+type SessionText = [id: string, settled: number, usedMs: number, entries: number[][]];
+
 /** The changes to the table that store one call's result. */
 export interface Booking {
   readonly row: number;
@@ -93,6 +96,31 @@ export class TicketBook {
     if (this.#sessions.size > 1) this.#sessions.delete(id);
     this.#sessions.set(id, session);
     this.#lastRow = Math.max(this.#lastRow, row);
+  }
+
+  /** The book in a short form, which {@link fromText} reads. */
+  toText(): string {
+    const sessions = Array.from(
+      this.#sessions.values(),
+      ({ id, settled, usedMs, entries }): SessionText => [
+        id,
+        settled,
+        usedMs,
+        entries.map(({ row, numbers }) => [row, ...numbers]),
+      ],
+    );
+    return JSON.stringify([this.forgottenMs, ...sessions]);
+  }
+
+  /** The same book as the agent's table would give. */
+  static fromText(text: string): TicketBook {
+    const [forgottenMs, ...sessions] = JSON.parse(text) as [number, ...SessionText[]];
+    const book = new TicketBook();
+    book.forgottenMs = forgottenMs;
+    for (const [session, settled, usedMs, entries] of sessions)
+      for (const [row, ...numbers] of entries)
+        for (const number of numbers) book.add(row, { session, number, settled }, usedMs);
+    return book;
   }
 
   rowOf({ session, number }: CallTicket): number | undefined {

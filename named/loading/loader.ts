@@ -1,10 +1,11 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
-import { Semaphore } from "../../platform/http/semaphore.ts";
 import type { Activation } from "../activation.ts";
+import type { LoadPermit } from "../admission/load-queue.ts";
 import { NEWER_RUNTIME, NewerStateError, versionFeature } from "../calls/code-features.ts";
 import type { KindEntry } from "../catalog.ts";
+import { TicketBook } from "../idempotency/ticket-book.ts";
 import { hasLongSchedule, readSchedule } from "../schedules/schedule-rows.ts";
 import {
   createRecord,
@@ -13,16 +14,20 @@ import {
   ownCopy,
   type RecordHead,
   readHead,
+  rowBytesIn,
   rowsIn,
   scheduleIn,
+  withRows,
 } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { agentDamaged, isDamaged, isDamageError } from "../stores/damage.ts";
 import { NameFilter } from "../stores/name-filter.ts";
+import { KEEP_ROWS } from "../stores/row-writes.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
 import type { Profiles } from "./profiles.ts";
+import { RecordCache } from "./record-cache.ts";
 import { RecordRequests } from "./record-requests.ts";
 import { completed } from "./whole-record.ts";
 
@@ -33,11 +38,10 @@ type Parts = Pick<WorkerParts, "codec" | "store">;
  * such loads. It is not requested earlier because the store must scan all names to build it.
  */
 const MISSES_FOR_FILTER = 256;
-/**
- * Maximum number of large states that are read at a time, so that a burst of calls loads agents no faster than others
- * are unloaded.
- */
-const BODY_READS = 16;
+/** The cache gets this share of the memory for active agents, up to the limit in bytes. */
+const CACHE_SHARE = 1 / 8;
+const MAX_CACHE_BYTES = 32 * 1024 * 1024;
+const MAX_CACHED_BYTES = 4 * 1024;
 const NOTHING = new Uint8Array(0);
 
 /** Gives activations their records: from the row's snapshot, the store, a migration, or the kind's `state`. */
@@ -46,14 +50,15 @@ export class Loader {
   readonly #codec: StateCodec;
   readonly #profiles: Profiles;
   readonly #memory: MemoryBudget;
-  readonly #bodyReads = new Semaphore(BODY_READS);
   readonly #records: RecordRequests;
+  readonly #cache: RecordCache;
   #filter: NameFilter | undefined;
   #misses = 0;
 
   constructor(parts: Parts, profiles: Profiles, memory: MemoryBudget) {
     this.#memory = memory;
     this.#records = new RecordRequests(parts.store, memory);
+    this.#cache = new RecordCache(Math.min(MAX_CACHE_BYTES, CACHE_SHARE * memory.maxBytes));
     this.#parts = parts;
     this.#codec = parts.codec;
     this.#profiles = profiles;
@@ -73,14 +78,45 @@ export class Loader {
   }
 
   /**
-   * Marks an agent as loaded, without asking the store, if the name filter shows that it was never stored. Returns
-   * false if the agent needs a normal {@link load}.
+   * Loads an agent without asking the store, if the cache has it or the name filter shows that it was never stored.
+   * Returns false if the agent needs a normal {@link load}.
    */
-  loadNew(activation: Activation): boolean {
-    if (activation.snapshot !== undefined || this.#filter?.mayHave(activation.hash) !== false)
-      return false;
-    if (this.#memory.backlog !== undefined) return false;
+  loadAtOnce(activation: Activation): boolean {
+    if (activation.snapshot !== undefined || this.#memory.backlog !== undefined) return false;
+    if (this.#loadCached(activation)) return true;
+    if (this.#filter?.mayHave(activation.hash) !== false) return false;
     activation.dueMs = Number.POSITIVE_INFINITY;
+    activation.isLoaded = true;
+    return true;
+  }
+
+  /** Keeps the record of an agent that is about to lose its row, if the store has all of it and it can be used as it is. */
+  cache(activation: Activation): void {
+    const { name, row, record, snapshot, revision, storedRevision, tickets } = activation;
+    if (record === undefined || snapshot !== record || storedRevision !== revision) return;
+    if (activation.mustCommit || activation.longSchedule !== undefined || isPatched(record)) return;
+    if (record.length > MAX_CACHED_BYTES || activation.kind?.remote !== undefined) return;
+    this.#cache.put(name, {
+      record: rowBytesIn(record) > KEEP_ROWS.length ? withRows(record, KEEP_ROWS) : record,
+      profile: this.#profiles.read(row),
+      tickets: tickets?.toText() ?? "",
+    });
+  }
+
+  /** Empties the cache. Call it when other workers or nodes may change this one's agents. */
+  clearCache(): void {
+    this.#cache.clear();
+  }
+
+  #loadCached(activation: Activation): boolean {
+    const cached = this.#cache.take(activation.name);
+    if (cached === undefined) return false;
+    const { revision } = this.#adopt(activation, cached.record);
+    activation.setRecord(activation.snapshot);
+    activation.storedRevision = revision;
+    activation.rows?.trim(revision);
+    if (cached.tickets !== "") activation.tickets = TicketBook.fromText(cached.tickets);
+    this.#profiles.apply(activation.row, cached.profile);
     activation.isLoaded = true;
     return true;
   }
@@ -89,16 +125,17 @@ export class Loader {
    * Loads an agent. Rejects with MESH_STORE if the store fails, and with MESH_AGENT_DAMAGED or MESH_STATE_UNREADABLE if
    * its record cannot be used. Nothing stored is changed, and the load can be repeated.
    */
-  async load(activation: Activation, kind: KindEntry): Promise<void> {
+  async load(activation: Activation, kind: KindEntry, permit: LoadPermit): Promise<void> {
     const { name } = activation;
     const failed = (cause: unknown): never => {
       const text = `${name} could not be loaded from the store: ${thrownMessage(cause, 500)}`;
       throw new MeshError("MESH_STORE", text, { cause });
     };
-    if (this.#memory.backlog !== undefined) await this.#memory.backlog;
     const isStored = activation.snapshot === undefined;
+    if (isStored && this.#loadCached(activation)) return;
     if (isStored) {
-      const stored = await this.#records.fetch(name).catch(failed);
+      const isNew = this.#filter?.mayHave(activation.hash) === false;
+      const stored = isNew ? undefined : await this.#records.fetch(name).catch(failed);
       activation.dueMs = Number.POSITIVE_INFINITY;
       if (stored === undefined && ++this.#misses === MISSES_FOR_FILTER) void this.#getFilter();
       if (stored !== undefined && isDamaged(stored.record)) {
@@ -115,7 +152,7 @@ export class Loader {
     const { snapshot } = activation;
     const head = snapshot && readHead(snapshot);
     if (snapshot !== undefined && head?.isDestroyed === false) {
-      const whole = await this.#completed(snapshot, head).catch(failed);
+      const whole = await this.#completed(snapshot, head, permit).catch(failed);
       const record = readable(name, whole);
       if (readable(name, () => hasLongSchedule(this.#codec, record)))
         activation.longSchedule = await readSchedule(this.#parts, record);
@@ -126,15 +163,17 @@ export class Loader {
     activation.isLoaded = true;
   }
 
-  #completed(snapshot: Buffer, { isBodyInStore }: RecordHead): Promise<() => Buffer> {
+  #completed(
+    snapshot: Buffer,
+    { isBodyInStore }: RecordHead,
+    permit: LoadPermit,
+  ): Promise<() => Buffer> {
     if (!isBodyInStore && !isPatched(snapshot)) return completed(this.#parts, snapshot);
-    // In a burst, all loads begin before the memory backlog exists, so each load checks for a backlog again just before
-    // its read.
-    return this.#bodyReads
-      .enter()
+    // A whole window of loads begins before the memory backlog exists, so check for one just before the read.
+    return permit
+      .enlarge()
       .then(() => this.#memory.backlog)
-      .then(() => completed(this.#parts, snapshot))
-      .finally(() => this.#bodyReads.leave());
+      .then(() => completed(this.#parts, snapshot));
   }
 
   /** Gives a new or destroyed agent its first state. Throws what `state` throws. */

@@ -43,7 +43,7 @@ const totalWeight = (activations: readonly Activation[]): number =>
  * keeps its state's size costs nothing.
  */
 export class MemoryBudget {
-  readonly #maxBytes: number;
+  readonly maxBytes: number;
   readonly #onSpent: () => void;
   /** Growth that may happen before the agents are weighed again, bytes. */
   #roomBytes: number;
@@ -65,7 +65,7 @@ export class MemoryBudget {
    * called.
    */
   constructor(maxBytes: number, onSpent: () => void) {
-    this.#maxBytes = maxBytes;
+    this.maxBytes = maxBytes;
     this.#roomBytes = maxBytes;
     this.#onSpent = onSpent;
   }
@@ -99,7 +99,7 @@ export class MemoryBudget {
     if (this.#roomBytes >= 0) return;
     // Stop loading agents now if the excess is large, because one cycle can run thousands of turns before the next
     // weighing.
-    this.#isUnloadingBehind ||= -this.#roomBytes > this.#maxBytes * SPARE_SHARE;
+    this.#isUnloadingBehind ||= -this.#roomBytes > this.maxBytes * SPARE_SHARE;
     this.#updateBacklog();
     this.#onSpent();
   }
@@ -114,8 +114,8 @@ export class MemoryBudget {
   ): Activation[] {
     const all = [...activations];
     const staying = all.filter(({ isLeaving }) => !isLeaving);
-    const spareBytes = this.#maxBytes * SPARE_SHARE;
-    const goalBytes = this.#maxBytes - spareBytes;
+    const spareBytes = this.maxBytes * SPARE_SHARE;
+    const goalBytes = this.maxBytes - spareBytes;
     let bytes = totalWeight(staying);
     this.#isUnloadingBehind = totalWeight(all) - bytes > spareBytes;
     this.#updateBacklog();
@@ -127,12 +127,12 @@ export class MemoryBudget {
       bytes -= weightOf(activation);
       this.#garbageBytes += stateBytesOf(activation);
     }
-    if (this.#garbageBytes > this.#maxBytes * GARBAGE_SHARE) {
+    if (this.#garbageBytes > this.maxBytes * GARBAGE_SHARE) {
       this.#garbageBytes = 0;
       void shrinkHeap();
     }
-    this.#roomBytes = Math.max(spareBytes, this.#maxBytes - bytes);
-    this.#isExceeded = bytes > this.#maxBytes;
+    this.#roomBytes = Math.max(spareBytes, this.maxBytes - bytes);
+    this.#isExceeded = bytes > this.maxBytes;
     return surplus;
   }
 
@@ -155,7 +155,7 @@ export class MemoryBudget {
 
   #updateBacklog(): void {
     const isDiskBehind =
-      this.#committingBytes > this.#maxBytes * SPARE_SHARE || this.#writingRuns > MAX_WRITING_RUNS;
+      this.#committingBytes > this.maxBytes * SPARE_SHARE || this.#writingRuns > MAX_WRITING_RUNS;
     if (this.#isUnloadingBehind || isDiskBehind) {
       this.#backlog ??= new Deferred();
       return;

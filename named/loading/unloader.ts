@@ -3,13 +3,14 @@ import { ACTIVE, DEGRADED, STOPPED } from "../../coordination/registry/agent-sta
 import { namedRowsOf, sectorOf } from "../../coordination/topology/topology.ts";
 import { shrinkHeap } from "../../platform/heap.ts";
 import type { Activation } from "../activation.ts";
+import type { SectorRows } from "../admission/sector-rows.ts";
 import { openRunOf } from "../runs/interrupts.ts";
 import type { Run } from "../runs/run.ts";
 import { HORIZON_MS, type Wakeups } from "../schedules/wakeups.ts";
-import type { SectorRows } from "../sector-rows.ts";
 import type { NamedThread } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
+import type { Loader } from "./loader.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
 
 /**
@@ -24,6 +25,9 @@ const EVICT_MS = 1;
  * a write.
  */
 const SPARE_SHARE = 1 / 32;
+/** This share of a worker's agents is saved when one among a sector's next `LOOKAHEAD_SHARE` to leave is not. */
+const SAVED_SHARE = 1 / 2;
+const LOOKAHEAD_SHARE = 1 / 8;
 /** Delay between attempts to free memory while the budget is exceeded, ms. */
 const SHED_RETRY_MS = 250;
 /**
@@ -58,6 +62,7 @@ interface Evictions {
 export interface UnloaderParts extends Pick<WorkerParts, "thread" | "catalog" | "directory"> {
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
+  readonly loader: Loader;
   readonly memory: MemoryBudget;
   /** Whether a stream, an operation or a device needs the agent to stay in its row. */
   readonly isNeeded: (activation: Activation) => boolean;
@@ -77,6 +82,8 @@ export class Unloader implements TimerTarget {
   /** The eviction state of each sector, indexed by sector. */
   readonly #evictions: (Evictions | undefined)[] = [];
   #hadManyLoaded = false;
+  #isSavingOldest = false;
+  #unloadsSinceSave = 0;
 
   constructor(parts: UnloaderParts) {
     this.#parts = parts;
@@ -105,10 +112,10 @@ export class Unloader implements TimerTarget {
     this.#thread.wheel.schedule(this.#thread.context.nowMs + delayMs, this, timer);
   }
 
-  onTimer(timer: number, nowMs: number): void {
+  onTimer(timer: number): void {
     const { directory } = this.#parts;
     this.#isScheduled[timer] = false;
-    if (timer === Timer.SWEEP || timer === Timer.RARE_SWEEP) this.#sweep(nowMs);
+    if (timer === Timer.SWEEP || timer === Timer.RARE_SWEEP) this.#sweep();
     else if (timer !== Timer.EVICT) this.#shedNow();
     let isWaiting = false;
     for (const rows of directory.sectors) {
@@ -155,14 +162,17 @@ export class Unloader implements TimerTarget {
     this.#thread.context.nudge();
   }
 
-  #sweep(nowMs: number): void {
+  #sweep(): void {
     const { directory, wakeups } = this.#parts;
     for (const activation of directory.activations) {
-      const idleMs = activation.kind?.idleMs ?? 0;
-      if (nowMs - activation.usedMs >= idleMs && !activation.isLeaving && this.#isIdle(activation))
+      if (this.#hasIdledOut(activation) && !activation.isLeaving && this.#isIdle(activation))
         this.#release(activation);
       else wakeups.armIfUnset(activation);
     }
+  }
+
+  #hasIdledOut({ kind, usedMs }: Activation): boolean {
+    return this.#thread.context.nowMs - usedMs >= (kind?.idleMs ?? 0);
   }
 
   #shedNow(): void {
@@ -183,7 +193,7 @@ export class Unloader implements TimerTarget {
   }
 
   #evict({ sector, free, reserve }: SectorRows, needed: number): void {
-    const { directory } = this.#parts;
+    const { directory, writeBehind } = this.#parts;
     const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
     const evictions = this.#evictionsOf(sector);
     const { leaving, candidates } = evictions;
@@ -209,6 +219,27 @@ export class Unloader implements TimerTarget {
         wanted--;
       }
     }
+    const soon = directory.at(candidates.at(-Math.ceil((to - from) * LOOKAHEAD_SHARE)) ?? -1);
+    const isCandidate = soon !== undefined && soon.usedMs <= evictions.lastUsedMs;
+    if (leaving.size > 0 || (isCandidate && writeBehind.isBehind(soon))) this.#saveOldest();
+  }
+
+  /**
+   * Saves the agents that will probably be unloaded next, so that they can then leave at once. In one large, sorted
+   * batch they share the store's pages, of which each would otherwise rewrite several by itself.
+   */
+  #saveOldest(): void {
+    const { directory, writeBehind } = this.#parts;
+    // The second condition spreads the cost of sorting over many unloads.
+    if (this.#isSavingOldest || this.#unloadsSinceSave < directory.size * SPARE_SHARE) return;
+    this.#isSavingOldest = true;
+    this.#unloadsSinceSave = 0;
+    const byAge = [...directory.activations].sort((a, b) => a.usedMs - b.usedMs);
+    const done = (): void => {
+      this.#isSavingOldest = false;
+    };
+    // The write-behind logs a failure, and retries.
+    writeBehind.flush(byAge.slice(0, byAge.length * SAVED_SHARE)).then(done, done);
   }
 
   /** Whether half of these rows have no turn and no call. That includes agents that must stay loaded, such as online devices. */
@@ -262,12 +293,15 @@ export class Unloader implements TimerTarget {
   }
 
   #unload(activation: Activation): void {
-    const { directory, wakeups } = this.#parts;
+    const { directory, wakeups, loader } = this.#parts;
     this.#hadManyLoaded ||= directory.size >= LOADED_FOR_SHRINK;
+    if (!this.#hasIdledOut(activation)) loader.cache(activation);
     directory.unload(activation);
+    this.#unloadsSinceSave++;
     wakeups.onUnloaded(activation);
     if (!this.#hadManyLoaded || directory.size > LOADED_FOR_SHRINK / 100) return;
     this.#hadManyLoaded = false;
+    loader.clearCache();
     void shrinkHeap();
   }
 }

@@ -17,7 +17,6 @@ import { errorReply, resultReply } from "../calls/calls.ts";
 import type { LargeResults } from "../calls/large-results.ts";
 import type { KindEntry } from "../catalog.ts";
 import { isOutage } from "../events/notices.ts";
-import { FirstTurns } from "../loading/first-turns.ts";
 import type { MemoryBudget } from "../loading/memory-budget.ts";
 import type { ConcurrentReads } from "../reads/concurrent-reads.ts";
 import { statusOfOpen } from "../runs/child-answers.ts";
@@ -75,14 +74,12 @@ export class ActionOutcomes {
   readonly #thread: NamedThread;
   readonly #steps: Pick<TurnSteps, "runAction">;
   readonly #enqueueCommit: EnqueueCommit;
-  readonly #firstTurns: FirstTurns;
   readonly #goneActions = new Set<string>();
 
   constructor(parts: OutcomeParts, steps: Pick<TurnSteps, "runAction">) {
     this.#parts = parts;
     this.#thread = parts.thread;
     this.#steps = steps;
-    this.#firstTurns = new FirstTurns(parts.thread, parts.memory);
     this.#enqueueCommit = commitQueue(parts.thread);
   }
 
@@ -452,12 +449,19 @@ export class ActionOutcomes {
     return end;
   }
 
-  /** Continues the turn that has loaded its agent: at once, or when the worker has memory for its action. */
-  whenMemoryAllows(cell: AgentCell, step: () => TurnResult): TurnResult {
-    if (this.#parts.memory.backlog === undefined) return step();
+  /**
+   * Continues the turn that has loaded its agent, through the run queue, and when the worker has memory for its action.
+   * The loads of a burst end together, and each action may compute, make a large state or begin a run.
+   */
+  afterLoad(cell: AgentCell, step: () => TurnResult): TurnEnd {
     const end = new TurnEnd();
-    const isOneWay = this.frameKind(cell) === FrameKind.TELL;
-    this.#firstTurns.add(() => this.#resume(cell, end, step), isOneWay);
+    const enqueue = (): void =>
+      this.#thread.turnRunner.continuations.add(cell, () => {
+        const { backlog } = this.#parts.memory;
+        if (backlog === undefined) this.#resume(cell, end, step);
+        else void backlog.then(enqueue);
+      });
+    enqueue();
     return end;
   }
 

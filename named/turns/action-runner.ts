@@ -11,6 +11,7 @@ import { SLOT_DEATHS } from "../../mailbox/layout.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { admits, forbiddenCall } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
+import type { LoadPermit, LoadQueue } from "../admission/load-queue.ts";
 import { storedArgumentsOf } from "../arguments/worker-arguments.ts";
 import { nameTurn } from "../call-spans.ts";
 import { type HeaderFields, headerOf, notFound, withoutHeader } from "../calls/call-header.ts";
@@ -52,6 +53,7 @@ const LOGGED_LOADS = 10;
 /** The dependencies of {@link ActionRunner}. */
 export interface RunnerParts extends OutcomeParts {
   readonly loader: Loader;
+  readonly loads: LoadQueue;
   readonly loadHooks: LoadHooks;
   readonly wakeups: Wakeups;
   readonly writeBehind: WriteBehind;
@@ -108,7 +110,7 @@ export class ActionRunner implements TurnSteps {
     if (storedArgumentsOf(message) !== undefined)
       return this.#loadArguments(activation, message, cell);
     if (activation.isLoaded) return this.#run(activation, kind, message, cell);
-    if (!this.#parts.loader.loadNew(activation))
+    if (!this.#parts.loader.loadAtOnce(activation))
       return this.#loadAndRun(activation, kind, message, cell);
     this.#parts.wakeups.arm(activation);
     return this.#run(activation, kind, message, cell);
@@ -140,24 +142,42 @@ export class ActionRunner implements TurnSteps {
    * allocation in {@link receive}.
    */
   #loadAndRun(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnEnd {
-    return this.#outcomes.after(
+    let permit: LoadPermit | undefined;
+    const release = (): void => permit?.release();
+    const load = async (): Promise<void> => {
+      permit = await this.#parts.loads.enter(cell);
+      try {
+        await this.#parts.loader.load(activation, kind, permit);
+      } catch (error) {
+        release();
+        throw error;
+      }
+    };
+    const end = this.#outcomes.after(
       cell,
-      fromStore(this.#thread, cell, () => {
-        if (!activation.isLoaded) return this.#parts.loader.load(activation, kind);
-        if (activation.isMigrated)
-          return this.#parts.committer.commitMigration(activation, kind, cell);
-        if (activation.importStage !== undefined)
-          return finishImport(this.#parts, new Transaction(activation, kind, cell));
-        return hasUnloadedRuns(activation)
-          ? loadRuns(this.#parts, activation)
-          : this.#parts.events.load(activation);
-      }),
+      fromStore(this.#thread, cell, () =>
+        activation.isLoaded ? this.#finishLoad(activation, kind, cell) : load(),
+      ),
       () =>
-        this.#outcomes.whenMemoryAllows(cell, () =>
-          this.#runLoaded(activation, kind, message, cell),
-        ),
+        this.#outcomes.afterLoad(cell, () => {
+          release();
+          return this.#runLoaded(activation, kind, message, cell);
+        }),
       (error) => this.#unloadable(activation, message, cell, error),
     );
+    // The action never begins if the incarnation ends first.
+    end.onSettled(release, release);
+    return end;
+  }
+
+  /** Does the next thing that a loaded agent needs before an action. */
+  #finishLoad(activation: Activation, kind: KindEntry, cell: AgentCell): Promise<void> {
+    if (activation.isMigrated) return this.#parts.committer.commitMigration(activation, kind, cell);
+    if (activation.importStage !== undefined)
+      return finishImport(this.#parts, new Transaction(activation, kind, cell));
+    return hasUnloadedRuns(activation)
+      ? loadRuns(this.#parts, activation)
+      : this.#parts.events.load(activation);
   }
 
   #runLoaded(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnResult {
@@ -378,7 +398,7 @@ export class ActionRunner implements TurnSteps {
     return this.#outcomes.after(
       cell,
       this.#parts.loadHooks.load(activation, kind, cell),
-      () => this.#outcomes.whenMemoryAllows(cell, () => this.#run(activation, kind, message, cell)),
+      () => this.#outcomes.afterLoad(cell, () => this.#run(activation, kind, message, cell)),
       (error) => this.#unloadable(activation, message, cell, error),
     );
   }
@@ -504,6 +524,7 @@ export class ActionRunner implements TurnSteps {
   /** Counts the call, and names its span. */
   #observe(transaction: Transaction): void {
     transaction.count();
+    transaction.activation.latestAction = transaction.action;
     const span = this.#thread.spans.ofTurn(transaction.cell);
     if (span !== undefined) nameTurn(span, transaction.activation.name, transaction.action);
   }

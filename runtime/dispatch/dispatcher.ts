@@ -25,6 +25,9 @@ import { ThreadComponents } from "./thread-components.ts";
  * the releases of fast agents, which are due at that moment.
  */
 const TIMERS_PER_CYCLE = 32;
+/** After a cycle that took longer than the first, the lanes are read for as long, but at most for the second, ms. */
+const SLOW_CYCLE_MS = 3;
+const LONGEST_DRAIN_MS = 20;
 
 /**
  * The duty cycle of a thread: drain the lanes, fire due timers, run agents' turns, and commit. It never blocks and
@@ -39,6 +42,8 @@ export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, 
   #lastCommandCycle = 0;
   /** The last cycle left frames, timers or turns for the next. */
   #isBehind = false;
+  /** When the lanes were last read, ms. */
+  #drainedMs = 0.5;
 
   constructor(plan: MeshPlan, view: ThreadView, ports: ThreadPorts) {
     super(plan, view, ports);
@@ -72,6 +77,7 @@ export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, 
     const { view } = this;
     const { stalls } = this.thread;
     this.thread.refreshClock();
+    const wasBehindForMs = this.#isBehind ? this.thread.nowMs - this.#drainedMs : 0;
     this.thread.clockStale = false;
     view.control[CONTROL_CYCLES]++;
     view.controlDoubles[CONTROL_SINCE_F64] = this.thread.nowMs;
@@ -87,7 +93,7 @@ export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, 
       this.commitCycle();
       work++;
     }
-    const frames = this.drainLanes();
+    const frames = this.#drainFor(wasBehindForMs);
     work += frames;
     // Control requests are not kept in custody, so commit before a turn can kill this thread and undo them.
     if (this.#lastCommandCycle === this.thread.counters.cycle) this.commitCycle();
@@ -121,6 +127,24 @@ export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, 
     this.#lane.ring.recoverConsumer(accepted);
   }
 
+  /**
+   * Takes frames from the lanes, for as long as the turns since the last call have taken. A lane is FIFO, so beside slow
+   * turns a flood would otherwise stay in it, ahead of the calls that the run queue would serve first.
+   */
+  #drainFor(turnsMs: number): number {
+    const { thread } = this;
+    const isSlow = turnsMs > SLOW_CYCLE_MS && thread.releases.size === 0;
+    const untilMs = thread.nowMs + Math.min(turnsMs, LONGEST_DRAIN_MS);
+    let taken = this.drainLanes();
+    let frames = taken;
+    while (isSlow && taken >= framesPerCommit(thread.trust) && thread.refreshClock() < untilMs) {
+      taken = this.drainLanes();
+      frames += taken;
+    }
+    this.#drainedMs = thread.nowMs;
+    return frames;
+  }
+
   /** Takes a bounded number of frames from each lane; returns how many in all. */
   drainLanes(): number {
     const { lanes, threadDoubles } = this.view;
@@ -147,7 +171,7 @@ export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, 
     if (this.freezeBarrier.isFrozen) return false;
     return (
       this.thread.needsCommit ||
-      this.thread.runQueue.length > 0 ||
+      this.thread.runQueue.canRun ||
       !this.view.lanes.empty ||
       this.sectorCoordinator.hasGateUpdates ||
       this.journal?.hasUpdates === true

@@ -64,6 +64,7 @@ const PASSING: ReadonlySet<string> = new Set([
   "presence",
   "waitsOn",
   "isQueued",
+  "turnClass",
   "currentMessage",
   "isProgram",
   "isUnclassified",

@@ -21,6 +21,7 @@ import {
   ROW_LEAD,
   ROW_READY_ERROR,
 } from "../../../mailbox/operation-frame.ts";
+import { WorkClass } from "../../../mailbox/run-queue.ts";
 import type { Hooks, OperationTurns, Probes } from "../../hooks.ts";
 import type { Outbox } from "../../sending/outbox.ts";
 import type { SendDeduplicator } from "../../sending/send-deduplicator.ts";
@@ -249,6 +250,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       part.standing++;
       mark[agent] = sent;
       mailboxes.push(agent, priority, slot, 0);
+      runQueue.noteMessage(agent, WorkClass.BACKGROUND);
       if (this.onBusyAgent !== undefined) this.#reportIfBusy(slot, agent);
       // The turn runner passes over a busy agent. Asking here would load every cell into the cache twice.
       runQueue.push(agent);
@@ -414,10 +416,12 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   /** Puts the operation into an agent's mailbox. */
   enqueue(part: SectorOperation, agent: number, priority: number): void {
-    this.#thread.mailboxes.push(agent, priority, part.slot, 0);
+    const { mailboxes, runQueue } = this.#thread;
+    mailboxes.push(agent, priority, part.slot, 0);
+    runQueue.noteMessage(agent, part.arrivalMs > 0 ? WorkClass.TIMED : WorkClass.BACKGROUND);
     if (this.onBusyAgent !== undefined) this.#reportIfBusy(part.slot, agent);
     part.standing++;
-    if (!this.#turnRunner.isBusy(agent)) this.#thread.runQueue.push(agent);
+    if (!this.#turnRunner.isBusy(agent)) runQueue.push(agent);
   }
 
   #reportIfBusy(slot: number, agent: number): void {

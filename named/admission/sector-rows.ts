@@ -1,4 +1,4 @@
-import type { MessageEntry } from "../mailbox/overflow-store.ts";
+import type { MessageEntry } from "../../mailbox/overflow-store.ts";
 import { MAX_TIER, OUTSIDE_TIER, RowReserve } from "./row-reserve.ts";
 
 /** Gives a waiting agent a row. `tier` is 0 unless the row is from the reserve. It must call {@link SectorRows.take}. */

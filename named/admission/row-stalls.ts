@@ -3,11 +3,11 @@ import { sectorOfName } from "../../actors/thread/names.ts";
 import { namedRowsOf } from "../../coordination/topology/topology.ts";
 import type { Activation } from "../activation.ts";
 import { fieldsOf } from "../calls/call-header.ts";
-import type { SectorRows } from "../sector-rows.ts";
+import { openRunOf } from "../runs/interrupts.ts";
+import type { Run } from "../runs/run.ts";
+import type { Suspensions } from "../runs/suspensions.ts";
 import type { WorkerParts } from "../worker-parts.ts";
-import { openRunOf } from "./interrupts.ts";
-import type { Run } from "./run.ts";
-import type { Suspensions } from "./suspensions.ts";
+import type { SectorRows } from "./sector-rows.ts";
 
 /** A sector has stalled if awaited calls wait for its rows, and it has given no agent a row for this long, ms. */
 const STALL_MS = 250;

@@ -1,22 +1,23 @@
 /** Share of a sector's rows in its reserve. */
 const RESERVE_SHARE = 1 / 32;
-/** A sector with at least `MIN_ROWS` rows reserves at least this many, which is enough for chains of two calls. */
-const MIN_RESERVE = 3;
+/** A sector with at least this many rows reserves one or more for each tier. */
 const MIN_ROWS = 16;
-/** Each tier leaves this share of what the tier before it leaves. */
-const LEFT_SHARE = 0.7;
+/** Awaited calls that may follow each other in a full mesh. */
+const MAX_CHAIN = 8;
 
 /** The tier of a call whose answer a caller outside the mesh awaits. */
 export const OUTSIDE_TIER = 1;
-/** Deeper calls count as this tier, which may empty the largest reserve. */
-export const MAX_TIER = 16;
+/** Deeper calls count as this tier, which may empty the reserve. */
+export const MAX_TIER: number = OUTSIDE_TIER + MAX_CHAIN;
 
 /**
  * Free rows of a sector that are kept for agents whose answer is awaited. Without them, calling agents could fill the
  * sector and all wait for agents that get no row.
  *
  * An agent in a reserved row may await another agent in turn. So calls have tiers: an agent that has taken a reserved
- * row at one tier makes its calls at the next, and each tier leaves some rows for the tiers after it.
+ * row at one tier makes its calls at the next, and each tier leaves a share of the rows for each tier after it. The
+ * deepest waiting call therefore waits only for agents that wait for no row, however widely the calls fan out. This is
+ * the structured buffer pool of packet networks.
  */
 export class RowReserve {
   readonly #rows: number[];
@@ -31,15 +32,15 @@ export class RowReserve {
     // A mesh with one sector has no rows beyond `maxActive`, so round down: a small sector then has no reserve.
     this.#leastSize = (isOnlySector ? Math.floor : Math.ceil)(sectorRows * RESERVE_SHARE);
     const isWidened = !isOnlySector && sectorRows >= MIN_ROWS;
-    this.#fullSize = Math.max(this.#leastSize, isWidened ? MIN_RESERVE : 0);
+    this.#fullSize = Math.max(this.#leastSize, isWidened ? MAX_TIER : 0);
     this.#rows = free.splice(0, this.#fullSize);
     this.#size = Math.max(this.#leastSize, this.#rows.length);
   }
 
   /** A row for a call of this tier; undefined if the rest is kept for later tiers. */
   take(tier: number): number | undefined {
-    let left = Math.ceil(this.#size / 2);
-    for (let each = OUTSIDE_TIER; each < tier; each++) left = Math.floor(left * LEFT_SHARE);
+    const tiers = Math.min(MAX_TIER, Math.max(this.#size, OUTSIDE_TIER + 1));
+    const left = Math.ceil((this.#size * Math.max(0, tiers - tier)) / tiers);
     return this.#rows.length > left ? this.#rows.pop() : undefined;
   }
 

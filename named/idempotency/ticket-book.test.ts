@@ -1,0 +1,34 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { TicketBook } from "./ticket-book.ts";
+
+test("a book that was read from its text knows the same calls, and books the next one alike", () => {
+  const call = fc.record({
+    session: fc.constantFrom("a", "b", "é one-way"),
+    unsettled: fc.nat(3),
+    pauseMs: fc.constantFrom(0, 1000, 3_600_000),
+  });
+  fc.assert(
+    fc.property(fc.array(call, { minLength: 1, maxLength: 30 }), (calls) => {
+      const book = new TicketBook();
+      const tickets = [];
+      let nowMs = 0;
+      for (const { session, unsettled, pauseMs } of calls) {
+        const number = tickets.length + 1;
+        const ticket = { session, number, settled: Math.max(0, number - 1 - unsettled) };
+        tickets.push(ticket);
+        nowMs += pauseMs;
+        const copy = TicketBook.fromText(book.toText());
+        const known = (each) => tickets.map((it) => [each.rowOf(it), each.isSettled(it)]);
+        expect([known(copy), copy.forgottenMs]).toEqual([known(book), book.forgottenMs]);
+        const [booking, other] = [book, copy].map((each) => each.book(ticket, "", nowMs));
+        expect(other.expired).toEqual(booking.expired);
+        // A new row may get another number, but must not overwrite a result that is kept.
+        other.confirm();
+        const sharing = tickets.filter((it) => copy.rowOf(it) === other.row);
+        expect(sharing).toEqual([ticket]);
+        booking.confirm();
+      }
+    }),
+  );
+});
