@@ -2,7 +2,9 @@
 // not the last has been answered, and is timed from when it was due.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { setEnvironmentData } from "node:worker_threads";
 import { createMesh } from "../../index.ts";
+import { peakRssBytes } from "../harness/peak-memory.ts";
 import { answer, question } from "../harness/processes.ts";
 import { moduleUrl } from "../harness/threads.ts";
 import type * as kinds from "./kinds.ts";
@@ -27,10 +29,10 @@ export interface BystandersAnswer {
 
 const BYSTANDERS = 40;
 const PERIOD_MS = 5;
-/** The jobs that are polled to see that a scene has ended. */
-const SAMPLE = 200;
 
 const { dataDir, scene, size, isCold, restMs } = question<BystandersQuestion>();
+const ended = new Int32Array(new SharedArrayBuffer(4));
+setEnvironmentData("ended jobs", ended);
 const mesh = await createMesh<typeof kinds>({
   kinds: moduleUrl("load/kinds"),
   dataDir,
@@ -38,10 +40,8 @@ const mesh = await createMesh<typeof kinds>({
 });
 const job = (key: number | string) => mesh.get("job", String(key));
 
-/** Polls from the last job back, one at a time: an awaited call would take its job into the foreground. */
 async function allEnded(): Promise<void> {
-  for (let key = size - 1; key >= 0; key -= Math.ceil(size / SAMPLE))
-    while ((await job(key).count()) === 0) await sleep(50);
+  while (Atomics.load(ended, 0) < size) await sleep(10);
 }
 
 /** Prepares the scene, and returns its heavy work. */
@@ -91,7 +91,7 @@ for (let i = 0; workMs === undefined; i++) {
 }
 await done;
 const times = (await Promise.all(calls)).sort((a, b) => a - b);
-const peakBytes = 1024 * process.resourceUsage().maxRSS;
+const peakBytes = peakRssBytes();
 await mesh.stop();
 const p99Ms = times[Math.floor(0.99 * (times.length - 1))];
 answer({ p99Ms, workMs, peakBytes } satisfies BystandersAnswer);

@@ -1,7 +1,16 @@
+import { getEnvironmentData } from "node:worker_threads";
 import { defineKind, type Kind, type KindContext } from "../../index.ts";
 
 type Count = { count: number };
 type Context = KindContext<Count>;
+
+/** Counts the jobs that have ended, if the bench has shared it. Asking a job would take it into the foreground. */
+const ended = getEnvironmentData("ended jobs") as Int32Array | undefined;
+
+function endJob(ctx: Context): void {
+  ctx.state.count++;
+  if (ended !== undefined) Atomics.add(ended, 0, 1);
+}
 
 function compute(ms: number): void {
   const endMs = performance.now() + ms;
@@ -19,17 +28,16 @@ type JobActions = {
   plan(ctx: Context, atMs: number): void;
   fanOut(ctx: Context, jobs: number): void;
   workflow(ctx: Context): Promise<void>;
-  count(ctx: Context): number;
   hang(): void;
 };
 
-/** It does the heavy work, and counts what it has finished. */
+/** It does the heavy work. */
 export const job: Kind<Count, JobActions> = defineKind({
   state: () => ({ count: 0 }),
   actions: {
     work(ctx: Context, ms: number) {
       compute(ms);
-      ctx.state.count++;
+      endJob(ctx);
     },
     plan(ctx: Context, atMs: number) {
       ctx.schedule.at(new Date(atMs), "work", 1);
@@ -39,9 +47,8 @@ export const job: Kind<Count, JobActions> = defineKind({
     },
     async workflow(ctx: Context) {
       for (const name of ["first", "second", "third"]) await ctx.step(name, () => name);
-      ctx.state.count++;
+      endJob(ctx);
     },
-    count: (ctx: Context) => ctx.state.count,
     hang: () => compute(Number.POSITIVE_INFINITY),
   },
 });

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
+import { peakRssBytes } from "../harness/peak-memory.ts";
 import { question } from "../harness/processes.ts";
 import { moduleUrl } from "../harness/threads.ts";
 import type * as kinds from "./kinds.ts";
@@ -69,7 +70,7 @@ async function servePostgres(connectionString: string): Promise<() => Promise<nu
 const sum = await (postgresUrl === undefined ? serveMesh() : servePostgres(postgresUrl));
 process.on("disconnect", () => process.exit());
 process.on("message", async () => {
-  const peakBytes = 1024 * process.resourceUsage().maxRSS;
+  const peakBytes = peakRssBytes();
   process.send?.({ total: await sum(), peakBytes } satisfies TransfersReport);
 });
 await once(server.listen(0, "127.0.0.1"), "listening");

@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { connectMesh } from "../../client/node.ts";
 import { attachMesh, createMesh } from "../../index.ts";
+import { peakRssBytes } from "../harness/peak-memory.ts";
 import { answer, askProcess, question } from "../harness/processes.ts";
 import { moduleUrl } from "../harness/threads.ts";
 import type * as kinds from "./kinds.ts";
@@ -53,7 +54,7 @@ async function serve(): Promise<number> {
     const url = `ws://127.0.0.1:${(server.address() as AddressInfo).port}/mesh`;
     await askProcess("named/peak-process", { ...asked, url }).finally(() => server.close());
   } else await changeAll((key, text) => mesh.get("note", key).write(text));
-  return process.resourceUsage().maxRSS * 1024;
+  return peakRssBytes();
 }
 
 answer(await (url === undefined ? serve() : callAsClient(url)));

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createMesh } from "../../index.ts";
+import { peakRssBytes } from "../harness/peak-memory.ts";
 import { answer, question } from "../harness/processes.ts";
 import { moduleUrl } from "../harness/threads.ts";
 import { liveBytes } from "../harness/used.ts";
@@ -53,7 +54,7 @@ for (let i = 0; i < 2 * calls; i++) {
 }
 const rssBytes = liveBytes().resident;
 await mesh.stop();
-const peakBytes = process.resourceUsage().maxRSS * 1024;
+const peakBytes = peakRssBytes();
 answer({
   rssBytes,
   peakBytes,
