@@ -455,10 +455,12 @@ export class ActionOutcomes {
    */
   afterLoad(cell: AgentCell, step: () => TurnResult): TurnEnd {
     const end = new TurnEnd();
+    // The run queue does not carry the active span along, as a promise would.
+    const resume = this.#thread.spans.bound(() => this.#resume(cell, end, step));
     const enqueue = (): void =>
       this.#thread.turnRunner.continuations.add(cell, () => {
         const { backlog } = this.#parts.memory;
-        if (backlog === undefined) this.#resume(cell, end, step);
+        if (backlog === undefined) resume();
         else void backlog.then(enqueue);
       });
     enqueue();
