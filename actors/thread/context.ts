@@ -91,6 +91,8 @@ export class ThreadContext {
   isClockShared = false;
   /** The number of this thread's latest message; unique over all its incarnations. */
   sequence: number;
+  /** Agents whose turn may have killed the previous worker, and has not begun again yet. */
+  heldSuspects = 0;
   /** Something was claimed on a lane that the cycle must publish. */
   dirty = false;
   #touched = false;

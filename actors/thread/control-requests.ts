@@ -200,6 +200,8 @@ export type Request =
   | { readonly verb: "sync-frozen"; readonly name: string }
   | { readonly verb: "look"; readonly look: Look }
   | { readonly verb: "clock" }
+  /** How many agents the target's worker still holds back, because their turns may kill it again. */
+  | { readonly verb: "count-suspects" }
   | { readonly verb: "disable"; readonly low: number; readonly high: number }
   | { readonly verb: "quarantine"; readonly reason: string; readonly failure: FailureClass }
   | { readonly verb: "give-up" }

@@ -152,6 +152,8 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         return { suspended: syncFrozen(request.name) };
       case "look":
         return callReadOnlyHook(target, request.look);
+      case "count-suspects":
+        return { held: thread.heldSuspects };
       case "clock":
         return { reading: thread.remotes.clocks.reading(target) ?? null };
       case "disable":

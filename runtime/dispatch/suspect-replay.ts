@@ -33,6 +33,7 @@ export function replaySuspects(dispatcher: Dispatcher, agents: readonly number[]
     onTimer(_data, nowMs) {
       if (!isAtWork() || nowMs >= untilMs) {
         running = held.pop();
+        dispatcher.thread.heldSuspects = held.length;
         if (running === undefined) return;
         untilMs = nowMs + aloneMs;
         running.busy = false;
@@ -42,5 +43,6 @@ export function replaySuspects(dispatcher: Dispatcher, agents: readonly number[]
     },
   };
   for (const cell of held) cell.busy = true;
+  dispatcher.thread.heldSuspects = held.length;
   wheel.schedule(startMs + OTHERS_MS, timer, 0);
 }

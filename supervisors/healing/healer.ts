@@ -81,8 +81,9 @@ export async function heal(
   }
 
   /**
-   * Whether a worker is running turns again, or has been given up. It must answer twice: the message that blocked it is
-   * redelivered until it becomes a dead letter, and one answer may slip in before it blocks again.
+   * Whether a worker is running turns again, or has been given up. The message that blocked it is redelivered until it
+   * becomes a dead letter. So it must hold back no such message, and answer twice: one answer may slip in before it blocks
+   * again.
    */
   async function isWorkerRecovered(threadId: number): Promise<boolean> {
     const endMs = clock.nowMs() + WORKER_MS;
@@ -94,9 +95,11 @@ export async function heal(
     for (let answers = 0; answers < 2; ) {
       if (!(await waitUntil(isSettled, endMs - clock.nowMs()))) return false;
       if (run === undefined || stateOf(threadId) === ThreadState.STOPPED) return true;
-      const answer = await requests.ask(run.from, { verb: "clock" }, PROBE_MS);
-      answers = answer === undefined ? 0 : answers + 1;
-      if (answer === undefined && clock.nowMs() > endMs) return false;
+      const answer = await requests.ask(run.from, { verb: "count-suspects" }, PROBE_MS);
+      const isClear = (answer as { readonly held: number } | undefined)?.held === 0;
+      answers = isClear ? answers + 1 : 0;
+      if (!isClear && clock.nowMs() > endMs) return false;
+      if (!isClear) await realPause(POLL_MS);
       if (answer === undefined && problemOf(workers()[threadId - 1]) === "blocked") {
         await replaceWorker(threadId);
         replacedWorkers.add(`worker-${threadId}`);
