@@ -138,7 +138,7 @@ export function buildComponents(
     onLocal: (agent) => watches.onLocal(agent),
   };
   const loadHooks = new LoadHooks(base);
-  const loader = new Loader(base, profiles, memory);
+  const loader = new Loader(base, profiles, memory, loads);
   const wakeups = new Wakeups(base);
   const contentsOf = storedContents(base);
   const onSaved = (saved: readonly Activation[]): void => unloader.onSaved(saved);

@@ -44,15 +44,18 @@ test("nothing loads while memory is behind, and awaited loads go first afterward
   expect([[...permits.keys()][0], permits.size]).toEqual([1500, 257]);
 });
 
-test("few large states are in memory before their actions begin", async () => {
-  const { permits, flood } = loads();
+test("reading pauses while large states wait for their actions", async () => {
+  const { queue, permits, flood } = loads();
   flood();
   await settled();
-  let reading = 0;
-  for (const permit of permits.values()) void permit.enlarge().then(() => reading++);
+  for (const row of [0, 1, 2]) permits.get(row).hold(1_000_000);
+  let isReadable = false;
+  void queue.whenReadable().then(() => {
+    isReadable = true;
+  });
   await settled();
-  expect(reading).toBe(16);
+  expect(isReadable).toBe(false);
   permits.get(0).release();
   await settled();
-  expect(reading).toBe(17);
+  expect(isReadable).toBe(true);
 });

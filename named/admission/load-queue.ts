@@ -1,11 +1,11 @@
 import type { AgentCell } from "../../actors/cell.ts";
 import { WorkClass } from "../../mailbox/run-queue.ts";
-import { Semaphore } from "../../platform/http/semaphore.ts";
+import { Deferred } from "../../platform/promises.ts";
 
 /** Agents of one class that may be between the start of their load and the start of their action. */
 const WINDOW = 256;
-/** Those of them whose state is too large for a snapshot. */
-const LARGE_WINDOW = 16;
+/** Reading pauses while the records of those that are loaded exceed this. */
+const MAX_HELD_BYTES = 2 * 1024 * 1024;
 
 /** See `MemoryBudget.backlog`. */
 interface Memory {
@@ -17,36 +17,14 @@ class Window {
   open = 0;
   /** Oldest first. */
   readonly waiting: Map<AgentCell, (permit: LoadPermit) => void> = new Map();
-  readonly large: Semaphore = new Semaphore(LARGE_WINDOW);
 }
 
 /** An agent's place in the window of a {@link LoadQueue}. */
-export class LoadPermit {
-  readonly #window: Window;
-  readonly #onRoom: () => void;
-  #isLarge = false;
-  #isReleased = false;
-
-  constructor(window: Window, onRoom: () => void) {
-    this.#window = window;
-    this.#onRoom = onRoom;
-    window.open++;
-  }
-
-  /** Resolves when the agent may read a large state. */
-  async enlarge(): Promise<void> {
-    await this.#window.large.enter();
-    this.#isLarge = true;
-  }
-
+export interface LoadPermit {
+  /** Notes that the agent's load has brought this many bytes into memory. */
+  hold(bytes: number): void;
   /** Call it when the action begins, or the load has failed. Repeating it does nothing. */
-  release(): void {
-    if (this.#isReleased) return;
-    this.#isReleased = true;
-    if (this.#isLarge) this.#window.large.leave();
-    // Refill half of the window at a time, so that the store gets large requests.
-    if (--this.#window.open <= WINDOW / 2) this.#onRoom();
-  }
+  release(): void;
 }
 
 /**
@@ -60,10 +38,18 @@ export class LoadQueue {
   readonly #foreground = new Window();
   readonly #background = new Window();
   #awaitsMemory = false;
+  #heldBytes = 0;
+  #heldBacklog: Deferred<void> | undefined;
 
   constructor(memory: Memory, turnClass: Uint8Array) {
     this.#memory = memory;
     this.#turnClass = turnClass;
+  }
+
+  /** Resolves when more may be read from the store: memory is not behind, and what was read has begun its actions. */
+  async whenReadable(): Promise<void> {
+    do await (this.#memory.backlog ?? this.#heldBacklog?.promise);
+    while ((this.#memory.backlog ?? this.#heldBacklog) !== undefined);
   }
 
   /** Resolves when the open turn of `cell` may load its agent. */
@@ -86,7 +72,7 @@ export class LoadQueue {
     this.#admit();
   }
 
-  readonly #admit = (): void => {
+  #admit(): void {
     if (this.#awaitsMemory) return;
     const { backlog } = this.#memory;
     if (backlog === undefined) {
@@ -99,14 +85,43 @@ export class LoadQueue {
       this.#awaitsMemory = false;
       this.#admit();
     });
-  };
+  }
 
   #fill(window: Window): void {
     if (window.waiting.size === 0) return;
     for (const [cell, resolve] of window.waiting) {
       if (window.open === WINDOW) return;
       window.waiting.delete(cell);
-      resolve(new LoadPermit(window, this.#admit));
+      resolve(this.#permitIn(window));
     }
+  }
+
+  #permitIn(window: Window): LoadPermit {
+    let heldBytes = 0;
+    let isReleased = false;
+    window.open++;
+    return {
+      hold: (bytes) => {
+        heldBytes += bytes;
+        this.#countHeld(bytes);
+      },
+      release: () => {
+        if (isReleased) return;
+        isReleased = true;
+        this.#countHeld(-heldBytes);
+        // Refill half of the window at a time, so that the store gets large requests.
+        if (--window.open <= WINDOW / 2) this.#admit();
+      },
+    };
+  }
+
+  #countHeld(bytes: number): void {
+    this.#heldBytes += bytes;
+    if (this.#heldBytes > MAX_HELD_BYTES) {
+      this.#heldBacklog ??= new Deferred();
+      return;
+    }
+    this.#heldBacklog?.resolve();
+    this.#heldBacklog = undefined;
   }
 }

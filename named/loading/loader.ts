@@ -1,8 +1,9 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
+import { Semaphore } from "../../platform/http/semaphore.ts";
 import type { Activation } from "../activation.ts";
-import type { LoadPermit } from "../admission/load-queue.ts";
+import type { LoadPermit, LoadQueue } from "../admission/load-queue.ts";
 import { NEWER_RUNTIME, NewerStateError, versionFeature } from "../calls/code-features.ts";
 import type { KindEntry } from "../catalog.ts";
 import { TicketBook } from "../idempotency/ticket-book.ts";
@@ -38,6 +39,8 @@ type Parts = Pick<WorkerParts, "codec" | "store">;
  * such loads. It is not requested earlier because the store must scan all names to build it.
  */
 const MISSES_FOR_FILTER = 256;
+/** Maximum number of large states that are read at a time. */
+const BODY_READS = 16;
 /** The cache gets this share of the memory for active agents, up to the limit in bytes. */
 const CACHE_SHARE = 1 / 8;
 const MAX_CACHE_BYTES = 32 * 1024 * 1024;
@@ -50,14 +53,17 @@ export class Loader {
   readonly #codec: StateCodec;
   readonly #profiles: Profiles;
   readonly #memory: MemoryBudget;
+  readonly #loads: LoadQueue;
+  readonly #bodyReads = new Semaphore(BODY_READS);
   readonly #records: RecordRequests;
   readonly #cache: RecordCache;
   #filter: NameFilter | undefined;
   #misses = 0;
 
-  constructor(parts: Parts, profiles: Profiles, memory: MemoryBudget) {
+  constructor(parts: Parts, profiles: Profiles, memory: MemoryBudget, loads: LoadQueue) {
     this.#memory = memory;
-    this.#records = new RecordRequests(parts.store, memory);
+    this.#records = new RecordRequests(parts.store, loads);
+    this.#loads = loads;
     this.#cache = new RecordCache(Math.min(MAX_CACHE_BYTES, CACHE_SHARE * memory.maxBytes));
     this.#parts = parts;
     this.#codec = parts.codec;
@@ -152,8 +158,9 @@ export class Loader {
     const { snapshot } = activation;
     const head = snapshot && readHead(snapshot);
     if (snapshot !== undefined && head?.isDestroyed === false) {
-      const whole = await this.#completed(snapshot, head, permit).catch(failed);
+      const whole = await this.#completed(snapshot, head).catch(failed);
       const record = readable(name, whole);
+      permit.hold(record.length);
       if (readable(name, () => hasLongSchedule(this.#codec, record)))
         activation.longSchedule = await readSchedule(this.#parts, record);
       readable(name, () => this.#open(activation, kind, head, record));
@@ -163,17 +170,14 @@ export class Loader {
     activation.isLoaded = true;
   }
 
-  #completed(
-    snapshot: Buffer,
-    { isBodyInStore }: RecordHead,
-    permit: LoadPermit,
-  ): Promise<() => Buffer> {
+  #completed(snapshot: Buffer, { isBodyInStore }: RecordHead): Promise<() => Buffer> {
     if (!isBodyInStore && !isPatched(snapshot)) return completed(this.#parts, snapshot);
     // A whole window of loads begins before the memory backlog exists, so check for one just before the read.
-    return permit
-      .enlarge()
-      .then(() => this.#memory.backlog)
-      .then(() => completed(this.#parts, snapshot));
+    return this.#bodyReads
+      .enter()
+      .then(() => this.#loads.whenReadable())
+      .then(() => completed(this.#parts, snapshot))
+      .finally(() => this.#bodyReads.leave());
   }
 
   /** Gives a new or destroyed agent its first state. Throws what `state` throws. */

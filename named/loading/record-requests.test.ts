@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { remoteStore } from "../stores/store-rpc.ts";
-import type { MemoryBudget } from "./memory-budget.ts";
 import { RecordRequests } from "./record-requests.ts";
 
 test("a store that answers for no agent fails the load, and is not asked again", async () => {
@@ -10,7 +9,7 @@ test("a store that answers for no agent fails the load, and is not asked again",
     if (++loads > 100) throw new Error("the store is asked forever");
     return [];
   });
-  const requests = new RecordRequests(store, {} as MemoryBudget);
+  const requests = new RecordRequests(store, { whenReadable: async () => {} });
   await expect(requests.fetch("lamp:porch")).rejects.toThrow("answered for none of 1 agents");
   expect(loads).toBe(1);
 });

@@ -1,6 +1,6 @@
 import type { Waiter } from "../../platform/pending-requests.ts";
+import type { LoadQueue } from "../admission/load-queue.ts";
 import type { StoreAccess, StoredAgent } from "../stores/store.ts";
-import type { MemoryBudget } from "./memory-budget.ts";
 
 /** Maximum agents, and maximum bytes of records, in one request to the store. */
 const BATCH_AGENTS = 512;
@@ -11,21 +11,21 @@ const OPEN_REQUESTS = 4;
 type Request = Waiter<StoredAgent | undefined> & { readonly name: string };
 
 /**
- * Reads agents' records from the store in batches. It keeps only a few MiB in flight and pauses while unloading is
- * behind, so a burst of calls loads agents no faster than others leave memory.
+ * Reads agents' records from the store in batches. It keeps only a few MiB in flight and pauses while unloading or the
+ * actions are behind, so a burst of calls loads agents no faster than others leave memory.
  */
 export class RecordRequests {
   readonly #store: StoreAccess;
-  readonly #memory: MemoryBudget;
+  readonly #loads: LoadQueue;
   /**
    * The waiting requests by agent name, oldest first. A name has two if its agent restarted while it was being loaded.
    */
   readonly #waiting = new Map<string, Request[]>();
   #readers = 0;
 
-  constructor(store: StoreAccess, memory: MemoryBudget) {
+  constructor(store: StoreAccess, loads: LoadQueue) {
     this.#store = store;
-    this.#memory = memory;
+    this.#loads = loads;
   }
 
   /** Resolves to undefined if the agent is not stored. Rejects with the store's error. */
@@ -40,8 +40,8 @@ export class RecordRequests {
   async #read(): Promise<void> {
     this.#readers++;
     for (;;) {
-      // Await even if there is no backlog, so that the loads of one cycle are collected into one request.
-      await this.#memory.backlog;
+      // Even without a backlog this waits a moment, so that the loads of one cycle are collected into one request.
+      await this.#loads.whenReadable();
       let batch = this.#takeBatch();
       if (batch.length === 0) break;
       while (batch.length > 0) batch = await this.#answer(batch);
@@ -67,7 +67,7 @@ export class RecordRequests {
       if (agents.length === 0)
         throw new Error(`the store answered for none of ${names.length} agents`);
       for (const [i, agent] of agents.entries()) for (const { resolve } of batch[i]) resolve(agent);
-      if (agents.length < batch.length) await this.#memory.backlog;
+      if (agents.length < batch.length) await this.#loads.whenReadable();
       return batch.slice(agents.length);
     } catch (error) {
       for (const { reject } of batch.flat()) reject(error);
