@@ -1,4 +1,5 @@
 import { confirmCycle, type Wait } from "../actors/messaging/ask-cycles.ts";
+import { remoteTierOf } from "../actors/messaging/caller-tier.ts";
 import { takesCalls } from "../actors/sending/call-targets.ts";
 import { DeadLetterCode } from "../actors/sending/dead-letter-code.ts";
 import { chargeProducer } from "../actors/sending/producer-pacing.ts";
@@ -386,12 +387,13 @@ export class Directory {
     const source = Frame.source(words, slot + SLOT_FRAME);
     // Only an agent's ask has an edge in the wait graph, which has to follow it to its row.
     const isAwaited = Frame.hash(words, slot + SLOT_FRAME) > 0;
-    if (!isAwaited && view.custody.kindOf(slot) === FrameKind.ASK) rows.noteAsked(name);
+    const callerTier = isAwaited ? this.#parts.table.tierOf(source) : remoteTierOf(view, slot);
+    if (callerTier < 0 && view.custody.kindOf(slot) === FrameKind.ASK) rows.noteAsked(name);
     const entry = isAwaited || inbox.overflow.mayStay(slot) ? slot : inbox.overflow.put(slot);
     if (entry !== slot)
       chargeProducer(this.#thread.context, source, coordinatorOf(view.topology, sector), 0);
     rows.add(name, entry);
-    if (isAwaited) rows.noteAwaited(name, this.#parts.table.tierOf(source));
+    if (callerTier >= 0) rows.noteAwaited(name, callerTier);
     this.#countWaiting(sector, 1);
     this.#parts.onDemand(true);
   }
@@ -444,7 +446,8 @@ export class Directory {
     const sequence = Frame.sequence(doubles, at);
     view.traces.noteCall(Frame.source(words, at), sequence, hash);
     const asker = this.#retarget(slot, row);
-    if (asker >= 0) this.#parts.table.inheritTier(row, asker);
+    const { table } = this.#parts;
+    table.raiseTier(row, asker >= 0 ? table.tierOf(asker) : remoteTierOf(view, slot));
     const { kind, awaiting } = activation;
     const mayPass = kind?.reads ?? kind?.interrupts ?? kind?.outline.events ?? awaiting;
     const mayActEarly = mayPass !== undefined || Frame.priority(words, at) >= REQUEST_PRIORITY;

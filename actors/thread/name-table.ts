@@ -169,8 +169,7 @@ export class NameTable {
   }
 
   /** Raises the tier of a named row's agent to that of the agent which awaits it. */
-  inheritTier(row: number, asker: number): void {
-    const tier = this.tierOf(asker);
+  raiseTier(row: number, tier: number): void {
     if (tier > 0 && tier > this.tierOf(row)) this.setTier(row, tier);
   }
 

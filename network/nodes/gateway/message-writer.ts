@@ -1,3 +1,4 @@
+import { releaseWithTier } from "../../../actors/messaging/caller-tier.ts";
 import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
 import { DeadLetterCode } from "../../../actors/sending/dead-letter-code.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
@@ -76,7 +77,7 @@ export function messageWriter(thread: ThreadContext, payloadReader: PayloadReade
     Frame.setSequence(block.doubles, word, Frame.sequence(doubles, at));
     Frame.setCreatedMs(block.doubles, word, Frame.createdMs(doubles, at));
     Frame.setDeadlineMs(block.doubles, word, deadlineMs);
-    Frame.setRelease(block.doubles, word, Frame.release(doubles, at));
+    Frame.setRelease(block.doubles, word, releaseWithTier(view, slot));
     if (isKeyed) block.addBody(custody, Frame.data(at), payload, trail);
     else block.addBody(wire, 0, payload, trail);
     return undefined;
