@@ -30,9 +30,11 @@ export interface MeshServer extends AsyncDisposable {
 }
 
 /**
- * Serves the dashboard, the CLI commands, `/metrics` and `/healthz` for a mesh in this process. Access is by token;
- * operator login is available only under `mesh-30k start`. Rejects with CONSOLE_PORT_TAKEN if the port is in use, and
- * with InvalidOptionError for a bad option.
+ * Serves the dashboard, the CLI commands, `/metrics` and `/healthz` for a mesh in this process. Rejects with
+ * CONSOLE_PORT_TAKEN if the port is in use, and with InvalidOptionError for a bad option.
+ *
+ * Access is by token only. This server has no operator logins or invitations, and its token keeps `tokenRole` after an
+ * operator is enrolled. For logins, serve the dashboard with `mesh-30k dashboard` or `mesh-30k start`.
  *
  * @example
  * const server = await serveMesh(mesh, { port: 7300 });
