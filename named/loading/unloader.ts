@@ -40,7 +40,7 @@ const RARE_SWEEP_MS = 3_600_000;
  * left. That blocks the thread, so agents that only pass through, as in an import, do not count.
  */
 const LOADED_FOR_SHRINK = 5000;
-const Timer = { SWEEP: 0, EVICT: 1, SHED: 2, SHED_RETRY: 3, RARE_SWEEP: 4 } as const;
+const Timer = { SWEEP: 0, EVICT: 1, SHED: 2, SHED_RETRY: 3, RARE_SWEEP: 4, DISMISS: 5 } as const;
 
 /**
  * A sector's eviction state. It is kept between evictions, so that only an occasional eviction has to scan and sort the
@@ -81,6 +81,8 @@ export class Unloader implements TimerTarget {
   readonly #awaitedRuns = new WeakSet<Run>();
   /** The eviction state of each sector, indexed by sector. */
   readonly #evictions: (Evictions | undefined)[] = [];
+  /** The agents that were passed to {@link dismiss} since its timer last ran. */
+  readonly #dismissed = new Set<Activation>();
   #hadManyLoaded = false;
   #isSavingOldest = false;
   #unloadsSinceSave = 0;
@@ -106,6 +108,19 @@ export class Unloader implements TimerTarget {
     this.#schedule(Timer.SHED, 0);
   }
 
+  /** Unloads an agent after its current turn if it is idle then, without waiting for a sweep. */
+  dismiss(activation: Activation): void {
+    this.#dismissed.add(activation);
+    this.#schedule(Timer.DISMISS, 0);
+  }
+
+  #unloadDismissed(): void {
+    for (const activation of this.#dismissed)
+      if (this.#parts.directory.at(activation.row) === activation && this.#mayLeave(activation))
+        this.#release(activation);
+    this.#dismissed.clear();
+  }
+
   #schedule(timer: number, delayMs: number): void {
     if (this.#isScheduled[timer]) return;
     this.#isScheduled[timer] = true;
@@ -116,6 +131,7 @@ export class Unloader implements TimerTarget {
     const { directory } = this.#parts;
     this.#isScheduled[timer] = false;
     if (timer === Timer.SWEEP || timer === Timer.RARE_SWEEP) this.#sweep();
+    else if (timer === Timer.DISMISS) this.#unloadDismissed();
     else if (timer !== Timer.EVICT) this.#shedNow();
     let isWaiting = false;
     for (const rows of directory.sectors) {

@@ -28,7 +28,7 @@ import {
 /** The dependencies of {@link deviceHost}. */
 export interface DeviceHostParts
   extends Pick<WorkerParts, "thread" | "table" | "directory" | "callMain"> {
-  readonly unloader: Pick<Unloader, "makeRoom">;
+  readonly unloader: Pick<Unloader, "makeRoom" | "dismiss">;
   /** The named rows' shared memory. */
   readonly shared: SharedArrayBuffer;
 }
@@ -51,7 +51,7 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
   const rows = new DeviceRows(thread, table, connections);
   const messages = new OpenMessages(thread, directory, rows, send);
   const operations = new OperationDeliveries(thread, directory, messages);
-  const turns = new DeviceTurns({ thread, rows, messages, operations });
+  const turns = new DeviceTurns({ thread, rows, messages, operations, unloader });
   thread.sectorCoordinator.devices = operations;
   void poll();
 

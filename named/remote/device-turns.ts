@@ -18,6 +18,7 @@ import { reportConflict } from "../call-conflicts.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
 import { UNLOADED, Verb } from "../calls/protocol.ts";
 import { splitRequestKey } from "../calls/request-keys.ts";
+import type { Unloader } from "../loading/unloader.ts";
 import type { NamedThread } from "../thread.ts";
 import { actionTimeMs } from "./action-time.ts";
 import { isCallOf, isForEarlierAgent, slotDelivery } from "./deliveries.ts";
@@ -45,6 +46,7 @@ export interface DeviceTurnsParts {
   readonly rows: DeviceRows;
   readonly messages: OpenMessages;
   readonly operations: OperationDeliveries;
+  readonly unloader: Pick<Unloader, "dismiss">;
 }
 
 /** One turn, while it waits for its device. */
@@ -118,6 +120,7 @@ export class DeviceTurns implements TimerTarget {
     if (unknown !== undefined) {
       // A mistyped name must not be listed as a service that is down.
       activation.usedMs = Number.NEGATIVE_INFINITY;
+      this.#parts.unloader.dismiss(activation);
       return refuse(unknown.code, unknown.message);
     }
     if (part?.hedges.has(row - part.firstAgent) === true)
