@@ -90,7 +90,7 @@ export const pipelineCommand: MeshCommand = meshCommand({
   help: "Pass a message through stages, sending each stage's answer to the next.",
   details:
     "A stage is an address, kind:key, kind:*, an impedance class or a capability. If it selects several agents, the " +
-    "best is chosen. A name or kind runs its --action with the previous answer as the argument. Exit code 1 if a stage did not answer in time (TRANSIT).",
+    "best is chosen. A name or kind runs its --action with the previous answer as the argument. Exit code 1 if a stage did not answer in time (TRANSIT) or its action threw (FAILED).",
   parameters: {
     stages: argument(
       words("stages, separated by commas, at most 64", MAX_WORDS),
@@ -118,7 +118,7 @@ export const pipelineCommand: MeshCommand = meshCommand({
       signal,
     }),
   render: renderPipeline,
-  failed: ({ answer }) => answer.state === 0,
+  failed: ({ answer }) => answer.state === 0 || failureIn(answer) !== undefined,
 });
 
 /** Pairs the stages that are names or kinds with their actions. Throws UsageError if those do not match. */
@@ -184,12 +184,22 @@ function renderDelegation(result: DelegationResult, style: Style): string {
   return lines.join("\n");
 }
 
+/** The message of the error that ended a pipeline; undefined if no action threw. */
+function failureIn(answer: PipelineResult["answer"]): string | undefined {
+  const hasFailed = answer.state === -1 && answer.conflict.type === "TASK_FAILED";
+  return hasFailed ? String(answer.conflict.about) : undefined;
+}
+
 function renderPipeline({ answer, stages, elapsedMs }: PipelineResult, style: Style): string {
+  const failure = failureIn(answer);
   const page = tableOf([...stages.entries()], "no stage", style, {
     STAGE: { right: ([index]) => String(index + 1) },
     AGENT: ([, stage]) => stage.agent,
-    STATE: ([, stage]) => STATE_WORDS[stage.state],
+    STATE: ([, stage]) =>
+      failure !== undefined && stage.state === -1 ? "FAILED" : STATE_WORDS[stage.state],
     ELAPSED: { right: ([, stage]) => formatMs(stage.elapsedMs) },
   });
+  if (failure !== undefined)
+    return `${page}\n${style.red("FAILED")} with an error: ${escapeControls(failure)}`;
   return `${page}\n${renderAnswer(answer, elapsedMs, style)}`;
 }
