@@ -6,6 +6,7 @@
  */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import type { Why } from "../../api/services/why-api.ts";
 import { formatDuration } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
@@ -15,6 +16,9 @@ import { type Finding, type Proposal, thawOf } from "./incident-runbook.ts";
 
 const REACHED = "1 Can work reach it?";
 const WORKS = "2 Does it work?";
+/** The start of what a call waits for when its node's code is too old, and of the error MESH_STATE_UNREADABLE. */
+const AWAITS_UPGRADE = "a node whose kinds have ";
+const UNREADABLE = "the stored state of ";
 
 /**
  * Runs the runbook for `name`. Throws UnknownActorError if there is no such agent.
@@ -40,7 +44,15 @@ export async function* walkAgentRunbook(mesh: Mesh, name: string): AsyncGenerato
     return;
   }
   yield checkReachable(mesh, await mesh.why(name));
-  yield checkWork(mesh, await mesh.why(name), (await concernsOf(mesh, name))[0]);
+  const why = await mesh.why(name);
+  const mismatch = await codeMismatchOf(mesh, why);
+  if (mismatch !== undefined) {
+    const found = [`${shownAddress(name)} ${mismatch}`];
+    const decide = ["which code to deploy: a restart or a route does not help"];
+    yield { step: WORKS, state: "critical", found, decide };
+    return;
+  }
+  yield checkWork(mesh, why, (await concernsOf(mesh, name))[0]);
   yield await followUp(mesh, name);
 }
 
@@ -60,6 +72,24 @@ function checkReachable(mesh: Mesh, why: Why): Finding {
   if (workerAnswers) return { step: REACHED, state: isOpen ? "attention" : "ok", found, decide };
   const proposals = [proposal("heal", { target: worker }, "a successor takes over its agents")];
   return { step: REACHED, state: "critical", found, proposals, decide };
+}
+
+/** Why the deployed code cannot serve the agent, as after a rollback past a migration; undefined if it can. */
+async function codeMismatchOf(mesh: Mesh, why: Why): Promise<string | undefined> {
+  const { address, worker, workerAnswers, current, health } = why;
+  if (current?.waitsFor?.startsWith(AWAITS_UPGRADE))
+    return `is blocked: it waits for ${current.waitsFor}`;
+  const kind = mesh.named?.kinds.find(({ name }) => name === kindOfName(address));
+  if (kind === undefined || kind.remote || !workerAnswers) return undefined;
+  // An inspection has `stored` only while the state is not loaded.
+  const stored = (await mesh.inspect(address)).named?.stored;
+  if (stored === undefined) return undefined;
+  const fault = "cannot be loaded (MESH_STATE_UNREADABLE)";
+  // Another node may run newer code than this one.
+  if (stored.version > kind.version && /^worker-\d+$/.test(worker))
+    return `${fault}: its stored state has version ${stored.version}, and the kind has version ${kind.version}`;
+  const error = health?.lastError?.message;
+  return error?.startsWith(UNREADABLE) ? `${fault}: ${error}` : undefined;
 }
 
 function checkWork(mesh: Mesh, why: Why, concern: Concern | undefined): Finding {
