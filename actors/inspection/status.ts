@@ -34,6 +34,7 @@ import {
   readClusterSummary,
   readSectorSummary,
 } from "../../coordination/registry/summary.ts";
+import { FROZEN_MARKS, SKIP_MARKS } from "../../coordination/routing/routes.ts";
 import { LastingScores } from "../../coordination/safeguards/lasting-scores.ts";
 import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
@@ -279,7 +280,7 @@ export class StatusReader {
     return this.#find(filter, capabilities, candidates).map((row) => ({
       ...this.#row(row, capabilities),
       ...this.healthOf(row),
-      isAvoided: routes.isAvoided(row),
+      isAvoided: routes.isAvoided(row, SKIP_MARKS | FROZEN_MARKS),
       isMeasured: totalDelayOf(registry, row) !== undefined,
       isProcessingMeasured: (registry.flags[row] & FLAG_PROCESSING_MEASURED) !== 0,
     }));

@@ -311,12 +311,14 @@ export interface AgentListFilter extends AgentFilter {
 
 /** An agent's row of the registry, with its health. */
 export interface ListedAgent extends AgentImpedance, AgentHealth {
-  /** Whether operations and tasks are routed around it, for a reason other than a circuit breaker. */
+  /** Whether operations and tasks are routed around it, for a reason other than a circuit breaker or a freeze. */
   readonly isAvoided: boolean;
   /** False while its times are only those that its class assumes. */
   readonly isMeasured: boolean;
   /** False until it has handled a message; a probe or heartbeat measures only the latency. */
   readonly isProcessingMeasured: boolean;
+  /** One message for each node that did not answer, and whose named agents the list therefore lacks. */
+  readonly silent?: readonly string[];
 }
 
 /** Events of `mesh.on`. */

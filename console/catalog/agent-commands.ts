@@ -1,7 +1,7 @@
 /** Commands about agents: inspect, agents, restart, kill. */
 
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { Inspection, ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { AgentListFilter, Mesh } from "../../api/mesh/mesh-api.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import {
@@ -13,11 +13,13 @@ import { type MeshCommand, meshCommand, type Parameter } from "../command/comman
 import { isNameIn } from "../command/named-call.ts";
 import { choiceOption, countOption, flagOption, textOption } from "../command/parameters.ts";
 import { choice, text } from "../command/values.ts";
-import { renderInspection } from "../reports/inspection.ts";
+import { freezeFinder, freezesOf } from "../reports/barriers.ts";
+import { type InspectionReport, renderInspection } from "../reports/inspection.ts";
+import { renderSilence, silenceOfListing } from "../reports/silent-nodes.ts";
 import { usageError } from "../terminal/exit.ts";
 import { formatCount, present } from "../terminal/format.ts";
 import { typedAddress } from "../terminal/names.ts";
-import { listedColumns } from "../terminal/row.ts";
+import { type ListedRow, listedColumns } from "../terminal/row.ts";
 import { tableOf } from "../terminal/table.ts";
 
 const STATES = ["active", "degraded", "offline", "quarantined"] as const;
@@ -53,7 +55,11 @@ export const inspectCommand: MeshCommand = meshCommand({
     "inspect lamp:porch",
   ],
   changes: false,
-  run: ({ mesh }, { address }): Promise<Inspection> => mesh.inspect(address),
+  run: async ({ mesh }, { address }): Promise<InspectionReport> => {
+    const found = await mesh.inspect(address);
+    const frozen = found.kind === "agent" ? await freezesOf(mesh, found.address) : [];
+    return frozen.length === 0 ? found : { ...found, frozen };
+  },
   render: renderInspection,
 });
 
@@ -99,19 +105,45 @@ export const agentsCommand: MeshCommand = meshCommand({
       "a kind and no other filter, as in `agents 'lamp:*' --stored --after lamp:porch`";
     refuse(`stored: expected ${expected}`, "stored");
   },
-  run: async ({ mesh }, args): Promise<readonly ListedAgent[] | StoredPage> => {
+  run: async ({ mesh }, args): Promise<readonly ListedRow[] | StoredPage> => {
     const { class: word, state, capability, within, slow, worst, remote, limit } = args;
     if (args.stored === true) return storedPage(mesh, within as string, args.after, limit ?? 100);
     const filter = defined({ class: CLASS_OF_WORD.get(word ?? ""), state, capability, within });
-    return mesh.listAgents({ ...filter, ...defined({ slow, worst, remote }), limit: limit ?? 100 });
+    return listedRows(mesh, {
+      ...filter,
+      ...defined({ slow, worst, remote }),
+      limit: limit ?? 100,
+    });
   },
   render: (data, style) => {
-    if (!("names" in data))
-      return tableOf(data, "no agents match", style, listedColumns(data, style));
+    if (!("names" in data)) {
+      const page = tableOf(data, "no agents match", style, listedColumns(data, style));
+      return renderSilence(page, data[0] ?? {}, style);
+    }
     const more = data.more && style.dim(`more: --after ${typedAddress(data.names.at(-1) ?? "")}`);
     return present([...data.names, more]).join("\n") || "no agents are stored";
   },
 });
+
+/**
+ * The result is an array, so each row says which nodes are left out. Without a row to say so, it rejects with
+ * MESH_NODE_SILENT instead of reporting that no agent matches.
+ */
+async function listedRows(mesh: Mesh, filter: AgentListFilter): Promise<readonly ListedRow[]> {
+  const rows = await mesh.listAgents(filter);
+  const silence = silenceOfListing(mesh, rows);
+  if (rows.length === 0 && silence.silent !== undefined)
+    throw new MeshError(
+      "MESH_NODE_SILENT",
+      `agents: none match on the nodes that answer, but ${silence.silent.join("; ")}`,
+    );
+  const freezes = freezeFinder(mesh);
+  return rows.map((row) => ({
+    ...row,
+    ...(freezes(row).length > 0 && { isFrozen: true }),
+    ...silence,
+  }));
+}
 
 interface StoredPage {
   readonly names: readonly string[];

@@ -21,6 +21,7 @@ import {
 } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { backupLine } from "./backup-health.ts";
+import { trippedCircuits } from "./barriers.ts";
 import { describeDown, describeFailing, failingAgents, unreachableAgents } from "./concerns.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 import { describeOutage } from "./silent-nodes.ts";
@@ -113,9 +114,9 @@ function modeLine(mesh: Mesh, unreachable: number): HealthLine {
   const active = `${mode}, ${share} active${degraded}`;
   if (frozen[0]?.isForSnapshot) return checkLine("mesh", "ok", `${mode}, paused for a snapshot`);
   if (frozen.length > 0) {
-    const scopes = frozen.slice(0, NAMED).map(({ scope }) => shownAddress(scope));
+    const scopes = frozen.map(({ scope }) => shownAddress(scope));
     const fix = frozen[0].scope === "all" ? "thaw" : `thaw ${typedAddress(frozen[0].scope)}`;
-    return checkLine("mesh", "attention", `${active}; frozen: ${scopes.join(", ")}`, fix);
+    return checkLine("mesh", "attention", `${active}; frozen: ${firstFew(scopes)}`, fix);
   }
   const found = `${active}; ${formatNumber(sectors.healthy)} of ${formatNumber(sectors.total)} sectors healthy`;
   // A named agent is in its sector by chance, and a device or service that is down is no incident of that sector.
@@ -181,13 +182,18 @@ function threatLine(mesh: Mesh): HealthLine {
 }
 
 function breakerLine(mesh: Mesh): HealthLine {
-  const tripped = mesh.circuits.list();
+  const tripped = trippedCircuits(mesh);
   if (tripped.length === 0) return checkLine("breakers", "ok", "none tripped");
-  const names = tripped.slice(0, NAMED).map(({ target, state }) => `${target} ${state}`);
-  const found = `${formatNumber(tripped.length)} tripped: ${names.join(", ")}`;
-  const wide = tripped.find(({ level }) => level !== "cluster");
+  const names = tripped.map(({ target, state }) => `${shownAddress(target)} ${state}`);
+  const found = `${formatNumber(tripped.length)} tripped: ${firstFew(names)}`;
+  const wide = tripped.find(({ level, isAgent }) => level !== "cluster" && !isAgent);
   const grade = wide === undefined ? "attention" : "critical";
-  return checkLine("breakers", grade, found, `circuits show ${(wide ?? tripped[0]).target}`);
+  return checkLine(
+    "breakers",
+    grade,
+    found,
+    `circuits show ${typedAddress((wide ?? tripped[0]).target)}`,
+  );
 }
 
 /** Empty for a single-process mesh. */
@@ -446,6 +452,11 @@ function workerLine(mesh: Mesh, nowMs: number): HealthLine {
       ? `why ${typedAddress(unwanted.subject)}`
       : "heal auto --dry-run";
   return checkLine("workers", unwanted === undefined ? "ok" : "attention", found, fix);
+}
+
+function firstFew(items: readonly string[]): string {
+  const more = items.length > NAMED ? ` and ${formatNumber(items.length - NAMED)} more` : "";
+  return `${items.slice(0, NAMED).join(", ")}${more}`;
 }
 
 function firstLine(error: string): string {

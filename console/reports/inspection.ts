@@ -2,6 +2,7 @@
 
 import { formatError } from "../../api/actor/error-details.ts";
 import type { Inspection } from "../../api/mesh/mesh-api.ts";
+import type { Frozen } from "../../api/services/freeze-api.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
 import type { LeadReport } from "../../api/services/roles-api.ts";
 import {
@@ -12,12 +13,20 @@ import {
   formatNumber,
   formatRatio,
 } from "../terminal/format.ts";
-import { type Style, styleState } from "../terminal/style.ts";
+import { shownState } from "../terminal/row.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Fact, facts } from "../terminal/table.ts";
 import { escapeControls, escapeLines } from "../terminal/text-width.ts";
+import { frozenLine } from "./barriers.ts";
+
+/** `inspect` as JSON prints it. */
+export interface InspectionReport extends Inspection {
+  /** The freezes that pause the agent; absent if there are none. */
+  readonly frozen?: readonly Frozen[];
+}
 
 /** An inspection as a page of facts. */
-export function renderInspection(found: Inspection, style: Style): string {
+export function renderInspection(found: InspectionReport, style: Style): string {
   const row = found.impedance;
   // Leads and coordinators are internal: they have no registry row, only a summary of their agents.
   const hasRow = found.kind === "agent" || found.kind === "spawned";
@@ -29,6 +38,7 @@ export function renderInspection(found: Inspection, style: Style): string {
   const pairs: Fact[] = [
     ["address", style.bold(found.address)],
     ["kind", `${kind}, on ${found.worker}`],
+    ["frozen", found.frozen?.map(frozenLine).join("\n")],
     ...(hasRow && found.named?.active !== false ? rowFacts(found, style) : []),
     ...storedFacts(found),
     ...summaryFacts(found),
@@ -104,11 +114,11 @@ function incidentLines(incidents: readonly Incident[], style: Style): string {
     .join("\n");
 }
 
-function rowFacts(found: Inspection, style: Style): Fact[] {
+function rowFacts(found: InspectionReport, style: Style): Fact[] {
   const row = found.impedance;
   const { downReason, stateSinceMs } = found.health ?? {};
   return [
-    ["state", styleState(row.operationalState, style)],
+    ["state", shownState(row.operationalState, found.frozen !== undefined, style)],
     ["down", downReason && `${downReason} since ${formatMoment(stateSinceMs)}`],
     ["current message", currentOf(found, style)],
     ["waits on", found.current?.waitsOn.join(" → ") || "nothing"],

@@ -6,13 +6,17 @@ import { formatMs, formatNumber } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import { delayOf } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
+import { freezeFinder } from "./barriers.ts";
 import { type Concern, concernLines, concernsOf, recommendationFor } from "./concerns.ts";
+import { renderSilence, type Silence, silenceOfListing } from "./silent-nodes.ts";
 
 /** `status kind:*` and `status kind:key` as JSON prints them. */
-export interface NameReport {
+export interface NameReport extends Silence {
   readonly target: string;
   /** The agents that are in memory, on any node. */
   readonly agents: { readonly total: number; readonly active: number; readonly avoided: number };
+  /** How many of them are frozen, and so not counted as active. */
+  readonly frozen: number;
   /** Enrolled devices that are offline and no longer in memory, so `agents` does not count them. */
   readonly absent: number;
   /** The agent that is up and takes longest for a message; null if none has been measured. */
@@ -31,29 +35,36 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
   ).length;
   // This rejects unless the agent is only unloaded.
   if (rows.length + absent === 0 && !isKind) await mesh.why(target);
-  const up = rows.filter(({ downReason }) => downReason === undefined);
+  const silence = silenceOfListing(mesh, rows);
+  const freezes = freezeFinder(mesh);
+  const running = rows.filter((row) => freezes(row).length === 0);
+  const up = running.filter(({ downReason }) => downReason === undefined);
   const slowest = up.find(({ isProcessingMeasured }) => isProcessingMeasured);
   const avoided = rows.filter(({ isAvoided }) => isAvoided).length;
   const concerns = await concernsOf(mesh, target);
   return {
     target,
     agents: { total: rows.length, active: up.length, avoided },
+    frozen: rows.length - running.length,
     absent,
     slowest: slowest ? { address: slowest.agentId, delayMs: delayOf(slowest) } : null,
     concerns,
     recommendation: recommendationFor(concerns),
+    ...silence,
   };
 }
 
 /** Renders the report as a short bulleted summary. */
 export function renderNameReport(report: NameReport, style: Style): string {
-  const { target, agents, absent, slowest, concerns, recommendation } = report;
+  const { target, agents, frozen, absent, slowest, concerns, recommendation } = report;
   const title = `${shownAddress(target)} Status:`;
-  if (agents.total + absent === 0) return `${title}\n- No agent is in memory`;
+  if (agents.total + absent === 0)
+    return renderSilence(`${title}\n- No agent is in memory`, report, style);
   const lines = [
     title,
     `- ${formatNumber(agents.active)}/${formatNumber(agents.total)} agents active`,
   ];
+  if (frozen > 0) lines.push(`- ${style.yellow(formatNumber(frozen))} frozen (thaw)`);
   if (absent > 0)
     lines.push(
       `- ${style.yellow(formatNumber(absent))} more enrolled, and offline for longer than idleMs or since the start (devices)`,
@@ -63,7 +74,8 @@ export function renderNameReport(report: NameReport, style: Style): string {
   if (slowest !== null)
     lines.push(`- Slowest: ${shownAddress(slowest.address)}, ${formatMs(slowest.delayMs)}`);
   lines.push(...concernLines(concerns, style));
+  const isWhole = agents.active === agents.total + absent && agents.avoided === 0 && !report.silent;
   if (recommendation !== null) lines.push(`Recommendation: ${recommendation}`);
-  else if (agents.active === agents.total + absent) lines.push(styleState("healthy", style));
-  return lines.join("\n");
+  else if (isWhole) lines.push(styleState("healthy", style));
+  return renderSilence(lines.join("\n"), report, style);
 }

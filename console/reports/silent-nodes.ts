@@ -1,3 +1,4 @@
+import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
 import type { NodeOutage, NodesStatus } from "../../api/mesh/node-api.ts";
 import { formatDuration, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
@@ -22,6 +23,17 @@ export function silenceOf(nodes: NodesStatus | undefined): Silence {
     ...lost.map(({ name, sinceMs }) => `${name} is lost since ${formatMoment(sinceMs)}`),
   ];
   return silent.length === 0 ? {} : { silent };
+}
+
+/** The nodes whose named agents a list lacks. Only its own node knows a named agent, until another takes it over. */
+export function silenceOfListing(mesh: Mesh, rows: readonly ListedAgent[]): Silence {
+  const nodes = mesh.named && mesh.status().nodes;
+  const known = silenceOf(
+    nodes && { ...nodes, lost: nodes.lost.filter((node) => !node.isTakenOver) },
+  );
+  // A node misses a request before the status calls it silent.
+  const silent = known.silent ?? rows[0]?.silent;
+  return silent === undefined ? {} : { silent };
 }
 
 /** Appends to a page a warning about nodes whose data may be missing. */

@@ -11,6 +11,18 @@ import { escapeControls } from "./text-width.ts";
 /** A row of the registry. */
 export type AgentRow = ReturnType<Mesh["agents"]>[number];
 
+/** A row of the `agents` command. */
+export interface ListedRow extends ListedAgent {
+  readonly isFrozen?: true;
+}
+
+/** An agent's state for a page. A frozen agent is not shown as active. */
+export function shownState(state: string, isFrozen: boolean, style: Style): string {
+  if (!isFrozen) return styleState(state, style);
+  const frozen = styleState("frozen", style);
+  return state === "active" ? frozen : `${styleState(state, style)}, ${frozen}`;
+}
+
 /** The column TOTAL: latency, queued work and processing, in ms. */
 export function delayOf(row: AgentRow): number {
   return totalDelayMs(row.currentLatencyMs, row.currentProcessingMs, row.currentQueueDepth);
@@ -36,14 +48,18 @@ export function agentColumns(style: Style): Columns<AgentRow> {
  * The columns of a list of agents. Those for health appear only if an agent is down or has had an error. An agent
  * that is unreachable has no times, because its row has only old or assumed ones.
  */
-export function listedColumns(rows: readonly ListedAgent[], style: Style): Columns<ListedAgent> {
+export function listedColumns(rows: readonly ListedRow[], style: Style): Columns<ListedRow> {
+  const columns: Columns<ListedRow> = {
+    ...agentColumns(style),
+    STATE: (row) => shownState(row.operationalState, row.isFrozen === true, style),
+  };
   if (rows.every((row) => row.downReason === undefined && row.lastError === undefined))
-    return agentColumns(style);
+    return columns;
   const time = (msOf: (row: ListedAgent) => number) => ({
     right: (row: ListedAgent) => (row.downReason === "unreachable" ? "–" : formatMs(msOf(row))),
   });
   return {
-    ...agentColumns(style),
+    ...columns,
     LATENCY: time((row) => row.currentLatencyMs),
     PROCESSING: time((row) => row.currentProcessingMs),
     TOTAL: time(delayOf),

@@ -192,12 +192,10 @@ export class RouteMarks {
     return this.words[LOCKED] !== 0;
   }
 
-  /** Whether traffic is routed around this row's agent for a reason other than a breaker or revoked keys. */
-  isAvoided(row: number): boolean {
+  /** Whether traffic is routed around this row's agent for a reason other than the `ignored` marks: by default, a breaker or revoked keys. */
+  isAvoided(row: number, ignored: number = SKIP_MARKS): boolean {
     if (this.#isNameAvoided?.(row) === true) return true;
-    return (
-      (this.marks[row] & ~SKIP_MARKS) !== 0 || (this.words[0] & (1 << this.#classes[row])) !== 0
-    );
+    return (this.marks[row] & ~ignored) !== 0 || (this.words[0] & (1 << this.#classes[row])) !== 0;
   }
 
   /** Whether traffic may go to this row or, given a capability bit (0–63), traffic for that capability. O(1). */

@@ -1,5 +1,5 @@
 // What the console and the errors say about services and devices that fail, refuse tasks, or lose them to others.
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { localLine } from "../../console/command/line.ts";
 import { readTyped } from "../../console/command/typed-line.ts";
@@ -8,6 +8,7 @@ import { createStyle } from "../../console/terminal/style.ts";
 import type { Mesh } from "../../index.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { answer, MockService } from "../support/mock-service.ts";
+import { kindsModule, startNamed, temporaryDirectory } from "../support/named.ts";
 import { Person } from "../support/person.ts";
 import { startThreeFleets } from "../support/three-fleets.ts";
 
@@ -163,4 +164,100 @@ test("the prompt knows a service by its key", async () => {
   expect(await converse("why is legacy down?")).toContain("- Down: unreachable");
   expect(await converse("is auth up?")).toMatch(/running: \w+ service:auth/);
   expect(await converse("route around billing", "no")).toContain("route avoid service:billing");
+});
+
+test("frozen and tripped names, a stage that throws and a misspelt service are shown as such", async () => {
+  const world = await startThreeFleets();
+  onTestFinished(() => world.stop());
+  const page = (line: string): Promise<string> => type(line, world.mesh);
+
+  await world.fleets["named agents"].behave("b", { fails: true });
+  expect(await page("pipeline clerk:a,clerk:b 1 --action double,work --timeout 60s")).toMatch(
+    /clerk:a +READY.*clerk:b +FAILED.*\nFAILED with an error: out of paper$/s,
+  );
+
+  await expect(world.mesh.get("service", "typo").work()).rejects.toThrow("http.members");
+  await until("it has left", () => world.mesh.named.rowOf("service:typo") < 0, WAIT_MS);
+  expect(await page("status service:*")).toContain("3/3 agents active");
+
+  for (const name of ["service:a", "service:b", "lamp:a", "clerk:a"]) await page(`freeze ${name}`);
+  await page("circuits trip service:c");
+  const queued = world.mesh.get("service", "a", { timeoutMs: WAIT_MS }).work();
+  await until("it is queued", async () => /Queue: 1/.test(await page("why service:a")), WAIT_MS);
+  const why = await page("why service:a");
+  expect(why).toMatch(/^service:a, frozen, on worker-1\n- service:a is frozen since/);
+  expect(why).not.toContain("Idle");
+  expect(await page("inspect service:a")).toMatch(/^state +frozen$/m);
+  const listed = await page("agents service:*");
+  expect(listed).toMatch(/service:a +– +frozen/);
+  expect(listed).toMatch(/service:c +– +active/);
+  const status = await page("status service:*");
+  expect(status).toContain("- 1/3 agents active\n- 2 frozen (thaw)\n- 1 routed around");
+  expect(status).not.toContain("healthy");
+  const health = await page("health");
+  expect(health).toMatch(/frozen: \S+ \S+ \S+ and 1 more/);
+  expect(health).toMatch(/attention +breakers +1 tripped: service:c OPEN/);
+  await page("thaw");
+  expect(await queued).toBe("done");
+  expect(await page("why service:a")).toContain("service:a, active");
+}, 120_000);
+
+test("a region's open breaker keeps operations from a named agent, but not a direct call", async () => {
+  const own = await startNamed({
+    kinds: new URL("../agents/delegating-kinds.mjs", import.meta.url),
+    workers: 1,
+  });
+  onTestFinished(() => own.stop({ deadlineMs: 0 }));
+  await own.get("flow", "a").ping();
+  const [{ clusterId, sectorId }] = await own.listAgents({ within: "flow:a" });
+  for (const region of [clusterId, sectorId]) {
+    await own.circuits.trip(region);
+    expect(await own.get("flow", "a").ping()).toBe("pong");
+    await expect(own.any("flow").ping()).rejects.toThrow("can take the task");
+    await own.circuits.reset(region);
+  }
+}, 120_000);
+
+test("incident reports a state that the code cannot read, before and after a call", async () => {
+  const dataDir = temporaryDirectory();
+  async function release(version: number, use: (own: Mesh) => Promise<unknown>): Promise<void> {
+    const kinds = kindsModule(`export const doc = defineKind({
+      version: ${version}, state: () => ({ n: 0 }), actions: { inc: (ctx) => ++ctx.state.n } });`);
+    const own = await startNamed({ kinds, dataDir, workers: 1 });
+    await use(own).finally(() => own.stop());
+  }
+  await release(2, async (own) => {
+    await own.get("doc", "a").inc();
+    expect(await type("incident doc:a", own)).toContain("doc:a responds");
+  });
+  const unreadable =
+    /critical\n +doc:a cannot be loaded \(MESH_STATE_UNREADABLE.*needs attention$/s;
+  await release(1, async (own) => {
+    expect(await type("incident doc:a", own)).toMatch(unreadable);
+    await expect(own.get("doc", "a").inc()).rejects.toThrow("a newer version");
+    expect(await type("incident doc:a", own)).toMatch(unreadable);
+  });
+  await release(3, async (own) => {
+    await expect(own.get("doc", "a").inc()).rejects.toThrow("no migrate");
+    expect(await type("incident doc:a", own)).toMatch(unreadable);
+  });
+}, 120_000);
+
+test("a list of agents names a lost node until its agents are taken over", async () => {
+  const status = mesh.status();
+  const withLost = (isTakenOver: boolean) =>
+    vi.spyOn(mesh, "status").mockReturnValue({
+      ...status,
+      nodes: {
+        ...{ name: "a", connected: true, nodes: [], unhosted: 0, held: 0 },
+        lost: [{ name: "b", sinceMs: 1, isTakenOver }],
+      },
+    });
+  onTestFinished(() => void vi.restoreAllMocks());
+  withLost(false);
+  for (const line of ["agents service:*", "status service:*"])
+    expect(await type(line)).toMatch(/b is lost since .*: this answer leaves them out$/);
+  await expect(type("agents old:* --state active")).rejects.toThrow("but b is lost");
+  withLost(true);
+  expect(await type("agents service:*")).not.toContain("lost");
 });

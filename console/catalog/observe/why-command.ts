@@ -4,11 +4,13 @@ import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
 import type { ClassRecord, Misassignment, OpenTask } from "../../../api/mesh/task-api.ts";
 import type { TaskRefusal } from "../../../api/operation/delegation.ts";
+import type { Frozen } from "../../../api/services/freeze-api.ts";
 import type { Why } from "../../../api/services/why-api.ts";
 import type { AgentHealth } from "../../../coordination/registry/agent-health.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";
+import { freezesOf, frozenLine } from "../../reports/barriers.ts";
 import { describePause } from "../../reports/concerns.ts";
 import {
   formatCount,
@@ -17,15 +19,21 @@ import {
   formatNumber,
   present,
 } from "../../terminal/format.ts";
-import { type Style, styleState } from "../../terminal/style.ts";
+import { shownState } from "../../terminal/row.ts";
+import type { Style } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
 /** Maximum agents per command. */
 const MAX_AGENTS = 20;
 
+interface AgentWhy extends Why {
+  /** The freezes that pause the agent; absent if there are none. */
+  readonly frozen?: readonly Frozen[];
+}
+
 /** `why` as JSON prints it. */
 export interface WhyReport {
-  readonly agents: readonly Why[];
+  readonly agents: readonly AgentWhy[];
   /** Classes of these agents that are assigned work which they do not finish. */
   readonly rootCauses: readonly Misassignment[];
   /** Their delegated tasks that are overdue; absent if there are none. */
@@ -58,7 +66,7 @@ export const whyCommand: MeshCommand = meshCommand({
     const causes = mesh.tasks.misassigned();
     const overdue = mesh.tasks.list().filter((task) => task.overdue && agents.includes(task.agent));
     const paused = mesh.tasks.paused().filter(({ agent }) => agents.includes(agent));
-    const reports = await Promise.all(agents.map((address) => mesh.why(address)));
+    const reports = await Promise.all(agents.map((address) => whyOf(mesh, address)));
     const avoided = mesh.route.list().filter((route) => reports.some((why) => covers(route, why)));
     return {
       ...(overdue.length > 0 && { overdue }),
@@ -82,6 +90,12 @@ export const whyCommand: MeshCommand = meshCommand({
       ...rootCauses.map((cause) => renderCause(cause, style)),
     ].join("\n"),
 });
+
+async function whyOf(mesh: Mesh, address: string): Promise<AgentWhy> {
+  const why = await mesh.why(address);
+  const frozen = await freezesOf(mesh, why.address);
+  return frozen.length === 0 ? why : { ...why, frozen };
+}
 
 function covers({ target }: AvoidedRoute, { address, agentClass, isUnclassified }: Why): boolean {
   if (target === address || (target === agentClass && !isUnclassified)) return true;
@@ -131,18 +145,23 @@ function healthLines({ downReason, stateSinceMs, lastError, isFailing }: AgentHe
   ]);
 }
 
-function renderWhy(why: Why, style: Style): string {
-  const { current, waitedFor, queue, blockedBy } = why;
-  if (why.unloaded) return `${style.bold(why.address)} is unloaded; its next call activates it`;
+function renderWhy(why: AgentWhy, style: Style): string {
+  const { current, waitedFor, queue, blockedBy, frozen = [] } = why;
+  const freezes = frozen.map((part) => `- ${frozenLine(part)}`);
+  if (why.unloaded) {
+    const next = frozen.length === 0 ? "; its next call activates it" : " and frozen";
+    return [`${style.bold(why.address)} is unloaded${next}`, ...freezes].join("\n");
+  }
   const label = why.isUnclassified ? "" : ` (${why.agentClass})`;
   const lines = [
-    `${style.bold(why.address)}${label}, ${styleState(why.state, style)}, on ${why.worker}`,
+    `${style.bold(why.address)}${label}, ${shownState(why.state, frozen.length > 0, style)}, on ${why.worker}`,
+    ...freezes,
   ];
   if (why.lastHeardMs !== undefined)
     lines.push(`- It is offline; last heartbeat at ${formatMoment(why.lastHeardMs)}`);
   if (why.health !== undefined) lines.push(...healthLines(why.health));
-  if (current === undefined) lines.push("- Idle: no message in progress");
-  else {
+  if (current === undefined && frozen.length === 0) lines.push("- Idle: no message in progress");
+  if (current !== undefined) {
     const how = current.suspended ? "suspended in await, not blocking its thread" : "running";
     lines.push(
       `- Task: ${current.message === undefined ? "unavailable" : escapeControls(current.message)}`,

@@ -1,11 +1,10 @@
 /** `circuits`: lists, trips and resets circuit breakers. */
 
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { CircuitStatus } from "../../../api/services/circuit-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { isNameIn } from "../../command/named-call.ts";
 import { addressArgument, choiceArgument, textOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
+import { trippedCircuits } from "../../reports/barriers.ts";
 import { formatMoment, formatNumber } from "../../terminal/format.ts";
 import { styleState } from "../../terminal/style.ts";
 import { tableOf } from "../../terminal/table.ts";
@@ -49,7 +48,7 @@ export const circuitsCommand: MeshCommand = meshCommand({
     if (action !== "trip" && reason !== undefined) refuse("--reason applies only to trip");
   },
   run: async ({ mesh }, { action = "list", target = "", reason }): Promise<Outcome> => {
-    if (action === "list") return { circuits: [...mesh.circuits.list(), ...openNames(mesh)] };
+    if (action === "list") return { circuits: trippedCircuits(mesh) };
     const before = mesh.circuits.state(target);
     if (action === "show") return { circuits: [before] };
     const after =
@@ -78,8 +77,3 @@ export const circuitsCommand: MeshCommand = meshCommand({
   changed: ({ circuits: [after], before }) =>
     after.state !== before?.state || after.target !== before.target,
 });
-
-function openNames(mesh: Mesh): CircuitStatus[] {
-  const names = mesh.route.list().filter(({ target }) => isNameIn(mesh, target));
-  return names.map(({ target }) => mesh.circuits.state(target));
-}

@@ -19,6 +19,7 @@ interface Member {
   readonly stateSinceMs: number;
   readonly lastError?: { readonly message: string; readonly atMs: number };
   readonly isAvoided: boolean;
+  readonly isFrozen?: true;
   readonly isMeasured: boolean;
   readonly isProcessingMeasured: boolean;
   readonly currentLatencyMs: number;
@@ -72,7 +73,7 @@ function row(member: Member, nowMs: number): HTMLElement {
   const { agentId, downReason, operationalState, stateSinceMs, lastError } = member;
   const name = element("button", { type: "button", "data-address": agentId }, agentId);
   const isDegraded = operationalState === "degraded";
-  const state = downReason ?? (isDegraded ? "degraded" : "up");
+  const state = downReason ?? (member.isFrozen ? "frozen" : isDegraded ? "degraded" : "up");
   const tone = downReason !== undefined ? "bad" : isDegraded ? "poor" : "";
   const ago = (atMs: number): string => `${duration(Math.max(0, nowMs - atMs))} ago`;
   const time = (ms: number, isMeasured: boolean): HTMLElement =>

@@ -28,14 +28,17 @@ export function distributedAgentList(
 
   return async function listAgents(filter = {}): Promise<readonly ListedAgent[]> {
     if (!isListedByHost(filter, agentRows.hasNamed)) return agentRows.list(filter);
-    const answers = answered(await nodes.askOthers("agents.list", [filter], LIST_MS));
+    const replies = await nodes.askOthers("agents.list", [filter], LIST_MS);
+    const answers = answered(replies);
     const hosts = new Set(answers.map(({ node }) => node));
     const own = agentRows.list(filter, (sector, isNamed) => {
       return !(hosts.has(nodes.hostOf(sector) ?? "") && isListedByHost(filter, isNamed));
     });
     const all = [...own, ...answers.flatMap(({ value }) => value)];
     const rankOf = rankFor(filter, clock.nowMs());
-    return all.sort((a, b) => rankOf(b) - rankOf(a)).slice(0, filter.limit ?? 100);
+    const rows = all.sort((a, b) => rankOf(b) - rankOf(a)).slice(0, filter.limit ?? 100);
+    const silent = replies.flatMap(({ node }) => (hosts.has(node) ? [] : `${node} did not answer`));
+    return agentRows.hasNamed && silent.length > 0 ? rows.map((row) => ({ ...row, silent })) : rows;
   };
 }
 
