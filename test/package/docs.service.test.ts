@@ -248,7 +248,7 @@ class Session {
 async function writeAll(): Promise<void> {
   mkdirSync(join(folder, "node_modules"));
   symlinkSync(ROOT, join(folder, "node_modules/mesh-30k"), "dir");
-  for (const name of ["ai", "zod", "express", "hono", "@hono", "jose"])
+  for (const name of ["ai", "zod", "express", "hono", "@hono", "jose", "piscina"])
     symlinkSync(join(ROOT, "node_modules", name), join(folder, "node_modules", name), "dir");
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n');
   const sources: string[] = [];
