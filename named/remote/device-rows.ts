@@ -39,6 +39,8 @@ export class DeviceRows {
   readonly #shown: Int32Array;
   /** By row: 1 once the device has been online. */
   readonly #wasOnline: Uint8Array;
+  /** By row: when its agent began on this worker, ms. */
+  readonly #beganMs: Float64Array;
 
   constructor(thread: NamedThread, names: NameTable, connections: ConnectionTable) {
     this.#thread = thread;
@@ -46,6 +48,12 @@ export class DeviceRows {
     this.#connections = connections;
     this.#shown = new Int32Array(thread.view.topology.agents);
     this.#wasOnline = new Uint8Array(thread.view.topology.agents);
+    this.#beganMs = new Float64Array(thread.view.topology.agents);
+  }
+
+  /** When the row's agent began on this worker, ms of the mesh clock. */
+  beganMs(row: number): number {
+    return this.#beganMs[row];
   }
 
   /** Whether the device has been online since its agent got the row. */
@@ -116,6 +124,7 @@ export class DeviceRows {
 
   /** A device's agent has got the row. An earlier worker or node may have sent it messages until now. */
   begin(row: number): void {
+    this.#beganMs[row] = this.#thread.context.nowMs;
     this.#connections.offlineSinceMs[row] = this.#thread.context.refreshClock();
     this.refresh(row);
   }

@@ -11,6 +11,8 @@ import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { keyOfName } from "../../api/named/name.ts";
 import { notBegun } from "../../api/operation/not-begun.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag, ROW_RELEASE_ERROR } from "../../mailbox/operation-frame.ts";
 import { countDeviceCall } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
@@ -62,6 +64,8 @@ interface Wait {
   readonly isCalled: boolean;
   /** Whether this is the second turn of a timed operation, in which the device acts. */
   readonly isActing: boolean;
+  /** Whether another worker, node or process may have sent the message. */
+  readonly isInherited: boolean;
   end: TurnEnd | undefined;
   timer: TimerId;
   /** The mailbox's depth when it was last looked at. */
@@ -147,7 +151,8 @@ export class DeviceTurns implements TimerTarget {
       if (isDurable && requestKey === undefined) this.#parts.messages.noteDurableRequest();
       delivery = { ...delivery, isDurable, requestKey };
     }
-    const message = this.#open(activation, delivery, part, type);
+    const isInherited = part ? operations.isInherited(part) : this.#isInherited(row, slot);
+    const message = this.#open(activation, delivery, part, isInherited);
     message.hasTurn = true;
     const wait: Wait = {
       activation,
@@ -158,6 +163,7 @@ export class DeviceTurns implements TimerTarget {
       part,
       isCalled,
       isActing,
+      isInherited,
       end: undefined,
       timer: 0,
       depth: -1,
@@ -166,21 +172,30 @@ export class DeviceTurns implements TimerTarget {
     return this.#isOver(wait) ? this.#finish(wait) : this.#suspend(wait);
   }
 
+  /**
+   * Whether another worker, node or process may have sent the tell or ask in `slot`. A message loses its REDELIVERED
+   * flag between nodes. But a task is assigned to a running agent, so one that is older than its agent has moved here.
+   */
+  #isInherited(row: number, slot: number): boolean {
+    const { view, plan } = this.#thread;
+    const type = view.custody.typeOf(slot);
+    if ((frameFlags(type) & FrameFlag.REDELIVERED) !== 0) return true;
+    if (plan.hasNodes !== true || !isTask({ type })) return false;
+    return Frame.createdMs(view.custody.doubles, slot + SLOT_FRAME) < this.#parts.rows.beganMs(row);
+  }
+
   /** Opens a turn's message and sends it, unless the device already has it, or it is invalid or must not run twice. */
   #open(
     { row, name, kind }: Activation,
     delivery: Delivery,
     part: SectorOperation | undefined,
-    type: number,
+    isInherited: boolean,
   ): OpenMessage {
-    const { messages, operations } = this.#parts;
+    const { messages } = this.#parts;
     const known = messages.find(row, delivery.id);
     const keyLevels = kind?.remote?.keyLevels;
     const error = keyLevels && topicError(name, keyLevels, delivery);
-    const isInherited =
-      known === undefined &&
-      (part ? operations.isInherited(part) : (frameFlags(type) & FrameFlag.REDELIVERED) !== 0);
-    const mayRunTwice = isInherited && messages.mustNotResend(row, delivery);
+    const mayRunTwice = known === undefined && isInherited && messages.mustNotResend(row, delivery);
     // A service's session on main knows whether the message was sent.
     const isService = kind?.remote?.members !== undefined;
     if (error !== undefined || (mayRunTwice && !isService)) {
@@ -382,7 +397,7 @@ export class DeviceTurns implements TimerTarget {
 
   /** Whether the message is a task that its offline device was never sent, so that another agent can take it. */
   #isUnsentTask(wait: Wait): boolean {
-    if (!isTask(wait) || (frameFlags(wait.type) & FrameFlag.REDELIVERED) !== 0) return false;
+    if (!isTask(wait) || wait.isInherited) return false;
     return wait.message.sends === 0 && !this.#parts.rows.isOnline(wait.activation.row);
   }
 
@@ -603,7 +618,7 @@ function topicError(
   return { code: "MESH_INVALID_OPTION", message };
 }
 
-function isTask({ type }: Wait): boolean {
+function isTask({ type }: Pick<Wait, "type">): boolean {
   return frameKind(type) === FrameKind.ASK && (frameFlags(type) & FrameFlag.TASK) !== 0;
 }
 

@@ -155,12 +155,20 @@ export function plainTask(parts: Parts, run: Run, call: TaskCall, plain: Operati
       };
       return callMain(parts.callMain, parts.newId(), step) as Promise<TaskStep>;
     };
+    const { transaction } = run;
+    // A task that a finished action has not awaited is still sent, because no other attempt will send it.
+    let hasFinished = false;
+    run.onEnd(() => {
+      hasFinished = transaction.cell.alive;
+    });
     try {
       let step = await request("begin", signal);
       while ("assignedTo" in step) {
         entry.assignedTo = step.assignedTo;
         run.touch(entry);
         await run.flushSoon();
+        // The run has moved or restarted. Its next attempt may not know this assignment, and would delegate again.
+        if (!transaction.cell.alive && !hasFinished) throw transaction.endedError();
         step = await request("stored", signal);
       }
       return step.result;
