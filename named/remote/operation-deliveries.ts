@@ -94,6 +94,11 @@ export class OperationDeliveries implements DeviceOperations {
     return (this.#messages.find(row, id)?.sends ?? 0) > 0 || (part.holds && this.isInherited(part));
   }
 
+  mayHaveCalled(part: SectorOperation, row: number): boolean {
+    const isService = this.#deviceAt(row)?.kind?.remote?.members !== undefined;
+    return isService && part.has(OperationFlag.CARRIED);
+  }
+
   /** Whether another worker, node or process may have sent the operation. */
   isInherited(part: SectorOperation): boolean {
     const isRetry = part.root !== part.operation || part.has(OperationFlag.CARRIED);

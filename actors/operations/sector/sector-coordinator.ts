@@ -277,10 +277,20 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // Reuse the outcome of an earlier attempt, even if the agent is busy with something else now.
     if (this.#recall(part, bit)) return;
     if (view.registry.presence[agent] !== ABSENT) this.#schedule(part, bit);
-    else if (!this.#awaitDevice(part, bit, false)) {
-      part.stopWaitingFor(bit);
-      this.#noteSkipped(part, bit);
+    else if (!this.#awaitDevice(part, bit, false)) this.#takeAbsent(part, bit);
+  }
+
+  /**
+   * A service is absent until its new node has probed it. To skip it would say that it did not get the request, so its
+   * turn waits for it, and finds out.
+   */
+  #takeAbsent(part: SectorOperation, bit: number): void {
+    if (this.devices?.mayHaveCalled(part, part.firstAgent + bit) === true) {
+      this.#schedule(part, bit);
+      return;
     }
+    part.stopWaitingFor(bit);
+    this.#noteSkipped(part, bit);
   }
 
   /** Keeps the place of an absent agent, if it is a device and the part has a T. */
