@@ -1,4 +1,4 @@
-/** Positions in `DEAD_LETTER_REASONS`. */
+/** Positions in `DEAD_LETTER_REASONS`. A DEAD_LETTER frame has room for 16. */
 export const DeadLetterCode = {
   MAILBOX_FULL: 0,
   DROPPED_OLDEST: 1,
@@ -15,6 +15,7 @@ export const DeadLetterCode = {
   UNTRUSTED: 12,
   REVOKED: 13,
   REFUSED: 14,
+  UNCERTAIN: 15,
 } as const;
 
 /** In `hash` of a DEAD_LETTER frame: the journal stores the letter, and `createdMs` holds its origin. */

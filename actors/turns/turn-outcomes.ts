@@ -23,6 +23,7 @@ import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import { unstashRunning } from "../stashes.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { UncertainRefusal } from "../uncertain-refusal.ts";
 import { Rollback, type RollbackParts } from "./rollback.ts";
 import { isTimeoutError } from "./timeout-error.ts";
 import { isRevoked } from "./turn-guards.ts";
@@ -281,7 +282,9 @@ export class TurnOutcomes {
       counters.counts[Count.HANDLED]++;
       this.#hooks.cycle.finish(slot, true);
     } else {
-      this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.REFUSED);
+      const { REFUSED, UNCERTAIN } = DeadLetterCode;
+      const code = refusal instanceof UncertainRefusal ? UNCERTAIN : REFUSED;
+      this.#deadLetterRouter.deadLetter(slot, code);
     }
     this.#endTurn(cell);
   }

@@ -17,4 +17,5 @@ export const DEAD_LETTER_REASONS: readonly DeadLetterReason[] = [
   "untrusted",
   "revoked",
   "refused",
+  "uncertain",
 ];

@@ -230,7 +230,9 @@ export type DeadLetterReason =
   /** The message was for an agent whose keys are revoked. */
   | "revoked"
   /** The receiving agent called `refuse`, and no caller was waiting for an answer. */
-  | "refused";
+  | "refused"
+  /** A one-way call was sent to a service, and its answer was lost. It may have run, so a replay may run it twice. */
+  | "uncertain";
 
 export interface DeadLetter {
   readonly id: number;

@@ -3,6 +3,7 @@ import { ReportedConflict } from "../../actors/commit.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
+import { UncertainRefusal } from "../../actors/uncertain-refusal.ts";
 import { deadlineError, UnknownActorError } from "../../api/actor/errors.ts";
 import { RefusalError, refuse } from "../../api/actor/refusal.ts";
 import { type ConflictDetail, ready } from "../../api/actor/result.ts";
@@ -564,6 +565,9 @@ export class DeviceTurns implements TimerTarget {
 
   #failure(wait: Wait, { message, name = "Error", code, status, stack }: DeviceError): unknown {
     this.#thread.view.lastErrors.set(wait.activation.row, message, this.#thread.context.nowMs);
+    const isService = wait.activation.kind?.remote?.members !== undefined;
+    if (isService && code === "MESH_CALL_UNCERTAIN" && frameKind(wait.type) === FrameKind.TELL)
+      return new UncertainRefusal(code, message);
     const isAsked = wait.isCalled && frameKind(wait.type) === FrameKind.ASK;
     const refusalCode = String(code || name || "Error").slice(0, 100);
     if (!isAsked && (status === undefined || !wait.isCalled)) return refuse(refusalCode, message);

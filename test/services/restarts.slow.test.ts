@@ -76,8 +76,22 @@ test.each(["stop", "crash"])(
     await second.get("service", "auth").note(4);
     expect(auth.posts.map(({ body }) => body)).toEqual(["1", "2", "3", "4"]);
     await until("dead letters", () => second.deadLetters.list().length === 1);
+    expect(second.deadLetters.list()[0].reason).toBe("uncertain");
   },
 );
+
+test("a direct call that is under way at a stop rejects with MESH_STOPPED", async () => {
+  const auth = await mock();
+  auth.onPost = () => {};
+  const mesh = await start({ auth: auth.url });
+  const charge = mesh
+    .get("service", "auth")
+    .charge()
+    .catch((error) => error.code);
+  await until("it has arrived", () => auth.posts.length === 1);
+  await mesh.stop({ deadlineMs: 0 });
+  expect(await charge).toBe("MESH_STOPPED");
+});
 
 const CALLER = `export const caller = defineKind({ state: () => ({}), actions: {
   async call(ctx, way) {
