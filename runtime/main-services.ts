@@ -134,6 +134,7 @@ export class MainServices {
       requests,
       agentStore: outside.named?.sharedStore,
       onPopulation: () => this.scale.population.learned(),
+      isService: (row) => this.operations.selector.isService(row),
     });
     const routes = new RouteTable(view.routes, view.topology);
     // With several nodes, the routes come from the shared configuration instead of a file or a cut.

@@ -18,7 +18,7 @@ import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
 import { FRESH_HEARTBEATS } from "../sector/lead-times.ts";
 import { FinishedTotals } from "./finished-tasks.ts";
 import type { Attempt, Ending, Outcome, Pool, Task, TaskRequest } from "./task.ts";
-import { outcomeOfAnswer, outcomeOfError } from "./task-outcomes.ts";
+import { isUncertain, outcomeOfAnswer, outcomeOfError } from "./task-outcomes.ts";
 import { ANY_AGENT, agentFacts, poolOf, predictionsOf } from "./task-pools.ts";
 import { TaskQueue } from "./task-queue.ts";
 
@@ -316,7 +316,8 @@ export class Delegations {
     const callsAction =
       isNamed && isCall(task) && [sent.address, kindOfName(sent.address)].includes(agentOf(task));
     const { messageForService } = options;
-    const isWrapped = messageForService !== undefined && this.#ports.selector.isService(agent);
+    const isService = this.#ports.selector.isService(agent);
+    const isWrapped = messageForService !== undefined && isService;
     try {
       const { orchestrator } = topology;
       const answer = await askSender.open(
@@ -328,7 +329,8 @@ export class Delegations {
         undefined,
         onOpen,
       );
-      return outcomeOfAnswer(answer, callsAction, thread.ports.clock.nowMs() - startedMs);
+      const mayBeError = callsAction || (isService && isUncertain(answer));
+      return outcomeOfAnswer(answer, mayBeError, thread.ports.clock.nowMs() - startedMs);
     } catch (error) {
       return asked.signal?.aborted ? { kind: "abandoned", error } : outcomeOfError(error, isNamed);
     }

@@ -36,6 +36,12 @@ export function outcomeOfAnswer(answer: Answer, isCall: boolean, waitedMs: numbe
   return { kind: isRefusal(error) ? "answered" : "failed", answer: failed };
 }
 
+/** Whether an answer is the error with which a lost node's messages end. It has this form even if the task is no call. */
+export function isUncertain(answer: Answer): boolean {
+  const value = answer.state === 1 ? Object(answer.value) : {};
+  return typeof value.error === "string" && value.error.includes('"code":"MESH_CALL_UNCERTAIN"');
+}
+
 /** The outcome of an ask that has rejected. `isNamed`: the agent is a named agent, a device or a service. */
 export function outcomeOfError(error: unknown, isNamed: boolean): Outcome {
   const handedBack = notBegunIn(error);

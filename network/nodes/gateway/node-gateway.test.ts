@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { isUncertain } from "../../../actors/operations/tasks/task-outcomes.ts";
 import type { Behavior } from "../../../api/actor/behavior.ts";
 import { ACCEPTED } from "../../../api/actor/receipt.ts";
 import { FRAME_TYPE, framePriority } from "../../../mailbox/frame.ts";
@@ -14,6 +15,8 @@ import { SectorMap } from "./sector-map.ts";
 const SECTOR = 1;
 /** An agent in the sector. */
 const AGENT = 5;
+/** A row in the sector that counts as a service. */
+const SERVICE = 6;
 
 /** A node that hosts the sector itself, unless `other` names the node that does. */
 async function node(behavior: Partial<Behavior>, other?: string) {
@@ -32,6 +35,7 @@ async function node(behavior: Partial<Behavior>, other?: string) {
       asks: main.asks,
       deadLetterRouter: main.deadLetterRouter,
       later: () => () => {},
+      isService: (row) => row === SERVICE,
     },
     map,
     rows,
@@ -193,4 +197,19 @@ test("the messages that waited for a sector on several nodes are handled oldest 
   two.gateway.moved(SECTOR);
   two.receive("node.one 1", []);
   expect(handled).toEqual([0, 1, 2, 3].map((number) => ({ number })));
+});
+
+test("a service's task that a lost node had is uncertain, and the next node does not get it", async () => {
+  const { main, map, gateway, settle, next } = await node({}, "b");
+  const { orchestrator } = main.view.topology;
+  const options = { isTask: true };
+  const answer = main.askSender.open(orchestrator, SERVICE, "work", options, undefined, undefined);
+  settle();
+  expect(next("b")).toHaveLength(1);
+  map.setHost(SECTOR, { node: "c", epoch: 2 });
+  gateway.moved(SECTOR);
+  gateway.onNodeGone("b");
+  settle();
+  expect(next("c")).toEqual([]);
+  expect(isUncertain(await answer)).toBe(true);
 });

@@ -55,7 +55,10 @@ interface Held {
   isTaken: boolean;
   /** The message may not be sent until the journal has been replicated: see {@link AwaitingJournal}. */
   isUnwritten: boolean;
-  /** The message is a call of a named agent that `node` may have run. Sending it again could run it twice. */
+  /**
+   * The message is a call of a named agent, or a task for a service, that `node` may have run. Sending it again could
+   * run it twice.
+   */
   isSentCall: boolean;
   /** `node` has returned the message undelivered, and the message waits to be sent again. */
   isReturned: boolean;
@@ -97,6 +100,8 @@ export interface NodeGatewayParts extends RemoteRepliesParts {
   readonly hooks: Pick<Hooks, "cycle" | "inbox" | "journal">;
   readonly deadLetterRouter: DeadLetterRouter;
   readonly later: Scheduler;
+  /** Whether the agent in a row, on any node, is an HTTP service. */
+  readonly isService: (row: number) => boolean;
 }
 
 /**
@@ -359,8 +364,8 @@ export class NodeGateway implements Gateway {
       if (this.#map.isHere(sector)) held.counted = false;
       else if (!held.counted) held.counted = this.#rows.count(held.row, Frame.length(words, at), 1);
       const isDurable = Frame.has(words, at, FrameFlag.DURABLE);
-      if ((isDurable || this.#isCall(held)) && held.node !== undefined && !held.isReturned)
-        continue;
+      const isCall = held.isSentCall || this.#isCall(held);
+      if ((isDurable || isCall) && held.node !== undefined && !held.isReturned) continue;
       const { id } = held;
       // An early message may be a copy of this one, and replace it.
       const deliver = (): unknown => this.#held.get(id) === held && this.#route(held);
@@ -432,6 +437,14 @@ export class NodeGateway implements Gateway {
     );
   }
 
+  /** A task addresses a row. After the loss of a node, that row may have no service, or one that never got the task. */
+  #isServiceTask({ slot }: Held): boolean {
+    const { words } = this.#thread.view.custody;
+    const at = slot + SLOT_FRAME;
+    const isTask = Frame.kind(words, at) === FrameKind.ASK && Frame.has(words, at, FrameFlag.TASK);
+    return isTask && this.#parts.isService(Frame.target(words, at));
+  }
+
   /** Delivers a held message whose agent is now local. Returns false if the lane is full. */
   #deliverLocally(id: number): boolean {
     const held = this.#held.get(id);
@@ -475,7 +488,7 @@ export class NodeGateway implements Gateway {
       // The message has finished, or its sector has moved.
       if (held?.node !== node || held.unsentTo !== node) continue;
       held.unsentTo = undefined;
-      held.isSentCall = this.#isCall(held);
+      held.isSentCall = this.#isCall(held) || this.#isServiceTask(held);
       if (this.#write(held)) written++;
     }
     if (written > 0) out.push([NodeKind.MESSAGES, block.content]);
