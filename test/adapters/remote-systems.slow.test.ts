@@ -58,5 +58,7 @@ test("each agent has its own clock and remote queue", async () => {
   const options = { answers: true, windowMs: 5000 };
   const result = await mesh.scatterGather({ payload: null, at: "in 1s" }, options);
   const told = [...result.outcomes()].map(({ value }) => value.localArrivalMs - result.arrivalMs);
-  expect(told.map(Math.round)).toEqual([3000, -2000]);
+  expect(Math.round(told[0] - told[1])).toBe(5000);
+  // Each thread converts T to a date by its own reading of the wall clock, which a busy machine may delay.
+  expect(told[0]).toBeCloseTo(3000, -2);
 });

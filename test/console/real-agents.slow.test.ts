@@ -108,12 +108,13 @@ const OPERATIONS: Record<string, (fleet: Fleet) => Promise<void>> = {
     for (let i = 0; i < 10; i++) await call();
     await behave("b", { delayMs: 400 });
     for (let i = 0; i < 5; i++) await call();
-    expect(await listedMs()).toBeGreaterThan(300);
+    // A stall of the worker is not counted as the agent's time. Without the change detector, this is a few ms.
+    expect(await listedMs()).toBeGreaterThan(100);
     expect((await type(`agents ${kind}:* --slow`)).page).toContain(`${kind}:b`);
     await behave("b", {});
     await until(
       "it is fast again",
-      async () => (await call()) && (await listedMs()) < 200,
+      async () => (await call()) && (await listedMs()) < 100,
       WAIT_MS,
     );
   },

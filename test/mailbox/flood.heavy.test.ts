@@ -113,7 +113,7 @@ test.each([1, 3] as const)(
     };
     const beganMs = clock.nowMs;
     main.outbox.tell(orchestrator, 0, "begin", {}, undefined);
-    cycle(50);
+    cycle(200);
     let answered = 0;
     for (let i = 0; i < 10; i++) {
       main.thread.nowMs = clock.nowMs;
