@@ -319,3 +319,14 @@ test("a twin hears of its service, which stays listed past idleMs and accepts no
   };
   await expect(joinMesh({ ...device, onStatus() {} })).rejects.toThrow("nothing can join it");
 });
+
+test("a stored dead letter with the reason uncertain opens, and is not sent by itself", async () => {
+  const [auth, dataDir] = [await mock(), temporaryDirectory()];
+  cpSync(new URL("../fixtures/uncertain-letter", import.meta.url), dataDir, { recursive: true });
+  const mesh = await start({ auth: auth.url }, { dataDir });
+  expect(mesh.deadLetters.list()).toMatchObject([
+    { reason: "uncertain", message: ["service:auth", "charge", { cents: 500 }] },
+  ]);
+  await mesh.get("service", "auth").ping();
+  expect(auth.posts.map(({ url }) => url)).toEqual(["/ping"]);
+});
