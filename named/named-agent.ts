@@ -9,6 +9,7 @@ import type { AgentHost } from "../api/mesh/agent-api.ts";
 import { loadErrorText } from "../platform/modules/load-error.ts";
 import { importUserModule } from "../platform/modules/user-module.ts";
 import { NamedHost } from "./host.ts";
+import type { ThreadLimits } from "./llm/limited-request.ts";
 import type { ModelPorts } from "./llm/thread-model.ts";
 import { MAIN_BEHAVIOR, type ModelCode, type NamedModuleOptions } from "./module-options.ts";
 import { bypassMain, remoteStore, type StoreCall } from "./stores/store-rpc.ts";
@@ -44,6 +45,9 @@ export async function configureKinds(kinds: object | undefined, options: unknown
 
 /** The behavior of the imported kinds. */
 export function createAgent(options: unknown, host: AgentHost): Behavior {
+  // Frees the model slots of this thread's predecessor. With `llm`, opening the model does that.
+  if (host.thread !== 0 && importedModel === undefined)
+    host.call({ slot: "reset", thread: host.thread }).catch(() => {});
   const callStore = bypassMain((request) => host.call(request));
   return namedBehavior(
     imported,
@@ -63,9 +67,26 @@ export function namedBehavior(
 ): Behavior {
   if (host.thread === 0) return MAIN_BEHAVIOR;
   const model = llm && modelCode?.openThreadModel(llm, host);
+  const openLimits = async (): Promise<ThreadLimits> => {
+    const code = modelCode ?? (await import("./llm/thread-model.ts"));
+    return { slots: model?.slots ?? code.openSlots(host), request: code.limitedRequest };
+  };
+  let opened: Promise<ThreadLimits> | undefined;
+  const modelLimits = (): Promise<ThreadLimits> => {
+    opened ??= openLimits();
+    return opened;
+  };
   const callMain = (request: unknown): Promise<unknown> => host.call(request);
   const store = remoteStore(host.callStore ?? callMain);
   const table = host.shared;
-  return new NamedHost({ kinds, remoteKinds, model, store, table, callMain, inspectState })
-    .behavior;
+  return new NamedHost({
+    kinds,
+    remoteKinds,
+    model,
+    modelLimits,
+    store,
+    table,
+    callMain,
+    inspectState,
+  }).behavior;
 }

@@ -13,6 +13,7 @@ import { Directory } from "./directory.ts";
 import { EventHost } from "./events/event-host.ts";
 import { SubscriptionActions } from "./events/subscription-actions.ts";
 import { KindLeases } from "./groups/listing.ts";
+import type { ThreadLimits } from "./llm/limited-request.ts";
 import type { ThreadModel } from "./llm/thread-model.ts";
 import { LoadHooks } from "./loading/load-hooks.ts";
 import { Loader } from "./loading/loader.ts";
@@ -54,6 +55,8 @@ export interface NamedHostOptions {
   readonly remoteKinds?: readonly RemoteKindSettings[] | undefined;
   /** Without it `ctx.llm` throws. */
   readonly model?: ThreadModel | undefined;
+  /** Loads the limits on model requests at their first use. */
+  readonly modelLimits?: () => Promise<ThreadLimits>;
   readonly store: StoreAccess;
   /** The mesh's `NameTable`: `nameTableBytes` long, zeroed at first, and the same for all threads. */
   readonly table: SharedArrayBuffer;
@@ -90,6 +93,7 @@ export function buildComponents(
 ): WorkerComponents {
   const { plan, view, ports } = thread;
   const { store, model, inspectState, remoteKinds = [], callMain = noMain } = options;
+  const { modelLimits = noMain } = options;
   const outline = catalog.entries.map((kind) => kind.outline);
   const table = new NameTable(options.table, view.topology);
   table.publish(outline);
@@ -186,7 +190,7 @@ export function buildComponents(
   const stubs = new Stubs(outline, view.topology, table);
   const onRun = (run: Run): void => earlyCalls.onRun(run);
   const runParts = { ...base, memory, committer, errors, onRun, interrupts, suspensions };
-  const contextParts = { ...runParts, stubs, events, model, newId };
+  const contextParts = { ...runParts, stubs, events, model, modelLimits, newId };
   const streams: StreamHost = new StreamHost(contextParts);
   const leases = new KindLeases(thread, table);
   // Whether an agent must stay loaded. That includes one that an operation addresses: operations address rows, so an

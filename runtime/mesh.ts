@@ -324,6 +324,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     const trust = this.trust?.status();
     const own = {
       ...this.#mainServices.status(),
+      ...this.#adapterServices.status(),
       ...unrestoredStatus(this.#mainServices.dispatcher.thread),
       ...(trust && { trust }),
       ...(this.journal && { journal: this.journal.status() }),

@@ -3,6 +3,7 @@
 import type { Log } from "../api/actor/ports.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { NamedClient } from "../named/client.ts";
+import { attendOnDemand } from "../named/llm/on-demand-service.ts";
 import { mainServer } from "../named/main-requests.ts";
 import type { NamedModuleOptions } from "../named/module-options.ts";
 import { countNamed } from "../named/stores/cut-counts.ts";
@@ -62,7 +63,7 @@ export async function openNamed(
     devices: (request) => devices?.serve(request),
     warn: (fields, text) => log.warn(fields, text),
   });
-  const attend = model?.attendWithModel(call) ?? (() => ({ call }));
+  const attend = model?.attendWithModel(call) ?? attendOnDemand(call);
   return {
     store,
     ports: {

@@ -166,3 +166,16 @@ export type LlmDelta =
     }
   /** The request was retried: discard the pieces so far. */
   | { readonly type: "restart" };
+
+/** A model whose calls wait for more than a minute, because its endpoint has said that a quota is used up. */
+export interface ModelPause {
+  /** The origin of the model's URL, or else the name of its provider. */
+  readonly endpoint: string;
+  readonly model: string;
+  /** The time until the pause ends, ms. It ends earlier if a request that is tried meanwhile gets an answer. */
+  readonly leftMs: number;
+  /** The endpoint's status and message. */
+  readonly why: string;
+  /** The requests that wait on this node. */
+  readonly waiting: number;
+}

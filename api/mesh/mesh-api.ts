@@ -51,7 +51,7 @@ import type { Why } from "../services/why-api.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
 import type { BackupOptions, BackupResult, BackupSchedule, BackupStatus } from "./backup-api.ts";
 import type { Cut, LiveCut } from "./cut.ts";
-import type { LlmAgentOptions } from "./llm-api.ts";
+import type { LlmAgentOptions, ModelPause } from "./llm-api.ts";
 import type { NodeOptions, NodeOutage, Nodes, NodesStatus } from "./node-api.ts";
 import type {
   AskGroups,
@@ -144,6 +144,8 @@ export interface MeshStatus extends BacklogStatus {
    * Absent when there are none.
    */
   readonly unrestored?: { readonly count: number; readonly addresses: readonly string[] };
+  /** The models that are paused for more than a minute; absent if there is none. */
+  readonly modelPauses?: readonly ModelPause[];
   /** The last backup and the next; absent if there is neither. */
   readonly backups?: BackupStatus;
   /** What is frozen, the mesh or parts of it; absent when nothing is. */

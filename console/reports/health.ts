@@ -82,6 +82,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     ...nodeLines(mesh),
     ...backlogLines(mesh),
     ...(await actionLines(mesh)),
+    ...modelLines(mesh),
     ...journalLines(mesh),
     ...storeLines(mesh, nowMs),
     ...localAgentLines(mesh),
@@ -313,6 +314,17 @@ async function actionLines({ named }: Mesh): Promise<readonly HealthLine[]> {
     );
   const found = `${formatNumber(failing.length)} failing: ${shown.join(", ")}`;
   return [checkLine("actions", "attention", found, `inspect ${typedAddress(failing[0].agent)}`)];
+}
+
+/** Empty unless a model is paused for more than a minute. */
+function modelLines(mesh: Mesh): readonly HealthLine[] {
+  const paused = (mesh.status().modelPauses ?? []).map(
+    ({ endpoint, model, leftMs, why, waiting }) =>
+      `${firstLine(JSON.stringify(model))} at ${endpoint} is paused for ${formatDuration(leftMs)}, ` +
+      `with ${formatNumber(waiting)} waiting (${firstLine(why)})`,
+  );
+  if (paused.length === 0) return [];
+  return [checkLine("models", "attention", firstFew(paused), "status --json")];
 }
 
 /** Empty while the journal is writable. */

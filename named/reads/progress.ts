@@ -65,7 +65,8 @@ export class AgentProgress {
    */
   set(transaction: Transaction, value: unknown): void {
     const { name } = transaction.activation;
-    this.#running.set(name, { transaction, value: this.#frozenCopy(value, 0) });
+    const copy = this.#frozenCopy(value, this.ownOf(transaction), 0);
+    this.#running.set(name, { transaction, value: copy });
     this.#forgetSuspended(name);
     transaction.progress = this;
     this.#onChange(name);
@@ -117,19 +118,26 @@ export class AgentProgress {
     this.#suspended.delete(name);
   }
 
-  /** A deep, frozen copy. It avoids the codec, which would copy a growing string at every assignment. */
-  #frozenCopy(value: unknown, depth: number): unknown {
+  /**
+   * A deep, frozen copy. It avoids the codec, which would copy a growing string at every assignment. `previous` is the
+   * last copy of the same member, which is kept if the action has passed it back.
+   */
+  #frozenCopy(value: unknown, previous: unknown, depth: number): unknown {
     if (typeof value === "function" || typeof value === "symbol")
       throw new UnsupportedValueError("progress", `has a ${typeof value}; assign only data`);
     if (typeof value !== "object" || value === null) return value;
+    if (value === previous && Object.isFrozen(value)) return value;
+    const before = previous as Record<string, unknown> | undefined;
     if (depth > MAX_DEPTH)
       throw new UnsupportedValueError("progress", "is circular, or nested too deeply");
     if (Array.isArray(value))
-      return Object.freeze(Array.from(value, (item) => this.#frozenCopy(item, depth + 1)));
+      return Object.freeze(
+        Array.from(value, (item, i) => this.#frozenCopy(item, before?.[i], depth + 1)),
+      );
     if (Object.getPrototypeOf(value) !== Object.prototype)
       return this.#codec.decode(this.#codec.copyOf(value, "progress"));
     const copy: Record<string, unknown> = { ...value };
-    for (const key in copy) copy[key] = this.#frozenCopy(copy[key], depth + 1);
+    for (const key in copy) copy[key] = this.#frozenCopy(copy[key], before?.[key], depth + 1);
     return Object.freeze(copy);
   }
 }

@@ -2,6 +2,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
+import { CHANGES_NOTHING } from "../../api/named/ai-port.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { RunningStep, StepContext, StepOptions } from "../../api/named/steps.ts";
 import { backOffMs } from "../../platform/back-off.ts";
@@ -31,12 +32,17 @@ let entered = 0;
 
 /** Records an operation in the history of the step that the running code is inside of, or else in the action's. */
 export function perform(run: Run, operation: Operation): Promise<unknown> {
-  const scope = entered === 0 ? undefined : current.getStore();
   try {
-    return run.perform(operation, scope?.run === run ? scope.history() : run.history);
+    return run.perform(operation, currentHistory(run));
   } catch (error) {
     return Promise.reject(error);
   }
+}
+
+/** The history of the step that the running code is inside of, or else the action's. Throws if that step has failed. */
+export function currentHistory(run: Run): RunHistory {
+  const scope = entered === 0 ? undefined : current.getStore();
+  return scope?.run === run ? scope.history() : run.history;
 }
 
 function enclosingSteps(run: Run): readonly Entry[] {
@@ -132,7 +138,7 @@ async function attempts(
       const copy = run.copyOf(result, `the result of step ${name}`);
       if (isReplay) return run.outcomeOf(entry);
       // A crash loses the step's uncommitted changes to the transaction, so every replay must run the step again.
-      if (hasChanged) entry.isRepeated = true;
+      if (hasChanged && !(CHANGES_NOTHING in options)) entry.isRepeated = true;
       return copy;
     }
   } finally {

@@ -7,6 +7,7 @@ import { InvalidOptionError, MeshError, PayloadTooLargeError } from "../../api/a
 import type { Clock, Log, Random } from "../../api/actor/ports.ts";
 import type { Target } from "../../api/actor/ref.ts";
 import type { Answer } from "../../api/actor/result.ts";
+import type { AiPort } from "../../api/named/ai-port.ts";
 import { actionOf, type Call } from "../../api/named/call.ts";
 import type { OneWayOptions } from "../../api/named/handle.ts";
 import { isKind } from "../../api/named/kind.ts";
@@ -22,13 +23,14 @@ import { type Caller, type GetOptions, type Stubs, unknownKind } from "../calls/
 import type { KindEntry } from "../catalog.ts";
 import type { EventHost } from "../events/event-host.ts";
 import { type GroupCall, groupHandle, type TaskCall } from "../groups/group-calls.ts";
+import { type AiPortParts, aiPort } from "../llm/action-ai-port.ts";
 import { actionLlm } from "../llm/action-llm.ts";
 import type { ThreadModel } from "../llm/thread-model.ts";
 import { calling, requesting } from "../runs/calls.ts";
 import type { Interrupts } from "../runs/interrupts.ts";
 import { keyOf } from "../runs/kept-runs.ts";
 import { digestOf } from "../runs/records.ts";
-import { type RunParts, runOf } from "../runs/run.ts";
+import { runOf } from "../runs/run.ts";
 import { sleepFor, sleeping } from "../runs/sleeps.ts";
 import { perform, step } from "../runs/steps.ts";
 import { Scheduler } from "../schedules/scheduler.ts";
@@ -39,7 +41,7 @@ import type { Transaction } from "../transaction.ts";
 import { groupRequest } from "./group-requests.ts";
 
 /** What all contexts of a thread share. */
-export interface ContextParts extends RunParts {
+export interface ContextParts extends AiPortParts {
   readonly stubs: Stubs;
   readonly interrupts: Pick<Interrupts, "hasHit" | "wasAdmitted" | "hitsInTurn">;
   readonly events: EventHost;
@@ -118,6 +120,11 @@ export class ActionContext implements KindContext {
 
   get llm(): Llm {
     return actionLlm(this, this.#transaction, this.#parts);
+  }
+
+  /** For `mesh-30k/ai`; not part of the public type. */
+  get aiPort(): AiPort {
+    return aiPort(this, this.#transaction, this.#parts);
   }
 
   get caller(): KindContext["caller"] {

@@ -3,7 +3,7 @@
  * then reserves its maximum cost, of which the unused part is refunded.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import type { Clock, Log, Random } from "../../api/actor/ports.ts";
+import type { Clock, Random } from "../../api/actor/ports.ts";
 import { type LlmAnswer, type LlmDelta, LlmError } from "../../api/mesh/llm-api.ts";
 import { backOffMs } from "../back-off.ts";
 import { originOf } from "../http/http-pool.ts";
@@ -22,12 +22,11 @@ import { ChatResponse } from "./chat-response.ts";
 import { EndpointError } from "./endpoint-error.ts";
 import type { Fields } from "./json-fields.ts";
 import type { RequestOutcome } from "./limit/adaptive-limit.ts";
-import type { Slot, TakeSlot } from "./limit/slot-client.ts";
 import type { Amount, BudgetTree } from "./llm-budget.ts";
 import { HOUR_MS, type ModelSettings, NANO_USD } from "./model-settings.ts";
 import { CallerError, type ChatTransport, NOT_A_COMPLETION } from "./openai-transport.ts";
 import type { OutputFormat, OutputRequest } from "./output-formats.ts";
-import type { SharedBackoff } from "./shared-backoff.ts";
+import type { Slot, SlotClient } from "./slot-client.ts";
 import { askUnderBudget, askUnlimited, type LimitTraits } from "./token-limits.ts";
 
 /** What a client uses for all its calls. */
@@ -38,15 +37,8 @@ export interface ModelPorts {
   readonly budget?: BudgetTree;
   /** Resolves when what has been spent and reserved would survive a crash. */
   readonly saveSpending?: (() => Promise<unknown>) | undefined;
-  /** Absent if only the connections limit the requests in flight. */
-  readonly takeSlot?: TakeSlot;
-  /** Absent if a rate limit concerns only the call that meets it, and counts as one of its attempts. */
-  readonly pause?: {
-    readonly shared: SharedBackoff;
-    readonly log: Log;
-    /** Called when a pause begins on this thread. */
-    onBegin(): void;
-  };
+  /** Absent if only the connections limit the requests in flight. A rate limit then counts as an attempt of its call. */
+  readonly slots?: SlotClient;
 }
 
 /** The caller's side of one call. */
@@ -107,8 +99,6 @@ const RESPONSE_BYTES_PER_TOKEN = 2_048;
 const RESPONSE_BYTES_PER_LOGPROB = 256;
 /** Minimum polling interval while waiting for other calls to release their reservations, ms. */
 const LOOK_MS = 20;
-/** After a pause, calls are spread over a tenth of its length, but at most this long, ms. */
-const MAX_SPREAD_MS = 1000;
 const NOTHING: Amount = { nanoUsd: 0, tokens: 0 };
 /** A gateway stopped waiting for a model that may have finished. */
 const GATEWAY_TIMEOUTS: ReadonlySet<number> = new Set([504, 524]);
@@ -128,18 +118,18 @@ export function runCompletion(
   request: ChatRequest,
   call: ModelCall,
 ): Promise<Answered> {
-  const { transport, clock, budget, saveSpending, pause, takeSlot } = ports;
+  const { transport, clock, budget, saveSpending, slots } = ports;
   const { attempts, backOff } = settings;
   const { mostPromptTokens, choices } = request;
   const { signal } = call;
   const origin = originOf(settings.endpoint.url);
+  const target = { endpoint: origin, model: request.model };
   /** Fields that this call leaves out. Other calls do so only once that has helped. */
   const ownOmitted = new Set<string>();
   /** The response whose deltas the caller has. */
   let shown: ChatResponse | undefined;
   /** The caller has output that it cannot discard. */
   let isCommitted = false;
-  let pauseReason = "too many calls";
   /** Refusals for lack of capacity or quota. They do not count as attempts. */
   let refusals = 0;
 
@@ -173,9 +163,9 @@ export function runCompletion(
       const askedMs = said?.waitMs(clock.nowMs());
       if (isCommitted)
         throw failure("MESH_REMOTE_BROKEN", `${origin} broke off its answer: ${why}`);
-      if (kind !== "transient" && pause !== undefined) {
+      if (kind !== "transient" && slots !== undefined) {
         refusals++;
-        // A quota has paused all calls, so this one waits for its next slot like any other.
+        // A quota has paused all calls of the model, so this one waits for its next slot like any other.
         if (kind === "busy") {
           const waitMs = askedMs ?? backOffMs(backOff, refusals, chance());
           await wait(waitMs, `${origin}: too many calls: ${why}`, true);
@@ -214,20 +204,17 @@ export function runCompletion(
 
   async function attemptOnce(maxTokens: number | undefined): Promise<Answered | Failed> {
     signal.throwIfAborted();
-    const isPaused = pause !== undefined && pause.shared.waitMs(clock.nowMs()) > 0;
-    call.waitsFor?.(isPaused ? `${origin}: ${pauseReason}` : `a slot at ${origin}`, true);
+    call.waitsFor?.(`a slot at ${origin}`, true);
     let leave: (() => void) | undefined;
     let slot: Slot | undefined;
     let outcome: RequestOutcome = { type: "other" };
     try {
       // These come first, so that queued calls reserve no budget.
       leave = await transport.enter(signal);
-      // A call that was refused has waited its turn once.
-      slot = await takeSlot?.(2 * (call.priority ?? 1) + Math.min(1, refusals), signal);
-      await transport.untilFree?.();
-      await waitOutPause();
+      slot = await takeSlot();
       const result = await sendPaid(maxTokens, slot);
-      outcome = "error" in result ? noteFailure(result.error) : { type: "answered" };
+      if (!("error" in result)) outcome = { type: "answered" };
+      else if (slots) outcome = slots.outcomeOf(target, result.error, backOff, chance());
       return result;
     } finally {
       slot?.release(outcome);
@@ -236,15 +223,16 @@ export function runCompletion(
     }
   }
 
-  /** What an error says about the endpoint's load. Begins the pause for a quota, before the slot goes to another call. */
-  function noteFailure(error: unknown): RequestOutcome {
-    if (Object(error).code === "MESH_REMOTE_TIMEOUT") return { type: "timed-out" };
-    if (!(error instanceof EndpointError) || pause === undefined) return { type: "other" };
-    const [kind, waitMs] = [error.kind(clock.nowMs()), error.waitMs(clock.nowMs())];
-    if (kind === "busy") return { type: "busy", waitMs };
-    if (kind !== "quota") return { type: "other" };
-    beginPause(pause, waitMs, reasonOf(error));
-    return { type: "quota", pauseMs: pause.shared.waitMs(clock.nowMs()) };
+  /** Resolves when the request may be sent at once. */
+  async function takeSlot(): Promise<Slot | undefined> {
+    const rank = { priority: call.priority ?? 1, wasRefused: refusals > 0 };
+    for (;;) {
+      if (slots) call.waitsFor?.(slots.describeWait(target), true);
+      const slot = await slots?.take(target, rank, signal);
+      await transport.untilFree?.();
+      if (!slot?.isRevoked()) return slot;
+      slot.release({ type: "other" });
+    }
   }
 
   /** Makes one request under a reservation of its maximum cost. */
@@ -345,7 +333,6 @@ export function runCompletion(
     const omitted = fieldsToOmit();
     traits.omitted.clear();
     for (const field of omitted) traits.omitted.add(field);
-    pause?.shared.clear();
     restartBefore(response);
     const [first, ...alternatives] = response.results(request.wantsJson);
     // Some servers report `tool_calls` even for a call that the limit has cut off.
@@ -404,33 +391,6 @@ export function runCompletion(
     }
   }
 
-  /** Pauses all threads on all nodes. This call's next attempt waits like any other. */
-  function beginPause(
-    { shared, log, onBegin }: NonNullable<ModelPorts["pause"]>,
-    askedMs: number | undefined,
-    why: string,
-  ): void {
-    const nowMs = clock.nowMs();
-    const strikes = shared.strike(nowMs);
-    const isNew = shared.waitMs(nowMs) === 0;
-    shared.begin(nowMs + (askedMs ?? backOffMs(backOff, strikes, chance())));
-    pauseReason = `too many calls: ${why}`;
-    if (!isNew) return;
-    onBegin();
-    if (strikes === attempts)
-      log.warn({ why, pauses: strikes }, `${origin} keeps rate-limiting; calls are waiting`);
-  }
-
-  /** Waits out a pause that began after the slot was given, plus jitter so that calls do not all resume at once. */
-  async function waitOutPause(): Promise<void> {
-    for (;;) {
-      const waitMs = pause?.shared.waitMs(clock.nowMs()) ?? 0;
-      if (waitMs === 0) return;
-      const spreadMs = chance() * Math.min(MAX_SPREAD_MS, waitMs / 10);
-      await wait(waitMs + spreadMs, `${origin}: ${pauseReason}`, true);
-    }
-  }
-
   async function wait(delayMs: number, why: string, isQueued: boolean): Promise<void> {
     const { sleep, waitsFor } = call;
     signal.throwIfAborted();
@@ -458,7 +418,7 @@ function isPermanent(error: unknown): boolean {
 }
 
 function reasonOf(error: unknown): string {
-  if (error instanceof EndpointError) return `${error.status} ${error.message}`.trim();
+  if (error instanceof EndpointError) return error.summary;
   const { message, code } = Object(error);
   // A JSON error quotes the response.
   return String(message || code).replaceAll(/\p{Cc}/gu, " ");

@@ -25,7 +25,7 @@ const OVERLOADED: ReadonlySet<number> = new Set([503, 529]);
  * is not evidence: Gemini says it of limits per minute.
  */
 const NO_CREDIT =
-  /insufficient_quota|credit_balance_exhausted|(?:spend|usage)_limit_exceeded|billing_(?:hard_limit_reached|not_active)|exceeded_current_quota_error|insufficient balance|credit balance is too low|budget_exceeded|quota exceeded for metric\S* \S+, limit: 0\b/i;
+  /insufficient_quota|credit_balance_exhausted|(?:spend|usage)_limit_(?:exceeded|reached)|reached your (?:specified )?(?:workspace )?API usage limits|billing_(?:hard_limit_reached|not_active)|exceeded_current_quota_error|insufficient balance|credit balance is too low|budget_exceeded|quota exceeded for metric\S* \S+, limit: 0\b/i;
 /** OpenAI sends the first with 429, and some servers send the others with 500. */
 const TOO_LARGE =
   /request[ _]too[ _]large|context_length_exceeded|exceed_context_size|maximum context length/i;
@@ -86,6 +86,11 @@ export class EndpointError extends Error {
       STATUS_BY_NAME.find(([name]) => name.test(names))?.[1] ??
       500;
     return new EndpointError(status, JSON.stringify(error));
+  }
+
+  /** Its status and message. */
+  get summary(): string {
+    return `${this.status} ${this.message}`.trim();
   }
 
   /** What the error means at time `nowMs`. */

@@ -7,7 +7,6 @@ import { createTopology } from "../../coordination/topology/topology.ts";
 import { systemClock } from "../clock.ts";
 import { BudgetTree } from "./llm-budget.ts";
 import { attendModel, modelBytes, openModel } from "./mesh-model.ts";
-import { PAUSE_BYTES } from "./shared-backoff.ts";
 
 const USED = { prompt_tokens: 9, completion_tokens: 1, total_tokens: 10 };
 const TOOLS = [{ type: "function", function: { name: "weather", parameters: { type: "object" } } }];
@@ -61,12 +60,13 @@ async function endpoint(replies, { path = "/v1", hasFreeSlots = false, ...more }
   });
   onTestFinished(() => service.close());
   const call = async (request) => {
-    if (request === "paused") return onPause();
-    return hasFreeSlots ? true : service.call(request);
+    if (request.outcome?.type === "quota") onPause();
+    if (!hasFreeSlots || request.slot !== "take") return service.call(request);
+    return onPause.mock.calls.length === 0 || new Promise(() => {});
   };
   const client = openModel("llm", options, { ...ports, thread: 1, topology, call });
   const ask = (message = "hello", call = {}) => client.complete(message, { ...NEVER, ...call });
-  const spent = () => new BudgetTree(shared, PAUSE_BYTES, topology, {}, 0).spentFrom(1);
+  const spent = () => new BudgetTree(shared, 0, topology, {}, 0).spentFrom(1);
   return { client, ask, requests, onPause, spent };
 }
 
@@ -363,6 +363,11 @@ describe("an error", () => {
   test.each([
     ["OpenAI's lack of credit", "LLM_NO_CREDIT", error(429, { type: "insufficient_quota" })],
     ["Moonshot's", "LLM_NO_CREDIT", error(429, { type: "exceeded_current_quota_error" })],
+    [
+      "Anthropic's spending cap",
+      "LLM_NO_CREDIT",
+      error(429, { details: { error_code: "enforced_spend_limit_reached" } }),
+    ],
     ["a 402", "LLM_NO_CREDIT", status(402, "")],
     ["a 402 in a stream", "LLM_NO_CREDIT", inStream({ code: 402 })],
     ["too large a request", "LLM_REJECTED", error(429, { message: "Request too large for m" })],
@@ -411,6 +416,17 @@ describe("an error", () => {
     await ask();
     assert.isAtLeast(systemClock.nowMs() - beganMs, 199);
     assert.lengthOf(onPause.mock.calls, 1);
+  });
+
+  test("pauses only the model whose quota is used up", async () => {
+    const usedUp = status(429, "Limit on tokens per day (TPD)", { "retry-after": "1728" });
+    const { ask, onPause } = await endpoint([usedUp, OK]);
+    const stop = new AbortController();
+    const refused = ask({ prompt: "hi", model: "large" }, { signal: stop.signal });
+    await vi.waitUntil(() => onPause.mock.calls.length > 0, 20_000);
+    assert.equal((await ask()).text, "ok");
+    stop.abort(new Error("enough"));
+    await expect(refused).rejects.toThrow("enough");
   });
 
   test("keeps back the requests that already have a slot when a quota is used up", async () => {

@@ -32,6 +32,8 @@ export interface ModelSettings {
 
 /** Billionths of a dollar per dollar. */
 export const NANO_USD = 1e9;
+/** The waits between attempts, unless the options set others. */
+export const DEFAULT_BACK_OFF: BackOff = { firstMs: 500, mostMs: 30_000 };
 /** The longest timeout or back-off, ms. */
 export const HOUR_MS = 3_600_000;
 /** Billionths of a dollar per token at a price of one dollar per million tokens. */
@@ -72,8 +74,8 @@ export function readModelSettings(field: string, options: unknown): ModelSetting
     maxResponseBytes: optionalNumber(read, "maxResponseBytes", 1, 67_108_864),
     attempts: read.number("attempts", 10, 1, 1000),
     backOff: {
-      firstMs: read.number("backoffMs", 500, 1, HOUR_MS),
-      mostMs: read.number("maxBackoffMs", 30_000, 1, HOUR_MS),
+      firstMs: read.number("backoffMs", DEFAULT_BACK_OFF.firstMs, 1, HOUR_MS),
+      mostMs: read.number("maxBackoffMs", DEFAULT_BACK_OFF.mostMs, 1, HOUR_MS),
     },
     capabilities: read.names("capabilities", ["llm"]),
   };

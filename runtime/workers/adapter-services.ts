@@ -1,6 +1,7 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { AdapterService } from "../../api/mesh/agent-api.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh, MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { LimitService } from "../../platform/llm/limit/limit-service.ts";
 import { type Scheduler, systemLater } from "../../platform/scheduler.ts";
 import type { MainModule } from "../modules/behavior-modules.ts";
 
@@ -41,6 +42,14 @@ export class AdapterServices {
         module.attend?.(mesh, this.#options[place], { ...host, module: place, shared }) ?? {},
     );
     this.#open(this.#services);
+  }
+
+  /** What the built-in services of models add to the mesh's status. */
+  status(): Pick<MeshStatus, "modelPauses"> {
+    const modelPauses = this.#services.flatMap(
+      (service) => (service as Partial<LimitService>).longPauses?.() ?? [],
+    );
+    return modelPauses.length > 0 ? { modelPauses } : {};
   }
 
   async close(): Promise<void> {

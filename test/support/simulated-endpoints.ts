@@ -64,7 +64,7 @@ export async function simulateSwarm(
   /** Latest first. */
   const timers: { atMs: number; act: (() => void) | undefined }[] = [];
   const queued: (() => void)[] = [];
-  let [nowMs, pausedUntilMs, working, answered, refused] = [0, 0, 0, 0, 0];
+  let [nowMs, working, answered, refused] = [0, 0, 0, 0];
   let [workMs, longestWaitMs] = [0, 0];
 
   function later(delayMs: number, act: () => void): () => void {
@@ -84,7 +84,8 @@ export async function simulateSwarm(
   const queue = new SlotQueue(4096, {
     clock: { nowMs: () => nowMs },
     later,
-    pausedUntilMs: () => pausedUntilMs,
+    onPauseChange() {},
+    onLongPause() {},
     onKeepsRefusing() {},
   });
 
@@ -108,9 +109,8 @@ export async function simulateSwarm(
   function refuse(id: string, quotaMs: number, call: number, refusals: number): void {
     refused++;
     const waitMs = quotaMs >= 100 ? quotaMs : backOffMs(BACK_OFF, 1, chance());
-    if (quotaMs > 0) pausedUntilMs = Math.max(pausedUntilMs, nowMs + waitMs);
     const outcome: RequestOutcome =
-      quotaMs > 0 ? { type: "quota", pauseMs: waitMs } : { type: "busy" };
+      quotaMs > 0 ? { type: "quota", pauseMs: waitMs, why: "quota" } : { type: "busy" };
     queue.serve({ slot: "release", id, outcome });
     later(quotaMs > 0 ? 0 : backOffMs(BACK_OFF, refusals, chance()), () => attempt(call, refusals));
   }

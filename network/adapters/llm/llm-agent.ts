@@ -21,7 +21,7 @@ const NO_SUCH_MODEL: ReadonlySet<number | undefined> = new Set([403, 404]);
 /** Fields of an assistant message whose content is elsewhere in the answer. */
 const REPEATED = /^(?:role|content|refusal|reasoning|reasoning_content|reasoning_details)$/;
 
-/** Bytes of shared memory for the pause and the budgets of all threads. */
+/** Bytes of shared memory for the budgets of all threads. */
 export function sharedBytes(_options: unknown, topology: Topology, threads: number): number {
   return modelBytes(topology, threads);
 }
@@ -39,7 +39,7 @@ export function createAgent(options: LlmAgentOptions, host: AgentHost): Behavior
   }) as Behavior;
 }
 
-/** The main-thread side: funds this node's budgets and shares the pause with the other nodes. */
+/** The main-thread side: funds this node's budgets and shares the pauses with the other nodes. */
 export function attend(
   mesh: Mesh,
   options: LlmAgentOptions,

@@ -13,14 +13,18 @@ export type RequestOutcome =
   | { readonly type: "other" }
   /** The endpoint refused it for lack of capacity. `waitMs` is the wait that it named. */
   | { readonly type: "busy"; readonly waitMs?: number | undefined }
-  /** A quota is used up, and all requests pause. */
-  | { readonly type: "quota"; readonly pauseMs: number };
+  /** A status of 500 or more, which is how some servers report overload. */
+  | { readonly type: "server-error" }
+  /** A quota is used up, and all requests to the model pause. `why` is the endpoint's message. */
+  | { readonly type: "quota"; readonly pauseMs: number; readonly why: string };
 
 /** A request in flight. */
 export interface Flight {
   /** Its place in the order of starts. */
   readonly number: number;
   readonly startedMs: number;
+  /** The requests in flight at its start, including it. */
+  readonly load: number;
   /** When its first token arrived, ms. */
   firstTokenAtMs: number | undefined;
 }
@@ -51,11 +55,11 @@ const MIN_STREAK = 2;
 /** Weight of a new sample in the moving average. */
 const SMOOTHING = 0.05;
 
-/** The limit for one endpoint. It has no timers: every method is given the time, in ms. */
+/** The limit for one model at one endpoint. It has no timers: every method is given the time, in ms. */
 export class AdaptiveLimit {
   readonly #maxLimit: number;
   readonly #queue = new QueueDetector();
-  readonly #quota = new QuotaPace();
+  #quota = new QuotaPace();
   #limit = FIRST_LIMIT;
   #inFlight = 0;
   #next = 0;
@@ -69,6 +73,10 @@ export class AdaptiveLimit {
   #firstAfterRefusal = 0;
   #firstAfterTimeout = 0;
   #refusalsInRow = 0;
+  /** The server errors since the last answer. `isOutage`: a request has failed alone, so load is not their cause. */
+  #errors: { count: number; isOutage: boolean; readonly limitBefore: number } | undefined;
+  /** The number of the first request after server errors have last lowered the limit. */
+  #firstAfterErrors = 0;
   /** The latest run of successive requests that were refused, and the number of its last. */
   #streak = { length: 0, last: 0 };
   /** After such a run: the time between starts, and until when it applies, ms. */
@@ -103,6 +111,12 @@ export class AdaptiveLimit {
     this.#nextStartMs = Math.max(this.#nextStartMs, untilMs);
   }
 
+  /** Call it when a quota has ended its pause early. What was measured of that quota no longer applies. */
+  resume(nowMs: number): void {
+    this.#quota = new QuotaPace();
+    this.#nextStartMs = nowMs;
+  }
+
   /** Starts a request, at {@link nextStartMs} or later. */
   start(nowMs: number): Flight {
     const number = this.#next++;
@@ -115,7 +129,7 @@ export class AdaptiveLimit {
     const creditMs = quotaGapMs > ownGapMs ? BURST_MS : Math.max(BURST_MS, BURST * ownGapMs);
     const dueMs = Math.max(this.#nextStartMs, nowMs - creditMs);
     this.#nextStartMs = dueMs + Math.max(ownGapMs, quotaGapMs);
-    return { number, startedMs: nowMs, firstTokenAtMs: undefined };
+    return { number, startedMs: nowMs, load: this.#inFlight, firstTokenAtMs: undefined };
   }
 
   /** Notes a first token, `timeMs` after the request was sent. The limit grows only if more requests `areWaiting`. */
@@ -144,6 +158,7 @@ export class AdaptiveLimit {
         const usualMs = Number.isFinite(this.#durationMs) ? this.#durationMs : tookMs;
         this.#durationMs = usualMs + SMOOTHING * (tookMs - usualMs);
         this.#queue.onAnswered(nowMs - (firstTokenAtMs ?? nowMs));
+        this.#errors = undefined;
         break;
       }
       case "busy":
@@ -153,6 +168,9 @@ export class AdaptiveLimit {
       case "quota":
         this.#countRefusal(number);
         this.#onExhausted(flight, outcome.pauseMs, nowMs);
+        break;
+      case "server-error":
+        this.#onServerError(flight);
         break;
       case "timed-out":
         if (firstTokenAtMs === undefined) this.#onTimeout(number);
@@ -237,6 +255,25 @@ export class AdaptiveLimit {
   #closedGapMs(mostMs = MAX_CLOSED_GAP_MS): number {
     const tries = this.#refusalsInRow - CLOSED_AFTER + 1;
     return tries < 1 ? 0 : backOffMs({ firstMs: FIRST_CLOSED_GAP_MS, mostMs }, tries);
+  }
+
+  /** Unlike a refusal, an error does not show how many requests the endpoint takes: llama.cpp fails all that are running. */
+  #onServerError({ number, load: loadAtStart }: Flight): void {
+    this.#untestedSinceMs = undefined;
+    this.#errors ??= { count: 0, isOutage: false, limitBefore: this.#limit };
+    const errors = this.#errors;
+    if (++errors.count < CLOSED_AFTER || errors.isOutage || number < this.#firstAfterErrors) return;
+    const load = Math.min(Math.floor(this.#limit), Math.max(loadAtStart, this.#inFlight + 1));
+    if (load === 1) {
+      errors.isOutage = true;
+      this.#limit = errors.limitBefore;
+      this.#growFreely();
+      return;
+    }
+    this.#firstAfterErrors = this.#next;
+    this.#objections++;
+    this.#capacity = load - 1;
+    this.#limit = Math.ceil(load / 2);
   }
 
   /** A request that timed out without a token may have waited in the endpoint's queue all that time. */

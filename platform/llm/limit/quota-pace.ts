@@ -20,7 +20,7 @@ const RISE_PER_STEP = 0.06;
  */
 const UNCONFIRMED_STEP_MS = 200;
 /** A quota is assumed to save up no more than it renews in this time, ms. */
-const SAVED_UP_MS = 60_000;
+export const QUOTA_WINDOW_MS = 60_000;
 const MAX_GAP_MS = 20_000;
 /** Older measurements no longer apply, ms. */
 const FORGET_MS = 120_000;
@@ -85,7 +85,7 @@ export class QuotaPace {
       ...period,
       started: next - period.first,
       endedMs: nowMs,
-      leastGapMs: isFirst ? Math.min(pauseMs, roundTripMs, SAVED_UP_MS / accepted) : 0,
+      leastGapMs: isFirst ? Math.min(pauseMs, roundTripMs, QUOTA_WINDOW_MS / accepted) : 0,
       mostGapMs: 2 * this.#gapMs(period),
       isFirst,
     };

@@ -98,7 +98,8 @@ test("slots go by rank and then by arrival, and a thread's restart frees its own
   const queue = new SlotQueue(1, {
     clock: { nowMs: () => 0 },
     later: () => () => {},
-    pausedUntilMs: () => 0,
+    onPauseChange() {},
+    onLongPause() {},
     onKeepsRefusing() {},
   });
   const served: string[] = [];

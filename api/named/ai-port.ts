@@ -1,0 +1,54 @@
+/** What `mesh-30k/ai` needs of the runtime beyond an action's public `ctx`. It is not exported from the package. */
+
+/**
+ * An option of `ctx.step`, for a step that runs none of the program's code. A change of the state while it runs is then
+ * not its own, and does not make a replay repeat it.
+ */
+export const CHANGES_NOTHING: unique symbol = Symbol.for("mesh-30k.changes-nothing");
+
+/** What has one limit on requests, and one pause. */
+export interface ModelTarget {
+  /** The origin of the model's URL, or else the name of its provider. */
+  readonly endpoint: string;
+  readonly model: string;
+}
+
+/** A request that has a slot at its model. */
+export interface AdmittedRequest<Response> {
+  readonly response: Response;
+  onFirstToken(): void;
+  /** Frees the slot; without `failure`, the response was complete. Only the first call counts. */
+  end(failure?: { readonly error: unknown }): void;
+}
+
+/** A step of a run that has failed. */
+export interface KeptStep {
+  readonly name: string;
+  /** Undefined if the step was cut off. */
+  readonly outcome: { readonly value: unknown } | { readonly error: unknown } | undefined;
+}
+
+/** A run that has failed. */
+export interface FailedRun {
+  readonly id: string;
+  readonly args: readonly unknown[];
+  /** The steps that the action itself has begun, in that order. */
+  readonly steps: readonly KeptStep[];
+}
+
+/** `ctx.aiPort`: one action's access to the limits on model requests, and to its agent's runs. */
+export interface AiPort {
+  /**
+   * Waits for `delayMs` and for a slot, and calls `send`. It does so again while the endpoint refuses for lack of capacity
+   * or quota. Rejects with any other error of `send`, with MESH_LLM_NO_CREDIT, or with the signal's reason.
+   */
+  request<Response>(
+    target: ModelTarget,
+    options: { readonly signal: AbortSignal; readonly delayMs: number },
+    send: () => PromiseLike<Response>,
+  ): Promise<AdmittedRequest<Response>>;
+  /** Counts from 1, separately for the action and for each attempt of a step, so a replay gets the same numbers. */
+  nextNumber(): number;
+  /** The run of an action that has failed last, if it is still kept. */
+  lastFailedRun(action: string): Promise<FailedRun | undefined>;
+}

@@ -1,0 +1,74 @@
+/** The runtime's side of `mesh-30k/ai`. */
+import type { AiPort, FailedRun, KeptStep } from "../../api/named/ai-port.ts";
+import type { KindContext } from "../../api/named/kind-context.ts";
+import type { RunHistory } from "../runs/history.ts";
+import type { Entry } from "../runs/records.ts";
+import { type Run, type RunParts, runOf } from "../runs/run.ts";
+import { RunRows } from "../runs/run-rows.ts";
+import { currentHistory } from "../runs/steps.ts";
+import { ActionScope } from "../tables/action-scope.ts";
+import type { Transaction } from "../transaction.ts";
+import type { ThreadLimits } from "./limited-request.ts";
+
+/** The dependencies of {@link aiPort}. */
+export interface AiPortParts extends RunParts {
+  readonly modelLimits: () => Promise<ThreadLimits>;
+}
+
+const lastNumbers = new WeakMap<RunHistory, number>();
+
+/** The port of one action. */
+export function aiPort(ctx: KindContext, transaction: Transaction, parts: AiPortParts): AiPort {
+  return {
+    async request(target, options, send) {
+      const { clock, random, envelope } = ctx;
+      const { slots, request } = await parts.modelLimits();
+      const call = {
+        ...options,
+        target,
+        clock,
+        random,
+        priority: envelope.priority,
+        later: (delayMs: number, act: () => void) => parts.thread.later(delayMs, act),
+        waitsFor(what: string, isQueued: boolean): void {
+          if (!transaction.isOver) transaction.cell.waitsFor(what, { isQueued });
+        },
+      };
+      return request(slots, call, send);
+    },
+    nextNumber() {
+      const history = currentHistory(runOf(parts, transaction));
+      const number = (lastNumbers.get(history) ?? 0) + 1;
+      lastNumbers.set(history, number);
+      return number;
+    },
+    lastFailedRun: (action) => lastFailedRun(parts, transaction, action),
+  };
+}
+
+async function lastFailedRun(
+  parts: RunParts,
+  transaction: Transaction,
+  action: string,
+): Promise<FailedRun | undefined> {
+  const rows = new RunRows(parts, new ActionScope(parts.thread, transaction));
+  const [record] = (await rows.records())
+    .filter((each) => each.action === action && each.failures > 0)
+    .sort((a, b) => b.updatedMs - a.updatedMs);
+  if (record === undefined) return undefined;
+  const { call, entries } = await rows.load(record);
+  const run = runOf(parts, transaction);
+  const steps = entries
+    .filter(({ type, parent }) => type === "step" && parent < 0)
+    .map((entry) => ({ name: entry.name, outcome: outcomeOf(run, entry) }));
+  return { id: record.id, args: call.args, steps };
+}
+
+function outcomeOf(run: Run, entry: Entry): KeptStep["outcome"] {
+  if (entry.endedMs === undefined) return undefined;
+  try {
+    return { value: run.outcomeOf(entry) };
+  } catch (error) {
+    return { error };
+  }
+}
