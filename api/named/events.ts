@@ -1,3 +1,5 @@
+// Kept in the declarations: they use AsyncDisposable, which the default libraries of tsc lack.
+/// <reference lib="esnext.disposable" preserve="true" />
 import type { KindAt, KindName, UntypedKinds } from "./handle.ts";
 
 /** An event of a kind, made by {@link event}. */
@@ -38,8 +40,8 @@ export interface SubscribeOptions {
   readonly user?: unknown;
 }
 
-/** An open subscription to the events of one agent. */
-export interface Subscription {
+/** An open subscription to the events of one agent. `await using` closes it. */
+export interface Subscription extends AsyncDisposable {
   /**
    * Ends the subscription. Resolves when `onUnsubscribe` has run, or the agent proved unreachable. The handlers get all
    * events up to then.

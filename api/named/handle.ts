@@ -1,4 +1,5 @@
 import type { Priority } from "../actor/context.ts";
+import type { RefusalError } from "../actor/refusal.ts";
 import type { Conflict } from "../actor/result.ts";
 import type { Forecast } from "../operation/prediction.ts";
 import type { AllForecastOptions, AllOptions, AllResult, KindDelegateOptions } from "./all.ts";
@@ -77,8 +78,8 @@ export type ArgumentsOf<Action> = Action extends (ctx: never, ...args: infer Arg
       ? Args
       : never;
 
-/** The value that a call of an action resolves to. A conflict is none, because the call rejects. */
-export type ResultOf<Action> = Exclude<ReturnOf<Action>, Conflict>;
+/** The value that a call of an action resolves to. A conflict or a refusal is none, because the call rejects. */
+export type ResultOf<Action> = Exclude<ReturnOf<Action>, Conflict | RefusalError>;
 
 type ReturnOf<Action> = Action extends (...args: never[]) => infer Result
   ? Awaited<Result>

@@ -228,11 +228,18 @@ export interface KindContext<
   /** Sends to an agent of the fixed topology when the action returns; durably by default if there is a `dataDir`. */
   tell<M>(target: Target<M>, message: M, options?: TellOptions): void;
   /**
-   * Resolves after `delayMs`, or at once if that is negative. Rejects at the call's deadline, or if the call's run is
-   * cancelled. Other calls to this agent wait meanwhile, except reads, subscriptions and cancellations. A workflow
+   * The date, ms since the epoch. A replay gets the same date at the same place. It advances only when the action gets
+   * the outcome of something that it has awaited through `ctx`; `ctx.clock` is the live clock.
+   */
+  now(): number;
+  /**
+   * Resolves after a delay in ms or at a Date, and at once if that has passed. Rejects at the call's deadline, or if the
+   * call's run is cancelled.
+   *
+   * Other calls to this agent wait meanwhile, except reads, subscriptions and cancellations. A workflow
    * stores the time at which the sleep ends, and is unloaded during a long sleep.
    */
-  sleep(delayMs: number): Promise<void>;
+  sleep(time: number | Date): Promise<void>;
   /** Deletes the state, the tables and the schedule when the action returns. The next call creates the agent again. */
   destroy(): void;
 }

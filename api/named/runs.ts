@@ -84,8 +84,8 @@ export interface Runs {
   list(query?: RunQuery): Promise<RunSummary[]>;
   show(agent: string, id: string): Promise<RunDetails>;
   /**
-   * Cancels a run, so that its `catch` can undo earlier steps, and resolves when the agent has been told. A run that
-   * was already cancelled and has failed since is deleted instead.
+   * Cancels a run, so that its `catch` can undo earlier steps, and resolves when the agent has been told. An open run
+   * that has caught an earlier cancellation is interrupted again. One that has failed since is deleted instead.
    */
   cancel(agent: string, id: string): Promise<void>;
   /** Starts another attempt of a run that is not open, and resolves when the agent has been told. */

@@ -56,7 +56,7 @@ export function subscribe(
       progress.position = frame[2];
       progress.attempt = 0;
       channels.set(frame[3], onEvent);
-      opening?.resolve({ close });
+      opening?.resolve({ close, [Symbol.asyncDispose]: close });
       opening = undefined;
       request.resumes = true;
     } else if (frame[0] === "gap") {

@@ -5,7 +5,7 @@ import { kindOfName } from "../../api/named/name.ts";
 import type { AgentDetails } from "../../api/named/named-agents.ts";
 import type { RunDetails, RunEntry, RunQuery, RunSummary, Runs } from "../../api/named/runs.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import { callOf, fieldsOf } from "../calls/call-header.ts";
+import { callOf, fieldsOf, type HeaderFields } from "../calls/call-header.ts";
 import { type Caller, outlineIn } from "../calls/stubs.ts";
 import type { MainParts } from "../main.ts";
 import { anyValueOf, rangesOf } from "../queries/conditions.ts";
@@ -107,9 +107,14 @@ export function runAdmin(parts: RunAdminParts): Runs {
     };
   }
 
-  async function send(agent: string, { id, failures }: RunRecord, action: string): Promise<void> {
+  async function send(
+    agent: string,
+    { id, failures }: RunRecord,
+    action: string,
+    more?: HeaderFields,
+  ): Promise<void> {
     const target = coordinatorOfName(main.thread.view.topology, agent);
-    const call = callOf(agent, { run: id, failures }, action, []);
+    const call = callOf(agent, { run: id, failures, ...more }, action, []);
     const sent = caller.oneWay(target, call, { priority: 2 });
     caller.expedite?.(target, call, 2);
     await sent;
@@ -157,10 +162,10 @@ export function runAdmin(parts: RunAdminParts): Runs {
 
     async cancel(agent: string, id: string): Promise<void> {
       const record = await find(agent, id);
-      // The run is already cancelled and is compensating. Do not send a second cancel: the run may have failed by the
-      // time that cancel is handled, and cancelling a failed run deletes it.
-      if (record.status === "open" && record.isCancelled) return;
-      await send(agent, record, CANCEL);
+      const { status, isCancelled, cancelNumber = 0 } = record;
+      // If the run fails before this arrives, its count of failures no longer matches, so it is not deleted unseen.
+      const again = status === "open" && isCancelled ? { cancelNumber: cancelNumber + 1 } : {};
+      await send(agent, record, CANCEL, again);
     },
 
     async replay(agent: string, id: string): Promise<void> {

@@ -26,6 +26,8 @@ export interface HeaderFields extends CallOrigin {
   /** The id of a stored run to continue. The call applies only if the run's count of failures equals `failures`. */
   readonly run?: string;
   readonly failures?: number;
+  /** Counts an operator's cancellations of a run that is already cancelled, so that each interrupts the run once. */
+  readonly cancelNumber?: number;
   /** The id of the parent run that awaits this call, or that asks about its child run: see `runs/child-protocol.ts`. */
   readonly parentRun?: string;
   /** The timeout of the parent run's call, ms. The child's own deadline does not shorten it. */

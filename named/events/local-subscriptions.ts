@@ -59,7 +59,8 @@ export class LocalSubscriptions {
       await listening.close();
       for (const cancel of timers) cancel();
     };
-    const subscription: Subscription = { close: () => (closed ??= close()) };
+    const closeOnce = (): Promise<void> => (closed ??= close());
+    const subscription: Subscription = { close: closeOnce, [Symbol.asyncDispose]: closeOnce };
     const onError = (error: Error): void => {
       this.#open.delete(subscription);
       void run(() => options.onError?.(error));

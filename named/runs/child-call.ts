@@ -70,6 +70,8 @@ export class ChildCall {
 
   /** Resolves with the child's reply. Rejects with its error, MESH_TIMEOUT, MESH_CALL_UNCERTAIN or the signal's reason. */
   async reply(): Promise<unknown> {
+    // In a replay, the run may be interrupted before its code has reached the call again.
+    if (this.#children.isInterrupted(this.#entry)) return this.#replyDespiteInterruption();
     const { signal } = this.#options;
     const { dueMs, isStopping } = this.#entry;
     const limit = new Deferred<typeof LATE>();
@@ -90,6 +92,12 @@ export class ChildCall {
     } finally {
       end();
     }
+  }
+
+  /** Resolves if the child finishes anyway. Otherwise never settles, because the interruption rejects the wait. */
+  async #replyDespiteInterruption(): Promise<unknown> {
+    const reply = await this.#children.stop(this.#entry);
+    return reply === undefined ? new Promise(() => {}) : this.#wait.outcomeFor(reply);
   }
 
   async #stop(): Promise<unknown> {

@@ -45,6 +45,8 @@ export class Children {
    */
   readonly #stops = new Map<Entry, Promise<unknown>>();
   readonly #stopped = new Set<Entry>();
+  /** The entries whose children {@link stopAll} cancels. The run's interruption settles their waits. */
+  readonly #interrupted = new Set<Entry>();
   readonly #groups = new Map<Entry, ChildGroup>();
 
   constructor(parts: RunParts, run: Run) {
@@ -60,7 +62,15 @@ export class Children {
   add(wait: Wait): void {
     const entry = wait.entry as Entry;
     this.#waits.set(entry, wait);
-    if (this.#stopped.delete(entry)) this.#stops.delete(entry);
+    if (!this.isInterrupted(entry) && this.#stopped.delete(entry)) this.#stops.delete(entry);
+  }
+
+  /**
+   * Whether the run's pending interruption cancels the entry's child. Inside a step that cannot be cancelled it does
+   * not, because the interruption waits for that step.
+   */
+  isInterrupted(entry: Entry): boolean {
+    return this.#interrupted.has(entry) && this.#run.uncancellableSteps === 0;
   }
 
   /** Notes the wait for an `all`, whose calls are then stopped like children. */
@@ -100,12 +110,14 @@ export class Children {
    */
   stopAll(): boolean {
     const open = this.#open().filter((entry) => !this.#stopped.has(entry));
-    for (const entry of open.filter((each) => !this.isStopping(each)))
+    for (const entry of open.filter((each) => !this.isStopping(each))) {
+      this.#interrupted.add(entry);
       void this.stop(entry).then((reply) => {
-        const wait = this.#waits.get(entry);
+        const wait = this.#waits.get(entry) ?? this.#run.startingWaitOf(entry);
         if (reply !== undefined) wait?.history.settle(wait, false, wait.outcomeFor(reply));
         this.#run.continueSoon();
       });
+    }
     return open.length === 0;
   }
 

@@ -239,11 +239,11 @@ export class EarlyCalls {
       if (!isStream) await giveUpTurn(during.run as Run);
       return false;
     }
-    const { run: id, isChildNotice } = fieldsOf(headerOf(message));
+    const { run: id, isChildNotice, cancelNumber } = fieldsOf(headerOf(message));
     if (id === undefined) return interrupts.hitFromMailbox(during, call);
     const run = during.run as Run;
     if (isStream || (id !== run.id && !isChildNotice)) return false;
-    if (!isChildNotice) run.cancel();
+    if (!isChildNotice) run.cancelByCommand(cancelNumber);
     else {
       await thawed(thread);
       if (during.isOver) return false;
@@ -264,7 +264,10 @@ export class EarlyCalls {
     const origin = childOriginOf(request);
     if (originOfCall(during, during.action) === origin) {
       await thawed(thread);
-      const status = activation.runs?.byOrigin.has(origin) ? statusOfOpen({}) : RUNNING;
+      const isStored = activation.runs?.byOrigin.has(origin) === true;
+      // The parent takes a stored child without an outcome for a deleted one, so the outcome must be stored too.
+      if (isStored) openRunOf(activation)?.amend({ wasSuspended: true });
+      const status = isStored ? statusOfOpen({}) : RUNNING;
       return !during.isOver && answerWaiting(thread, activation.row, call, status);
     }
     await this.#scan(activation, mailbox);

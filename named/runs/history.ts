@@ -114,11 +114,18 @@ export interface Supervision {
   abortSignal(error: unknown): void;
 }
 
-/** Drops the outcomes of one history that are not final, so that the next attempt runs those operations again. */
-export function rollBack(entries: readonly Entry[]): void {
+/**
+ * Drops the outcomes of one history that are not final, so that the next attempt runs those operations again. Also
+ * drops the dates that no effect has followed. Returns the entries that it has changed.
+ */
+export function rollBack(entries: readonly Entry[]): Entry[] {
   const actedOn = entries.reduce((most, { seen = 0 }) => Math.max(most, seen), 0);
-  for (const entry of entries)
-    if ((entry.order ?? 0) > actedOn && !entry.isFinal) entry.order = undefined;
+  const later = entries.filter(({ order = 0 }) => order > actedOn);
+  for (const entry of later) {
+    entry.dateMs = undefined;
+    if (!entry.isFinal) entry.order = undefined;
+  }
+  return later;
 }
 
 /**
@@ -137,6 +144,8 @@ export class RunHistory {
   readonly parent: number;
   readonly depth: number;
   readonly #run: Run;
+  /** The entry of the enclosing step or tool. */
+  readonly #step: Entry | undefined;
   readonly #supervision: Supervision | undefined;
   /** The outcomes to replay, last first. */
   readonly #recorded: Entry[];
@@ -151,6 +160,9 @@ export class RunHistory {
   readonly #settled: Wait[] = [];
   #lastOrder = 0;
   #delivered = 0;
+  /** The entry of the outcome that the code got last, and whether that outcome is from an earlier attempt. */
+  #latest: Entry | undefined;
+  #isLatestReplayed = false;
   #interruption: { readonly error: unknown; readonly isFinal: boolean } | undefined;
   #onReplayed: (() => void) | undefined;
   /** The open pauses (see {@link pause}). No operation starts while there is one. */
@@ -163,12 +175,13 @@ export class RunHistory {
 
   constructor(
     run: Run,
-    scope: Pick<RunHistory, "entries" | "id" | "parent" | "depth">,
+    scope: Pick<RunHistory, "entries" | "id" | "depth"> & { readonly step?: Entry },
     supervision?: Supervision,
   ) {
     this.#run = run;
     this.#supervision = supervision;
-    ({ entries: this.entries, id: this.id, parent: this.parent, depth: this.depth } = scope);
+    ({ entries: this.entries, id: this.id, depth: this.depth, step: this.#step } = scope);
+    this.parent = scope.step?.position ?? -1;
     for (const entry of this.entries) {
       const key = keyOf(entry);
       if (this.#unasked.get(key)?.push(entry) === undefined) this.#unasked.set(key, [entry]);
@@ -212,6 +225,20 @@ export class RunHistory {
   get #isCutOff(): boolean {
     const { transaction, isRun } = this.#run;
     return !transaction.cell.alive && this.depth === 0 && (isRun || this.#isClosed);
+  }
+
+  /** The date that the code sees until its next outcome, ms since the epoch. See `dates.ts`. */
+  dateMs(): number {
+    const run = this.#run;
+    const entry = this.#latest;
+    if (entry === undefined) return run.firstDateMs(this.#step);
+    if (entry.dateMs === undefined) {
+      // The earlier attempt may have read the date without storing it, right after this outcome.
+      const earlierMs = this.#isLatestReplayed && run.wasCutOff ? entry.endedMs : undefined;
+      entry.dateMs = earlierMs ?? run.wallMs();
+      run.touch(entry);
+    }
+    return entry.dateMs;
   }
 
   /** Resolves or rejects with the operation's outcome. */
@@ -366,12 +393,14 @@ export class RunHistory {
     else if (this.#settled.length === 0) this.#release();
     else if (!this.#settled[0].isWriting) {
       const wait = this.#settled.shift() as Wait;
+      this.#isLatestReplayed = false;
       this.#handOver(wait.entry as Entry, wait.deliver as () => void);
     }
   }
 
   #handOver(entry: Entry, deliver: () => void): void {
     this.#delivered = entry.order as number;
+    this.#latest = entry;
     this.#cancelGrace?.();
     this.#cancelGrace = undefined;
     this.#drain();
@@ -420,6 +449,7 @@ export class RunHistory {
         wait?.reject(error);
       }
     };
+    this.#isLatestReplayed = true;
     this.#handOver(entry, wait?.deliver ?? replay);
   }
 

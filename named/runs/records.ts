@@ -61,6 +61,12 @@ export interface RunRecord {
    */
   readonly keySuffix: number;
   readonly isCancelled?: boolean | undefined;
+  /** How often the action is to get MESH_CANCELLED. Undefined for once. */
+  readonly cancellations?: number | undefined;
+  /** The `cancelNumber` of the operator's latest repeated cancellation. */
+  readonly cancelNumber?: number | undefined;
+  /** `ctx.now()` before the action's first outcome, if the action has read it. */
+  readonly dateMs?: number | undefined;
   readonly scheduleId?: number | undefined;
   /** A digest of the call's arguments. Set only if the caller chose the idempotency key. */
   readonly request?: string | undefined;
@@ -72,7 +78,10 @@ export interface RunRecord {
   readonly expiresMs?: number | undefined;
   /** Set while the run is suspended: when it must be replayed, ms since the epoch. */
   readonly wakeMs?: number | undefined;
-  /** Whether the run has ever been suspended, or its parent for lack of rows. If so, the parent may ask again later. */
+  /**
+   * Whether the run has ever been suspended, or its parent was suspended for lack of rows or told that the run is
+   * stored. If so, the parent may ask again later.
+   */
   readonly wasSuspended?: boolean | undefined;
   /** Whether the turn of the message that started the run has ended, so that this message cannot be delivered again. */
   readonly isMessageTaken?: boolean | undefined;
@@ -133,6 +142,9 @@ export interface Entry extends Outcome {
   /** When the operation started and (`endedMs`) ended, ms since the epoch. */
   startedMs: number;
   endedMs?: number | undefined;
+  /** `ctx.now()` after this outcome, and (`innerDateMs`) at the start of this step or tool, if the code has read it. */
+  dateMs?: number | undefined;
+  innerDateMs?: number | undefined;
   /** How long the attempt had been running when this operation began, ms. */
   elapsedMs: number;
   attempts: number;

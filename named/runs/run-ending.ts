@@ -222,7 +222,7 @@ export function needsOperator(run: Run, error: unknown): boolean {
 function cutCompensation(run: Run, error: unknown): Entry[] | undefined {
   if (!isCancellation(run, error)) return undefined;
   const { entries } = run.history;
-  const mark = entries.find(({ type, order, seen }) => type === "cancel" && order && seen);
+  const mark = entries.findLast(({ type, order, seen }) => type === "cancel" && order && seen);
   if (mark === undefined) return undefined;
   const markOrder = mark.order as number;
   const later = entries.filter(({ order = 0, seen = 0 }) => Math.max(order, seen) > markOrder);

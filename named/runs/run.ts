@@ -37,6 +37,9 @@ const MAX_OUTCOME_BYTES = 15 * 1024 * 1024;
 /** The reason with which a suspended run's timers are rejected. The action never sees it. */
 const SUSPENDED = new Error("the run was suspended");
 
+/** `ctx.now()` of the actions that have read it before their first outcome. Most actions never get a {@link Run}. */
+export const firstDates: WeakMap<Transaction, number> = new WeakMap();
+
 /** The dependencies of {@link Run}. */
 export interface RunParts extends LogParts {
   readonly errors: StoredErrors;
@@ -141,7 +144,7 @@ export class Run {
     const { cell } = transaction;
     this.history = new RunHistory(
       this,
-      { entries: this.entriesIn(-1), id: () => this.id, parent: -1, depth: 0 },
+      { entries: this.entriesIn(-1), id: () => this.id, depth: 0 },
       {
         departures: new Departures(stored, this.#hasStateChanged()),
         depart: (missing, instead) => this.#departFrom(missing, instead),
@@ -194,8 +197,17 @@ export class Run {
 
   /** Whether the action has been given MESH_CANCELLED. */
   get isCancellationDelivered(): boolean {
+    return this.isCancelled && this.#deliveredCancellations > 0;
+  }
+
+  get #deliveredCancellations(): number {
     const isMark = ({ type, seen }: Entry): boolean => type === "cancel" && seen !== undefined;
-    return this.isCancelled && this.history.entries.some(isMark);
+    return this.history.entries.filter(isMark).length;
+  }
+
+  /** Whether this attempt continues the run's first one, which a crash or a suspension has ended. */
+  get wasCutOff(): boolean {
+    return this.stored?.record.status === "open" && this.stored.record.failures === 0;
   }
 
   /** If the run only waits for a time: when it must continue, ms since the epoch. Otherwise undefined. */
@@ -226,11 +238,13 @@ export class Run {
   }
 
   /**
-   * Whether the run may have changed something outside its transaction, or has been suspended. A repeat of its call
-   * must then continue the history instead of starting over.
+   * Whether the run may have changed something outside its transaction, or has waited for long. A repeat of its call
+   * must then continue the history or get its outcome, instead of starting over.
    */
   get hasEffects(): boolean {
-    if (this.#log?.record.wasSuspended) return true;
+    if (this.#hasLongWait || this.#log?.record.wasSuspended) return true;
+    // The parent may have been told that this child is stored, and would take a missing outcome for a deletion.
+    if (fieldsOf(this.stored?.call.header).parentRun !== undefined) return true;
     const isChange = ({ type, isUnchanged, error }: Entry): boolean =>
       isEffect(type) && !(isUnchanged && error === undefined);
     return this.history.entries.some(isChange);
@@ -244,7 +258,7 @@ export class Run {
     // Set this before `#becomeRun` scans the mailbox, which again has the interrupting call that cancelled the run.
     this.isCancelled = record.isCancelled === true;
     this.#becomeRun();
-    if (this.isCancelled && !this.isCancellationDelivered)
+    if (this.isCancelled && this.#deliveredCancellations < (record.cancellations ?? 1))
       this.history.interrupt(this.#cancelled(), true);
   }
 
@@ -279,6 +293,42 @@ export class Run {
       this.history.interrupt(this.#cancelled(), true);
     }
     void this.flushSoon();
+  }
+
+  /**
+   * Cancels the run for an operator. With a `cancelNumber`, it interrupts a run that has caught its earlier
+   * cancellations, once for each number.
+   */
+  cancelByCommand(cancelNumber: number | undefined): void {
+    this.cancel();
+    if (cancelNumber === undefined || this.transaction.isOver) return;
+    if (cancelNumber <= (this.#openLog().record.cancelNumber ?? 0)) return;
+    const cancellations = this.#deliveredCancellations + 1;
+    this.amend({ cancelNumber, cancellations, cancelledBy: undefined });
+    this.history.interrupt(this.#cancelled(), true);
+    void this.flushSoon();
+  }
+
+  /** `ctx.now()` before the first outcome of the action, or of its `step`. */
+  firstDateMs(step: Entry | undefined): number {
+    if (step !== undefined) {
+      step.innerDateMs ??= this.wallMs();
+      this.touch(step);
+      return step.innerDateMs;
+    }
+    const record = this.#log?.record;
+    if (record?.dateMs !== undefined) return record.dateMs;
+    // Releases up to 0.4.0 stored no dates.
+    const earlierMs = this.wasCutOff ? record?.startedMs : firstDates.get(this.transaction);
+    const dateMs = earlierMs ?? this.wallMs();
+    firstDates.set(this.transaction, dateMs);
+    this.amend({ dateMs });
+    return dateMs;
+  }
+
+  /** The wait for an entry whose operation the action has asked for, but that has not started yet. */
+  startingWaitOf(entry: Entry): Wait | undefined {
+    return [...this.#flushing, ...this.#starts].find((wait) => wait.entry === entry);
   }
 
   /** Changes fields of the run's record, to be stored by the next write. Does nothing if the run has no record yet. */
@@ -372,11 +422,11 @@ export class Run {
    * replayed.
    */
   historyIn({ entry, history }: Wait, hasFailed: boolean): RunHistory {
-    const { position, id } = entry as Entry;
-    if (hasFailed) this.#rollBack(position);
-    const entries = this.entriesIn(position);
+    const step = entry as Entry;
+    if (hasFailed) this.#rollBack(step);
+    const entries = this.entriesIn(step.position);
     const depth = history.depth + 1;
-    return new RunHistory(this, { entries, id: () => id as string, parent: position, depth });
+    return new RunHistory(this, { entries, id: () => step.id as string, depth, step });
   }
 
   /** The entries inside the one at `parent`. */
@@ -388,17 +438,21 @@ export class Run {
     return entries;
   }
 
-  /** Drops the outcomes that are not final, inside the entry at `parent`. */
-  #rollBack(parent: number): void {
-    const entries = this.#inner.get(parent) ?? [];
-    rollBack(entries);
+  /** Drops the outcomes and dates that are not final, inside `step` or else in the whole action. */
+  #rollBack(step?: Entry): void {
+    const entries = this.#inner.get(step?.position ?? -1) ?? [];
+    for (const entry of rollBack(entries)) this.touch(entry);
+    if (entries.every(({ seen }) => seen === undefined)) {
+      if (step === undefined) this.amend({ dateMs: undefined });
+      else if (step.innerDateMs !== undefined) step.innerDateMs = undefined;
+    }
     for (const entry of entries) {
       if (entry.order !== undefined) continue;
       // Mark the sleep as ended, so that it restarts from zero. It may be the timeout of a step that restarts too.
       if (entry.type === "sleep") entry.endedMs ??= this.wallMs();
       forgetTimers(entry);
       this.touch(entry);
-      this.#rollBack(entry.position);
+      this.#rollBack(entry);
     }
   }
 
@@ -638,6 +692,7 @@ export class Run {
       keySuffix: scheduled?.call.failures ?? 0,
       scheduleId: scheduled?.call.id,
       deadlineAtMs: transaction.deadlineAtMs,
+      dateMs: firstDates.get(transaction),
       isFirst: !transaction.activation.exists,
       request:
         idempotencyKey === undefined || isRunCall
@@ -719,7 +774,7 @@ export class Run {
       if (this.#prepare(wait) && hasFailed) this.#openLog();
       this.#launch(wait, startLate);
     }
-    if (hasFailed) this.#rollBack(-1);
+    if (hasFailed) this.#rollBack();
   }
 
   /**

@@ -1,4 +1,5 @@
 import { checkDuration } from "../../actors/cell-timers.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { Transaction } from "../transaction.ts";
 import type { Operation, Wait } from "./history.ts";
@@ -7,17 +8,28 @@ import type { Run } from "./run.ts";
 /** A wait of at least this long is written when it begins, so that a replay waits only for the rest, ms. */
 const LONG_WAIT_MS = 1000;
 
-/** `ctx.sleep`. A negative delay counts as 0. Throws InvalidOptionError. */
-export function sleeping(run: Run, givenMs: number): Operation {
-  // Accept a negative delay, because `sleep(date - Date.now())` is negative when the run is replayed after that date.
-  const delayMs = Number.isFinite(givenMs) && givenMs < 0 ? 0 : givenMs;
-  checkDuration("delayMs", delayMs, 0);
+/**
+ * The length of a sleep that begins at `nowMs` (since the epoch), ms. It is 0 for a past date or a negative delay.
+ * Throws InvalidOptionError.
+ */
+export function delayOf(time: number | Date, nowMs: number): number {
+  if (time instanceof Date && Number.isNaN(time.getTime()))
+    throw new InvalidOptionError("sleep: time", String(time), "a valid Date, or a delay in ms");
+  const givenMs = time instanceof Date ? time.getTime() - nowMs : time;
+  return checkDuration("delayMs", Number.isFinite(givenMs) && givenMs < 0 ? 0 : givenMs, 0);
+}
+
+/** `ctx.sleep`, for a delay in ms or until a date. Throws InvalidOptionError. */
+export function sleeping(run: Run, given: number | Date): Operation {
+  const time = given instanceof Date ? new Date(given) : given;
+  delayOf(time, run.wallMs());
   const start = (wait: Wait): Promise<void> => {
     const { entry } = wait;
+    const nowMs = run.wallMs();
+    const delayMs = delayOf(time, nowMs);
     if (entry === undefined) return idleFor(run, wait, delayMs);
     // Update what the agent waits for. Otherwise a report of a stall would name the step before this sleep.
     if (run.isRun && entry.parent < 0) run.transaction.cell.waitsFor("the end of a sleep");
-    const nowMs = run.wallMs();
     const wasCutOff = entry.attempts > 0 && entry.endedMs === undefined;
     if (!wasCutOff) {
       entry.startedMs = nowMs;

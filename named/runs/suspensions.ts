@@ -1,10 +1,11 @@
 import { deadlineOf } from "../../actors/current-message.ts";
-import { isWake } from "../../api/named/call.ts";
+import { actionOf, isWake } from "../../api/named/call.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { CONTROL_COMMAND, Command } from "../../mailbox/layout.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import type { Activation } from "../activation.ts";
 import { fieldsOf, headerOf } from "../calls/call-header.ts";
+import { Verb } from "../calls/protocol.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import { requestIn } from "./child-protocol.ts";
 import type { Interrupts } from "./interrupts.ts";
@@ -234,7 +235,7 @@ export class Suspensions {
 
 /** Whether a call's turn would leave the run suspended. */
 function isHarmless({ message, origin }: WaitingCall, run: Run): boolean {
-  if (isWake(message)) return true;
+  if (isWake(message) || actionOf(message) === Verb.LOAD) return true;
   const request = requestIn(message);
   if (request !== undefined) return !request.cancels;
   return fieldsOf(headerOf(message)).parentRun !== undefined && origin === run.log?.record.origin;

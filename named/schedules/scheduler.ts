@@ -19,8 +19,11 @@ export class Scheduler implements Schedule {
   readonly #transaction: Transaction;
   readonly #codec: StateCodec;
   readonly #clock: Clock;
+  readonly #startOf: (of: Transaction) => number;
 
-  constructor(transaction: Transaction, codec: StateCodec) {
+  /** `startOf` gives the date from which the action's delays count, ms since the epoch. */
+  constructor(transaction: Transaction, codec: StateCodec, startOf: (of: Transaction) => number) {
+    this.#startOf = startOf;
     this.#transaction = transaction;
     this.#codec = codec;
     this.#clock = transaction.cell.clock;
@@ -28,7 +31,8 @@ export class Scheduler implements Schedule {
 
   after(delayMs: number, action: string, ...args: unknown[]): number {
     checkMs("schedule.after: delayMs", delayMs, 0);
-    return this.#add({ dueMs: wallNowMs(this.#clock) + delayMs, isDelay: true }, action, args);
+    const dueMs = this.#startOf(this.#transaction) + delayMs;
+    return this.#add({ dueMs, isDelay: true }, action, args);
   }
 
   at(time: Date | number, action: string, ...args: unknown[]): number {
@@ -40,7 +44,8 @@ export class Scheduler implements Schedule {
 
   every(periodMs: number, action: string, ...args: unknown[]): number {
     checkMs("schedule.every: periodMs", periodMs, 1);
-    return this.#add({ dueMs: wallNowMs(this.#clock) + periodMs, everyMs: periodMs }, action, args);
+    const dueMs = this.#startOf(this.#transaction) + periodMs;
+    return this.#add({ dueMs, everyMs: periodMs }, action, args);
   }
 
   cron(expression: string, action: string, options: CronOptions = {}): number {
@@ -58,7 +63,8 @@ export class Scheduler implements Schedule {
         "an array of the action's arguments",
       );
     const cron = { expression, timeZone };
-    return this.#add({ dueMs: firstCronMs(cron, wallNowMs(this.#clock)), cron }, action, args);
+    const dueMs = firstCronMs(cron, this.#startOf(this.#transaction));
+    return this.#add({ dueMs, cron }, action, args);
   }
 
   cancel(idOrAction: number | string): number {

@@ -27,11 +27,12 @@ import { type AiPortParts, aiPort } from "../llm/action-ai-port.ts";
 import { actionLlm } from "../llm/action-llm.ts";
 import type { ThreadModel } from "../llm/thread-model.ts";
 import { calling, requesting } from "../runs/calls.ts";
+import { dateOf, delayStartOf } from "../runs/dates.ts";
 import type { Interrupts } from "../runs/interrupts.ts";
 import { keyOf } from "../runs/kept-runs.ts";
 import { digestOf } from "../runs/records.ts";
 import { runOf } from "../runs/run.ts";
-import { sleepFor, sleeping } from "../runs/sleeps.ts";
+import { delayOf, sleepFor, sleeping } from "../runs/sleeps.ts";
 import { perform, step } from "../runs/steps.ts";
 import { Scheduler } from "../schedules/scheduler.ts";
 import { ActionScope } from "../tables/action-scope.ts";
@@ -95,7 +96,7 @@ export class ActionContext implements KindContext {
   }
 
   get schedule(): Schedule {
-    return new Scheduler(this.#transaction, this.#parts.codec);
+    return new Scheduler(this.#transaction, this.#parts.codec, delayStartOf);
   }
 
   get tables(): object {
@@ -282,12 +283,16 @@ export class ActionContext implements KindContext {
     this.#transaction.addSend(pendingSend(this.#parts.thread, ref, message, options, false));
   }
 
-  sleep(delayMs: number): Promise<void> {
+  now(): number {
+    return dateOf(this.#transaction);
+  }
+
+  sleep(time: number | Date): Promise<void> {
     const transaction = this.#transaction;
     transaction.checkOpen();
-    if (transaction.signal !== undefined) return sleepFor(transaction, delayMs);
+    if (transaction.signal !== undefined) return sleepFor(transaction, delayOf(time, this.now()));
     const run = runOf(this.#parts, transaction);
-    return perform(run, sleeping(run, delayMs)) as Promise<void>;
+    return perform(run, sleeping(run, time)) as Promise<void>;
   }
 
   destroy(): void {

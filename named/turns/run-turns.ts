@@ -228,13 +228,16 @@ export class RunTurns {
     const { name } = activation;
     const { schedule } = transaction;
     const scheduled = schedule.calls.find(originIn(activation, record));
+    const { cancelNumber } = fieldsOf(transaction.header);
     // Use the stored header, unless the turn's message is a repeat of the call, whose header has the client's newer
     // ticket.
     if (!isMessage) transaction.header = call.header;
     transaction.action = record.action;
     if (scheduled !== undefined) {
       transaction.scheduled = { call: scheduled, mayRepeat: true };
-      transaction.schedule = afterRun(withFirst(schedule, scheduled), wallNowMs(cell.clock));
+      // A replay must choose the same next period as the attempt that it continues.
+      const beganMs = record.status === "open" ? record.startedMs : wallNowMs(cell.clock);
+      transaction.schedule = afterRun(withFirst(schedule, scheduled), beganMs);
     }
     const run = new Run(this.#parts, transaction, stored);
     transaction.run = run;
@@ -246,7 +249,7 @@ export class RunTurns {
       record.scheduleId === undefined &&
       keyOf(call.header) === undefined;
     run.resume(stored);
-    if (cancels) run.cancel();
+    if (cancels) run.cancelByCommand(cancelNumber);
     const again = callOf(name, undefined, record.action, call.args);
     return this.#steps.runAgain(transaction, again, scheduled === undefined ? again : [name]);
   }
