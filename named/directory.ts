@@ -27,13 +27,15 @@ import { isOverflowed, type MessageEntry } from "../mailbox/overflow-store.ts";
 import { FULL } from "../mailbox/ring.ts";
 import { WorkClass } from "../mailbox/run-queue.ts";
 import { Activation, type ActivationParts } from "./activation.ts";
-import { SectorRows } from "./admission/sector-rows.ts";
+import type { RootQueue } from "./admission/root-queue.ts";
+import { MAX_TIER, REQUEST_TIER } from "./admission/row-reserve.ts";
+import { type Admit, SectorRows } from "./admission/sector-rows.ts";
 import { ArrivalHolds } from "./arrival-holds.ts";
 import { errorReply, isNameAt, peekHash, peekName, quickHashOf } from "./calls/calls.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Profiles } from "./loading/profiles.ts";
-import { REQUEST_PRIORITY } from "./runs/child-protocol.ts";
-import { earlierCopies, entriesOf } from "./runs/waiting-calls.ts";
+import { REQUEST_PRIORITY, requestIn } from "./runs/child-protocol.ts";
+import { earlierCopies, entriesOf, readCall, requestsWithCalls } from "./runs/waiting-calls.ts";
 import { readHead } from "./state/record.ts";
 import type { NamedThread } from "./thread.ts";
 
@@ -43,6 +45,7 @@ export interface DirectoryParts extends ActivationParts {
   readonly catalog: Catalog;
   readonly table: NameTable;
   readonly profiles: Profiles;
+  readonly roots: RootQueue;
   /**
    * Tries to handle a call without queueing it behind the agent's current turn. Returns true if the call needs no turn.
    */
@@ -56,8 +59,8 @@ export interface DirectoryParts extends ActivationParts {
   readonly onAwaitedLoad: (row: number) => void;
   /** Called when an activation has lost its row, or is replaced. */
   readonly onEnd: (activation: Activation) => void;
-  /** Called when an agent has got a row, and when a call has to wait for one. */
-  readonly onDemand: (isWaiting: boolean) => void;
+  /** Called when an agent has got a row, and with the sector's rows when a call has to wait for one. */
+  readonly onDemand: (rows?: SectorRows) => void;
 }
 
 /**
@@ -157,6 +160,7 @@ export class Directory {
     }
     registry.queueDepth[coordinatorOf(topology, sector)] = 0;
     this.#sectors.set(sector, new SectorRows(sector, free, to - from, topology.sectors === 1));
+    table.setAdmitting(sector, false);
     this.#deliverEarly();
   }
 
@@ -192,8 +196,8 @@ export class Directory {
       if (name === undefined) this.#thread.inbox.deliver(entry);
       else this.#routeOverflowed(rows, name, entry);
     }
-    this.admit(rows);
-    if (rows.waiting.size > 0) this.#parts.onDemand(true);
+    this.admit();
+    if (rows.waiting.size > 0) this.#parts.onDemand(rows);
   }
 
   /** A held call moves to the overflow as one that waits for a row does, so that it cannot block the lanes. */
@@ -236,7 +240,9 @@ export class Directory {
   close(sector: number): void {
     const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
     for (let row = from; row < to; row++) this.#unbind(row);
-    const waiting = [...(this.#sectors.get(sector)?.waiting.values() ?? [])];
+    const rows = this.#sectors.get(sector);
+    const waiting = [...(rows?.waiting.values() ?? [])];
+    if (rows !== undefined) this.#parts.roots.remove(rows);
     this.#sectors.delete(sector);
     this.#countWaiting(sector, -waiting.flat().length);
     this.#redeliver(waiting.flat());
@@ -372,12 +378,22 @@ export class Directory {
       deadLetterRouter.deadLetter(slot, DeadLetterCode.MESH_STOPPING);
     } else if (rows === undefined) {
       this.#early.push(slot);
-    } else if (rows.free.length > 0 && rows.waiting.size === 0) {
-      this.#deliver(slot, this.#activate(name, rows.free.pop() as number, 0));
+    } else if (rows.free.length > 0 && this.#isAdmitted(rows, slot)) {
+      this.#deliver(slot, this.#admitOne(rows, name, rows.free.pop() as number, 0));
     } else {
       this.#waitForRow(rows, name, slot);
     }
     return true;
+  }
+
+  /** Whether a call that has just arrived may take a free row. */
+  #isAdmitted(rows: SectorRows, slot: number): boolean {
+    const { words } = this.#thread.view.custody;
+    const at = slot + SLOT_FRAME;
+    const isRoot =
+      Frame.kind(words, at) === FrameKind.TELL && Frame.priority(words, at) < REQUEST_PRIORITY;
+    if (!isRoot) return rows.waiting.size === 0 || !rows.hasCallers;
+    return rows.waiting.size === 0 && this.#parts.roots.tryEnter();
   }
 
   #waitForRow(rows: SectorRows, name: string, slot: number): void {
@@ -389,13 +405,21 @@ export class Directory {
     const isAwaited = Frame.hash(words, slot + SLOT_FRAME) > 0;
     const callerTier = isAwaited ? this.#parts.table.tierOf(source) : remoteTierOf(view, slot);
     if (callerTier < 0 && view.custody.kindOf(slot) === FrameKind.ASK) rows.noteAsked(name);
+    if (this.#isRequest(slot)) rows.noteRequested(name);
     const entry = isAwaited || inbox.overflow.mayStay(slot) ? slot : inbox.overflow.put(slot);
     if (entry !== slot)
       chargeProducer(this.#thread.context, source, coordinatorOf(view.topology, sector), 0);
     rows.add(name, entry);
     if (callerTier >= 0) rows.noteAwaited(name, callerTier);
     this.#countWaiting(sector, 1);
-    this.#parts.onDemand(true);
+    this.#parts.roots.update(rows);
+    this.#parts.onDemand(rows);
+  }
+
+  #isRequest(slot: number): boolean {
+    const priority = Frame.priority(this.#thread.view.custody.words, slot + SLOT_FRAME);
+    const call = priority === REQUEST_PRIORITY ? readCall(this.#thread, slot) : undefined;
+    return call !== undefined && requestIn(call.message) !== undefined;
   }
 
   #countWaiting(sector: number, calls: number): void {
@@ -434,7 +458,7 @@ export class Directory {
     this.#thread.lifecycle.join(row);
     const activation = this.at(row) ?? this.begin(row);
     activation.boundMs = boundMs;
-    this.#parts.onDemand(false);
+    this.#parts.onDemand();
     return activation;
   }
 
@@ -540,26 +564,57 @@ export class Directory {
     this.#parts.onEnd(activation);
   }
 
-  /** Gives a sector's free rows to waiting calls. */
-  admit(rows: SectorRows): void {
-    if (this.#thread.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
-    // Activate nothing in a sector that is moving away: its final states may have been read already.
-    if (!this.#isHere(rows.sector)) return;
-    if (rows.waiting.size === 0) return;
-    rows.handOut((name, row, tier) => this.#admitOne(rows, name, row, tier));
+  /** Gives free rows to waiting calls: to awaited ones at once, and to the others as the `RootQueue` admits them. */
+  admit(): void {
+    const { roots } = this.#parts;
+    for (const rows of this.#sectors.values()) {
+      if (rows.waiting.size === 0 || !this.#mayAdmit(rows)) {
+        roots.remove(rows);
+        continue;
+      }
+      rows.handOut(this.#admitterOf(rows));
+      roots.update(rows);
+    }
+    roots.admit((rows) => rows.handOutOldest(this.#admitterOf(rows)));
   }
 
-  #admitOne(rows: SectorRows, name: string, row: number, tier: number): void {
-    const entries = rows.take(name);
+  /** Gives all of a sector's free rows to its waiting calls, so that a listing has their agents. */
+  admitAll(sector: number): void {
+    const rows = this.#sectors.get(sector);
+    if (rows === undefined || !this.#mayAdmit(rows)) return;
+    const admit = this.#admitterOf(rows);
+    rows.handOut(admit);
+    while (rows.hasRoots) rows.handOutOldest(admit);
+    this.#parts.roots.remove(rows);
+  }
+
+  #mayAdmit({ sector }: SectorRows): boolean {
+    // Activate nothing in a sector that is moving away: its final states may have been read already.
+    return (
+      this.#thread.lifecycle.stoppedCode !== DeadLetterCode.MESH_STOPPING && this.#isHere(sector)
+    );
+  }
+
+  #admitterOf(rows: SectorRows): Admit {
+    return (name, row, tier) => this.#admitOne(rows, name, row, tier);
+  }
+
+  #admitOne(rows: SectorRows, name: string, row: number, tier: number): Activation {
+    // The last rows of the reserve are only for requests. Other calls could keep such a row for any time.
+    const entries =
+      tier === REQUEST_TIER
+        ? rows.takeRequests(name, (all) => requestsWithCalls(this.#thread, all))
+        : rows.take(name);
     this.#countWaiting(rows.sector, -entries.length);
     // A requeued agent may still have its row.
     const present = this.find(name);
     if (present !== undefined) rows.giveBack(row);
-    const activation = present ?? this.#activate(name, row, tier);
-    activation.isRequeued = false;
+    const activation = present ?? this.#activate(name, row, Math.min(tier, MAX_TIER));
+    activation.isRequeued = rows.waiting.has(name);
     for (const entry of entries) {
       if (isOverflowed(entry)) this.#thread.inbox.deliverOverflowed(activation.row, entry);
       else this.#deliver(entry, activation);
     }
+    return activation;
   }
 }

@@ -169,6 +169,7 @@ export class NamedHost implements NamedRouter {
     const kind = this.#parts.catalog.find(request.kind);
     // During an upgrade, only other nodes may have the kind. None of its agents is active here.
     if (kind === undefined) return { agents: [], listedMs: this.#parts.thread.ports.clock.nowMs() };
+    this.#directory.admitAll(request.sector);
     return this.#parts.leases.list(request, kind.index);
   }
 

@@ -3,6 +3,7 @@ import { MeshError } from "../api/actor/errors.ts";
 import { activeAgentBytes } from "../platform/heap.ts";
 import type { Activation } from "./activation.ts";
 import { LoadQueue } from "./admission/load-queue.ts";
+import { RootQueue } from "./admission/root-queue.ts";
 import { RowStalls } from "./admission/row-stalls.ts";
 import { WorkerArguments } from "./arguments/worker-arguments.ts";
 import { LargeResults } from "./calls/large-results.ts";
@@ -108,9 +109,10 @@ export function buildComponents(
     profiles,
     memory,
     trees: new TreeCache(thread.context),
-    onDemand(isWaiting) {
-      unloader.watch(isWaiting);
-      if (!isWaiting) return;
+    roots: new RootQueue({ thread: thread.context, table, memory, loads }),
+    onDemand(rows) {
+      unloader.watch(rows !== undefined);
+      if (rows?.isShort !== true) return;
       suspensions.suspendAll();
       rowStalls.watch();
     },

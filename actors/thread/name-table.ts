@@ -24,9 +24,9 @@ const ENTRY_WORDS = 6;
 const READ_ATTEMPTS = 100;
 
 /** Bytes of the shared memory of a {@link NameTable}. */
-export function nameTableBytes({ named }: Topology): number {
+export function nameTableBytes({ named, sectors }: Topology): number {
   const entryBytes = ENTRY_WORDS * 4 + 8 + SHORT_BYTES + MAX_NAME_BYTES;
-  return 8 + named * entryBytes + OUTLINE_BYTES + FROZEN_NAMES_BYTES;
+  return 8 + named * entryBytes + OUTLINE_BYTES + FROZEN_NAMES_BYTES + sectors;
 }
 
 /**
@@ -40,6 +40,8 @@ export class NameTable {
   /** By entry: when its agent got the row, ms of the mesh clock. */
   readonly #boundMs: Float64Array;
   readonly #bytes: Buffer;
+  /** By sector: 1 while it {@link isAdmitting}. */
+  readonly #admitting: Uint8Array;
   readonly #perSector: number;
   readonly #shortAt: number;
   readonly #longAt: number;
@@ -58,7 +60,9 @@ export class NameTable {
     this.#shortAt = this.#words.byteLength + this.#boundMs.byteLength;
     this.#longAt = this.#shortAt + named * SHORT_BYTES;
     this.#outlineAt = this.#longAt + named * MAX_NAME_BYTES;
-    this.frozen = new FrozenNames(memory, this.#outlineAt + OUTLINE_BYTES);
+    const frozenAt = this.#outlineAt + OUTLINE_BYTES;
+    this.frozen = new FrozenNames(memory, frozenAt);
+    this.#admitting = new Uint8Array(memory, frozenAt + FROZEN_NAMES_BYTES, sectors);
   }
 
   /** The kinds in the order of their indices; empty until a worker has loaded them. */
@@ -171,6 +175,15 @@ export class NameTable {
   /** Raises the tier of a named row's agent to that of the agent which awaits it. */
   raiseTier(row: number, tier: number): void {
     if (tier > 0 && tier > this.tierOf(row)) this.setTier(row, tier);
+  }
+
+  /** Whether a sector has called agents that are not in this table yet, although it has free rows for them. */
+  isAdmitting(sector: number): boolean {
+    return Atomics.load(this.#admitting, sector) === 1;
+  }
+
+  setAdmitting(sector: number, isAdmitting: boolean): void {
+    Atomics.store(this.#admitting, sector, Number(isAdmitting));
   }
 
   /** Empties a row. Until the next agent comes, its name stays for {@link nameOfHash}. */

@@ -46,6 +46,11 @@ export class LoadQueue {
     this.#turnClass = turnClass;
   }
 
+  /** How many more agents in the background could begin to load without waiting. Negative if some wait. */
+  get backgroundRoom(): number {
+    return WINDOW - this.#background.open - this.#background.waiting.size;
+  }
+
   /** Resolves when more may be read from the store: memory is not behind, and what was read has begun its actions. */
   async whenReadable(): Promise<void> {
     do await (this.#memory.backlog ?? this.#heldBacklog?.promise);

@@ -7,8 +7,10 @@ const MAX_CHAIN = 8;
 
 /** The tier of a call whose answer a caller outside the mesh awaits. */
 export const OUTSIDE_TIER = 1;
-/** Deeper calls count as this tier, which may empty the reserve. */
+/** Deeper calls count as this tier. */
 export const MAX_TIER: number = OUTSIDE_TIER + MAX_CHAIN;
+/** The tier of a run's request to cancel or find its child, which must not wait for the calls that it is about. */
+export const REQUEST_TIER: number = MAX_TIER + 1;
 
 /**
  * Free rows of a sector that are kept for agents whose answer is awaited. Without them, calling agents could fill the
@@ -32,14 +34,14 @@ export class RowReserve {
     // A mesh with one sector has no rows beyond `maxActive`, so round down: a small sector then has no reserve.
     this.#leastSize = (isOnlySector ? Math.floor : Math.ceil)(sectorRows * RESERVE_SHARE);
     const isWidened = !isOnlySector && sectorRows >= MIN_ROWS;
-    this.#fullSize = Math.max(this.#leastSize, isWidened ? MAX_TIER : 0);
+    this.#fullSize = Math.max(this.#leastSize, isWidened ? REQUEST_TIER : 0);
     this.#rows = free.splice(0, this.#fullSize);
     this.#size = Math.max(this.#leastSize, this.#rows.length);
   }
 
   /** A row for a call of this tier; undefined if the rest is kept for later tiers. */
   take(tier: number): number | undefined {
-    const tiers = Math.min(MAX_TIER, Math.max(this.#size, OUTSIDE_TIER + 1));
+    const tiers = Math.min(REQUEST_TIER, Math.max(this.#size, OUTSIDE_TIER + 1));
     const left = Math.ceil((this.#size * Math.max(0, tiers - tier)) / tiers);
     return this.#rows.length > left ? this.#rows.pop() : undefined;
   }

@@ -1,10 +1,12 @@
 import type { MessageEntry } from "../../mailbox/overflow-store.ts";
-import { MAX_TIER, OUTSIDE_TIER, RowReserve } from "./row-reserve.ts";
+import { MAX_TIER, OUTSIDE_TIER, REQUEST_TIER, RowReserve } from "./row-reserve.ts";
+
+const NO_CALLS: readonly MessageEntry[] = [];
 
 /** Gives a waiting agent a row. `tier` is 0 unless the row is from the reserve. It must call {@link SectorRows.take}. */
-type Admit = (name: string, row: number, tier: number) => void;
+export type Admit = (name: string, row: number, tier: number) => void;
 
-/** The free rows of one sector, and the calls that wait for one. */
+/** The free rows of one sector, and the calls that wait for one or for their admission (`root-queue.ts`). */
 export class SectorRows {
   readonly sector: number;
   readonly free: number[];
@@ -30,6 +32,21 @@ export class SectorRows {
     return this.#awaited.some((names) => names !== undefined && names.size > 0);
   }
 
+  /** Whether a caller awaits one of the waiting calls. */
+  get hasCallers(): boolean {
+    return this.#asked.size > 0 || this.isAwaited;
+  }
+
+  /** Whether more agents wait than there are free rows. */
+  get isShort(): boolean {
+    return this.waiting.size > this.free.length;
+  }
+
+  /** Whether calls wait although a row is free. After {@link handOut}, no caller awaits them. */
+  get hasRoots(): boolean {
+    return this.waiting.size > 0 && this.free.length > 0;
+  }
+
   add(name: string, entry: MessageEntry): void {
     if (this.waiting.get(name)?.push(entry) === undefined) this.waiting.set(name, [entry]);
   }
@@ -41,17 +58,25 @@ export class SectorRows {
 
   /** Notes that an agent at `callerTier` awaits a waiting agent. */
   noteAwaited(name: string, callerTier: number): void {
-    const tier = Math.min(MAX_TIER, Math.max(OUTSIDE_TIER, callerTier) + 1);
+    this.#noteTier(name, Math.min(MAX_TIER, Math.max(OUTSIDE_TIER, callerTier) + 1));
+  }
+
+  /** Notes that a run's request about its child waits for this agent. */
+  noteRequested(name: string): void {
+    this.#noteTier(name, REQUEST_TIER);
+  }
+
+  #noteTier(name: string, tier: number): void {
     this.#awaited[tier] ??= new Set();
     this.#awaited[tier].add(name);
   }
 
   /** Removes and returns the calls of an agent that has been given a row. */
-  take(name: string): MessageEntry[] {
-    const entries = this.waiting.get(name) ?? [];
-    this.#forget(name);
+  take(name: string): readonly MessageEntry[] {
+    const entries = this.waiting.get(name);
+    if (entries !== undefined) this.#forget(name);
     this.admitted++;
-    return entries;
+    return entries ?? NO_CALLS;
   }
 
   /** Removes some calls of an agent. Without calls, the agent no longer waits. */
@@ -59,6 +84,17 @@ export class SectorRows {
     const rest = this.waiting.get(name)?.filter((entry) => !removed.includes(entry)) ?? [];
     if (rest.length > 0) this.waiting.set(name, rest);
     else this.#forget(name);
+  }
+
+  /** Like {@link take}, but only for the calls that `choose` returns. The others keep waiting. */
+  takeRequests(
+    name: string,
+    choose: (entries: readonly MessageEntry[]) => MessageEntry[],
+  ): readonly MessageEntry[] {
+    const entries = choose(this.waiting.get(name) ?? NO_CALLS);
+    this.remove(name, entries);
+    this.#awaited[REQUEST_TIER]?.delete(name);
+    return entries;
   }
 
   #forget(name: string): void {
@@ -73,8 +109,8 @@ export class SectorRows {
   }
 
   /**
-   * Hands out rows, oldest call first: to calls awaited by agents, from the last tier, then to those awaited by outside
-   * callers, and then to one-way calls.
+   * Hands out rows to awaited calls, oldest first: to those awaited by agents, from the last tier, and then to those
+   * awaited by outside callers.
    */
   handOut(admit: Admit): void {
     const { free, waiting } = this;
@@ -86,10 +122,12 @@ export class SectorRows {
       if (free.length === 0 && waiting.size === this.#asked.size) return;
       if (!this.#handTo(name, OUTSIDE_TIER, admit)) return;
     }
-    for (const name of waiting.keys()) {
-      if (free.length === 0) return;
-      admit(name, free.pop() as number, 0);
-    }
+  }
+
+  /** Gives a free row to the agent that has waited longest. Call it only if the sector {@link hasRoots}. */
+  handOutOldest(admit: Admit): void {
+    const [name] = this.waiting.keys();
+    admit(name, this.free.pop() as number, 0);
   }
 
   /** Gives an agent a free row, or else a reserved one. Returns false if there is none for its tier. */

@@ -3,6 +3,7 @@ import type {
   ListNamedRequest,
   ListUnreachedRequest,
 } from "../../actors/thread/control-requests.ts";
+import type { NameTable } from "../../actors/thread/name-table.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { MqttDeviceStatus } from "../../api/named/device-access.ts";
@@ -53,6 +54,7 @@ export interface Fleet {
 /** Finds the rows of named agents for operations and delegations, and resolves `kind:*` and `kind:key`. */
 export class KindSelections implements NamedSelections {
   readonly #main: NamedMain;
+  readonly #table: NameTable;
   readonly #list: KindLister;
   readonly #kinds: () => readonly KindOutline[];
   /** The latest roster of each kind. It is used only for sectors on other nodes; local sectors are read directly. */
@@ -69,6 +71,7 @@ export class KindSelections implements NamedSelections {
   constructor({ main, table, kinds }: MainParts, enrolments: EnrolmentSource | undefined) {
     this.#enrolments = enrolments;
     this.#main = main;
+    this.#table = table;
     this.#list = kindLister(table, main.thread.view.topology, main.thread.ports.clock);
     this.#kinds = kinds;
     if (main.route.names !== undefined)
@@ -126,8 +129,8 @@ export class KindSelections implements NamedSelections {
       return Promise.all(ofClass.map((each) => this.refresh(each))).then(() => {});
     const kind = this.#kindIn(selection);
     if (kind === undefined) return undefined;
-    const isLocal = this.#sectors().every((sector) => this.#isHere(sector));
-    if (isLocal && !this.isRemote(kind)) return undefined;
+    const isCurrent = this.#sectors().every((sector) => this.#isInTable(sector));
+    if (isCurrent && !this.isRemote(kind)) return undefined;
     const isMeant = (name: string): boolean => keyOfName(selection) === "*" || name === selection;
     const listed = this.isRemote(kind)
       ? this.devices(kind, isMeant).then(({ roster }) => roster)
@@ -145,7 +148,7 @@ export class KindSelections implements NamedSelections {
   async roster(kind: string, lease?: ListNamedRequest["lease"]): Promise<Roster> {
     const listings = await Promise.all(
       this.#sectors().map((sector) =>
-        lease === undefined && this.#isHere(sector)
+        lease === undefined && this.#isInTable(sector)
           ? this.#listHere(sector, kind)
           : this.#listThere({ verb: "list-named", kind, sector, from: 0, ...(lease && { lease }) }),
       ),
@@ -264,6 +267,11 @@ export class KindSelections implements NamedSelections {
 
   #sectors(): number[] {
     return Array.from({ length: this.#main.thread.view.topology.sectors }, (_, i) => i);
+  }
+
+  /** Whether the name table has all of a sector's agents. Otherwise its worker must list them, and admits them first. */
+  #isInTable(sector: number): boolean {
+    return this.#isHere(sector) && !this.#table.isAdmitting(sector);
   }
 
   #isHere(sector: number): boolean {

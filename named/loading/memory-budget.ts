@@ -94,6 +94,11 @@ export class MemoryBudget {
     this.#updateBacklog();
   }
 
+  /** The runs that {@link noteWritingRun} counts. */
+  get writingRuns(): number {
+    return this.#writingRuns;
+  }
+
   #spend(bytes: number): void {
     this.#roomBytes -= bytes;
     if (this.#roomBytes >= 0) return;

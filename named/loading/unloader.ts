@@ -95,8 +95,8 @@ export class Unloader implements TimerTarget {
   }
 
   /**
-   * Schedules the next sweep for idle agents. If `isWaiting` (calls are waiting for a free row), also schedules an
-   * eviction.
+   * Schedules the next sweep for idle agents. If `isWaiting` (calls are waiting for a row), also schedules an
+   * attempt to free rows and admit them.
    */
   watch(isWaiting: boolean): void {
     this.#schedule(Timer.SWEEP, this.#sweepMs);
@@ -133,13 +133,10 @@ export class Unloader implements TimerTarget {
     if (timer === Timer.SWEEP || timer === Timer.RARE_SWEEP) this.#sweep();
     else if (timer === Timer.DISMISS) this.#unloadDismissed();
     else if (timer !== Timer.EVICT) this.#shedNow();
-    let isWaiting = false;
-    for (const rows of directory.sectors) {
-      if (rows.waiting.size > rows.free.length) this.#evict(rows, rows.waiting.size);
-      directory.admit(rows);
-      isWaiting ||= rows.waiting.size > 0;
-    }
-    if (directory.size === 0) return;
+    for (const rows of directory.sectors) if (rows.isShort) this.#evict(rows, rows.waiting.size);
+    directory.admit();
+    const isWaiting = [...directory.sectors].some(({ waiting }) => waiting.size > 0);
+    if (directory.size === 0 && !isWaiting) return;
     if (isWaiting || timer === Timer.EVICT || !this.#awaitRuns()) this.watch(isWaiting);
   }
 
@@ -174,7 +171,7 @@ export class Unloader implements TimerTarget {
       if (this.#isIdle(activation) && !writeBehind.isBehind(activation)) this.#unload(activation);
     }
     if (memory.backlog !== undefined) this.shed();
-    for (const rows of directory.sectors) directory.admit(rows);
+    directory.admit();
     this.#thread.context.nudge();
   }
 

@@ -150,7 +150,7 @@ export class Suspensions {
   }
 
   #isShortOfRows(): boolean {
-    for (const { waiting } of this.#parts.directory.sectors) if (waiting.size > 0) return true;
+    for (const rows of this.#parts.directory.sectors) if (rows.isShort) return true;
     return false;
   }
 

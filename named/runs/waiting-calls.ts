@@ -13,6 +13,7 @@ import { FULL } from "../../mailbox/ring.ts";
 import { callOf, fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
 import { sharedCall } from "../calls/shared-call.ts";
 import type { NamedThread } from "../thread.ts";
+import { requestIn } from "./child-protocol.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
 
 /** A call that waits for its turn. */
@@ -87,6 +88,20 @@ export function earlierCopies(
   const identity = identityOf(entries[index]);
   if (identity === undefined) return [];
   return entries.slice(0, index).filter((entry) => identityOf(entry) === identity);
+}
+
+/** The entries that are a parent run's request about its child, or another call of a run that has such a request. */
+export function requestsWithCalls(
+  thread: NamedThread,
+  entries: readonly MessageEntry[],
+): MessageEntry[] {
+  const messages = entries.map((entry) => readCall(thread, entry)?.message);
+  const parentOf = (message: Call): string | undefined => fieldsOf(headerOf(message)).parentRun;
+  const parents = new Set(
+    messages.flatMap((each) => (each && requestIn(each) ? parentOf(each) : [])),
+  );
+  // An unreadable entry may be such a call, and must not be left to begin after its cancellation.
+  return entries.filter((_, i) => messages[i] === undefined || parents.has(parentOf(messages[i])));
 }
 
 /** Whether a call is still in an agent's mailbox. */

@@ -34,6 +34,20 @@ export const job = defineKind({
   },
 });
 
+export const counter = defineKind({
+  state: () => ({ count: 0 }),
+  actions: {
+    add(ctx) {
+      compute(0.2);
+      return ++ctx.state.count;
+    },
+    count: (ctx) => ctx.state.count,
+    fanOut(ctx, agents) {
+      for (let i = 0; i < agents; i++) ctx.get(counter, String(i), { oneWay: true }).add();
+    },
+  },
+});
+
 export const bystander = defineKind({
   state: () => ({ calls: 0 }),
   actions: {

@@ -41,6 +41,17 @@ describe.each(["loaded", "not loaded"])("an awaited call of an agent that is %s"
   });
 });
 
+test("agents whose one-way calls wait for admission are reached by all, and keep their order", async () => {
+  await using mesh = await start();
+  await mesh.get("counter", "root").fanOut(5000);
+  const [last, all] = await Promise.all([
+    mesh.get("counter", "4999").add(),
+    mesh.all("counter").count(),
+  ]);
+  expect([last, all.ready]).toEqual([2, 5001]);
+  expect([...all.values].filter(([, count]) => count === 0)).toEqual([["root", 0]]);
+});
+
 test("a call that has hung its worker runs again only after the calls that waited", async () => {
   await using mesh = await start({ watchdogMs: 1000 });
   const log = join(temporaryDirectory(), "log");

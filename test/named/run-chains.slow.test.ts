@@ -76,59 +76,64 @@ test("calls behind a run that gives up its row run once, and in order", async ()
     expect(await mesh.get("job", `j${i}`).notes()).toEqual(["a", "b", "c"]);
 });
 
-test.each(["timeout", "cancellation"])(
-  "a child that found no room never begins after its parent's %s",
-  async (end) => {
-    const log = [];
-    const hog = defineKind({
-      state: () => ({}),
-      actions: {
-        // Steps are not suspended, so these hold every row that a call from a run could get.
-        hold: (ctx, left) =>
-          ctx.step("hold", () =>
-            left === 0
-              ? ctx.sleep(20_000)
-              : Promise.all(
-                  [0, 1, 2, 3, 4, 5, 6, 7].map((i) =>
-                    ctx.get("hog", `${ctx.key}.${i}`, { timeoutMs: HOUR_MS }).hold(left - 1),
-                  ),
+test.each([
+  ["timeout", "suspended"],
+  ["cancellation", "suspended"],
+  ["timeout", "loaded"],
+  ["cancellation", "loaded"],
+])("a child that found no room never begins after the %s of its %s parent", async (end, parent) => {
+  const log = [];
+  const hog = defineKind({
+    state: () => ({}),
+    actions: {
+      // Steps are not suspended, so these hold every row that a call from a run could get.
+      hold: (ctx, left) =>
+        ctx.step("hold", () =>
+          left === 0
+            ? ctx.sleep(20_000)
+            : Promise.all(
+                [0, 1, 2, 3, 4, 5, 6, 7].map((i) =>
+                  ctx.get("hog", `${ctx.key}.${i}`, { timeoutMs: HOUR_MS }).hold(left - 1),
                 ),
-          ),
+              ),
+        ),
+    },
+  });
+  const account = defineKind({
+    state: () => ({}),
+    actions: { charge: () => log.push("charged") },
+  });
+  const order = defineKind({
+    state: () => ({}),
+    actions: {
+      async pay(ctx) {
+        await ctx.step("wait", () => ctx.sleep(2000));
+        const options = end === "timeout" ? { timeoutMs: 4000 } : {};
+        const charge = () => ctx.get("account", "a", options).charge();
+        const charged = parent === "loaded" ? ctx.step("charge", charge) : charge();
+        await charged.catch((error) => log.push(error.code));
       },
-    });
-    const account = defineKind({
-      state: () => ({}),
-      actions: { charge: () => log.push("charged") },
-    });
-    const order = defineKind({
-      state: () => ({}),
-      actions: {
-        async pay(ctx) {
-          await ctx.step("wait", () => ctx.sleep(2000));
-          const options = end === "timeout" ? { timeoutMs: 4000 } : {};
-          await ctx
-            .get("account", "a", options)
-            .charge()
-            .catch((error) => log.push(error.code));
-        },
-        cancel: { interrupts: true, run: () => {} },
-      },
-    });
-    await using mesh = await testMesh({
-      kinds: { hog, account, order },
-      maxActive: 16,
-      log: "silent",
-      realWaitMs: 1,
-    });
-    await mesh.get("order", "o", { oneWay: true }).pay();
-    await mesh.advance(100);
-    await mesh.get("hog", "h", { oneWay: true }).hold(2);
-    await mesh.advance(5000);
-    if (end === "cancellation") await mesh.get("order", "o", { oneWay: true }).cancel();
-    await mesh.advance(HOUR_MS);
-    expect(log).toEqual([end === "timeout" ? "MESH_TIMEOUT" : "MESH_CANCELLED"]);
-  },
-);
+      cancel: { interrupts: true, run: () => {} },
+    },
+  });
+  await using mesh = await testMesh({
+    kinds: { hog, account, order },
+    maxActive: 16,
+    log: "silent",
+    realWaitMs: 1,
+  });
+  await mesh.get("order", "o", { oneWay: true }).pay();
+  await mesh.advance(100);
+  await mesh.get("hog", "h", { oneWay: true }).hold(2);
+  await mesh.advance(5000);
+  if (end === "cancellation") await mesh.get("order", "o", { oneWay: true }).cancel();
+  const errors = [end === "timeout" ? "MESH_TIMEOUT" : "MESH_CANCELLED"];
+  // Its request about the child does not wait for the other agents' rows.
+  await mesh.advance(2000);
+  if (parent === "loaded") expect(log).toEqual(errors);
+  await mesh.advance(HOUR_MS);
+  expect(log).toEqual(errors);
+});
 
 test("agents that must stay loaded may use all rows of a small sector but one", async () => {
   const feed = defineKind({

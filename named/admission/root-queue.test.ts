@@ -1,0 +1,62 @@
+import { expect, test } from "vitest";
+import { CONTROL_CYCLES } from "../../mailbox/layout.ts";
+import { RootQueue } from "./root-queue.ts";
+import { SectorRows } from "./sector-rows.ts";
+
+/** Two sectors, in each of which 200 agents wait. */
+function burst() {
+  const control = new Int32Array(CONTROL_CYCLES + 1);
+  const thread = { nowMs: 0, view: { control } };
+  const memory = { backlog: undefined, writingRuns: 0 };
+  const loads = { backgroundRoom: 256 };
+  const admitting = [];
+  const table = { setAdmitting: (sector, is) => admitting.splice(sector, 1, is) };
+  const queue = new RootQueue({ thread, table, memory, loads });
+  for (const sector of [0, 1]) {
+    const rows = new SectorRows(sector, [...Array(300).keys()], 300, false);
+    for (let i = 0; i < 200; i++) rows.add(`${sector}.${i}`, i);
+    queue.update(rows);
+  }
+  function cycle(afterMs = 1) {
+    const admitted = [];
+    control[CONTROL_CYCLES]++;
+    thread.nowMs += afterMs;
+    queue.admit((rows) =>
+      rows.handOutOldest((name) => {
+        rows.take(name);
+        admitted.push(name);
+      }),
+    );
+    return admitted;
+  }
+  return { queue, memory, loads, admitting, cycle };
+}
+
+test("a burst is admitted a part each cycle, by sectors in turn, and ahead of new calls", () => {
+  const { queue, admitting, cycle } = burst();
+  expect([cycle().slice(0, 4), admitting]).toEqual([
+    ["0.0", "1.0", "0.1", "1.1"],
+    [true, true],
+  ]);
+  expect(Array.from({ length: 5 }, () => cycle().length)).toEqual([64, 64, 64, 64, 64]);
+  expect(queue.tryEnter()).toBe(false);
+  expect([cycle().length, admitting, queue.tryEnter()]).toEqual([16, [false, false], true]);
+});
+
+test("admission keeps pace with loads and with the journal, but never stops for them", () => {
+  const { memory, loads, cycle } = burst();
+  loads.backgroundRoom = 5;
+  expect(cycle().length).toBe(5);
+  memory.writingRuns = 62;
+  expect(cycle().length).toBe(2);
+  memory.writingRuns = 300;
+  expect([cycle(9).length, cycle(1).length, cycle(1).length]).toEqual([0, 16, 0]);
+});
+
+test("nothing is admitted while memory is behind", () => {
+  const { memory, cycle } = burst();
+  memory.backlog = new Promise(() => {});
+  expect(cycle(1000)).toEqual([]);
+  memory.backlog = undefined;
+  expect(cycle().length).toBe(64);
+});

@@ -1,0 +1,95 @@
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import type { NameTable } from "../../actors/thread/name-table.ts";
+import { CONTROL_CYCLES } from "../../mailbox/layout.ts";
+import type { SectorRows } from "./sector-rows.ts";
+
+/** Agents that one cycle admits. Starting thousands at once would hold up the thread's other calls. */
+const MAX_PER_CYCLE = 64;
+/**
+ * Runs that may wait for the journal before admission pauses. More would finish no sooner, but would outlive V8's
+ * young generation, which doubles both their time and the heap.
+ */
+const MAX_WRITING_RUNS = 64;
+/** After a pause this long, ms, a few agents are admitted anyway: the disk may be slow, or the runs in the foreground. */
+const MAX_PAUSE_MS = 10;
+const AFTER_PAUSE = 16;
+
+/** The dependencies of {@link RootQueue}. */
+export interface RootQueueParts {
+  readonly thread: Pick<ThreadContext, "nowMs" | "view">;
+  readonly table: Pick<NameTable, "setAdmitting">;
+  /** See `MemoryBudget`. */
+  readonly memory: { readonly backlog: Promise<void> | undefined; readonly writingRuns: number };
+  /** See `LoadQueue`. */
+  readonly loads: { readonly backgroundRoom: number };
+}
+
+/**
+ * Admits a worker's root calls, the one-way and scheduled calls of agents without a row, no faster than earlier ones
+ * are loaded and written. A burst therefore waits as messages, and not as agents with open turns. Awaited calls do not
+ * pass this queue.
+ */
+export class RootQueue {
+  readonly #parts: RootQueueParts;
+  /** The sectors that have both waiting calls and free rows, next first. */
+  readonly #sectors = new Set<SectorRows>();
+  /** How many more agents the cycle `#cycle` admits. */
+  #allowance = 0;
+  #cycle = -1;
+  #admittedMs = 0.5;
+
+  constructor(parts: RootQueueParts) {
+    this.#parts = parts;
+  }
+
+  /** Admits a root call that has just arrived, unless it has to wait. */
+  tryEnter(): boolean {
+    return this.#sectors.size === 0 && this.#take();
+  }
+
+  /** Queues a sector if it {@link SectorRows.hasRoots}, and otherwise removes it. */
+  update(rows: SectorRows): void {
+    if (rows.hasRoots === this.#sectors.has(rows)) return;
+    if (!rows.hasRoots) {
+      this.remove(rows);
+      return;
+    }
+    this.#sectors.add(rows);
+    this.#parts.table.setAdmitting(rows.sector, true);
+  }
+
+  remove(rows: SectorRows): void {
+    this.#sectors.delete(rows);
+    this.#parts.table.setAdmitting(rows.sector, false);
+  }
+
+  /** Has the sectors admit their oldest call in turn, as long as there is room. */
+  admit(admitOldest: (rows: SectorRows) => void): void {
+    for (const rows of this.#sectors) {
+      if (!this.#take()) return;
+      admitOldest(rows);
+      this.#sectors.delete(rows);
+      if (rows.hasRoots) this.#sectors.add(rows);
+      else this.remove(rows);
+    }
+  }
+
+  #take(): boolean {
+    const { nowMs, view } = this.#parts.thread;
+    if (this.#cycle !== view.control[CONTROL_CYCLES]) {
+      this.#cycle = view.control[CONTROL_CYCLES];
+      this.#allowance = this.#room(nowMs - this.#admittedMs);
+    }
+    if (this.#allowance === 0) return false;
+    this.#allowance--;
+    this.#admittedMs = nowMs;
+    return true;
+  }
+
+  #room(pausedMs: number): number {
+    const { memory, loads } = this.#parts;
+    if (memory.backlog !== undefined) return 0;
+    const room = Math.min(loads.backgroundRoom, MAX_WRITING_RUNS - memory.writingRuns);
+    return Math.min(MAX_PER_CYCLE, Math.max(room, pausedMs < MAX_PAUSE_MS ? 0 : AFTER_PAUSE));
+  }
+}
