@@ -7,7 +7,7 @@ import { JSON_LINES, markdownTable, type Report, textTable } from "./harness/rep
 import { OVERVIEW } from "./overview.ts";
 
 const USAGE = `Usage: npm run bench -- [NAME… | --all] [--smoke] [--runs N] [--json | --markdown]
-                              [--traces DIR] [--tuning] [--against DIR] [--peers DIR] [--help]
+                              [--traces DIR] [--tuning] [--against DIR] [--peers DIR] [--accounts N] [--help]
 
 Without a name, runs an overview without peers, in about a minute: heartbeats, mailboxes, calls, durable calls and a
 cascade. Ctrl-C keeps the rows that are finished.
@@ -20,6 +20,7 @@ cascade. Ctrl-C keeps the rows that are finished.
   --tuning    the bench arrival on the half of the traces that constants are chosen on
   --against D the bench named.start also measures the built clone in D
   --peers D   stored-actors also measures workerd, Rivet and Restate, from D; npm run bench:peers sets it
+  --accounts N  the number of accounts in load.transfers (default: 100,000)
   --json      one line of JSON a metric on stdout
   --markdown  the table as Markdown
 
@@ -94,6 +95,8 @@ function parse(args: readonly string[]): Options | string {
         against: { type: "string" },
         // Read by stored-actors/index.ts.
         peers: { type: "string" },
+        // Read by load/transfers.ts.
+        accounts: { type: "string" },
         runs: { type: "string" },
         help: { type: "boolean", default: false },
       },
@@ -104,6 +107,8 @@ function parse(args: readonly string[]): Options | string {
     const benches = select(positionals, values.all || (needsAll && positionals.length === 0));
     const runs = Number(values.runs ?? (values.smoke || benches === OVERVIEW ? 1 : 5));
     if (!Number.isInteger(runs) || runs < 1) return `--runs must be a whole number: ${values.runs}`;
+    if (!/^[1-9]\d+$/.test(values.accounts ?? "10"))
+      return `--accounts must be a whole number of at least 10: ${values.accounts}`;
     for (const name of positionals) {
       if (!BENCHES.some((bench) => matches(bench, name))) return `unknown bench: ${name}`;
     }

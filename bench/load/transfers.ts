@@ -7,12 +7,15 @@ import { Pool } from "undici";
 import { connectMesh } from "../../client/index.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../../test/support/postgres-server.ts";
 import { withDirectory } from "../capacity/directory.ts";
-import { type Bench, type Measured, parameter } from "../harness/harness.ts";
+import { argument, type Bench, type Measured, parameter } from "../harness/harness.ts";
 import { moduleUrl } from "../harness/threads.ts";
 import type * as kinds from "./kinds.ts";
 import type { TransfersQuestion, TransfersReport } from "./transfers-process.ts";
 
-const ACCOUNTS = parameter("load.transfers accounts", { smoke: 200, full: 100_000 });
+const ACCOUNTS = parameter("load.transfers accounts", {
+  smoke: 200,
+  full: Number(argument("--accounts") ?? 100_000),
+});
 const TIMED_MS = parameter("load.transfers timed ms", { smoke: 1_000, full: 15_000 });
 const OUTSTANDING = 128;
 /** The exponent of Zipf's law by which hot accounts are drawn. */
