@@ -44,6 +44,8 @@ export interface ErrorReply {
   /** `ErrorDetails` as JSON. */
   readonly error: string;
   readonly refusal?: SentRefusal;
+  /** The caller's own node has made this reply, because the agent's node was lost before it answered. */
+  readonly isNodeLost?: true;
 }
 
 /** Fields of a reply that say which events the agent emitted before it, so that a client can keep both in order. */

@@ -5,10 +5,10 @@ import { errorReply } from "./calls.ts";
 import { askService, splitRequestKey } from "./request-keys.ts";
 
 const KEY = { id: "k", createdMs: 1 };
-const uncertain = (text: string): Answer =>
-  ready(errorReply(new MeshError("MESH_CALL_UNCERTAIN", text), 10_000));
-const LOST = uncertain("node b was lost before it answered");
-const SENT = uncertain("service:a: POST /pay failed; it may have run");
+const UNCERTAIN = errorReply(new MeshError("MESH_CALL_UNCERTAIN", "node b was lost"), 10_000);
+const LOST = ready({ ...UNCERTAIN, isNodeLost: true });
+/** An error of the request itself, whatever its text says. */
+const SENT = ready(UNCERTAIN);
 
 test.each<[string, Answer[], Answer]>([
   ["the next node sends it", [LOST, ready(7)], ready(7)],

@@ -4,7 +4,14 @@
  */
 import { KEYED_VERB } from "../../actors/thread/names.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import { actionOf, agentOf, type Call, errorIn, isCall } from "../../api/named/call.ts";
+import {
+  actionOf,
+  agentOf,
+  type Call,
+  type ErrorReply,
+  errorIn,
+  isCall,
+} from "../../api/named/call.ts";
 import type { RequestKey } from "../../api/named/devices.ts";
 
 /** How often a request is resent after its service's node was lost. */
@@ -29,8 +36,7 @@ export function errorOfAnswer(answer: object): (Error & { code?: unknown }) | un
 
 /** Whether an answer says that the agent's node was lost, rather than what has become of the request. */
 export function isNodeLoss(answer: object): boolean {
-  const error = errorOfAnswer(answer);
-  return error?.code === "MESH_CALL_UNCERTAIN" && /^node \S+ was lost/.test(error.message);
+  return (answer as { value?: ErrorReply }).value?.isNodeLost === true;
 }
 
 /** Calls a service with a key. If the service's node is lost, asks its next node, which knows whether the request was sent. */

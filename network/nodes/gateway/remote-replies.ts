@@ -2,6 +2,7 @@ import { GATEWAY_IDS } from "../../../actors/messaging/gateway.ts";
 import type { PendingAsks } from "../../../actors/messaging/pending-asks.ts";
 import type { ReplyRouter, ReplyRouterParts } from "../../../actors/messaging/reply-router.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
+import type { ErrorReply } from "../../../api/named/call.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
 import {
   FrameFlag,
@@ -58,7 +59,8 @@ export class RemoteReplies {
   lose(slot: number, node: string): void {
     const text = `node ${node} was lost before it answered; the call has run once or not at all. Retry it only if it is safe to repeat or has an idempotencyKey`;
     const error = new MeshError("MESH_CALL_UNCERTAIN", text);
-    this.#relay(slot, 1, 0, errorReply(error, this.#parts.thread.plan.maxPayloadBytes));
+    const reply = errorReply(error, this.#parts.thread.plan.maxPayloadBytes);
+    this.#relay(slot, 1, 0, { ...reply, isNodeLost: true } satisfies ErrorReply);
   }
 
   #relay(slot: number, trinary: number, flags: number, value: unknown): void {
