@@ -170,6 +170,7 @@ export type {
   NamedAgents,
   RankedAgent,
   RankingQuery,
+  UnreadableStates,
 } from "./api/named/named-agents.ts";
 export type * from "./api/named/queries.ts";
 export type * from "./api/named/runs.ts";

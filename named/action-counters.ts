@@ -1,6 +1,7 @@
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { thrownMessage } from "../api/actor/error-details.ts";
 import { isRefusal } from "../api/actor/refusal.ts";
+import type { UnreadableStates } from "../api/named/named-agents.ts";
 
 /** An action is timed at most once in this time, ms. The calls in between read no clock and allocate nothing. */
 const SAMPLE_MS = 10;
@@ -39,6 +40,8 @@ export interface WorkerReport {
   readonly epoch: number;
   /** The actions that have been called, by the index of their kind. */
   readonly kinds: readonly (readonly ActionReport[])[];
+  /** By the index of their kind. */
+  readonly unreadable?: readonly (UnreadableStates | null)[];
 }
 
 /** An error of an action, other than a deliberate refusal. `atMs` is in ms of the mesh clock. */

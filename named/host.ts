@@ -11,6 +11,7 @@ import type {
   SyncIndexRequest,
   WatchRequest,
 } from "../actors/thread/control-requests.ts";
+import { sectorOfName } from "../actors/thread/names.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import { thrownMessage } from "../api/actor/error-details.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
@@ -237,7 +238,13 @@ export class NamedHost implements NamedRouter {
         .filter(([, { calls, errors }]) => calls + errors > 0)
         .map(([action, each]) => each.report(action, this.#parts.thread.context.nowMs)),
     );
-    return { epoch: this.#parts.thread.context.epoch, kinds };
+    const { catalog, loader, thread } = this.#parts;
+    const isHere = (name: string): boolean =>
+      this.#directory.isOpen(sectorOfName(name, thread.view.topology.sectors));
+    const unreadable = catalog.entries.map(
+      (kind) => loader.unreadable.report(kind, isHere) ?? null,
+    );
+    return { epoch: thread.context.epoch, kinds, unreadable };
   }
 
   beginStop(): void {

@@ -38,13 +38,14 @@ export function activityReader({ main, table, kinds: outline }: MainParts): Read
 
   return async function read(targets, subscribers, watches) {
     const kinds = outline();
-    await Promise.all(
+    const answers = await Promise.all(
       Array.from(targets, async ([worker, target]) => {
         const report = await main.requests
           .ask(target, { verb: "count-calls" }, REPORT_MS)
           .catch(() => undefined);
-        if (report !== undefined && "kinds" in Object(report))
-          totals.record(worker, report as WorkerReport, kinds);
+        if (report === undefined || !("kinds" in Object(report))) return undefined;
+        totals.record(worker, report as WorkerReport, kinds);
+        return report as WorkerReport;
       }),
     );
     const backlogs = backlogsOf(kinds.length);
@@ -53,12 +54,16 @@ export function activityReader({ main, table, kinds: outline }: MainParts): Read
       const names = remote
         ? [...new Set(reports.map(({ action }) => action))].sort()
         : Object.keys(actions);
+      const unreadable = answers.flatMap((answer) => answer?.unreadable?.[i] ?? []);
       return {
         name,
         backlog: backlogs[i],
         subscribers: subscribers.get(name) ?? 0,
         watches: watches.get(name) ?? 0,
         actions: names.flatMap((action) => merged(action, reports) ?? []),
+        ...(unreadable.length > 0 && {
+          unreadable: { ...unreadable[0], agents: unreadable.flatMap(({ agents }) => agents) },
+        }),
       };
     });
   };

@@ -86,6 +86,14 @@ export interface ActionActivity {
   };
 }
 
+/** Agents whose calls have failed with MESH_STATE_UNREADABLE, as after a rollback past a migration. */
+export interface UnreadableStates {
+  /** Their names; at most 100 for each worker. */
+  readonly agents: readonly string[];
+  /** The error of the first. */
+  readonly error: string;
+}
+
 /** What the agents of one kind are doing on this node. */
 export interface KindActivity {
   readonly name: string;
@@ -97,6 +105,8 @@ export interface KindActivity {
   readonly watches: number;
   /** The actions that have been called. */
   readonly actions: readonly ActionActivity[];
+  /** Absent unless this node has failed to load an agent's stored state with the current code. */
+  readonly unreadable?: UnreadableStates;
 }
 
 /** What `ranking` lists. */

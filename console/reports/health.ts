@@ -4,6 +4,7 @@
  */
 
 import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { KindActivity } from "../../api/named/named-agents.ts";
 import type { RecordedConflict } from "../../api/services/conflict-api.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
@@ -67,12 +68,13 @@ const SCALE = " (impedance, 0 to 1,000)";
  * Runs the check at `nowMs`, ms since the epoch.
  *
  * Critical: under 95% active, a stalled agent, a full overflow, an open threat, a blocked worker, a tripped sector, an
- * unresolved priority-4 conflict, a damaged agent.
+ * unresolved priority-4 conflict, a damaged agent, a state that the code cannot read.
  * Attention includes a KPI missed in the last hour, anything frozen, an agent offline or quarantined, a worker lost or
  * no backup within a day, a waiting review, a high conflict rate and unusually slow agents. Both exit with 1.
  */
 export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport> {
   const unreachable = await unreachableAgents(mesh);
+  const activity = await mesh.named?.activity();
   const lines = [
     modeLine(mesh, unreachable.length),
     ...remoteLines(unreachable, await failingAgents(mesh)),
@@ -81,7 +83,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     breakerLine(mesh),
     ...nodeLines(mesh),
     ...backlogLines(mesh),
-    ...(await actionLines(mesh)),
+    ...(activity === undefined ? [] : [...actionLines(activity), ...unreadableLines(activity)]),
     ...modelLines(mesh),
     ...journalLines(mesh),
     ...storeLines(mesh, nowMs),
@@ -296,9 +298,8 @@ function backlogLines(mesh: Mesh): readonly HealthLine[] {
 }
 
 /** Empty for a mesh without kinds. */
-async function actionLines({ named }: Mesh): Promise<readonly HealthLine[]> {
-  if (named === undefined) return [];
-  const failing = (await named.activity())
+function actionLines(activity: readonly KindActivity[]): readonly HealthLine[] {
+  const failing = activity
     .flatMap(({ name: kind, actions }) =>
       actions.flatMap(({ name, calls, errors, failing: last }) =>
         last === undefined ? [] : { label: `${kind}.${name}`, calls, errors, ...last },
@@ -325,6 +326,15 @@ function modelLines(mesh: Mesh): readonly HealthLine[] {
   );
   if (paused.length === 0) return [];
   return [checkLine("models", "attention", firstFew(paused), "status --json")];
+}
+
+/** Empty unless a call has met a stored state that the code cannot read. */
+function unreadableLines(activity: readonly KindActivity[]): readonly HealthLine[] {
+  const kinds = activity.flatMap(({ unreadable }) => unreadable ?? []);
+  if (kinds.length === 0) return [];
+  const agents = kinds.flatMap((each) => each.agents);
+  const found = `at least ${formatNumber(agents.length)}: ${firstLine(kinds[0].error)}`;
+  return [checkLine("unreadable states", "critical", found, `incident ${typedAddress(agents[0])}`)];
 }
 
 /** Empty while the journal is writable. */

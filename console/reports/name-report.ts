@@ -2,10 +2,12 @@
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { kindOfName } from "../../api/named/name.ts";
+import type { UnreadableStates } from "../../api/named/named-agents.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import { delayOf } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 import { freezeFinder } from "./barriers.ts";
 import { type Concern, concernLines, concernsOf, recommendationFor } from "./concerns.ts";
 import { renderSilence, type Silence, silenceOfListing } from "./silent-nodes.ts";
@@ -19,6 +21,8 @@ export interface NameReport extends Silence {
   readonly frozen: number;
   /** Enrolled devices that are offline and no longer in memory, so `agents` does not count them. */
   readonly absent: number;
+  /** The agents whose calls fail because this node's code cannot read their stored state. Absent if none is known. */
+  readonly unreadable?: UnreadableStates;
   /** The agent that is up and takes longest for a message; null if none has been measured. */
   readonly slowest: { readonly address: string; readonly delayMs: number } | null;
   readonly concerns: readonly Concern[];
@@ -33,8 +37,9 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
   const absent = ((isRemote && (await mesh.named?.absentDevices())) || []).filter((name) =>
     isKind ? kindOfName(name) === kindOfName(target) : name === target,
   ).length;
+  const unreadable = await unreadableOf(mesh, target);
   // This rejects unless the agent is only unloaded.
-  if (rows.length + absent === 0 && !isKind) await mesh.why(target);
+  if (rows.length + absent === 0 && !isKind && unreadable === undefined) await mesh.why(target);
   const silence = silenceOfListing(mesh, rows);
   const freezes = freezeFinder(mesh);
   const running = rows.filter((row) => freezes(row).length === 0);
@@ -47,6 +52,7 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
     agents: { total: rows.length, active: up.length, avoided },
     frozen: rows.length - running.length,
     absent,
+    ...(unreadable && { unreadable }),
     slowest: slowest ? { address: slowest.agentId, delayMs: delayOf(slowest) } : null,
     concerns,
     recommendation: recommendationFor(concerns),
@@ -54,16 +60,30 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
   };
 }
 
+async function unreadableOf(mesh: Mesh, target: string): Promise<UnreadableStates | undefined> {
+  const kinds = (await mesh.named?.activity()) ?? [];
+  const found = kinds.find(({ name }) => name === kindOfName(target))?.unreadable;
+  if (found === undefined || target.endsWith(":*")) return found;
+  if (!found.agents.includes(target)) return undefined;
+  // The error is that of the first agent.
+  const error = found.agents[0] === target ? found.error : "MESH_STATE_UNREADABLE";
+  return { agents: [target], error };
+}
+
 /** Renders the report as a short bulleted summary. */
 export function renderNameReport(report: NameReport, style: Style): string {
-  const { target, agents, frozen, absent, slowest, concerns, recommendation } = report;
+  const { target, agents, frozen, absent, unreadable, slowest, concerns, recommendation } = report;
   const title = `${shownAddress(target)} Status:`;
-  if (agents.total + absent === 0)
+  if (agents.total + absent === 0 && unreadable === undefined)
     return renderSilence(`${title}\n- No agent is in memory`, report, style);
   const lines = [
     title,
     `- ${formatNumber(agents.active)}/${formatNumber(agents.total)} agents active`,
   ];
+  if (unreadable !== undefined)
+    lines.push(
+      `- at least ${style.red(formatNumber(unreadable.agents.length))} cannot be loaded: ${escapeControls(unreadable.error)}`,
+    );
   if (frozen > 0) lines.push(`- ${style.yellow(formatNumber(frozen))} frozen (thaw)`);
   if (absent > 0)
     lines.push(
@@ -76,6 +96,6 @@ export function renderNameReport(report: NameReport, style: Style): string {
   lines.push(...concernLines(concerns, style));
   const isWhole = agents.active === agents.total + absent && agents.avoided === 0 && !report.silent;
   if (recommendation !== null) lines.push(`Recommendation: ${recommendation}`);
-  else if (isWhole) lines.push(styleState("healthy", style));
+  else if (isWhole && unreadable === undefined) lines.push(styleState("healthy", style));
   return renderSilence(lines.join("\n"), report, style);
 }

@@ -30,6 +30,7 @@ import type { MemoryBudget } from "./memory-budget.ts";
 import type { Profiles } from "./profiles.ts";
 import { RecordCache } from "./record-cache.ts";
 import { RecordRequests } from "./record-requests.ts";
+import { UnreadableAgents } from "./unreadable-agents.ts";
 import { completed } from "./whole-record.ts";
 
 type Parts = Pick<WorkerParts, "codec" | "store">;
@@ -49,6 +50,7 @@ const NOTHING = new Uint8Array(0);
 
 /** Gives activations their records: from the row's snapshot, the store, a migration, or the kind's `state`. */
 export class Loader {
+  readonly unreadable: UnreadableAgents = new UnreadableAgents();
   readonly #parts: Parts;
   readonly #codec: StateCodec;
   readonly #profiles: Profiles;

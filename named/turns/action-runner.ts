@@ -2,6 +2,7 @@ import type { AgentCell } from "../../actors/cell.ts";
 import { Postponed } from "../../actors/commit.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
 import type { TurnEnd } from "../../actors/turn-end.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal, refuse } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
 import { actionOf, agentOf, argumentsOf, type Call, isCall, isWake } from "../../api/named/call.ts";
@@ -148,7 +149,10 @@ export class ActionRunner implements TurnSteps {
       permit = await this.#parts.loads.enter(cell);
       try {
         await this.#parts.loader.load(activation, kind, permit);
+        this.#parts.loader.unreadable.delete(kind, activation.name);
       } catch (error) {
+        if (error instanceof MeshError && error.code === "MESH_STATE_UNREADABLE")
+          this.#parts.loader.unreadable.add(kind, activation.name, error.message);
         release();
         throw error;
       }

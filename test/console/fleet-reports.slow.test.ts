@@ -218,7 +218,7 @@ test("a region's open breaker keeps operations from a named agent, but not a dir
   }
 }, 120_000);
 
-test("incident reports a state that the code cannot read, before and after a call", async () => {
+test("incident, health and status report a state that the code cannot read", async () => {
   const dataDir = temporaryDirectory();
   async function release(version: number, use: (own: Mesh) => Promise<unknown>): Promise<void> {
     const kinds = kindsModule(`export const doc = defineKind({
@@ -235,6 +235,14 @@ test("incident reports a state that the code cannot read, before and after a cal
   await release(1, async (own) => {
     expect(await type("incident doc:a", own)).toMatch(unreadable);
     await expect(own.get("doc", "a").inc()).rejects.toThrow("a newer version");
+    await own.get("doc", "b").inc();
+    expect(await type("health", own)).toMatch(/unreadable states.*at least 1: .*doc:a/);
+    for (const target of ["doc:*", "doc:a"]) {
+      const status = await type(`status ${target}`, own);
+      expect(status).toMatch(/at least 1 cannot be loaded: .*a newer version/);
+      expect(status).not.toMatch(/healthy/i);
+    }
+    expect(await type("status doc:b", own)).toMatch(/healthy/i);
     expect(await type("incident doc:a", own)).toMatch(unreadable);
   });
   await release(3, async (own) => {
