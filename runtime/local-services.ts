@@ -67,6 +67,7 @@ export function localServices(
     events: main.listeners,
     admin: adminActions,
     agentRows: main.reader,
+    ensureServiceRows: async () => devices?.ensureServiceRows(),
     modes: guards.modes,
     incidents,
     scores: operations.scores,

@@ -321,7 +321,7 @@ export interface ListedAgent extends AgentImpedance, AgentHealth {
   readonly isMeasured: boolean;
   /** False until it has handled a message; a probe or heartbeat measures only the latency. */
   readonly isProcessingMeasured: boolean;
-  /** One message for each node that did not answer, and whose named agents the list therefore lacks. */
+  /** Why the list lacks named agents: a message for each node that did not answer, and one while sectors move. */
   readonly silent?: readonly string[];
 }
 

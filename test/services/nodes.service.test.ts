@@ -1,5 +1,6 @@
 // Services on two nodes, with a real PostgreSQL.
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
 import { createMesh, until } from "../support/mesh.ts";
 import { answer, MockService } from "../support/mock-service.ts";
@@ -69,6 +70,19 @@ testWith("postgresql")(
     await until("the calls that waited are sent", () => notes().length === 2, WAIT_MS);
     expect((await a.all("service", { windowMs: WAIT_MS }).flush()).ready).toBe(KEYS.length);
     expect(server.posts).toHaveLength(1 + 6 + 2 + KEYS.length);
+
+    // During a takeover, a list has every service, or says that it has not.
+    const c = await start("c");
+    const hasMoved = (key: string) => a.nodes.hostOf(`service:${key}`) === "c";
+    await until("c has services", () => KEYS.some(hasMoved), WAIT_MS);
+    await untilActive(KEYS.length);
+    await c.stop({ deadlineMs: 0 });
+    let rows = await a.listAgents({ within: "service:*" });
+    while (rows[0]?.silent !== undefined) {
+      await setImmediate();
+      rows = await a.listAgents({ within: "service:*" });
+    }
+    expect(rows).toHaveLength(KEYS.length);
   },
   300_000,
 );

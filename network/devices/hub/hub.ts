@@ -183,6 +183,16 @@ export class LocalDevices implements DeviceHub {
     await channel.applied();
   }
 
+  /** Gives a row to each service of this node that has none yet, as after a takeover. Resolves like `ensureRow`. */
+  async ensureServiceRows(): Promise<void> {
+    const names = [...this.#parts.kinds].flatMap(([kind, { http }]) =>
+      Object.keys(http?.members ?? {}).map((key) => `${kind}:${key}`),
+    );
+    await Promise.all(
+      names.filter((name) => this.isHere(name)).map((name) => this.ensureRow(name)),
+    );
+  }
+
   /** Records the last error of an agent of this node, for listings. */
   async noteError(name: string, text: string): Promise<void> {
     const { view, ports } = this.#parts.thread;

@@ -2,6 +2,9 @@ import type { Clock } from "../../../api/actor/ports.ts";
 import type { AgentListFilter, ListedAgent, Mesh } from "../../../api/mesh/mesh-api.ts";
 import { severityOf } from "../../../coordination/registry/agent-health.ts";
 import { totalDelayMs } from "../../../coordination/registry/agent-impedance.ts";
+import { withinMs } from "../../../platform/promises.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { LocalServices } from "./local-services.ts";
 import { answered, type NodeClient } from "./node-client.ts";
 
@@ -13,22 +16,36 @@ const LIST_MS = 1_000;
  * and for `worst` or `remote` all its agents. Other rows are this node's, which include the latency to their node.
  */
 export function distributedAgentList(
-  { agentRows }: LocalServices,
+  { agentRows, ensureServiceRows }: LocalServices,
   nodes: NodeClient,
-  clock: Clock,
+  endpoint: NodeEndpoint,
+  { clock, later }: { readonly clock: Clock; readonly later: Scheduler },
 ): Mesh["listAgents"] {
   const isListedByHost = ({ worst, remote }: AgentListFilter, isNamed: boolean): boolean =>
     isNamed || worst === true || remote === true;
+  function isAnyMoving(): boolean {
+    for (let sector = 0; sector < endpoint.topology.sectors; sector++) {
+      const isHere = endpoint.isHere(sector);
+      if (isHere ? !nodes.member?.runs(sector) : !endpoint.rows.isKnown(sector)) return true;
+    }
+    return !endpoint.isFullyHosted;
+  }
+
   nodes.handle({
-    "agents.list": (filter) =>
-      agentRows.list(filter, (sector, isNamed) => {
+    async "agents.list"(filter) {
+      await ensureServiceRows();
+      return agentRows.list(filter, (sector, isNamed) => {
         return nodes.hostOf(sector) === nodes.name && isListedByHost(filter, isNamed);
-      }),
+      });
+    },
   });
 
   return async function listAgents(filter = {}): Promise<readonly ListedAgent[]> {
     if (!isListedByHost(filter, agentRows.hasNamed)) return agentRows.list(filter);
-    const replies = await nodes.askOthers("agents.list", [filter], LIST_MS);
+    const wasMoving = isAnyMoving();
+    const asked = nodes.askOthers("agents.list", [filter], LIST_MS);
+    const listed = ensureServiceRows().then(() => true);
+    const [replies, hasServices] = await Promise.all([asked, withinMs(listed, LIST_MS, later)]);
     const answers = answered(replies);
     const hosts = new Set(answers.map(({ node }) => node));
     const own = agentRows.list(filter, (sector, isNamed) => {
@@ -37,7 +54,11 @@ export function distributedAgentList(
     const all = [...own, ...answers.flatMap(({ value }) => value)];
     const rankOf = rankFor(filter, clock.nowMs());
     const rows = all.sort((a, b) => rankOf(b) - rankOf(a)).slice(0, filter.limit ?? 100);
-    const silent = replies.flatMap(({ node }) => (hosts.has(node) ? [] : `${node} did not answer`));
+    const silent = [
+      ...replies.flatMap(({ node }) => (hosts.has(node) ? [] : `${node} did not answer`)),
+      ...(hasServices ? [] : [`${nodes.name} has not listed its services yet`]),
+      ...(wasMoving || isAnyMoving() ? ["some sectors are between nodes"] : []),
+    ];
     return agentRows.hasNamed && silent.length > 0 ? rows.map((row) => ({ ...row, silent })) : rows;
   };
 }

@@ -80,7 +80,7 @@ export function distributedServices(ports: DistributedPorts): DistributedService
     reports: {
       kpis: () => gossip.kpis(),
       incidents: () => gossip.incidents(),
-      listAgents: distributedAgentList(local, nodes, ports.clock),
+      listAgents: distributedAgentList(local, nodes, endpoint, ports),
       meshStatus: (status) =>
         nodes.member ? { ...gossip.status(status), nodes: nodes.member.status() } : status,
     },

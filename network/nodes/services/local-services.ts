@@ -60,6 +60,8 @@ export interface LocalServices extends MeshServices {
   readonly events: MeshListeners;
   readonly admin: Pick<AdminActions, "rowsOf" | "inspect">;
   readonly agentRows: AgentRows;
+  /** Resolves when {@link agentRows} has the services of the sectors that run here. */
+  ensureServiceRows(): Promise<void>;
   readonly modes: MeshModes;
   readonly incidents: Incidents;
   readonly scores: KpiRecorder;
