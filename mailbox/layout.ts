@@ -160,8 +160,10 @@ export const Count = {
   NEXT_RANK: 11,
   /** Messages refused under overload, by priority 0 to 2. */
   SHED: 12,
+  /** Messages that now wait to follow their agents to another node. */
+  FORWARDING: 15,
 } as const;
-export const COUNT_COUNT = 15;
+export const COUNT_COUNT = 16;
 
 /*
  * Custody of a thread: its accepted but unfinished messages, its agents' checkpoints, and payloads that are stored once

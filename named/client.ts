@@ -31,6 +31,7 @@ import { ArgumentSender } from "./arguments/argument-sender.ts";
 import { ArgumentStore } from "./arguments/argument-store.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import type { FeatureRequest, FeatureStatus } from "./calls/code-features.ts";
+import type { DeliveryRequest } from "./calls/delivery-holds.ts";
 import { resultFetcher } from "./calls/large-results.ts";
 import { Verb } from "./calls/protocol.ts";
 import { callIds, streamNeedsReader } from "./calls/stream-reader.ts";
@@ -297,7 +298,7 @@ export class NamedClient implements NamedAgents {
     if (request.type === "fetch result")
       return this.#parts.fetchResult(request.target, request.reply);
     if (request.type === "arguments") return this.#argumentStore.serve(request);
-    if (request.type === "await delivery") return this.#awaitDelivery(request.targets);
+    if (request.type === "await delivery") return this.#awaitDelivery(request);
     if (request.type === "deliver") this.#readAnswers();
     // A takeover may have happened while the notices waited at their worker, so confirm from the time of the oldest
     // notice.
@@ -308,10 +309,12 @@ export class NamedClient implements NamedAgents {
     return request.type === "confirm" ? undefined : this.events.relay.serve(request);
   }
 
-  async #awaitDelivery(targets: readonly number[]): Promise<void> {
+  async #awaitDelivery({ targets, deadlineMs }: DeliveryRequest): Promise<void> {
     // The request came through a message port, and may have overtaken the calls that it is about.
     drainPublished(this.#parts.main);
-    await Promise.all(targets.map((target) => this.#replication?.whenDelivered(target)));
+    await Promise.all(
+      targets.map((target) => this.#replication?.whenDelivered(target, deadlineMs)),
+    );
   }
 
   /**

@@ -207,8 +207,9 @@ export class Directory {
     const { view, inbox } = this.#thread;
     const isAwaited = Frame.hash(view.custody.words, slot + SLOT_FRAME) > 0;
     const name = isAwaited || inbox.overflow.mayStay(slot) ? undefined : this.#nameIn(slot);
+    const createdMs = Frame.createdMs(view.custody.doubles, slot + SLOT_FRAME);
     const entry = name === undefined ? slot : inbox.overflow.put(slot);
-    queue.push(name === undefined || entry === slot ? { entry } : { entry, name });
+    queue.push({ entry, createdMs, ...(name !== undefined && entry !== slot && { name }) });
     return true;
   }
 

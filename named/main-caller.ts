@@ -25,8 +25,11 @@ export interface Replication {
   confirm<T>(result: Promise<T>, timeoutMs: number, sinceMs?: number): Promise<T>;
   /** Whether `confirm` would pass at once for work that began at `sinceMs`. */
   isConfirmed(sinceMs: number): boolean;
-  /** Resolves when the node of `target` has this node's one-way calls so far, so that no later call overtakes them. */
-  whenDelivered(target: number): Promise<void> | undefined;
+  /**
+   * Resolves when the node of `target` has this node's one-way calls so far, so that no later call overtakes them. If
+   * that node is silent, resolves before `deadlineMs`.
+   */
+  whenDelivered(target: number, deadlineMs?: number): Promise<void> | undefined;
 }
 
 /** The dependencies of {@link MainCaller}. */

@@ -51,6 +51,8 @@ export class ClosedMailboxes implements TimerTarget {
   constructor(parts: ClosedMailboxesParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
+    // The count of a lost worker would otherwise remain.
+    this.#countForwarding();
   }
 
   get progress(): ForwardingProgress {
@@ -63,6 +65,7 @@ export class ClosedMailboxes implements TimerTarget {
     if (this.#leaving.length === 0 && !isOverflowed(entry) && this.#forwardSlot(entry)) return;
     const stays = isOverflowed(entry) || overflow.mayStay(entry);
     this.#leaving.push(stays ? entry : overflow.put(entry));
+    this.#countForwarding();
     this.#continueSoon();
   }
 
@@ -83,6 +86,7 @@ export class ClosedMailboxes implements TimerTarget {
     const { overflow, deadLetterRouter } = this.#parts;
     this.#isScheduled = false;
     for (let i = 0; i < MESSAGES_A_STEP && this.#leaving.length > 0 && this.#forwardFirst(); i++);
+    this.#countForwarding();
     // Main lists every stored letter, so they are made no faster than it takes them.
     for (let i = 0; i < MESSAGES_A_STEP && this.#dead.length > 0; i++) {
       const slot = deadLetterRouter.waiting > 0 ? FULL : overflow.load(this.#dead.at(0) as number);
@@ -91,6 +95,10 @@ export class ClosedMailboxes implements TimerTarget {
       deadLetterRouter.deadLetter(slot, this.#dead.shift() as number);
     }
     if (this.#leaving.length + this.#dead.length > 0) this.#continueSoon();
+  }
+
+  #countForwarding(): void {
+    this.#thread.counters.counts[Count.FORWARDING] = this.#leaving.length;
   }
 
   #forwardFirst(): boolean {

@@ -98,11 +98,12 @@ export class ReplyRouter implements AskEnd {
     const urgency = Frame.priority(words, at) === 3 ? 3 : 0;
     // Read it now: by the time of the write, the slot holds another message.
     const beganMs = this.#spans.beganMs(slot);
+    const deadlineMs = Frame.deadlineMs(doubles, at);
     const { placement, thread, topology, waits } = this.#thread.view;
     if (asker < 0 || placement[asker] === thread) {
       // This asker does not outlive the thread.
       const copy = this.copyOf(value);
-      const hold = this.#outbox.posts.answerHolds?.take(agent);
+      const hold = this.#outbox.posts.answerHolds?.take(agent, deadlineMs);
       // A held answer must not look like a wait, or the agent's next turn could seem to close a cycle.
       if (hold !== undefined && asker >= 0) waits.settle(asker, agent, edge);
       const openEdge = hold === undefined ? edge : -1;
@@ -112,7 +113,16 @@ export class ReplyRouter implements AskEnd {
       return;
     }
     const priority = answerPriority(urgency, trinary);
-    this.#outbox.posts.sendAnswerOnDisk(agent, asker, id, value, priority, flag, beganMs);
+    this.#outbox.posts.sendAnswerOnDisk(
+      agent,
+      asker,
+      id,
+      value,
+      priority,
+      flag,
+      beganMs,
+      deadlineMs,
+    );
     if (asker !== topology.orchestrator) waits.settle(asker, agent, edge);
   }
 

@@ -20,8 +20,11 @@ export type AnswerHold = (send: () => void) => void;
 export interface AnswerHolds {
   /** Whether the agent's next answer needs a hold. */
   has(agent: number): boolean;
-  /** The hold of the answer that the agent gives now; undefined if it needs none. A returned hold must be called. */
-  take(agent: number): AnswerHold | undefined;
+  /**
+   * The hold of the answer that the agent gives now; undefined if it needs none. A returned hold must be called.
+   * `deadlineMs` is when the asker gives up, or 0 for never.
+   */
+  take(agent: number, deadlineMs: number): AnswerHold | undefined;
   /** Like `take`, for an answer that a dead worker has left. */
   takeInherited(agent: number): AnswerHold | undefined;
 }
@@ -129,12 +132,13 @@ export class Posts {
     priority: number,
     flag: number,
     beganMs: number,
+    deadlineMs: number,
   ): void {
     const length = this.#prepare(FrameKind.ANSWER, agent, asker, value, priority, id, beganMs);
     this.#header.flags |= flag;
     const entry = this.#entryOf(length);
     this.#staged.keep(entry);
-    const hold = this.answerHolds?.take(agent);
+    const hold = this.answerHolds?.take(agent, deadlineMs);
     this.#hooks.journal?.onDisk(() => this.#postStaged(entry, hold));
   }
 

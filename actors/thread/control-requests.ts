@@ -56,6 +56,9 @@ export interface MoveRequest extends IndexRange {
   readonly holdSinceMs?: number;
 }
 
+/** As `holdSinceMs`: a time before every call, so that the calls that have waited for the sector are held too. */
+export const HOLD_ALL_CALLS = -1;
+
 /** Follows the calls that have waited for a sector, on their lane. */
 interface ReleaseCallsRequest {
   readonly verb: "release-calls";

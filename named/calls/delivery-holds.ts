@@ -8,18 +8,22 @@ import type { NamedThread } from "../thread.ts";
 export interface DeliveryRequest {
   readonly type: "await delivery";
   readonly targets: readonly number[];
+  /** When the caller of the held answer gives up, ms; 0 for never. */
+  readonly deadlineMs: number;
 }
 
 /** An agent with one-way calls that other nodes may not have yet. */
 interface Sender {
-  /** The coordinators that it has called since its last answer. */
-  readonly targets: Set<number>;
-  heldAnswers: number;
-  /** Resolves when its latest held answer has been sent. */
-  sent: Promise<void> | undefined;
+  /** By coordinator that it has called: the number of the answer that follows its latest call. */
+  readonly targets: Map<number, number>;
+  /** How many answers have got a hold, and how many of those have been sent. */
+  held: number;
+  sent: number;
+  /** The held answers that are on disk, oldest first. */
+  readonly waiting: (() => void)[];
 }
 
-const newSender = (): Sender => ({ targets: new Set(), heldAnswers: 0, sent: undefined });
+const newSender = (): Sender => ({ targets: new Map(), held: 0, sent: 0, waiting: [] });
 
 /**
  * Holds an agent's answers, in order, until other nodes have its one-way calls. Otherwise a call that the caller makes
@@ -41,40 +45,48 @@ export class DeliveryHolds implements AnswerHolds {
   onSends(row: number, sends: readonly PendingSend[]): void {
     const { placement } = this.#thread.view;
     // The agents of other nodes are placed on main.
-    for (const { target } of sends)
-      if (placement[target] === 0) getOrCreate(this.#senders, row, newSender).targets.add(target);
+    for (const { target } of sends) if (placement[target] === 0) this.#addTarget(row, target);
+  }
+
+  #addTarget(row: number, target: number): void {
+    const sender = getOrCreate(this.#senders, row, newSender);
+    sender.targets.set(target, sender.held + 1);
   }
 
   has(row: number): boolean {
     return this.#senders.has(row);
   }
 
-  take(row: number): AnswerHold | undefined {
+  take(row: number, deadlineMs: number): AnswerHold | undefined {
     const sender = this.#senders.get(row);
     if (sender === undefined) return undefined;
-    const targets = [...sender.targets];
-    sender.targets.clear();
-    sender.heldAnswers++;
+    const number = ++sender.held;
+    // Includes the targets of earlier answers that are still held, so that a patient caller cannot delay this one.
+    const targets = [...sender.targets.keys()];
     return (send) => {
-      sender.sent = Promise.all([sender.sent, this.#whenDelivered(targets)]).then(() => {
-        if (--sender.heldAnswers === 0 && sender.targets.size === 0) this.#senders.delete(row);
-        this.#thread.freezeBarrier.whenRunning(send);
-        this.#thread.context.nudge();
-      });
+      sender.waiting.push(send);
+      void this.#callMain({ type: "await delivery", targets, deadlineMs })
+        // Main rejects only while it stops. The action has committed, so its answer is sent in any case.
+        .catch(() => {})
+        .then(() => this.#sendUpTo(number, row, sender));
     };
   }
 
   takeInherited(row: number): AnswerHold | undefined {
     const { topology } = this.#thread.view;
-    const { targets } = getOrCreate(this.#senders, row, newSender);
     for (let sector = 0; sector < topology.sectors; sector++)
-      targets.add(coordinatorOf(topology, sector));
-    return this.take(row);
+      this.#addTarget(row, coordinatorOf(topology, sector));
+    return this.take(row, 0);
   }
 
-  async #whenDelivered(targets: readonly number[]): Promise<void> {
-    if (targets.length === 0) return;
-    // Main rejects only while it stops. The action has committed, so its answer is sent in any case.
-    await this.#callMain({ type: "await delivery", targets }).catch(() => {});
+  #sendUpTo(number: number, row: number, sender: Sender): void {
+    if (number <= sender.sent) return;
+    const sends = sender.waiting.splice(0, number - sender.sent);
+    sender.sent = number;
+    for (const [target, before] of sender.targets)
+      if (before <= number) sender.targets.delete(target);
+    if (sender.held === number && sender.targets.size === 0) this.#senders.delete(row);
+    for (const send of sends) this.#thread.freezeBarrier.whenRunning(send);
+    this.#thread.context.nudge();
   }
 }

@@ -19,6 +19,7 @@ import { NEWER_RUNTIME } from "../../named/calls/code-features.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { JournalTail } from "../../storage/journal/journal-tail.ts";
 import { Availability } from "./availability.ts";
+import type { ArrivalBarrier } from "./gateway/arrival-barrier.ts";
 import type { HandoverPhase } from "./gateway/sector-migration.ts";
 import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
@@ -336,11 +337,21 @@ export function membership(ports: MembershipPorts): JoinedNode {
   }
 
   async function takeOver(leaseId: number, epoch: number, holds: () => boolean): Promise<void> {
-    const collected = endpoint.barriers.beforeArrival(
-      leaseId,
-      epoch,
-      peers.all.map(({ key }) => key),
-    );
+    const barrier = endpoint.barriers.beforeArrival(leaseId, epoch, {
+      nodes: () => peers.all.map(({ key }) => key),
+      lostJournals: sectorStates.lostMessagesOf(leaseId),
+      // The other nodes do not act on a move while the mesh is frozen.
+      isWanted: () => holds() && config.current.frozen === null,
+    });
+    await startSector(leaseId, epoch, holds, barrier).finally(() => barrier.close());
+  }
+
+  async function startSector(
+    leaseId: number,
+    epoch: number,
+    holds: () => boolean,
+    barrier: ArrivalBarrier,
+  ): Promise<void> {
     const { states, past } = await sectorStates.fetch(leaseId, holds);
     if (holds() && hasNewerRecords(endpoint.topology, states)) {
       report(
@@ -353,10 +364,13 @@ export function membership(ports: MembershipPorts): JoinedNode {
     await acquireSector(parts, leaseId, holds);
     if (!holds()) return;
     const settle = async (): Promise<boolean> => {
-      await collected;
-      return sectorStates.settle(leaseId, holds);
+      await barrier.collect();
+      if (!(await sectorStates.settle(leaseId, holds))) return false;
+      // A node may have been lost meanwhile, and its early messages dropped.
+      await barrier.collect();
+      return holds();
     };
-    await endpoint.takeOver(leaseId, epoch, states, { holds, settle }, past);
+    await endpoint.takeOver(leaseId, epoch, states, { holds, settle, barrier }, past);
   }
 
   /**

@@ -1,16 +1,16 @@
 // The order of an agent's calls while it moves to another node, and when they pass through different nodes.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/harness/nats-server.ts";
-import { createMesh } from "../../dist/index.js";
+import { createMesh, type Mesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("postgresql", "nats-server");
-const KEYS = ["a", "b", "c", "d"];
 const PATIENT = { timeoutMs: 120_000 };
 const ADDS = 50;
 /** Large, so that the calls that wait for a sector do not fit on a lane at once. */
@@ -22,7 +22,9 @@ export const counter = defineKind({ state: () => ({ count: 0, checks: 0, early: 
   async awaitFile(_ctx, path) {
     while (!existsSync(path)) await new Promise((resolve) => setTimeout(resolve, 50));
   },
-  add: (ctx, _padding) => void ctx.state.count++,
+  add(ctx, _padding, number = ctx.state.count) {
+    if (number !== ctx.state.count++) ctx.state.early++;
+  },
   check(ctx) {
     ctx.state.checks++;
     if (ctx.state.count < ${ADDS}) ctx.state.early++;
@@ -69,21 +71,29 @@ async function newMesh() {
   return { root, start };
 }
 
-test("a call through another node does not overtake the one-way call of an action that has answered", async () => {
+function keysOn(mesh: Mesh, node: string, kind: string): string[] {
+  const keys = Array.from({ length: 64 }, (_, i) => `k${i}`);
+  return keys.filter((key) => mesh.nodes.hostOf(`${kind}:${key}`) === node);
+}
+
+/** Starts a NATS server, and a cable to it. */
+async function natsWithCable() {
   const nats = await NatsServer.start();
   onTestFinished(() => nats.stop());
   const cable = await Cable.to(nats.port);
   onTestFinished(() => cable.close());
+  return { nats, cable };
+}
+
+test("a call through another node does not overtake the one-way call of an action that has answered", async () => {
+  const { nats, cable } = await natsWithCable();
   const { start } = await newMesh();
   const [slow, other] = await Promise.all([
     start("slow", { workers: 2, nodes: { expected: 2, join: `nats://127.0.0.1:${cable.port}` } }),
     start("other", { nodes: { expected: 2, join: nats.url } }),
   ]);
-  const keysOn = (node: string, kind: string): string[] =>
-    Array.from({ length: 64 }, (_, i) => `k${i}`).filter(
-      (key) => slow.nodes.hostOf(`${kind}:${key}`) === node,
-    );
-  const [[poster, ...relays], [target]] = [keysOn("slow", "sender"), keysOn("other", "counter")];
+  const [poster, ...relays] = keysOn(slow, "slow", "sender");
+  const [target] = keysOn(slow, "other", "counter");
   const calls = [
     () => slow.get("sender", poster, PATIENT).post(target),
     // Callers on the poster's worker, and on the other one.
@@ -99,28 +109,63 @@ test("a call through another node does not overtake the one-way call of an actio
   cable.delayMs = 0;
 }, 300_000);
 
-test("an action's call does not overtake accepted one-way calls while their agent moves", async () => {
-  const { root, start } = await newMesh();
-  const leaving = await start("leaving");
-  // The calls that wait do not fit in this node's custody.
-  const staying = await start("staying", { custodyBytes: 2 * 1024 * 1024 });
-  const sharing = () => staying.status().nodes.nodes.filter(({ sectors }) => sectors > 0);
-  await expect.poll(sharing, { timeout: 120_000 }).toHaveLength(2);
+test.each(["leaving", "staying"])(
+  "no call overtakes a moving backlog that does not fit in the custody of the %s node",
+  async (small) => {
+    const { root, start } = await newMesh();
+    const startNode = (name: string) =>
+      start(name, name === small ? { custodyBytes: 2 * 1024 * 1024 } : {});
+    const leaving = await startNode("leaving");
+    const staying = await startNode("staying");
+    const sharing = () => staying.status().nodes.nodes.filter(({ sectors }) => sectors > 0);
+    await expect.poll(sharing, { timeout: 120_000 }).toHaveLength(2);
+    const keys = keysOn(staying, "leaving", "counter").slice(0, 4);
 
-  // The first call keeps the others in their mailboxes, so that they move with the agent.
-  const counters = KEYS.map((key) => staying.get("counter", key, { oneWay: true }));
-  await Promise.all(counters.map((counter) => counter.awaitFile(join(root, "moved"))));
-  for (const counter of counters)
-    await Promise.all(Array.from({ length: ADDS }, () => counter.add(PADDING)));
+    // The first call keeps the others in their mailboxes, so that they move with the agent.
+    const counters = keys.map((key) => staying.get("counter", key, { oneWay: true }));
+    await Promise.all(counters.map((counter) => counter.awaitFile(join(root, "moved"))));
+    for (const counter of counters)
+      await Promise.all(Array.from({ length: ADDS }, (_, i) => counter.add(PADDING, i)));
 
-  for (const key of KEYS) await staying.get("checker", key, { oneWay: true }).loop(KEYS);
-  await leaving.stop();
-  writeFileSync(join(root, "moved"), "");
-  let checks = 0;
-  for (const key of KEYS) checks += await staying.get("checker", key, PATIENT).stop();
-  for (const key of KEYS) {
-    const view = () => staying.get("counter", key, PATIENT).view();
-    await expect.poll(view, { timeout: 120_000 }).toMatchObject({ checks });
-    expect(await view()).toMatchObject({ count: ADDS, early: 0 });
-  }
-}, 300_000);
+    for (const key of keys) await staying.get("checker", key, { oneWay: true }).loop(keys);
+    await leaving.stop({ deadlineMs: 120_000 });
+    writeFileSync(join(root, "moved"), "");
+    let checks = 0;
+    for (const key of keys) checks += await staying.get("checker", key, PATIENT).stop();
+    for (const key of keys) {
+      const view = () => staying.get("counter", key, PATIENT).view();
+      await expect.poll(view, { timeout: 120_000 }).toMatchObject({ checks });
+      expect(await view()).toMatchObject({ count: ADDS, early: 0 });
+    }
+  },
+  300_000,
+);
+
+test.each(["is heard again", "dies"])(
+  "a moved agent waits for the accepted calls on a silent node that %s",
+  async (outcome) => {
+    const { nats, cable } = await natsWithCable();
+    const { start } = await newMesh();
+    const startNode = (name: string, join: string) =>
+      start(name, { workers: 3, nodes: { expected: 3, join } });
+    const [silent, former, next] = await Promise.all([
+      startNode("silent", `nats://127.0.0.1:${cable.port}`),
+      startNode("former", nats.url),
+      startNode("next", nats.url),
+    ]);
+    const keys = keysOn(next, "former", "counter");
+    cable.stall("up");
+    await Promise.all(keys.map((key) => silent.get("counter", key, { oneWay: true }).add()));
+    await former.stop({ deadlineMs: 0 });
+
+    const moved = () => keysOn(next, "next", "counter").filter((key) => keys.includes(key));
+    await expect.poll(moved, { timeout: 120_000 }).not.toEqual([]);
+    const views = Promise.all(moved().map((key) => next.get("counter", key, PATIENT).view()));
+    // Time for the calls to overtake. The test passes however long this takes.
+    await Promise.race([views, sleep(4_000)]);
+    if (outcome === "dies") await silent.stop({ deadlineMs: 0 });
+    else cable.reconnect();
+    for (const view of await views) expect(view).toMatchObject({ count: 1 });
+  },
+  300_000,
+);

@@ -3,7 +3,7 @@ import { turnOfEventLoop } from "../../../platform/scheduler.ts";
 import { DeliveryWaits, MAX_SILENCE_MS } from "./delivery-waits.ts";
 
 /** Waits on a virtual clock, behind the messages 1 to 3 of sector 0. */
-function waiting() {
+function waiting(leftMs?: number) {
   const nodes = new Map<number, string>([1, 2, 3].map((id) => [id, "two"]));
   const timers: [delayMs: number, onTimer: () => void][] = [];
   const later = (delayMs: number, onTimer: () => void) => {
@@ -13,7 +13,7 @@ function waiting() {
   const waits = new DeliveryWaits(later, (id) => nodes.get(id));
   for (const id of nodes.keys()) waits.add(0, id);
   let isReleased = false;
-  void waits.wait(0)?.then(() => {
+  void waits.wait(0, leftMs)?.then(() => {
     isReleased = true;
   });
   async function isReleasedAfter(ms: number): Promise<boolean> {
@@ -46,6 +46,14 @@ test("a silent node delays callers once, and leaves no timer", async () => {
   waits.add(0, 4);
   expect(waits.wait(0)).toBeUndefined();
   expect(timers).toEqual([]);
+});
+
+test("a silent node takes at most half of a caller's remaining time", async () => {
+  const { waits, isReleasedAfter } = waiting(400);
+  expect(await isReleasedAfter(160)).toBe(false);
+  expect(await isReleasedAfter(40)).toBe(true);
+  expect(waits.wait(0, 400)).toBeUndefined();
+  expect(waits.wait(0)).toBeInstanceOf(Promise);
 });
 
 test("a caller does not wait for a sector that has lost its node", async () => {

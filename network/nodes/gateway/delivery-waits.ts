@@ -5,16 +5,28 @@ import type { Scheduler } from "../../../platform/scheduler.ts";
 /** The longest that the acceptance of a one-way call waits for a node that confirms no call at all, ms. */
 export const MAX_SILENCE_MS = 2_000;
 /** Interval at which silence is counted, ms. Counting checks leaves out the time in which this node itself stood still. */
-const CHECK_MS = 50;
+const CHECK_MS = 20;
+/** The share of its remaining time that a caller waits for a silent node. The rest is left for its answer. */
+const SILENT_SHARE = 1 / 2;
 
 /** A durable message's id, or a caller that waits for the messages before it. */
 type Entry = number | (() => void);
+
+/** A caller whose deadline allows less silence than {@link MAX_SILENCE_MS}. */
+interface HurriedCaller {
+  readonly sector: number;
+  readonly maxSilenceMs: number;
+  release(): void;
+}
 
 const newQueue = (): Fifo<Entry> => new Fifo();
 
 /**
  * Lets a one-way call count as accepted only when its agent's node has it. Otherwise the caller's next call, made
  * through another node, could arrive there first.
+ *
+ * A silent node must not make its callers' callers time out, so they stop waiting for it. If that node is dead, order
+ * is kept nevertheless, because its successor collects the calls before it runs any: see `arrival-barrier.ts`.
  */
 export class DeliveryWaits {
   readonly #later: Scheduler;
@@ -23,6 +35,7 @@ export class DeliveryWaits {
   readonly #queues = new Map<number, Fifo<Entry>>();
   /** By node: how long callers have waited without any confirmation from that node, ms. */
   readonly #silentMs = new Map<string, number>();
+  readonly #hurried = new Set<HurriedCaller>();
   #waiting = 0;
   #isChecking = false;
 
@@ -37,12 +50,24 @@ export class DeliveryWaits {
     getOrCreate(this.#queues, sector, newQueue).push(id);
   }
 
-  /** Resolves when the sector's messages so far are confirmed, or their node is silent. Undefined if that is so already. */
-  wait(sector: number): Promise<void> | undefined {
-    if (this.advance(sector) === undefined) return undefined;
+  /**
+   * Resolves when the sector's messages so far are confirmed, or their node is silent. Undefined if that is so already.
+   * `leftMs` is the time until the caller gives up.
+   */
+  wait(sector: number, leftMs: number = Number.POSITIVE_INFINITY): Promise<void> | undefined {
+    const maxSilenceMs = Math.min(MAX_SILENCE_MS, leftMs * SILENT_SHARE);
+    if (!this.#mustWait(sector, maxSilenceMs)) return undefined;
     this.#waiting++;
     this.#checkLater();
-    return new Promise((resolve) => this.#queues.get(sector)?.push(resolve));
+    return new Promise((resolve) => {
+      const release = (): void => {
+        this.#hurried.delete(caller);
+        resolve();
+      };
+      const caller = { sector, maxSilenceMs, release };
+      if (maxSilenceMs < MAX_SILENCE_MS) this.#hurried.add(caller);
+      this.#queues.get(sector)?.push(release);
+    });
   }
 
   /** Releases the sector's callers that need not wait any more. Returns the node that the others wait for. */
@@ -66,8 +91,13 @@ export class DeliveryWaits {
     this.#silentMs.delete(node);
   }
 
-  #isSilent(node: string): boolean {
-    return (this.#silentMs.get(node) ?? 0) >= MAX_SILENCE_MS;
+  #isSilent(node: string, limitMs = MAX_SILENCE_MS): boolean {
+    return (this.#silentMs.get(node) ?? 0) >= limitMs;
+  }
+
+  #mustWait(sector: number, maxSilenceMs: number): boolean {
+    const node = this.advance(sector);
+    return node !== undefined && !this.#isSilent(node, maxSilenceMs);
   }
 
   #checkLater(): void {
@@ -83,6 +113,8 @@ export class DeliveryWaits {
       if (!awaited.has(node) && !this.#isSilent(node)) this.#silentMs.delete(node);
     for (const node of awaited)
       if (node !== undefined) this.#silentMs.set(node, (this.#silentMs.get(node) ?? 0) + CHECK_MS);
+    for (const { sector, maxSilenceMs, release } of this.#hurried)
+      if (!this.#mustWait(sector, maxSilenceMs)) release();
     this.#checkLater();
   }
 }

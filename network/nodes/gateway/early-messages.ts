@@ -22,8 +22,6 @@ interface SectorMessages {
   messages: EarlyMessage[];
   /** Number of messages that were dropped, and still take room in `block`. */
   dropped: number;
-  /** One clock offset for each node, because a newer measurement could reorder that node's messages. */
-  readonly offsetsMs: Map<string, number>;
 }
 
 /**
@@ -35,6 +33,10 @@ export class EarlyMessages {
   /** The sectors whose lease this node has, and whose agents are about to start. */
   readonly arriving: Set<number> = new Set();
   readonly #sectors = new Map<number, SectorMessages>();
+  /** By sector: one clock offset for each node, because a newer measurement could reorder that node's messages. */
+  readonly #offsetsMs = new Map<number, Map<string, number>>();
+  /** The sectors that have started, but whose worker still collects their calls, to sort them by time. */
+  readonly #collecting = new Set<number>();
 
   get isEmpty(): boolean {
     return this.#sectors.size === 0;
@@ -42,32 +44,41 @@ export class EarlyMessages {
 
   /** Copies a message. */
   add(sector: number, { node, block: source, word, offsetMs }: EarlyMessage): void {
-    const { block, messages, offsetsMs } = getOrCreate(this.#sectors, sector, () => ({
+    const { block, messages } = getOrCreate(this.#sectors, sector, () => ({
       block: new MessageBlock(),
       messages: [],
       dropped: 0,
-      offsetsMs: new Map(),
     }));
     messages.push({
       node,
       block,
       word: block.addCopy(source, word),
-      offsetMs: getOrCreate(offsetsMs, node, () => offsetMs),
+      offsetMs: this.#fixedOffset(sector, node, offsetMs),
     });
   }
 
-  /** How many of the messages have come from `node`, and were made before `beforeMs` of this node's clock. */
-  countFrom(node: string, beforeMs: number): number {
-    const matches = (message: EarlyMessage): boolean =>
-      message.node === node && createdMsOf(message) < beforeMs;
-    return [...this.#sectors.values()].reduce(
-      (sum, { messages }) => sum + messages.filter(matches).length,
-      0,
-    );
+  #fixedOffset(sector: number, node: string, offsetMs: number): number {
+    const offsetsMs = getOrCreate(this.#offsetsMs, sector, () => new Map<string, number>());
+    return getOrCreate(offsetsMs, node, () => offsetMs);
+  }
+
+  /** Keeps the clock offsets of a sector's early messages for its later ones, until {@link endCollecting}. */
+  beginCollecting(sector: number): void {
+    this.#collecting.add(sector);
+  }
+
+  endCollecting(sector: number): void {
+    if (this.#collecting.delete(sector)) this.#offsetsMs.delete(sector);
+  }
+
+  /** The clock offset to apply to a message from `node`, whose offset was last measured as `offsetMs`. */
+  offsetFor(sector: number, node: string, offsetMs: number): number {
+    return this.#collecting.has(sector) ? this.#fixedOffset(sector, node, offsetMs) : offsetMs;
   }
 
   /** Removes a sector's messages, and returns them in the order of their arrival. */
   take(sector: number, deliver: (message: EarlyMessage) => void): WaitingMessage[] {
+    if (!this.#collecting.has(sector)) this.#offsetsMs.delete(sector);
     const found = this.#sectors.get(sector);
     if (found === undefined) return [];
     this.#sectors.delete(sector);

@@ -104,13 +104,14 @@ export class InboundMessages {
     });
   }
 
-  #take(node: string, block: MessageBlock, word: number, offsetMs: number): void {
+  #take(node: string, block: MessageBlock, word: number, measuredOffsetMs: number): void {
     const { thread, map, lanes, durable, back } = this.#ports;
     if (Frame.payload(block.words, word) > thread.plan.maxPayloadBytes) {
-      this.#takeLong(node, block, word, offsetMs);
+      this.#takeLong(node, block, word, measuredOffsetMs);
       return;
     }
     const sector = sectorOf(thread.view.topology, Frame.target(block.words, word));
+    const offsetMs = this.early.offsetFor(sector, node, measuredOffsetMs);
     // A higher epoch means that the sector has moved, and this node has not heard yet.
     const isOurs =
       sector >= 0 && map.isHere(sector) && block.epochAt(word) <= map.hostOf(sector).epoch;

@@ -1,30 +1,29 @@
 /** Leases and messages travel separately. These requests make sure that the messages have arrived before a node acts on a lease. */
-import type { MeshError } from "../../../api/actor/errors.ts";
-import type { Clock } from "../../../api/actor/ports.ts";
+import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { NodeRpc } from "../transport/node-rpc.ts";
+import { ArrivalBarrier, type ArrivalSources } from "./arrival-barrier.ts";
 import type { NodeGateway } from "./node-gateway.ts";
 import type { SectorMap } from "./sector-map.ts";
+import { CHECK_MS, type SendProgress, UnsentMessages } from "./unsent-messages.ts";
 
 const SEND_WAITING = "sector.sendWaiting";
 const RELEASE_NODE = "node.release";
-/** The longest wait for another node's answer, and the polling interval there, ms. */
+/** The longest wait for another node's answer, unless the order of named agents' calls depends on it, ms. */
 const MAX_BARRIER_MS = 2_000;
-const POLL_MS = 10;
+/** Otherwise, the time after which a request is repeated, ms. On a slow link, the answer waits behind the backlog. */
+const REPEAT_MS = 60_000;
 /** A node that is still sending its backlog says so after this long, ms. */
 const REPORT_MS = 1_000;
 
-/** Neither rejects: a node that is lost, silent or of version 0.4.0 must not hold up a start or a stop. */
+/** The barriers that a node waits at when a sector arrives, and when the node leaves. */
 export interface MoveBarriers {
-  /**
-   * Call before a sector starts under the lease `epoch`. Resolves when `nodes` have sent the messages that waited for
-   * it, so that no later call overtakes them. Waits for a node for as long as it makes progress.
-   */
-  beforeArrival(sector: number, epoch: number, nodes: readonly string[]): Promise<unknown>;
+  /** Call when this node has gained a sector under the lease `epoch`. Asks the other nodes at once. */
+  beforeArrival(sector: number, epoch: number, sources: ArrivalSources): ArrivalBarrier;
   /**
    * Call when the node `key` has handed everything over. Resolves when `nodes` expect no more answers from it, or after
-   * `limitMs`. They would otherwise fail those calls as uncertain when it leaves.
+   * `limitMs`. They would otherwise fail those calls as uncertain when it leaves. Never rejects.
    */
   beforeLeaving(key: string, nodes: readonly string[], limitMs: number): Promise<unknown>;
 }
@@ -35,49 +34,54 @@ export function moveBarriers(
   gateway: NodeGateway,
   map: SectorMap,
   later: Scheduler,
-  clock: Clock,
+  thread: ThreadContext,
 ): MoveBarriers {
+  const keepsOrder = thread.view.topology.named > 0;
+  /** By sector: the messages that a node has asked for, until they are sent. */
+  const requested = new Map<number, { epoch: number; unsent: UnsentMessages }>();
+
   async function waitUntil(isDone: () => boolean, limitMs = MAX_BARRIER_MS): Promise<void> {
-    for (let waitedMs = 0; waitedMs < limitMs && !isDone(); waitedMs += POLL_MS)
-      await pauseOn(later, POLL_MS);
+    for (let waitedMs = 0; waitedMs < limitMs && !isDone(); waitedMs += CHECK_MS)
+      await pauseOn(later, CHECK_MS);
   }
 
-  // The answer, which is the number of unsent messages, follows the sent ones on the same link.
-  rpc.handlers[SEND_WAITING] = async (sector: number, epoch: number): Promise<number> => {
-    const knowsHost = (): boolean => map.hostOf(sector).epoch >= epoch;
-    await waitUntil(knowsHost, REPORT_MS);
-    if (!knowsHost()) return Number.MAX_SAFE_INTEGER;
-    const unsent = gateway.watchUnsent(sector);
-    await waitUntil(() => unsent() === 0, REPORT_MS);
-    return unsent();
+  function progressOf(sector: number, epoch: number, hasStarted: boolean): SendProgress {
+    if (map.hostOf(sector).epoch < epoch) return "sending";
+    let request = requested.get(sector);
+    // The sector has moved on, and its next node asks again.
+    if (request !== undefined && request.epoch > epoch) return "sent";
+    if (request?.epoch !== epoch)
+      request = { epoch, unsent: new UnsentMessages(thread, gateway, sector) };
+    const progress = request.unsent.check(hasStarted);
+    if (progress === "sent") requested.delete(sector);
+    else requested.set(sector, request);
+    return progress;
+  }
+
+  // The answer follows the sent messages on the same link.
+  rpc.handlers[SEND_WAITING] = async (sector: number, epoch: number, hasStarted: boolean) => {
+    let progress: SendProgress = "sending";
+    await waitUntil(() => {
+      progress = progressOf(sector, epoch, hasStarted);
+      return progress === "sent";
+    }, REPORT_MS);
+    return progress;
   };
   rpc.handlers[RELEASE_NODE] = (key: string): Promise<void> =>
     waitUntil(() => !map.isHost(key) && !gateway.awaits(key));
 
-  async function collect(node: string, sector: number, epoch: number): Promise<void> {
-    const beganMs = clock.nowMs();
-    const countArrived = (): number => gateway.inbound.early.countFrom(node, beganMs);
-    for (let least = Number.POSITIVE_INFINITY; ; ) {
-      const arrivedBefore = countArrived();
-      const answer = await rpc
-        .ask(node, SEND_WAITING, [sector, epoch], MAX_BARRIER_MS)
-        .catch((error: MeshError) => {
-          if (error.code !== "MESH_NODE_SILENT") throw error;
-          return least;
-        });
-      const unsent = Number(answer);
-      if (!(unsent > 0)) return;
-      // On a slow link, the answer and this sector's messages wait behind the backlog of other sectors.
-      const arrived = countArrived();
-      const isArriving = arrived > 0 && arrived !== arrivedBefore;
-      if (unsent >= least && !isArriving) return;
-      least = Math.min(least, unsent);
-    }
-  }
-
   return {
-    beforeArrival: (sector, epoch, nodes) =>
-      Promise.allSettled(nodes.map((node) => collect(node, sector, epoch))),
+    beforeArrival(sector, epoch, sources) {
+      const timeoutMs = keepsOrder ? REPEAT_MS : MAX_BARRIER_MS;
+      const ask = (node: string, hasStarted: boolean): Promise<SendProgress> =>
+        rpc.ask(
+          node,
+          SEND_WAITING,
+          [sector, epoch, hasStarted],
+          timeoutMs,
+        ) as Promise<SendProgress>;
+      return new ArrivalBarrier({ ...sources, ask, later, awaitsSilentNodes: keepsOrder });
+    },
     beforeLeaving: (key, nodes, limitMs) =>
       Promise.allSettled(
         nodes.map((node) => rpc.ask(node, RELEASE_NODE, [key], Math.min(limitMs, MAX_BARRIER_MS))),

@@ -116,7 +116,7 @@ export class NodeEndpoint {
     this.gateway = gateway;
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
     this.rpc = new NodeRpc({ later: ports.later, send });
-    this.barriers = moveBarriers(this.rpc, gateway, map, ports.later, thread.ports.clock);
+    this.barriers = moveBarriers(this.rpc, gateway, map, ports.later, thread);
     this.operations = new RelayedOperations(thread, gathers, gateway, map, {
       journal: () => hooks.journal,
       losses: () => this.losses,
@@ -171,9 +171,10 @@ export class NodeEndpoint {
     this.operations.moved(sector);
   }
 
-  /** Like {@link NodeGateway.whenDelivered} for the sector of a row. */
-  whenDelivered(target: number): Promise<void> | undefined {
-    return this.gateway.whenDelivered(sectorOf(this.topology, target));
+  /** Like {@link NodeGateway.whenDelivered} for the sector of a row. A `deadlineMs` of 0 means none. */
+  whenDelivered(target: number, deadlineMs = 0): Promise<void> | undefined {
+    const leftMs = deadlineMs === 0 ? Number.POSITIVE_INFINITY : deadlineMs - this.#now();
+    return this.gateway.whenDelivered(sectorOf(this.topology, target), leftMs);
   }
 
   /** Resolves when all journal writes so far are on disk; at once without a journal. */

@@ -188,9 +188,9 @@ test("the messages that waited for a sector on several nodes are handled oldest 
     sender.settle();
   }
   const unsent = one.gateway.watchUnsent(SECTOR);
-  expect(unsent()).toBe(2);
+  expect(unsent().all).toBe(2);
   two.receive("node.one 1", one.next("node.two 1"));
-  expect(unsent()).toBe(0);
+  expect(unsent().all).toBe(0);
   expect(two.next("node.one 1")).toEqual([]);
   two.map.setHost(SECTOR, { node: undefined, epoch: 1 });
   two.map.place(SECTOR, true);

@@ -22,6 +22,7 @@ import { MessageBlock } from "../transport/message-block.ts";
 import { NodeKind, type NodeMessage, nameOf, sizeOf } from "../transport/node-message.ts";
 import { AwaitingJournal } from "./awaiting-journal.ts";
 import { DeliveryWaits } from "./delivery-waits.ts";
+import type { WaitingMessage } from "./early-messages.ts";
 import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durable.ts";
 import { InboundMessages } from "./inbound-messages.ts";
 import { LaneQueue } from "./lane-queue.ts";
@@ -353,10 +354,11 @@ export class NodeGateway implements Gateway {
   /**
    * Reroutes the unfinished messages of a sector that has moved, oldest first. A durable message or a call that
    * another node has or is about to get waits for that node's report, because it may have been handled there.
+   * `recovered` are further messages for the sector, from the journals of lost nodes.
    */
-  moved(sector: number): void {
+  moved(sector: number, recovered: readonly WaitingMessage[] = []): void {
     const { words, doubles } = this.#thread.view.custody;
-    const waiting = this.inbound.takeEarly(sector);
+    const waiting = [...recovered, ...this.inbound.takeEarly(sector)];
     for (const [, held] of this.#held) {
       if (held.sector !== sector) continue;
       const at = held.slot + SLOT_FRAME;
@@ -377,10 +379,10 @@ export class NodeGateway implements Gateway {
 
   /**
    * Resolves when the sector's node has the durable messages that were sent to it so far, or is silent. Undefined if
-   * there is nothing to wait for.
+   * there is nothing to wait for. `leftMs` is the time until the caller gives up.
    */
-  whenDelivered(sector: number): Promise<void> | undefined {
-    return this.#deliveries.wait(sector);
+  whenDelivered(sector: number, leftMs: number): Promise<void> | undefined {
+    return this.#deliveries.wait(sector, leftMs);
   }
 
   /** There is none for a sector that is between nodes, because its next node collects the messages before it starts. */
@@ -400,16 +402,20 @@ export class NodeGateway implements Gateway {
     );
   }
 
-  /** Returns a function that counts how many of the messages now held for a sector are not yet sent to its host. */
-  watchUnsent(sector: number): () => number {
-    const ids: number[] = [];
+  /** Returns a function that counts how many of the messages now held for a sector have not been sent to its host yet. */
+  watchUnsent(sector: number): () => { all: number; durable: number } {
+    let ids: number[] = [];
     for (const [id, held] of this.#held) if (held.sector === sector) ids.push(id);
     const isSent = (held: Held | undefined): boolean =>
       held === undefined ||
       (held.node === this.#map.hostOf(sector).node &&
         held.unsentTo === undefined &&
         !held.isReturned);
-    return () => ids.filter((id) => !isSent(this.#held.get(id))).length;
+    return () => {
+      ids = ids.filter((id) => !isSent(this.#held.get(id)));
+      const durable = ids.filter((id) => this.#held.get(id)?.name !== null);
+      return { all: ids.length, durable: durable.length };
+    };
   }
 
   /**

@@ -34,6 +34,8 @@ export class OutboundOverflow implements DepartureQueue {
   /** Scratch frame through which queued messages are passed to main's inbox, one at a time. */
   readonly #frame: FrameMemory;
   #bytes = 0;
+  /** Messages that have left the queue of the bulk lanes so far. */
+  #taken = 0;
   #held = 0;
   /** Peak number of held messages since backpressure began; 0 without backpressure. */
   #maxHeld = 0;
@@ -57,6 +59,12 @@ export class OutboundOverflow implements DepartureQueue {
     return this.#bulk.length + this.#urgent.length;
   }
 
+  /** Returns a function that counts how many of the bulk messages that are queued now are still queued. */
+  watchQueued(): () => number {
+    const end = this.#taken + this.#bulk.length;
+    return () => Math.max(0, end - this.#taken);
+  }
+
   holdsBack(urgent: boolean): boolean {
     return !(urgent ? this.#urgent : this.#bulk).isEmpty;
   }
@@ -78,6 +86,7 @@ export class OutboundOverflow implements DepartureQueue {
     (urgent ? this.#urgent : this.#bulk).place(() => {
       this.#frame.bytes.set(frame);
       if (!take(this.#frame)) return false;
+      if (!urgent) this.#taken++;
       this.#bytes -= length + ENTRY_BYTES;
       // Main now holds the message, and has counted it.
       if (isCounted) this.#rows.count(target, length, -1);

@@ -46,7 +46,8 @@ async function takeOver(
   const requests = { ask } as unknown as ControlSender;
   const later = (): never => assert.fail("nothing is to be waited for");
   const moves = new SectorMigration({ thread: main.thread, requests, later, map, rows, gateway });
-  const tenure = { holds: () => holds(config.length), settle: async () => true };
+  const barrier = { isComplete: true, collectRest: async () => {}, takeRecovered: () => [] };
+  const tenure = { holds: () => holds(config.length), settle: async () => true, barrier };
   await moves.takeOver(SECTOR, 1, STATES, tenure);
   return { config, isHere: map.isHere(SECTOR) };
 }

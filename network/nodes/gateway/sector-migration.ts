@@ -1,7 +1,12 @@
 import type { ForwardingProgress } from "../../../actors/messaging/closed-mailboxes.ts";
 import { type ControlSender, REQUEST_MS } from "../../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
-import type { NamedRow, Request, SavedState } from "../../../actors/thread/control-requests.ts";
+import {
+  HOLD_ALL_CALLS,
+  type NamedRow,
+  type Request,
+  type SavedState,
+} from "../../../actors/thread/control-requests.ts";
 import { MeshStoppedError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
 import {
@@ -14,6 +19,7 @@ import { controlOf } from "../../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../../mailbox/layout.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { ArrivalBarrier } from "./arrival-barrier.ts";
 import { type DurablePast, NO_PAST } from "./inbound-durable.ts";
 import type { NodeGateway } from "./node-gateway.ts";
 import type { RemoteRows } from "./remote-rows.ts";
@@ -55,6 +61,8 @@ export interface Tenure {
   holds(): boolean;
   /** Resolves when the agents' states would survive the loss of this node, or with false if the sector was lost. */
   settle(): Promise<boolean>;
+  /** Collects the messages that have waited for the sector on other nodes. */
+  readonly barrier: Pick<ArrivalBarrier, "isComplete" | "collectRest" | "takeRecovered">;
 }
 
 /** How far the handover of a sector has come, in the words of the error that reports it. */
@@ -157,23 +165,45 @@ export class SectorMigration {
     map.setStarting(sector, thread.nowMs);
     // The start command arrives before the held messages, because commands use the urgent lane, which is read first.
     const kind = typeof states === "string" ? states : states.length === 0 ? "none" : "given";
-    const holdSinceMs = thread.view.topology.named > 0 ? thread.nowMs : undefined;
+    const { barrier } = tenure;
+    const sinceMs = barrier.isComplete ? thread.nowMs : HOLD_ALL_CALLS;
+    const holdSinceMs = thread.view.topology.named > 0 ? sinceMs : undefined;
+    if (holdSinceMs === HOLD_ALL_CALLS) gateway.inbound.early.beginCollecting(sector);
     const starts = this.#commandClusters(sector, "move-in", kind, holdSinceMs);
     // Adopt the lost node's open messages first. They are the oldest, and other nodes' copies of them do not record
     // what their turns already sent.
     for (const message of past.open) gateway.durable?.adopt(message, past.offsetMs);
-    gateway.moved(sector);
+    this.#deliverWaiting(sector, barrier);
     thread.nudge();
     // The last cluster has named agents, which start at once. Meanwhile main passes on the workers' earlier calls.
-    const released = holdSinceMs && starts.at(-1)?.then(() => this.#releaseNewCalls(sector));
-    await Promise.all([...starts, released]);
+    const release = async (): Promise<void> => {
+      if (holdSinceMs === HOLD_ALL_CALLS) {
+        await barrier.collectRest();
+        this.#deliverWaiting(sector, barrier);
+      }
+      await this.#releaseNewCalls(sector);
+    };
+    const released = holdSinceMs && starts.at(-1)?.then(release);
+    await Promise.all([...starts, released]).finally(() =>
+      gateway.inbound.early.endCollecting(sector),
+    );
     map.setStarting(sector, undefined);
+  }
+
+  #deliverWaiting(sector: number, barrier: Tenure["barrier"]): void {
+    const { gateway } = this.#ports;
+    const recovered = barrier.takeRecovered().map(({ message, offsetMs }) => ({
+      createdMs: message.createdMs - offsetMs,
+      deliver: () => gateway.durable?.adopt(message, offsetMs),
+    }));
+    gateway.moved(sector, recovered);
   }
 
   /** Lets a sector's worker run the new calls, once it has those that waited. See `named/arrival-holds.ts`. */
   async #releaseNewCalls(sector: number): Promise<void> {
     const { gateway, requests, thread } = this.#ports;
     const { topology } = thread.view;
+    await this.#untilNoneLeft(gateway.departures.watchQueued());
     await gateway.whenPlaced();
     const lead = leadOf(topology, sector * topology.clustersPerSector);
     await requests.askInOrder(lead, { verb: "release-calls" }, REQUEST_MS);
@@ -281,8 +311,8 @@ export class SectorMigration {
   }
 
   /**
-   * Resolves when main has the messages that the sector's agents have left in their mailboxes. The next node asks only
-   * for those that main has, and later calls would overtake the rest.
+   * Resolves when main has the messages that the sector's agents have left in their mailboxes. If they do not fit, the
+   * rest follows once the sector has started on its next node: see `unsent-messages.ts`.
    */
   async #collectBacklog(sector: number): Promise<void> {
     const { view } = this.#ports.thread;

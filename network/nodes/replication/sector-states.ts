@@ -12,6 +12,7 @@ import type { DiskSector, DiskSectors } from "./disk-sectors.ts";
 import { type Handoff, HandoffState, isEmpty, StatesMissingError } from "./handoff-state.ts";
 import type { JournalReplicator } from "./journal-replicator.ts";
 import { LocalJournal } from "./local-journal.ts";
+import { LostMessages } from "./lost-messages.ts";
 import { OrphanedJournals } from "./orphaned-journals.ts";
 import { handoffOf, returnSectors, targetsOf } from "./sector-return.ts";
 
@@ -208,6 +209,11 @@ export class SectorStates {
       }
     }
     return found([]);
+  }
+
+  /** Call when a sector is gained, before its record points at this node's journal. */
+  lostMessagesOf(sector: number): LostMessages {
+    return new LostMessages({ ...this.#ports, orphans: this.#orphans, copy: this.#copy }, sector);
   }
 
   /** Called several times per lease. */

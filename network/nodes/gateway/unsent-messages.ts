@@ -1,0 +1,86 @@
+import type { ThreadContext } from "../../../actors/thread/context.ts";
+import { readCounts } from "../../../mailbox/cycle-counters.ts";
+import { COUNT_COUNT, Count } from "../../../mailbox/layout.ts";
+import type { NodeGateway } from "./node-gateway.ts";
+
+/** Interval at which {@link UnsentMessages.check} is called, ms. */
+export const CHECK_MS = 10;
+/**
+ * How long messages may find no room in main's custody after their sector has started, ms. Custody is then full of
+ * calls that await their answers, and those need the sector to run.
+ */
+const MAX_FULL_MS = 5_000;
+/** How long the sector waits for messages that no caller counts as accepted, if none of them leaves, ms. */
+const MAX_STALLED_MS = 1_000;
+
+/** `full`: the rest can only be sent once the sector has started, and has acknowledged the earlier messages. */
+export type SendProgress = "sent" | "sending" | "full";
+
+/**
+ * Follows the messages that this node has for a sector that has moved, until they are sent to the sector's new node.
+ * They pass from a worker's closed mailboxes over its lane and the outbound overflow into main's custody.
+ */
+export class UnsentMessages {
+  readonly #thread: ThreadContext;
+  readonly #gateway: NodeGateway;
+  readonly #sector: number;
+  /** The places before custody that may still have messages. Each is watched once the previous one has none. */
+  readonly #places: (() => () => number)[];
+  #countInPlace: (() => number) | undefined;
+  #countUnsent: ReturnType<NodeGateway["watchUnsent"]> | undefined;
+  #lastCount = 0;
+  /** Counted in checks, which leaves out the time in which this node itself stood still. */
+  #stalledMs = 0;
+
+  constructor(thread: ThreadContext, gateway: NodeGateway, sector: number) {
+    this.#thread = thread;
+    this.#gateway = gateway;
+    this.#sector = sector;
+    this.#places = [
+      () => () => this.#countForwarding(),
+      () => thread.view.lanes.watchUnread(),
+      () => gateway.departures.watchQueued(),
+    ];
+  }
+
+  /** `hasStarted` says whether the sector takes messages on its new node. */
+  check(hasStarted: boolean): SendProgress {
+    if (this.#countUnsent === undefined) {
+      const left = this.#countBeforeCustody();
+      const isFull = this.#gateway.departures.length > 0;
+      if (isFull && !hasStarted) this.#stalledMs = 0;
+      if (left > 0 && this.#stalledFor(left) < MAX_FULL_MS) return isFull ? "full" : "sending";
+      this.#countUnsent = this.#gateway.watchUnsent(this.#sector);
+      this.#stalledMs = 0;
+    }
+    const { all, durable } = this.#countUnsent();
+    if (durable > 0 && this.#thread.view.topology.named > 0) return "sending";
+    return all > 0 && this.#stalledFor(all) < MAX_STALLED_MS ? "sending" : "sent";
+  }
+
+  #countBeforeCustody(): number {
+    for (; this.#places.length > 0; this.#places.shift()) {
+      this.#countInPlace ??= this.#places[0]();
+      const left = this.#countInPlace();
+      if (left > 0) return left;
+      this.#countInPlace = undefined;
+    }
+    return 0;
+  }
+
+  #countForwarding(): number {
+    const counts = new Float64Array(COUNT_COUNT);
+    let sum = 0;
+    for (const control of this.#thread.view.threadDoubles) {
+      readCounts(control, counts);
+      sum += counts[Count.FORWARDING];
+    }
+    return sum;
+  }
+
+  #stalledFor(count: number): number {
+    this.#stalledMs = count === this.#lastCount ? this.#stalledMs + CHECK_MS : 0;
+    this.#lastCount = count;
+    return this.#stalledMs;
+  }
+}
