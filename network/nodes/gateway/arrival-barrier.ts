@@ -1,7 +1,7 @@
 import type { MeshError } from "../../../api/actor/errors.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journal.ts";
-import type { SendProgress } from "./unsent-messages.ts";
+import type { SendProgress } from "./sector-backlog.ts";
 
 /** Interval at which a waiting barrier looks for new and lost nodes, ms. */
 const POLL_MS = 50;

@@ -5,8 +5,8 @@ import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { NodeRpc } from "../transport/node-rpc.ts";
 import { ArrivalBarrier, type ArrivalSources } from "./arrival-barrier.ts";
 import type { NodeGateway } from "./node-gateway.ts";
+import { CHECK_MS, SectorBacklog, type SendProgress } from "./sector-backlog.ts";
 import type { SectorMap } from "./sector-map.ts";
-import { CHECK_MS, type SendProgress, UnsentMessages } from "./unsent-messages.ts";
 
 const SEND_WAITING = "sector.sendWaiting";
 const RELEASE_NODE = "node.release";
@@ -38,7 +38,7 @@ export function moveBarriers(
 ): MoveBarriers {
   const keepsOrder = thread.view.topology.named > 0;
   /** By sector: the messages that a node has asked for, until they are sent. */
-  const requested = new Map<number, { epoch: number; unsent: UnsentMessages }>();
+  const requested = new Map<number, { epoch: number; unsent: SectorBacklog }>();
 
   async function waitUntil(isDone: () => boolean, limitMs = MAX_BARRIER_MS): Promise<void> {
     for (let waitedMs = 0; waitedMs < limitMs && !isDone(); waitedMs += CHECK_MS)
@@ -51,7 +51,7 @@ export function moveBarriers(
     // The sector has moved on, and its next node asks again.
     if (request !== undefined && request.epoch > epoch) return "sent";
     if (request?.epoch !== epoch)
-      request = { epoch, unsent: new UnsentMessages(thread, gateway, sector) };
+      request = { epoch, unsent: new SectorBacklog(thread, gateway, sector) };
     const progress = request.unsent.check(hasStarted);
     if (progress === "sent") requested.delete(sector);
     else requested.set(sector, request);

@@ -312,7 +312,7 @@ export class SectorMigration {
 
   /**
    * Resolves when main has the messages that the sector's agents have left in their mailboxes. If they do not fit, the
-   * rest follows once the sector has started on its next node: see `unsent-messages.ts`.
+   * rest follows once the sector has started on its next node: see `sector-backlog.ts`.
    */
   async #collectBacklog(sector: number): Promise<void> {
     const { view } = this.#ports.thread;

@@ -3,7 +3,7 @@ import { readCounts } from "../../../mailbox/cycle-counters.ts";
 import { COUNT_COUNT, Count } from "../../../mailbox/layout.ts";
 import type { NodeGateway } from "./node-gateway.ts";
 
-/** Interval at which {@link UnsentMessages.check} is called, ms. */
+/** Interval at which {@link SectorBacklog.check} is called, ms. */
 export const CHECK_MS = 10;
 /**
  * How long messages may find no room in main's custody after their sector has started, ms. Custody is then full of
@@ -20,7 +20,7 @@ export type SendProgress = "sent" | "sending" | "full";
  * Follows the messages that this node has for a sector that has moved, until they are sent to the sector's new node.
  * They pass from a worker's closed mailboxes over its lane and the outbound overflow into main's custody.
  */
-export class UnsentMessages {
+export class SectorBacklog {
   readonly #thread: ThreadContext;
   readonly #gateway: NodeGateway;
   readonly #sector: number;
