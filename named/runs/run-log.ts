@@ -206,8 +206,11 @@ export class RunLog {
       value: undefined,
       error: undefined,
     };
-    for (const entry of left)
-      rows.writeEntry(record.id, fitting.has(entry) ? entry : { ...entry, ...withoutOutcome });
+    for (const entry of left) {
+      if (fitting.has(entry)) rows.writeEntry(record.id, entry);
+      // A finished effect has a row since before it began, and that row may have its outcome already.
+      else if (!entry.isFinal) rows.writeEntry(record.id, { ...entry, ...withoutOutcome });
+    }
   }
 }
 
