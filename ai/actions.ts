@@ -3,9 +3,10 @@ import { isDeepStrictEqual } from "node:util";
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import { refuse } from "../api/actor/refusal.ts";
 import { dropAnswer, dueMessage, scheduleAnswer } from "./answer.ts";
-import { approvedCalls, awaitsApproval, resumable } from "./open-parts.ts";
-import { checkApproval, checkRegenerate, checkSend } from "./requests.ts";
-import { isToolUIPart, type UIMessage } from "./sdk.ts";
+import { errorTextOf } from "./error-text.ts";
+import { approvedCalls, awaitsOutput, awaitsUser, resumable, withError } from "./open-parts.ts";
+import { checkApproval, checkRegenerate, checkSend, checkToolOutput } from "./requests.ts";
+import { getToolName, isToolUIPart, type UIMessage } from "./sdk.ts";
 import {
   deleteFrom,
   newestFirst,
@@ -15,6 +16,9 @@ import {
   type ThreadContext,
   type ThreadWriter,
 } from "./thread.ts";
+
+type Part = UIMessage["parts"][number];
+type ToolPart = Extract<Part, { toolCallId: string }>;
 
 const TITLE_LENGTH = 60;
 
@@ -66,20 +70,54 @@ export async function regenerate(ctx: ThreadContext, request?: unknown): Promise
   throw refuse("MESH_CHAT_NOT_FOUND", "the chat has no message of a user to answer");
 }
 
-/** The action `approve`. The answer continues when all of its approvals have been decided. */
-export async function approve(ctx: ThreadContext, request: unknown): Promise<void> {
+/** The action `approve`. The answer continues when none of its tool calls waits any more. */
+export async function approve(
+  ctx: ThreadContext,
+  request: unknown,
+  clientTools: ReadonlySet<string>,
+): Promise<void> {
   const { id, approved, reason, body } = checkApproval(request);
   const position = ctx.state.chat.approvalPosition;
   const message = position === undefined ? undefined : await ctx.tables.messages.get(position);
   const part = message?.parts.filter(isToolUIPart).find(({ approval }) => approval?.id === id);
   if (position === undefined || message === undefined || part?.state !== "approval-requested") {
-    if ((await decisionOn(ctx, id)) === approved) return;
+    const decided = await recentCall(ctx, ({ approval }) => approval?.id === id);
+    if (decided?.approval?.approved === approved) return;
     throw refuse("MESH_CHAT_NOT_FOUND", "this approval is not open; it may have been decided");
   }
   const approval = { ...part.approval, approved, ...(reason !== undefined && { reason }) };
-  Object.assign(part, { state: "approval-responded", approval });
+  const isForPage = approved && clientTools.has(getToolName(part));
+  Object.assign(part, { state: isForPage ? "input-available" : "approval-responded", approval });
+  continueAnswer(ctx, position, message, body);
+}
+
+/** The action `addToolOutput`. Every open tab may send a result, and the first counts. */
+export async function addToolOutput(ctx: ThreadContext, request: unknown): Promise<void> {
+  const { toolCallId, output, errorText, body } = checkToolOutput(request);
+  const position = ctx.state.chat.approvalPosition;
+  const message = position === undefined ? undefined : await ctx.tables.messages.get(position);
+  const isCall = (part: Part): boolean => isToolUIPart(part) && part.toolCallId === toolCallId;
+  const index = message?.parts.findIndex((part) => isCall(part) && awaitsOutput(part)) ?? -1;
+  if (position === undefined || message === undefined || index < 0) {
+    if (/^output-(available|error)$/.test(`${(await recentCall(ctx, isCall))?.state}`)) return;
+    throw refuse("MESH_CHAT_NOT_FOUND", "toolCallId: no tool call with this id waits for a result");
+  }
+  const part = message.parts[index];
+  message.parts[index] =
+    errorText === undefined
+      ? ({ ...part, state: "output-available", output } as Part)
+      : withError(part, errorTextOf(errorText));
+  continueAnswer(ctx, position, message, body);
+}
+
+function continueAnswer(
+  ctx: ThreadContext,
+  position: number,
+  message: UIMessage,
+  body: unknown,
+): void {
   putMessage(ctx, position, message);
-  if (!message.parts.some(awaitsApproval)) scheduleAnswer(ctx, body, { id: message.id, position });
+  if (!message.parts.some(awaitsUser)) scheduleAnswer(ctx, body, { id: message.id, position });
 }
 
 /** The action `stop`. A running answer has ended before its turn, so only one that has not begun is left. */
@@ -111,11 +149,14 @@ async function isRepeat({ tables }: ThreadContext, message: UIMessage): Promise<
   throw refuse("MESH_INVALID_INPUT", "id: another message has it; to edit that, pass messageId");
 }
 
-/** How an approval since the user's last message was decided. A second click or tab may repeat that. */
-async function decisionOn(ctx: ThreadContext, id: string): Promise<boolean | undefined> {
+/** A tool call since the user's last message. A second click or tab may repeat its decision or its result. */
+async function recentCall(
+  ctx: ThreadContext,
+  isWanted: (part: ToolPart) => boolean,
+): Promise<ToolPart | undefined> {
   for await (const [, { role, parts }] of newestFirst(ctx)) {
-    const part = parts.filter(isToolUIPart).find(({ approval }) => approval?.id === id);
-    if (part !== undefined || role === "user") return part?.approval?.approved;
+    const part = parts.filter(isToolUIPart).findLast(isWanted);
+    if (part !== undefined || role === "user") return part;
   }
   return undefined;
 }

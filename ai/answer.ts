@@ -2,12 +2,15 @@
 import { describeError, summaryOf } from "../api/actor/error-details.ts";
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import { isRefusal } from "../api/actor/refusal.ts";
+import type { AiPort, FailedRun } from "../api/named/ai-port.ts";
 import type { CallOrigin } from "../api/named/kind-context.ts";
+import { completed, storable } from "./final-message.ts";
 import { Generation, type RespondOptions } from "./generation.ts";
 import { historyUpTo } from "./history.ts";
-import { approvedCalls, awaitsApproval, closed } from "./open-parts.ts";
+import { awaitsOutput, awaitsUser, closed } from "./open-parts.ts";
 import type { UIMessage } from "./sdk.ts";
 import { newId, putMessage, type ThreadContext } from "./thread.ts";
+import { type AnswerUsage, Transcript } from "./transcript.ts";
 
 /** The chat's scheduled actions, which no user may call. */
 export const ANSWER = "answer";
@@ -26,6 +29,28 @@ export type Respond<Context> = (
   ctx: Context,
   request: RespondRequest,
 ) => RespondOptions | PromiseLike<RespondOptions>;
+
+/** What `onAnswer` gets besides its `ctx`. */
+export interface AnswerEnd {
+  /** The answer, with its `metadata.finishReason`. It is not stored if it has no parts. */
+  readonly message: UIMessage;
+  /** The tokens of the answer's own finished requests, since it began or last continued. */
+  readonly usage: AnswerUsage;
+  /** Why the answer has failed, with the provider's own message. Undefined if it has finished, waits or was stopped. */
+  readonly error: unknown;
+}
+
+/** A chat's `onAnswer`. */
+export type OnAnswer<Context> = (ctx: Context, end: AnswerEnd) => unknown;
+
+/** The members of a chat's definition that its answers use. */
+export interface Answering {
+  readonly respond: Respond<ThreadContext>;
+  readonly onAnswer: OnAnswer<ThreadContext> | undefined;
+  readonly clientTools: ReadonlySet<string>;
+}
+
+const NOT_FINISHED = "The answer could not be finished. The server's log has the reason.";
 
 /** Schedules a new answer, or with `continued` the rest of one. It begins when the calling action has committed. */
 export function scheduleAnswer(
@@ -50,66 +75,124 @@ export async function dueMessage({ state, tables }: ThreadContext): Promise<UIMe
   return state.chat.answer && tables.messages.get(state.chat.answer.position);
 }
 
-/** Gives up the answer that is due, or waits for approval. */
+/** Gives up the answer that is due, or waits for the user. */
 export async function dropAnswer(ctx: ThreadContext): Promise<void> {
   const { chat } = ctx.state;
   const position = chat.answer?.position ?? chat.approvalPosition;
   if (position === undefined) return;
   const message = await ctx.tables.messages.get(position);
-  if (message !== undefined) putMessage(ctx, position, closed(message));
+  if (message !== undefined) putMessage(ctx, position, closed(message, awaitsOutput));
   chat.approvalPosition = undefined;
   chat.nextAnswer = undefined;
   endAnswer(ctx);
 }
 
 /** The action {@link ABANDON}. */
-export async function abandonAnswer(ctx: ThreadContext): Promise<void> {
-  if (ctx.state.chat.answer === undefined) return;
-  const message = await dueMessage(ctx);
-  if (message !== undefined) {
-    // The failed run may have paid, and its results are lost with it.
-    const ended = closed(message, approvedCalls(message));
-    putMessage(ctx, ctx.state.chat.answer.position, {
-      ...ended,
-      metadata: { finishReason: "error" },
-    });
-  }
-  await dropAnswer(ctx);
-  ctx.state.chat.error = "The answer could not be finished. The server's log has the reason.";
+export async function abandonAnswer(ctx: ThreadContext, answering: Answering): Promise<void> {
+  await abandon(ctx, answering, await failedRunOf(ctx));
+}
+
+/** Call it first in a user's action that drops the due answer, because that may get its turn before {@link ABANDON}. */
+export async function abandonIfFailed(ctx: ThreadContext, answering: Answering): Promise<void> {
+  const run = await failedRunOf(ctx);
+  if (run !== undefined) await abandon(ctx, answering, run);
+}
+
+/** The run of the due answer, if that has failed. */
+async function failedRunOf(ctx: ThreadContext): Promise<FailedRun | undefined> {
+  const { answer: due, abandonedRun } = ctx.state.chat;
+  if (due === undefined) return undefined;
+  const run = await (Object(ctx).aiPort as AiPort).lastFailedRun(ANSWER);
+  // An answer that continues keeps its id, so an earlier run may have the same argument.
+  return run?.args[0] === due.id && run.id !== abandonedRun ? run : undefined;
+}
+
+/** Ends the due answer with what its failed run has done, so that no retry does that again. */
+async function abandon(
+  ctx: ThreadContext,
+  answering: Answering,
+  run: FailedRun | undefined,
+): Promise<void> {
+  const { chat } = ctx.state;
+  if (chat.answer === undefined) return;
+  const { id, position, user } = chat.answer;
+  const begun = (await dueMessage(ctx)) ?? { id, role: "assistant", parts: [] };
+  const transcript = Transcript.of(run?.steps ?? []);
+  // Without the run's history, an approved tool may have run.
+  const message = storable(
+    closed(await completed(begun, begun, transcript), () => run === undefined),
+  );
+  if (run !== undefined) chat.abandonedRun = run.id;
+  chat.error = NOT_FINISHED;
+  chat.nextAnswer = undefined;
+  await storeAnswer(withCaller(ctx, { user }), answering, position, {
+    message: { ...message, metadata: { finishReason: "error" } },
+    usage: transcript.usage,
+    error: new Error(NOT_FINISHED),
+  });
 }
 
 /** The action {@link ANSWER}. A failure or a stop ends it normally, so that the text so far is stored. */
-export async function answer(
-  ctx: ThreadContext,
-  respond: Respond<ThreadContext>,
-  id: string,
-): Promise<void> {
+export async function answer(ctx: ThreadContext, answering: Answering, id: string): Promise<void> {
   // An operator may replay one that has been abandoned.
   if (ctx.state.chat.answer?.id !== id || id === undefined) return;
   const { position, user, body } = ctx.state.chat.answer;
+  const asUser = withCaller(ctx, { user });
   const begun = await ctx.tables.messages.get(position);
   const generation = new Generation(ctx, begun ?? { id, role: "assistant", parts: [] });
   let finishReason: string | undefined;
+  let error: unknown;
   try {
     const messages = await historyUpTo(ctx, position);
-    const options = await respond(withCaller(ctx, { user }), { messages, body });
+    const options = await answering.respond(asUser, { messages, body });
     if (options?.model === undefined)
       throw new InvalidOptionError("respond", options, "the options of streamText, with a model");
     await generation.run(options, messages);
     finishReason = generation.finishReason;
-  } catch (error) {
+  } catch (thrown) {
     const isStopped = ctx.signal.reason?.code === "MESH_CANCELLED";
     finishReason = isStopped ? "stopped" : "error";
-    if (!isStopped) ctx.state.chat.error = reportFailure(ctx, error);
+    if (!isStopped) {
+      error = thrown;
+      ctx.state.chat.error = reportFailure(ctx, thrown);
+    }
   }
-  const { message } = generation;
-  if (message.parts.length > 0)
-    putMessage(ctx, position, { ...message, metadata: { finishReason } });
-  else if (finishReason !== "stopped")
+  const message = await generation.message(answering.clientTools);
+  if (message.parts.length === 0 && finishReason !== "stopped") {
     ctx.state.chat.error ??= `The model gave no answer (${finishReason}).`;
-  if (message.parts.some(awaitsApproval)) ctx.state.chat.approvalPosition = position;
-  endAnswer(ctx);
+    error ??= new Error(ctx.state.chat.error);
+  }
+  await storeAnswer(asUser, answering, position, {
+    message: { ...message, metadata: { finishReason } },
+    usage: generation.transcript.usage,
+    error,
+  });
   await scheduleNextAnswer(ctx);
+}
+
+/** Stores an answer that has ended, and awaits `onAnswer`. */
+async function storeAnswer(
+  ctx: ThreadContext,
+  { onAnswer }: Answering,
+  position: number,
+  end: AnswerEnd,
+): Promise<void> {
+  const store = (): void => {
+    if (end.message.parts.length > 0) putMessage(ctx, position, end.message);
+    if (end.message.parts.some(awaitsUser)) ctx.state.chat.approvalPosition = position;
+    endAnswer(ctx);
+  };
+  if (onAnswer === undefined) return store();
+  const storeAndTell = async (): Promise<void> => {
+    store();
+    try {
+      await onAnswer(ctx, end);
+    } catch (error) {
+      logFailure(ctx, error, "a chat's onAnswer failed");
+    }
+  };
+  // The step keeps a stop from interrupting `onAnswer`. It changes the schedule, so a replay runs it again.
+  await ctx.step("onAnswer", storeAndTell, { cancellable: false });
 }
 
 async function scheduleNextAnswer(ctx: ThreadContext): Promise<void> {
@@ -129,11 +212,16 @@ function endAnswer({ state, schedule }: ThreadContext): void {
 /** Logs an error, and returns what users may see of it. A provider's message can quote a key or the prompt. */
 function reportFailure(ctx: ThreadContext, error: unknown): string {
   if (isRefusal(error)) return error.message;
-  const details = describeError(error);
-  ctx.log.warn({ error: summaryOf(details), stack: details.stack }, "a chat's answer failed");
-  const { statusCode = Object(error).lastError?.statusCode } = Object(error);
+  logFailure(ctx, error, "a chat's answer failed");
+  const { lastError = error } = Object(error);
+  const { statusCode = Object(lastError).cause?.statusCode } = Object(lastError);
   const status = statusCode >= 400 ? ` (HTTP ${statusCode})` : "";
   return `The answer failed${status}. The server's log has the reason.`;
+}
+
+function logFailure(ctx: ThreadContext, error: unknown, text: string): void {
+  const details = describeError(error);
+  ctx.log.warn({ error: summaryOf(details), stack: details.stack }, text);
 }
 
 /** A scheduled call has no caller, but `respond` and its tools act for the user who has asked. */

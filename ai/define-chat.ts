@@ -5,14 +5,24 @@ import { type ActionsOf, defineKind, type Kind } from "../api/named/kind.ts";
 import type { Declarations, KindContext } from "../api/named/kind-context.ts";
 import type { IndexFields } from "../api/named/queries.ts";
 import { table } from "../api/named/tables.ts";
-import { approve, regenerate, send, stop } from "./actions.ts";
-import { ABANDON, ANSWER, abandonAnswer, answer, type Respond } from "./answer.ts";
+import { addToolOutput, approve, regenerate, send, stop } from "./actions.ts";
+import {
+  ABANDON,
+  ANSWER,
+  type Answering,
+  abandonAnswer,
+  abandonIfFailed,
+  answer,
+  type OnAnswer,
+  type Respond,
+} from "./answer.ts";
 import { actionKeepingChat, keepingChat } from "./keep-chat.ts";
 import type {
   ApproveRequest,
   ChatView,
   RegenerateRequest,
   SendRequest,
+  ToolOutputRequest,
   ViewRequest,
 } from "./protocol.ts";
 import type { ChatFields, ChatTables, ThreadContext } from "./thread.ts";
@@ -34,7 +44,13 @@ export interface ChatActions {
   stop(ctx: never): Promise<void>;
 }
 
-/** Their names, for an `allow` that lists what is allowed. */
+/** The further action of a chat with `clientTools`. */
+export interface ClientToolActions {
+  /** Gives a call of a client tool its result. A call that has one already keeps it. */
+  addToolOutput(ctx: never, request: ToolOutputRequest): Promise<void>;
+}
+
+/** The names of {@link ChatActions}, for an `allow` that lists what is allowed. */
 export const CHAT_ACTIONS: readonly string[] = Object.freeze([
   "view",
   "file",
@@ -48,7 +64,7 @@ export const CHAT_ACTIONS: readonly string[] = Object.freeze([
 export type ChatState<State> = State & { chat: ChatFields };
 
 /** What `defineChat` takes besides the optional fields of a kind. */
-export interface ChatDefinition<State, Actions, Tables, Events, Fields>
+export interface ChatDefinition<State, Actions, Tables, Events, Fields, ClientTool = string>
   extends Omit<
     Kind<ChatState<NoInfer<State>>, unknown, NoInfer<Tables> & ChatTables, Events, Fields>,
     "state" | "actions" | "tables" | "migrate"
@@ -62,6 +78,16 @@ export interface ChatDefinition<State, Actions, Tables, Events, Fields>
   readonly respond: Respond<
     NoInfer<KindContext<ChatState<State>, string, Declarations<Tables & ChatTables, Events>>>
   >;
+  /**
+   * Awaited when an answer has finished, failed, been stopped or begun to wait for the user. Its changes commit with the
+   * answer, and a stop does not interrupt it. What it throws is logged. A replay runs it again, so put outside effects
+   * into `ctx.step`.
+   */
+  readonly onAnswer?: OnAnswer<
+    NoInfer<KindContext<ChatState<State>, string, Declarations<Tables & ChatTables, Events>>>
+  >;
+  /** The names of tools without `execute` that the page runs. The answer waits for their results, from the action `addToolOutput`. */
+  readonly clientTools?: readonly ClientTool[];
   /** Further actions. */
   readonly actions?: Actions;
   /** Further tables. */
@@ -87,6 +113,7 @@ export function defineChat<
   Tables = unknown,
   Events = unknown,
   Fields extends IndexFields = IndexFields,
+  ClientTool extends string = never,
 >(
   definition: ChatDefinition<
     State,
@@ -100,11 +127,15 @@ export function defineChat<
       >,
     Tables,
     Events,
-    Fields
+    Fields,
+    ClientTool
   >,
 ): Kind<
   ChatState<State>,
-  ChatActions & { [Each in keyof Actions]: PlainAction<Actions[Each]> },
+  ChatActions &
+    ([ClientTool] extends [never] ? unknown : ClientToolActions) & {
+      [Each in keyof Actions]: PlainAction<Actions[Each]>;
+    },
   Tables & ChatTables,
   Events,
   Fields
@@ -114,20 +145,41 @@ export function defineChat(
 ): Kind {
   if (typeof definition?.respond !== "function")
     throw invalid("respond", definition?.respond, "a function, such as () => ({ model })");
-  const { respond, state = () => ({}), actions, tables, migrate, ...rest } = definition;
+  const {
+    respond,
+    onAnswer,
+    clientTools = [],
+    state = () => ({}),
+    actions,
+    tables,
+    migrate,
+    ...rest
+  } = definition;
   for (const [field, value] of Object.entries({ state, migrate }))
     if (value !== undefined && typeof value !== "function")
       throw invalid(field, value, "a function that returns an object");
+  if (onAnswer !== undefined && typeof onAnswer !== "function")
+    throw invalid("onAnswer", onAnswer, "a function of ctx and { message, usage, error }");
+  if (!Array.isArray(clientTools) || clientTools.some((name) => typeof name !== "string"))
+    throw invalid("clientTools", clientTools, 'a list of names, such as ["locate"]');
+  const answering: Answering = { respond, onAnswer, clientTools: new Set(clientTools) };
+  const afterFailure =
+    <Result>(action: (ctx: ThreadContext, request: unknown) => Promise<Result>) =>
+    async (ctx: ThreadContext, request: unknown): Promise<Result> => {
+      await abandonIfFailed(keepingChat(ctx), answering);
+      return action(ctx, request);
+    };
   const ownActions = {
     view: { read: view },
     file: { read: file },
-    send,
-    regenerate,
-    approve,
-    stop: { interrupts: true, run: stop },
+    send: afterFailure(send),
+    regenerate: afterFailure(regenerate),
+    approve: (ctx: ThreadContext, request: unknown) => approve(ctx, request, answering.clientTools),
+    ...(clientTools.length > 0 && { addToolOutput }),
+    stop: { interrupts: true, run: afterFailure(stop) },
     [ANSWER]: (ctx: ThreadContext, id: string) =>
-      answer(keepingChat(withoutUser(ctx)), respond, id),
-    [ABANDON]: (ctx: ThreadContext) => abandonAnswer(withoutUser(ctx)),
+      answer(keepingChat(withoutUser(ctx)), answering, id),
+    [ABANDON]: (ctx: ThreadContext) => abandonAnswer(keepingChat(withoutUser(ctx)), answering),
   };
   const ownTables = { messages: table(), messageIds: table(), messageFiles: table() };
   return defineKind({

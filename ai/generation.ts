@@ -1,25 +1,22 @@
 /** Runs `streamText` inside a run, with its requests and tools as steps, and shows the answer as `ctx.progress`. */
-import { thrownMessage } from "../api/actor/error-details.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
-import { ModelSteps } from "./model-steps.ts";
-import { awaitsApproval, closed, paused, withRemovedToolsEnded } from "./open-parts.ts";
-import { withoutRefusedParts } from "./prompt.ts";
+import { Drafts } from "./drafts.ts";
+import { type LoopOptions, withSteps } from "./durable.ts";
+import { errorTextOf } from "./error-text.ts";
+import { completed } from "./final-message.ts";
+import { closed, pausedOrClosed, withRemovedToolsEnded } from "./open-parts.ts";
 import {
   convertToModelMessages,
-  gateway,
-  type LanguageModel,
   type ModelMessage,
-  readUIMessageStream,
   streamText,
   type UIMessage,
   type UIMessageChunk,
-  wrapLanguageModel,
 } from "./sdk.ts";
-import { ToolSteps } from "./tool-steps.ts";
+import { StepRunner } from "./step-runner.ts";
+import { Transcript } from "./transcript.ts";
 
 /** Requests in one answer, unless `stopWhen` is given. With the AI SDK's default of one, no tool's result gets a reply. */
 const MAX_REQUESTS = 20;
-const MAX_ERROR_BYTES = 4096;
 
 /** What `streamText` takes. */
 // biome-ignore lint/suspicious/noExplicitAny: the tools of each chat have their own types
@@ -36,34 +33,29 @@ type Context = Pick<KindContext, "step" | "signal" | "progress">;
 export class Generation {
   /** Why the model has ended its last response. */
   finishReason: string | undefined;
-  readonly #ctx: Context;
-  readonly #requests: ModelSteps;
-  readonly #tools: ToolSteps;
-  readonly #abort = new AbortController();
-  #message: UIMessage;
+  readonly transcript: Transcript = new Transcript();
+  readonly #runner: StepRunner;
+  readonly #drafts: Drafts;
+  readonly #begun: UIMessage;
   #isComplete = false;
 
-  /** `message` is the answer so far, which has parts only if it continues. */
-  constructor(ctx: Context, message: UIMessage) {
-    // By steps, not by `ctx.signal`: a replay has to reach the step that was cancelled.
-    const fail = (error: unknown): void => this.#abort.abort(error);
-    this.#ctx = ctx;
-    this.#message = message;
-    this.#requests = new ModelSteps(ctx, fail);
-    this.#tools = new ToolSteps(ctx, this.#requests, fail);
+  /** `begun` is the answer so far, which has parts only if it continues. */
+  constructor(ctx: Context, begun: UIMessage) {
+    this.#runner = new StepRunner(ctx);
+    this.#drafts = new Drafts(ctx, begun);
+    this.#begun = begun;
   }
 
   /** The answer as it is to be stored, also after a failure. */
-  get message(): UIMessage {
-    const { started } = this.#tools;
-    const message = this.#tools.withOutputs(this.#message);
-    const waits = this.#isComplete && message.parts.some(awaitsApproval);
-    return waits ? paused(message, started) : closed(message, started);
+  async message(clientTools: ReadonlySet<string>): Promise<UIMessage> {
+    const draft = this.#drafts.latest;
+    if (this.#isComplete) return pausedOrClosed(draft, clientTools);
+    return closed(await completed(this.#begun, draft, this.transcript));
   }
 
   /** Rejects with the model's error, or with that of a step that was cancelled. */
   async run(options: RespondOptions, history: UIMessage[]): Promise<void> {
-    const { signal } = this.#abort;
+    const { signal } = this.#runner;
     const failed = new Promise<never>((_, reject) => {
       signal.addEventListener("abort", () => reject(signal.reason));
     });
@@ -72,14 +64,13 @@ export class Generation {
       await Promise.race([failed, this.#stream(options, history)]);
       this.#isComplete = true;
     } finally {
-      this.#abort.abort();
+      this.#runner.abort();
     }
   }
 
   async #stream(options: RespondOptions, history: UIMessage[]): Promise<void> {
-    const { signal } = this.#abort;
-    const { tools = {}, abortSignal, prepareStep } = options;
-    this.#message = withRemovedToolsEnded(this.#message, tools);
+    const { tools = {} } = options;
+    this.#drafts.latest = withRemovedToolsEnded(this.#begun, tools);
     const messages = history.map((each) => withRemovedToolsEnded(each, tools));
     const result = streamText({
       stopWhen: ({ steps }: { steps: unknown[] }) => steps.length >= MAX_REQUESTS,
@@ -87,53 +78,37 @@ export class Generation {
       onError() {},
       ...options,
       messages: options.messages ?? (await convertToModelMessages(messages, { tools })),
-      tools: this.#tools.wrap(tools),
-      abortSignal: AbortSignal.any(abortSignal ? [signal, abortSignal] : [signal]),
-      // Here, so that a model which the user's own `prepareStep` picks is recorded too.
-      prepareStep: async (step: Parameters<NonNullable<typeof prepareStep>>[0]) => {
-        const prepared = await prepareStep?.(step);
-        return { ...prepared, model: this.#recorded(prepared?.model ?? step.model) };
-      },
+      ...withSteps(this.#runner, options as LoopOptions, this.transcript),
     } as StreamOptions);
     const errors = new Map<string, unknown>();
     const onError = (error: unknown): string => {
-      const text = thrownMessage(error, MAX_ERROR_BYTES);
+      const text = errorTextOf(error);
       errors.set(text, error);
       return text;
     };
     let failure: { readonly error: unknown } | undefined;
-    // It ends the stream instead of failing it, which would drop the text that is still on its way.
-    const untilFailure = new TransformStream<UIMessageChunk, UIMessageChunk>({
+    // The stream is read to its end even after a failure, because only then have the callbacks ended.
+    const withoutFailures = new TransformStream<UIMessageChunk, UIMessageChunk>({
       transform: (chunk, controller) => {
         if (chunk.type === "finish") this.finishReason = chunk.finishReason;
-        if (chunk.type !== "error" && chunk.type !== "abort") return controller.enqueue(chunk);
-        const aborted = new Error(`the request was aborted: ${Object(chunk).reason}`);
-        failure = { error: chunk.type === "error" ? errors.get(chunk.errorText) : aborted };
-        controller.terminate();
+        if (chunk.type === "error") failure ??= { error: errors.get(chunk.errorText) };
+        else if (chunk.type === "abort")
+          failure ??= { error: new Error(`the request was aborted: ${chunk.reason}`) };
+        else controller.enqueue(withAcceptedInput(chunk));
       },
     });
-    const drafts = readUIMessageStream({
-      message: structuredClone(this.#message),
-      stream: result.toUIMessageStream({ onError, sendSources: true }).pipeThrough(untilFailure),
-      onError(error) {
-        failure ??= { error };
-      },
+    const chunks = result.toUIMessageStream({ onError, sendSources: true });
+    await this.#drafts.show(chunks.pipeThrough(withoutFailures), this.#runner.signal, (error) => {
+      failure ??= { error };
     });
-    for await (const draft of drafts) {
-      if (signal.aborted) break;
-      this.#message = draft;
-      this.#ctx.progress = draft;
-    }
     if (failure !== undefined) throw failure.error;
     // The AI SDK reports no error for a stream that is closed early, as by a proxy.
     if (this.finishReason === "interrupted") throw new Error("the model's response was cut off");
   }
+}
 
-  #recorded(model: LanguageModel): LanguageModel {
-    const provider = globalThis.AI_SDK_DEFAULT_PROVIDER ?? gateway;
-    return wrapLanguageModel({
-      model: typeof model === "string" ? provider.languageModel(model) : model,
-      middleware: [withoutRefusedParts, this.#requests.middleware],
-    });
-  }
+/** Within an answer, the AI SDK sends an input that is no JSON object back as an empty one. Later requests must too. */
+function withAcceptedInput(chunk: UIMessageChunk): UIMessageChunk {
+  const isGarbled = chunk.type === "tool-input-error" && typeof chunk.input !== "object";
+  return isGarbled ? { ...chunk, input: {} } : chunk;
 }

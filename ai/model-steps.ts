@@ -1,128 +1,264 @@
-/** Makes each request to a model a step, so that a replay gets the same response without asking again. */
-import type { KindContext } from "../api/named/kind-context.ts";
-import type { LanguageModelMiddleware } from "./sdk.ts";
+/** Makes each request to a model a step, so that a replay gets the same response, or failure, without asking again. */
+import { type AdmittedRequest, CHANGES_NOTHING } from "../api/named/ai-port.ts";
+import { targetOf } from "./model-target.ts";
+import { withAcceptedPrompt } from "./prompt.ts";
+import {
+  failureOf,
+  recordPart,
+  restoredError,
+  type StoredFailure,
+  type StreamPart,
+  withoutRetryDelay,
+  withUrl,
+} from "./responses.ts";
+import {
+  gateway,
+  type LanguageModel,
+  type LanguageModelMiddleware,
+  wrapLanguageModel,
+} from "./sdk.ts";
+import { either, type StepRunner } from "./step-runner.ts";
+import { requestStepName, type Transcript } from "./transcript.ts";
 
-/** A model may think for longer than the default deadline of an action, ms. */
+/** A model may think for longer than the default deadline of an action, ms. It includes the wait for a slot. */
 const REQUEST_MS = 30 * 60_000;
+const STEP_OPTIONS = { timeoutMs: REQUEST_MS, [CHANGES_NOTHING]: true };
+/** The wait before the AI SDK's first retry, ms. It doubles for each further one. */
+const FIRST_RETRY_MS = 2000;
+/** Parts that an endpoint sends before its model has written anything. */
+const PREAMBLE: ReadonlySet<string> = new Set([
+  "stream-start",
+  "response-metadata",
+  "custom",
+  "ping",
+  "raw",
+  "error",
+]);
 
 type WrapStream = NonNullable<LanguageModelMiddleware["wrapStream"]>;
-type Response = Awaited<ReturnType<WrapStream>>;
-type StreamPart = Response["stream"] extends ReadableStream<infer Part> ? Part : never;
+type Call = Pick<Parameters<WrapStream>[0], "model" | "params">;
+type Streamed = Awaited<ReturnType<WrapStream>>;
+type Generated = Awaited<ReturnType<NonNullable<LanguageModelMiddleware["wrapGenerate"]>>>;
 
-/** The step of one request. It stays open while the AI SDK retries, so a replay never meets a failed attempt. */
-interface RequestStep {
-  /** Resolves with the stored response in a replay, and otherwise with undefined once the request may leave. */
-  readonly replayed: Promise<readonly StreamPart[] | undefined>;
-  /** Resolves when the response is on disk. */
-  store(parts: readonly StreamPart[]): Promise<unknown>;
+/** One request of the loop, which the AI SDK may attempt several times. */
+interface Request {
+  readonly name: string;
+  attempts: number;
 }
 
-/** The requests of one answer, which are made one after the other. */
+/** The step of one attempt. The request is made outside of it, so that the steps of callbacks do not become part of it. */
+interface Attempt<Stored> {
+  /** Resolves when the request may leave, with a signal that aborts at the step's end. A replay resolves with undefined. */
+  readonly begun: Promise<AbortSignal | undefined>;
+  /** Settles when the outcome is on disk. */
+  readonly ended: Promise<Stored>;
+  readonly delayMs: number;
+  succeed(stored: Stored): Promise<Stored>;
+  /** Resolves when the failure is on disk. Rejects if the step has been interrupted or has timed out instead. */
+  fail(error: unknown, parts?: readonly StreamPart[]): Promise<void>;
+}
+
+/** The requests of one loop. */
 export class ModelSteps {
-  /** The requests that have begun. */
-  count = 0;
-  /** Resolves when the latest response is on disk. No tool may run before that. */
-  stored: Promise<unknown> = Promise.resolve();
-  readonly middleware: LanguageModelMiddleware;
-  readonly #ctx: Pick<KindContext, "step">;
-  readonly #onFailure: (error: unknown) => void;
-  #open: RequestStep | undefined;
+  readonly #runner: StepRunner;
+  readonly #transcript: Transcript | undefined;
+  /** By the id of a tool call, the step of the response that has it. */
+  readonly #responses = new Map<string, Promise<unknown>>();
 
-  /** `onFailure` is called if a step is cancelled, times out or cannot be stored. */
-  constructor(ctx: Pick<KindContext, "step">, onFailure: (error: unknown) => void) {
-    this.#ctx = ctx;
-    this.#onFailure = onFailure;
-    this.middleware = { wrapStream: ({ doStream }) => this.#request(doStream) };
+  constructor(runner: StepRunner, transcript: Transcript | undefined) {
+    this.#runner = runner;
+    this.#transcript = transcript;
   }
 
-  async #request(doStream: () => PromiseLike<Response>): Promise<Response> {
-    this.#open ??= this.#begin();
-    const step = this.#open;
-    const parts = await step.replayed;
-    if (parts !== undefined) {
-      this.#open = undefined;
-      return { stream: streamOf(parts.map(restored)) };
+  /** Resolves when the response with this tool call is on disk. Undefined for an approved call from an earlier loop. */
+  responseWith(toolCallId: string): Promise<unknown> | undefined {
+    return this.#responses.get(toolCallId);
+  }
+
+  /** The model for one request of the loop. */
+  recorded(model: LanguageModel, label: string): LanguageModel {
+    const request: Request = { name: requestStepName(label), attempts: 0 };
+    const provider = globalThis.AI_SDK_DEFAULT_PROVIDER ?? gateway;
+    const recorder: LanguageModelMiddleware = {
+      wrapGenerate: (call) => this.#generate(request, call),
+      wrapStream: (call) => this.#stream(request, call),
+    };
+    return wrapLanguageModel({
+      model: typeof model === "string" ? provider.languageModel(model) : model,
+      middleware: this.#transcript === undefined ? recorder : [withAcceptedPrompt, recorder],
+    });
+  }
+
+  async #generate(request: Request, call: Call): Promise<Generated> {
+    const attempt = this.#begin<Generated>(request);
+    const signal = await attempt.begun;
+    let live: Generated | undefined;
+    if (signal !== undefined) {
+      const admitted = await this.#send(attempt, call, signal, (it) => call.model.doGenerate(it));
+      admitted.onFirstToken();
+      admitted.end();
+      live = admitted.response;
+      // The request's body is left out, because it has the whole prompt.
+      const { content, finishReason, usage, providerMetadata, warnings, response } = live;
+      const { id, timestamp, modelId } = response ?? {};
+      void attempt.succeed({
+        content: content.map((part) => withUrl(part, String)),
+        response: { id, timestamp, modelId },
+        finishReason,
+        usage,
+        providerMetadata,
+        warnings,
+      } as Generated);
     }
-    const response = await doStream();
-    return { ...response, stream: response.stream.pipeThrough(this.#recorder(step)) };
+    const stored = await attempt.ended.catch((error) => Promise.reject(restoredError(error)));
+    const content = stored.content.map((part) => withUrl(part, (url) => new URL(url)));
+    for (const part of content) this.#notePart(part, attempt);
+    return live ?? { ...stored, content };
   }
 
-  #begin(): RequestStep {
-    let respond: (parts: readonly StreamPart[]) => void;
-    let ended!: Promise<readonly StreamPart[]>;
-    const response = new Promise<readonly StreamPart[]>((resolve) => {
-      respond = resolve;
-    });
-    const replayed = new Promise<readonly StreamPart[] | undefined>((resolve, reject) => {
-      const run = (): typeof response => {
-        resolve(undefined);
-        return response;
-      };
-      ended = this.#ctx.step(`model request ${++this.count}`, run, { timeoutMs: REQUEST_MS });
-      ended.then(resolve, (error) => {
-        this.#onFailure(error);
-        reject(error);
-      });
-    });
-    this.stored = ended;
-    const store = (parts: readonly StreamPart[]): Promise<unknown> => {
-      respond(parts);
-      return ended;
+  async #stream(request: Request, call: Call): Promise<Streamed> {
+    const attempt = this.#begin<readonly StreamPart[]>(request);
+    const signal = await attempt.begun;
+    if (signal === undefined) return { stream: await this.#replayed(attempt) };
+    const admitted = await this.#send(attempt, call, signal, (it) => call.model.doStream(it));
+    const reader = admitted.response.stream.getReader();
+    const cancel = (error: unknown): void => {
+      admitted.end({ error });
+      reader.cancel(error).catch(() => {});
     };
-    return { replayed, store };
-  }
-
-  /** Passes a response on, and holds its end back until the step has stored it. */
-  #recorder(step: RequestStep): TransformStream<StreamPart, StreamPart> {
-    const parts: StreamPart[] = [];
-    let isOver = false;
-    const store = async (): Promise<void> => {
-      if (isOver) return;
-      isOver = true;
-      this.#open = undefined;
-      await step.store(parts);
-    };
-    return new TransformStream({
-      async transform(part, controller) {
-        // The AI SDK retries the request, or the answer fails.
-        if (part.type === "error") isOver = true;
-        if (!isOver) record(parts, part);
-        if (part.type === "finish") await store();
-        controller.enqueue(part);
+    // A provider may ignore the signal.
+    const aborted = either(signal, call.params.abortSignal);
+    if (aborted.aborted) cancel(aborted.reason);
+    aborted.addEventListener("abort", () => cancel(aborted.reason), { once: true });
+    const abandoned = new AbortController();
+    const stream = new ReadableStream<StreamPart>({
+      // It reads at the endpoint's pace, so that a slow reader does not keep the slot.
+      start: (controller) => {
+        const pass = (part: StreamPart): void => {
+          if (!abandoned.signal.aborted) controller.enqueue(part);
+        };
+        this.#record(attempt, admitted, reader, either(abandoned.signal, aborted), pass)
+          .then(() => abandoned.signal.aborted || controller.close())
+          .catch((error) => controller.error(error));
       },
-      flush: store,
+      cancel(reason) {
+        abandoned.abort(reason);
+        cancel(reason);
+      },
+    });
+    return { ...admitted.response, stream };
+  }
+
+  /** Passes a response on, and holds its end or its error back until the step has stored that. */
+  async #record(
+    attempt: Attempt<readonly StreamPart[]>,
+    admitted: AdmittedRequest<unknown>,
+    reader: ReadableStreamDefaultReader<StreamPart>,
+    signal: AbortSignal,
+    pass: (part: StreamPart) => void,
+  ): Promise<void> {
+    const parts: StreamPart[] = [];
+    let finish: StreamPart | undefined;
+    let hasOutput = false;
+    try {
+      for (let next = await reader.read(); !next.done; next = await reader.read()) {
+        const part = next.value;
+        if (part.type === "error") throw part.error;
+        if (!hasOutput && !PREAMBLE.has(part.type)) admitted.onFirstToken();
+        hasOutput ||= !PREAMBLE.has(part.type);
+        recordPart(parts, part);
+        this.#notePart(part, attempt);
+        if (part.type === "finish") finish = part;
+        else pass(part);
+      }
+      signal.throwIfAborted();
+    } catch (error) {
+      // A complete response has been billed, so it is used even if the stream failed afterwards.
+      if (finish === undefined) {
+        admitted.end({ error });
+        // The end of the step aborts the signal too.
+        const wasAborted = signal.aborted;
+        await attempt.fail(error, wasAborted ? undefined : parts);
+        if (wasAborted) throw error;
+        return pass({ type: "error", error: withoutRetryDelay(error) });
+      }
+    }
+    admitted.end();
+    const stored = await attempt.succeed(parts);
+    this.#transcript?.addResponse(stored);
+    if (finish !== undefined) pass(finish);
+  }
+
+  async #replayed(attempt: Attempt<readonly StreamPart[]>): Promise<ReadableStream<StreamPart>> {
+    let parts: readonly StreamPart[];
+    try {
+      parts = await attempt.ended;
+      this.#transcript?.addResponse(parts);
+    } catch (stored) {
+      const error = restoredError(stored);
+      const before = (Object(stored) as Partial<StoredFailure>).parts;
+      if (before === undefined) throw error;
+      parts = [...before, { type: "error", error }];
+    }
+    for (const part of parts) this.#notePart(part, attempt);
+    return new ReadableStream({
+      start(controller) {
+        for (const part of parts) controller.enqueue(withUrl(part, (url) => new URL(url)));
+        controller.close();
+      },
     });
   }
-}
 
-/** Adds a part as it can be stored, and joins the pieces of a text. */
-function record(parts: StreamPart[], part: StreamPart): void {
-  const last = parts.at(-1);
-  if (part.type === "raw") return;
-  if ("delta" in part && last?.type === part.type && last.id === part.id) {
-    if (last.providerMetadata === undefined && part.providerMetadata === undefined) {
-      parts[parts.length - 1] = { ...last, delta: last.delta + part.delta };
-      return;
+  /** Sends a request when the model's limit admits it. An error ends the attempt. */
+  async #send<Response>(
+    attempt: Pick<Attempt<unknown>, "delayMs" | "fail">,
+    { model, params }: Call,
+    stepSignal: AbortSignal,
+    send: (params: Call["params"]) => PromiseLike<Response>,
+  ): Promise<AdmittedRequest<Response>> {
+    const signal = either(stepSignal, params.abortSignal);
+    try {
+      const options = { signal, delayMs: attempt.delayMs };
+      return await this.#runner.port.request(targetOf(model), options, () =>
+        send({ ...params, abortSignal: signal }),
+      );
+    } catch (error) {
+      await attempt.fail(error);
+      throw withoutRetryDelay(error);
     }
   }
-  parts.push(withFileUrl(part, String));
-}
 
-function restored(part: StreamPart): StreamPart {
-  return withFileUrl(part, (url) => new URL(url));
-}
+  #begin<Stored>(request: Request): Attempt<Stored> {
+    let settle: { resolve(stored: Stored): void; reject(failure: StoredFailure): void };
+    let ended!: Promise<Stored>;
+    const begun = new Promise<AbortSignal | undefined>((begin) => {
+      const run = ({ signal }: { readonly signal: AbortSignal }): Promise<Stored> =>
+        new Promise((resolve, reject) => {
+          settle = { resolve, reject };
+          begin(signal);
+        });
+      ended = this.#runner.step(request.name, run, STEP_OPTIONS);
+      const replay = (): void => begin(undefined);
+      ended.then(replay, replay);
+    });
+    const retries = request.attempts++;
+    return {
+      begun,
+      ended,
+      delayMs: retries === 0 ? 0 : FIRST_RETRY_MS * 2 ** (retries - 1),
+      succeed(stored) {
+        settle.resolve(stored);
+        return ended;
+      },
+      async fail(error, parts) {
+        const failure = failureOf(error, parts);
+        settle.reject(failure);
+        await ended.catch((thrown) => thrown === failure || Promise.reject(thrown));
+      },
+    };
+  }
 
-/** A file that the model has made may be a `URL`, which a step cannot store. */
-function withFileUrl(part: StreamPart, convert: (url: URL) => unknown): StreamPart {
-  if (!("data" in part) || part.data.type !== "url") return part;
-  return { ...part, data: { ...part.data, url: convert(part.data.url) as URL } };
-}
-
-function streamOf(parts: readonly StreamPart[]): ReadableStream<StreamPart> {
-  return new ReadableStream({
-    start(controller) {
-      for (const part of parts) controller.enqueue(part);
-      controller.close();
-    },
-  });
+  #notePart(part: { readonly type: string }, { ended }: Attempt<unknown>): void {
+    if (part.type === "tool-call") this.#responses.set(Object(part).toolCallId, ended);
+  }
 }

@@ -1,14 +1,35 @@
-/** Tool calls without a result. Providers refuse a history that has one, so none is stored unless it waits for approval. */
+/** Tool calls without a result. Providers refuse a history that has one, so none is stored unless it waits for the user. */
 import { getToolName, isToolUIPart, type ToolSet, type UIMessage } from "./sdk.ts";
 
 type Part = UIMessage["parts"][number];
 
 const NOT_RUN = "The tool was not run.";
-const CUT_OFF = "The answer ended before the tool had a result. It may have had its effect.";
+/** The error of a tool call that has begun and has no result. */
+export const CUT_OFF = "The answer ended before the tool had a result. It may have had its effect.";
+/** Replaces the provider's metadata of a tool that it has run in a request that was then cut off. */
+const CUT_REQUEST = { mesh: { isFromCutRequest: true } };
 
-/** Whether a part is a tool call that the user has yet to approve or deny. */
-export function awaitsApproval(part: Part): boolean {
-  return isToolUIPart(part) && part.state === "approval-requested";
+/** Whether a part of a stored message is a tool call that waits for an approval, or for the page's result. */
+export function awaitsUser(part: Part): boolean {
+  return (isToolUIPart(part) && part.state === "approval-requested") || awaitsOutput(part);
+}
+
+/** Whether a part of a stored message is a tool call that waits for the page's result. */
+export function awaitsOutput(part: Part): boolean {
+  return isToolUIPart(part) && part.state === "input-available" && !part.providerExecuted;
+}
+
+/** Whether a part is a tool call without a final result. */
+export function isOpen(part: Part): boolean {
+  if (!isToolUIPart(part) || part.state === "output-error" || part.state === "output-denied")
+    return false;
+  return part.state !== "output-available" || part.preliminary === true;
+}
+
+/** A tool's part with an error instead of a result. */
+export function withError(part: Part, errorText: string): Part {
+  const noOutput = { output: undefined, preliminary: undefined };
+  return { ...part, ...noOutput, state: "output-error", errorText } as unknown as Part;
 }
 
 /** The ids of the tool calls that the user has approved, and that have no result yet. */
@@ -25,7 +46,7 @@ export function withRemovedToolsEnded(message: UIMessage, tools: ToolSet): UIMes
   const parts = message.parts.flatMap((part) => {
     if (!isToolUIPart(part) || part.providerExecuted || !approved.has(part.toolCallId))
       return [part];
-    return Object.hasOwn(tools, getToolName(part)) ? [part] : closedTool(part, new Set());
+    return Object.hasOwn(tools, getToolName(part)) ? [part] : closedTool(part);
   });
   return { ...message, parts };
 }
@@ -45,43 +66,52 @@ function mayHaveRun(part: Part): boolean {
     : part.state === "output-available";
 }
 
-/** An answer that will not continue, with every part ended. `started` has the ids of the tool calls that began to run. */
-export function closed(message: UIMessage, started: ReadonlySet<string> = new Set()): UIMessage {
-  const lastStep = message.parts.findLastIndex(({ type }) => type === "step-start");
-  const isCut = message.parts.some((part) => "state" in part && /streaming$/.test(`${part.state}`));
-  const parts = message.parts.flatMap((part, index): Part[] => {
-    if (part.type !== "text" && part.type !== "reasoning") return closedTool(part, started);
-    if (!isCut || index < lastStep) return [part];
-    // Its ids refer to a response that the provider has not kept.
-    return part.text.trim() === "" ? [] : [{ type: part.type, text: part.text, state: "done" }];
+/** The parts of a request that was cut off. Their ids refer to a response that the provider has not kept. */
+export function asCutOff(parts: readonly Part[]): Part[] {
+  return parts.flatMap((part): Part[] => {
+    if (part.type === "text" || part.type === "reasoning")
+      return part.text.trim() === "" ? [] : [{ type: part.type, text: part.text, state: "done" }];
+    if (!isToolUIPart(part)) return part.type === "custom" ? [] : [part];
+    if (isOpen(part)) return [];
+    const { callProviderMetadata: _, resultProviderMetadata: __, ...plain } = Object(part);
+    return [part.providerExecuted ? { ...plain, callProviderMetadata: CUT_REQUEST } : plain];
   });
+}
+
+/** Whether a part of a prompt is one that only the page may get. */
+export function isFromCutRequest(providerOptions: unknown): boolean {
+  return Object(providerOptions).mesh?.isFromCutRequest === true;
+}
+
+/** An answer that will not continue, with every part ended. `hasBegun` tells the open tool calls that may have run. */
+export function closed(message: UIMessage, hasBegun = (_: Part): boolean => false): UIMessage {
+  const parts = message.parts.flatMap((part) => closedTool(part, hasBegun(part)));
   // A request that has had no content leaves only marks, and providers refuse an empty message.
   const last = parts.findLastIndex(({ type }) => type !== "step-start" && type !== "custom");
   const emptyStep = parts.findIndex(({ type }, index) => index > last && type === "step-start");
   return { ...message, parts: emptyStep < 0 ? parts : parts.slice(0, emptyStep) };
 }
 
-/** An answer that waits for approvals, with its other tool calls ended. */
-export function paused(message: UIMessage, started: ReadonlySet<string>): UIMessage {
+/** A complete answer. If it waits for approvals or for `clientTools`, those calls stay open. */
+export function pausedOrClosed(message: UIMessage, clientTools: ReadonlySet<string>): UIMessage {
+  const waits = (part: Part): boolean =>
+    isToolUIPart(part) &&
+    awaitsUser(part) &&
+    (!awaitsOutput(part) || clientTools.has(getToolName(part)));
+  if (!message.parts.some(waits)) return closed(message);
   const parts = message.parts.flatMap((part) =>
-    awaitsApproval(part) || (isToolUIPart(part) && part.providerExecuted)
-      ? [part]
-      : closedTool(part, started),
+    waits(part) || (isToolUIPart(part) && part.providerExecuted) ? [part] : closedTool(part),
   );
   return { ...message, parts };
 }
 
-function closedTool(part: Part, started: ReadonlySet<string>): Part[] {
-  if (!isToolUIPart(part) || part.state === "output-error" || part.state === "output-denied")
-    return [part];
-  if (part.state === "output-available" && part.preliminary !== true) return [part];
+function closedTool(part: Part, hasBegun = false): Part[] {
+  if (!isToolUIPart(part) || !isOpen(part)) return [part];
   if (part.state === "input-streaming" || part.providerExecuted) return [];
   if (part.approval !== undefined && part.approval.approved !== true) {
     const reason = part.state === "approval-requested" && { reason: "The user did not answer." };
     const approval = { ...part.approval, approved: false, ...reason };
     return [{ ...part, state: "output-denied", approval } as Part];
   }
-  const errorText = started.has(part.toolCallId) ? CUT_OFF : NOT_RUN;
-  const noOutput = { output: undefined, preliminary: undefined };
-  return [{ ...part, ...noOutput, state: "output-error", errorText } as unknown as Part];
+  return [withError(part, hasBegun ? CUT_OFF : NOT_RUN)];
 }

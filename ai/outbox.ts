@@ -6,6 +6,7 @@ import {
   PAGE_MESSAGES,
   type RegenerateRequest,
   type SendRequest,
+  type ToolOutputRequest,
 } from "./protocol.ts";
 import type { FileUIPart, TextUIPart, UIMessage } from "./sdk.ts";
 
@@ -28,11 +29,19 @@ export interface ChatRequestOptions {
   readonly body?: unknown;
 }
 
+/** The argument of `addToolOutput`, as in the AI SDK. `tool` and `state` are accepted, but not needed. */
+export interface ToolOutputToAdd extends Omit<ToolOutputRequest, "body"> {
+  readonly tool?: string | undefined;
+  readonly state?: "output-available" | "output-error" | undefined;
+  readonly options?: ChatRequestOptions | undefined;
+}
+
 /** A handle of a chat. */
 export interface ChatHandle {
   send(request: SendRequest): Promise<unknown>;
   regenerate(request: RegenerateRequest): Promise<unknown>;
   approve(request: ApproveRequest): Promise<unknown>;
+  addToolOutput(request: ToolOutputRequest): Promise<unknown>;
   stop(): Promise<unknown>;
   file(url: string): Promise<string>;
 }
@@ -104,6 +113,12 @@ export class ChatOutbox {
     const { id, approved, reason, options } = response;
     const request = { id, approved, reason, body: options?.body };
     return this.#start(() => this.#chat.approve(request));
+  };
+
+  readonly addToolOutput = (result: ToolOutputToAdd): Promise<void> => {
+    const { toolCallId, output, errorText, options } = result;
+    const request = { toolCallId, output, errorText, body: options?.body };
+    return this.#start(() => this.#chat.addToolOutput(request));
   };
 
   readonly stop = async (): Promise<void> => {

@@ -49,6 +49,14 @@ export interface ApproveRequest extends AnswerRequest {
   readonly reason?: string | undefined;
 }
 
+/** The argument of a chat's action `addToolOutput`: `output`, or `errorText` if the tool has failed. */
+export interface ToolOutputRequest extends AnswerRequest {
+  readonly toolCallId: string;
+  /** At most 512 KiB as JSON. Default null. */
+  readonly output?: unknown;
+  readonly errorText?: string | undefined;
+}
+
 /** The argument of a chat's read `view`. */
 export interface ViewRequest {
   /** The most messages, up to 10,000. Default 100. They are fewer if they exceed 8 MiB. */

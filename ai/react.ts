@@ -8,6 +8,7 @@ import {
   type ChatRequestOptions,
   type LocalState,
   type MessageToSend,
+  type ToolOutputToAdd,
 } from "./outbox.ts";
 import {
   type ApproveRequest,
@@ -18,7 +19,7 @@ import {
 } from "./protocol.ts";
 import type { ChatStatus, UIMessage } from "./sdk.ts";
 
-export type { ChatRequestOptions, MessageToSend };
+export type { ChatRequestOptions, MessageToSend, ToolOutputToAdd };
 
 /** What `useChat` returns: the members of the AI SDK's hook that UI kits need. No function rejects; each sets `error`. */
 export interface ChatHelpers<Message extends UIMessage = UIMessage> {
@@ -41,6 +42,8 @@ export interface ChatHelpers<Message extends UIMessage = UIMessage> {
   addToolApprovalResponse(
     response: Omit<ApproveRequest, "body"> & { readonly options?: ChatRequestOptions },
   ): Promise<void>;
+  /** Gives a call of one of the chat's `clientTools` its result. */
+  addToolOutput(result: ToolOutputToAdd): Promise<void>;
   /** Hides the error in this page, and drops a message that could not be sent. */
   clearError(): void;
   /** Adds up to 100 earlier messages. */
@@ -105,6 +108,7 @@ export function chatHooks<Kinds = UntypedKinds>(hooks: MeshHooks<Kinds>): ChatHo
       stop,
       regenerate,
       addToolApprovalResponse,
+      addToolOutput: outbox.addToolOutput,
       clearError,
       loadEarlier,
     };

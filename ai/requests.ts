@@ -5,6 +5,7 @@ import {
   PAGE_MESSAGES,
   type RegenerateRequest,
   type SendRequest,
+  type ToolOutputRequest,
   type ViewRequest,
 } from "./protocol.ts";
 import type { FileUIPart, TextUIPart } from "./sdk.ts";
@@ -70,6 +71,21 @@ export function checkApproval(given: unknown): ApproveRequest {
   };
 }
 
+/** A request of `addToolOutput`. */
+export function checkToolOutput(given: unknown): ToolOutputRequest {
+  const known = ["toolCallId", "output", "errorText", "body"];
+  const { toolCallId, output, errorText, body } = fieldsOf("addToolOutput", given, known);
+  if (output !== undefined && errorText !== undefined)
+    throw invalid("addToolOutput", "output or errorText, not both");
+  checkExtra("errorText", errorText);
+  return {
+    toolCallId: checkText("toolCallId", toolCallId),
+    output: checkExtra("output", output ?? null, MAX_TEXT_BYTES),
+    errorText: errorText === undefined ? undefined : checkText("errorText", errorText),
+    body: checkExtra("body", body),
+  };
+}
+
 /** A request of `view`. */
 export function checkView(given: unknown = {}): ViewRequest & { readonly limit: number } {
   const { limit = PAGE_MESSAGES, before } = fieldsOf("view", given, ["limit", "before"]);
@@ -114,16 +130,16 @@ function checkSizes(parts: readonly Part[]): void {
 }
 
 /** The value as the AI SDK's own transport would have delivered it. */
-function checkExtra(field: string, given: unknown): unknown {
+function checkExtra(field: string, given: unknown, maxBytes = MAX_EXTRA_BYTES): unknown {
   if (given === undefined) return undefined;
-  const expected = `JSON of at most ${MAX_EXTRA_BYTES} bytes`;
+  const expected = `JSON of at most ${maxBytes} bytes`;
   let text: string;
   try {
     text = JSON.stringify(given);
   } catch (error) {
     throw invalid(field, `${expected} (${(error as Error).message})`);
   }
-  if (Buffer.byteLength(text) > MAX_EXTRA_BYTES) throw invalid(field, expected);
+  if (Buffer.byteLength(text) > maxBytes) throw invalid(field, expected);
   return JSON.parse(text);
 }
 

@@ -1,4 +1,4 @@
-/** What chats use of the AI SDK, which is an optional peer. All of it is in both release 6 and 7. */
+/** What chats and `durable` use of the AI SDK, which is an optional peer. All of it is in both release 6 and 7. */
 export type {
   ChatStatus,
   FileUIPart,
@@ -11,6 +11,7 @@ export type {
   UIMessageChunk,
 } from "ai";
 export {
+  APICallError,
   convertToModelMessages,
   gateway,
   getToolName,

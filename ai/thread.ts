@@ -32,8 +32,10 @@ export interface ChatFields {
   nextAnswer?: { readonly user: unknown; readonly body: unknown } | undefined;
   /** The `body` of the last answer, which is the default when it continues. */
   lastBody?: unknown;
-  /** The row of the answer that waits for an approval. */
+  /** The row of the answer that waits for an approval, or for the result of a client tool. */
   approvalPosition?: number | undefined;
+  /** The id of the last failed run whose steps have been added to their message. */
+  abandonedRun?: string | undefined;
   /** Why the last answer has failed. */
   error?: string | undefined;
 }

@@ -1,12 +1,10 @@
 /** Makes each call of a tool a step, so that a finished one does not run again after a crash. */
 import { isGenerator } from "../api/named/kind.ts";
-import type { KindContext } from "../api/named/kind-context.ts";
 import type { StepContext } from "../api/named/steps.ts";
 import type { ModelSteps } from "./model-steps.ts";
-import { isToolUIPart, type ToolSet, type UIMessage } from "./sdk.ts";
-
-/** Characters of a tool's name and its call's id in the name of its step. */
-const MAX_NAME_LENGTH = 500;
+import type { ToolSet } from "./sdk.ts";
+import { either, type StepRunner } from "./step-runner.ts";
+import { type Transcript, toolStepName } from "./transcript.ts";
 
 interface CallOptions {
   readonly toolCallId: string;
@@ -14,25 +12,16 @@ interface CallOptions {
 }
 type Execute = (input: unknown, options: CallOptions) => unknown;
 
-/** The tool calls of one answer. */
+/** The tool calls of one loop. */
 export class ToolSteps {
-  /** The ids of the calls that have begun. */
-  readonly started: Set<string> = new Set();
-  readonly #ctx: Pick<KindContext, "step" | "signal">;
+  readonly #runner: StepRunner;
   readonly #requests: ModelSteps;
-  readonly #onInterrupted: (error: unknown) => void;
-  /** By the ids of the calls, which some providers repeat in the next request. */
-  readonly #outputs = new Map<string, { readonly request: number; readonly output: unknown }>();
+  readonly #transcript: Transcript | undefined;
 
-  /** `onInterrupted` is called if a step is cancelled, or meets the deadline. */
-  constructor(
-    ctx: Pick<KindContext, "step" | "signal">,
-    requests: ModelSteps,
-    onInterrupted: (error: unknown) => void,
-  ) {
-    this.#ctx = ctx;
+  constructor(runner: StepRunner, requests: ModelSteps, transcript: Transcript | undefined) {
+    this.#runner = runner;
     this.#requests = requests;
-    this.#onInterrupted = onInterrupted;
+    this.#transcript = transcript;
   }
 
   /** The same tools, with each `execute` in a step. */
@@ -48,18 +37,6 @@ export class ToolSteps {
     return Object.fromEntries(entries);
   }
 
-  /** Adds the results that were still on their way through the AI SDK when the answer was cut off. */
-  withOutputs(message: UIMessage): UIMessage {
-    const parts = message.parts.map((part) => {
-      if (!isToolUIPart(part) || part.state === "output-error") return part;
-      if (part.state === "output-available" && part.preliminary !== true) return part;
-      const known = this.#outputs.get(part.toolCallId);
-      if (known?.request !== this.#requests.count) return part;
-      return { ...part, state: "output-available", output: known.output, preliminary: undefined };
-    });
-    return { ...message, parts } as UIMessage;
-  }
-
   async #call(
     name: string,
     execute: Execute,
@@ -68,11 +45,8 @@ export class ToolSteps {
     onPreliminary?: (output: unknown) => void,
   ): Promise<unknown> {
     const { toolCallId, abortSignal } = options;
-    const request = this.#requests.count;
     const run = async ({ signal }: StepContext): Promise<unknown> => {
-      this.started.add(toolCallId);
-      const either = AbortSignal.any(abortSignal ? [signal, abortSignal] : [signal]);
-      let output = await execute(input, { ...options, abortSignal: either });
+      let output = await execute(input, { ...options, abortSignal: either(signal, abortSignal) });
       if (Symbol.asyncIterator in Object(output)) {
         const outputs = output as AsyncIterable<unknown>;
         output = undefined;
@@ -80,16 +54,18 @@ export class ToolSteps {
       }
       return asJson(output);
     };
-    await this.#requests.stored;
-    // Only an approved call comes before the first request. A stop must not leave it open whether that has paid.
-    const cancellable = request > 0;
+    const response = this.#requests.responseWith(toolCallId);
+    await response;
+    // Only an approved call has no response in this loop. A stop must not leave it open whether that has paid.
+    const cancellable = response !== undefined;
+    const step = toolStepName(name, toolCallId);
+    const call = this.#transcript?.addCall(step);
     try {
-      const step = `tool ${name} ${toolCallId}`.slice(0, MAX_NAME_LENGTH);
-      const output = await this.#ctx.step(step, run, { cancellable });
-      this.#outputs.set(toolCallId, { request, output });
-      return output;
+      const value = await this.#runner.step(step, run, { cancellable });
+      if (call !== undefined) call.outcome = { value };
+      return value;
     } catch (error) {
-      if (this.#ctx.signal.aborted) this.#onInterrupted(error);
+      if (call !== undefined && !this.#runner.isInterruption(error)) call.outcome = { error };
       throw error;
     }
   }

@@ -77,7 +77,13 @@ export const SELECTION = [
   },
   {
     heading: "Build a chat",
-    text: "Import `defineChat` from `mesh-30k/ai`, and `chatHooks` from `mesh-30k/ai/react`. [Chats](chats.md) is the guide.",
-    names: { defineChat: WHOLE, ChatDefinition: WHOLE, chatHooks: WHOLE, ChatHelpers: WHOLE },
+    text: "Import `defineChat` and `durable` from `mesh-30k/ai`, and `chatHooks` from `mesh-30k/ai/react`. [Chats](chats.md) is the guide.",
+    names: {
+      defineChat: WHOLE,
+      ChatDefinition: WHOLE,
+      durable: WHOLE,
+      chatHooks: WHOLE,
+      ChatHelpers: WHOLE,
+    },
   },
 ];

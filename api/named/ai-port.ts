@@ -26,6 +26,8 @@ export interface KeptStep {
   readonly name: string;
   /** Undefined if the step was cut off. */
   readonly outcome: { readonly value: unknown } | { readonly error: unknown } | undefined;
+  /** Whether it has changed the action's transaction, which the failure has rolled back. */
+  readonly hasLostChanges: boolean;
 }
 
 /** A run that has failed. */

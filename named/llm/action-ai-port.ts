@@ -51,21 +51,25 @@ async function lastFailedRun(
   transaction: Transaction,
   action: string,
 ): Promise<FailedRun | undefined> {
-  const rows = new RunRows(parts, new ActionScope(parts.thread, transaction));
-  const [record] = (await rows.records())
+  const [record] = [...(transaction.activation.runs?.byId.values() ?? [])]
     .filter((each) => each.action === action && each.failures > 0)
     .sort((a, b) => b.updatedMs - a.updatedMs);
   if (record === undefined) return undefined;
+  const rows = new RunRows(parts, new ActionScope(parts.thread, transaction));
   const { call, entries } = await rows.load(record);
   const run = runOf(parts, transaction);
   const steps = entries
     .filter(({ type, parent }) => type === "step" && parent < 0)
-    .map((entry) => ({ name: entry.name, outcome: outcomeOf(run, entry) }));
+    .map((entry) => ({
+      name: entry.name,
+      outcome: outcomeOf(run, entry),
+      hasLostChanges: entry.isRepeated === true,
+    }));
   return { id: record.id, args: call.args, steps };
 }
 
 function outcomeOf(run: Run, entry: Entry): KeptStep["outcome"] {
-  if (entry.endedMs === undefined) return undefined;
+  if (entry.order === undefined && entry.error === undefined) return undefined;
   try {
     return { value: run.outcomeOf(entry) };
   } catch (error) {

@@ -20,9 +20,9 @@ test("types flow from a chat's state to its hooks, and from its actions to their
   const { directory, node } = projectWith({
     "tsconfig.json": JSON.stringify({ compilerOptions }),
     "app.ts": `
-import { type LanguageModel, stepCountIs, tool, type UIMessage } from "ai";
-import { createMesh, table } from "mesh-30k";
-import { addMessage, defineChat } from "mesh-30k/ai";
+import { generateText, type LanguageModel, Output, stepCountIs, streamText, ToolLoopAgent, tool, type UIMessage } from "ai";
+import { createMesh, defineKind, table } from "mesh-30k";
+import { addMessage, defineChat, durable } from "mesh-30k/ai";
 import { chatHooks } from "mesh-30k/ai/react";
 import { meshHooks } from "mesh-30k/react";
 import { z } from "zod";
@@ -51,7 +51,31 @@ const thread = defineChat({
 // @ts-expect-error: it has no model
 defineChat({ respond: () => ({}) });
 
-const kinds = { plain, thread };
+const paged = defineChat({
+  state: () => ({ tokens: 0 }),
+  clientTools: ["locate"],
+  respond: () => ({ model }),
+  onAnswer: (ctx, { usage }) => void (ctx.state.tokens += usage.totalTokens),
+});
+const researcher = defineKind({
+  state: () => ({}),
+  actions: {
+    async research(ctx, prompt: string) {
+      const output = Output.object({ schema: z.object({ score: z.number() }) });
+      const result = await generateText(durable(ctx, { model, tools: { weather }, output, prompt }));
+      const city: string = result.staticToolResults[0].output;
+      await streamText(durable(ctx, { model, messages: [{ role: "user", content: city }] })).text;
+      await generateText(durable(ctx, { model, prompt, onStepFinish: ({ usage }) => void usage.totalTokens }));
+      await generateText({ ...durable(ctx, { model, tools: { weather } }), prompt, onStepFinish: ({ staticToolCalls }) => void staticToolCalls[0].input.city });
+      await new ToolLoopAgent(durable(ctx, { model, tools: { weather }, stopWhen: stepCountIs(3) })).generate({ prompt });
+      // @ts-expect-error: it has no model
+      durable(ctx, { prompt });
+      return result.output.score;
+    },
+  },
+});
+
+const kinds = { plain, thread, paged, researcher };
 const mesh = await createMesh<typeof kinds>({ kinds: "" });
 const id: string = await mesh.get("plain", "a").send({ text: "hi" });
 const tokens: number = await mesh.get("thread", "a").tokens();
@@ -59,6 +83,10 @@ const stored: readonly UIMessage[] = (await mesh.watch("thread", "a").view()).va
 await mesh.get("thread", "a").stop();
 // @ts-expect-error: its argument is text
 await mesh.get("thread", "a").note(1);
+const score: number = await mesh.get("researcher", "a").research("");
+await mesh.get("paged", "a").addToolOutput({ toolCallId: "1", output: "Paris" });
+// @ts-expect-error: it has no client tools
+await mesh.get("plain", "a").addToolOutput({ toolCallId: "1" });
 // @ts-expect-error: no such action
 await mesh.get("plain", "a").note("");
 for await (const { fields } of mesh.find("thread", { owner: "a" })) fields.title.trim();

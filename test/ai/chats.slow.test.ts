@@ -1,86 +1,14 @@
 // defineChat in a test mesh, with the AI SDK's real providers against a local server.
 import { readFileSync } from "node:fs";
-import { setTimeout as delay } from "node:timers/promises";
-import { createAnthropic } from "@ai-sdk/anthropic";
-import { createOpenAI } from "@ai-sdk/openai";
 import { tool } from "ai";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { z } from "zod";
-import { addMessage, defineChat } from "../../dist/ai/index.js";
+import { defineChat } from "../../dist/ai/index.js";
 import { refuse } from "../../dist/index.js";
-import { testMesh } from "../../dist/testing/index.js";
-import { gate, type Reply, serveProviders } from "../support/chat-providers.ts";
+import { gate, MODELS } from "../support/chat-providers.ts";
+import { call, NEVER, start } from "../support/test-chat.ts";
 
-const MODELS = {
-  "OpenAI Responses": (baseURL) => createOpenAI({ baseURL, apiKey: "k" })("gpt-4o"),
-  "OpenAI Chat": (baseURL) => createOpenAI({ baseURL, apiKey: "k" }).chat("gpt-4o"),
-  Anthropic: (baseURL) => createAnthropic({ baseURL, apiKey: "k" })("claude-sonnet-4-5"),
-};
-const NEVER = new Promise(() => {});
 const IMAGE = { type: "file", mediaType: "image/png", url: "data:image/png;base64,aW1hZ2U=" };
-const call = (name, input = {}) => ({ name, input });
-
-/** A message as one line, with its tools' states. */
-const lineOf = ({ role, parts }) =>
-  `${role}: ${parts
-    .filter(({ type }) => type !== "step-start" && type !== "custom")
-    .map((part) => part.text ?? `<${part.type} ${part.state ?? part.url}>`)
-    .join("")}`;
-
-/** The model gives `replies` in order. `work` is what the tools do. */
-async function start(replies: Reply[], { provider = "Anthropic", work, respond, ...more } = {}) {
-  const models = await serveProviders(() => replies.shift() ?? { words: ["ok"] });
-  onTestFinished(models.close);
-  const ran: string[] = [];
-  const counted = (name, fields = {}) =>
-    tool({
-      inputSchema: z.object({}),
-      ...fields,
-      async execute(_, options) {
-        ran.push(name);
-        return (await work?.(name, options)) ?? `${name} done`;
-      },
-    });
-  const thread = defineChat({
-    state: (key) => ({ owner: key }),
-    allow: (ctx) => ctx.caller.user.id === ctx.state.owner,
-    respond: async (ctx, request) => ({
-      model: MODELS[provider](models.url),
-      tools: {
-        look: counted("look"),
-        slow: counted("slow"),
-        pay: counted("pay", { needsApproval: true }),
-      },
-      ...(await respond?.(ctx, request)),
-    }),
-    actions: {
-      note: (ctx, text) => addMessage(ctx, text),
-      remove: { interrupts: true, run: (ctx) => ctx.destroy() },
-    },
-    ...more,
-  });
-  const mesh = await testMesh({ kinds: { thread }, log: "silent", realWaitMs: 5 });
-  const client = await mesh.connect({ user: { id: "ada" } });
-  const watch = await client.watch("thread", "ada").view();
-  /** The model works in real time, and the mesh in virtual time. */
-  const until = async (isDone: () => unknown): Promise<void> => {
-    while (!isDone()) await Promise.all([mesh.advance(20), delay(1)]);
-  };
-  return {
-    mesh,
-    client,
-    watch,
-    ran,
-    until,
-    asked: models.asked,
-    chat: client.get("thread", "ada"),
-    lines: () => watch.value.messages.map(lineOf),
-    ended: () => until(() => ["ready", "error"].includes(watch.value.status)),
-    drafted: (text) => until(() => watch.value.draft && lineOf(watch.value.draft).endsWith(text)),
-    approvals: () =>
-      watch.value.messages.flatMap(({ parts }) => parts.flatMap((it) => it.approval ?? [])),
-  };
-}
 
 describe.each(Object.keys(MODELS))("with %s", (provider) => {
   test("the message commits first, the answer grows, and its commit replaces the draft", async () => {
@@ -312,7 +240,7 @@ describe("tools", () => {
     ]);
   });
 
-  test("an approved one whose run is lost to a deploy is not shown as never run", async () => {
+  test("an approved one whose run is lost to a deploy keeps its result", async () => {
     let isRemoved = false;
     const respond = () => isRemoved && { tools: {} };
     const it = await start([{ calls: [call("pay")] }, { words: ["Pa", NEVER] }], { respond });
@@ -325,7 +253,7 @@ describe("tools", () => {
     await it.until(() => it.watch.value.status === "error");
     await it.chat.regenerate();
     await it.ended();
-    expect(it.asked.at(-1)?.results.join()).toContain("may have had its effect");
+    expect(it.asked.at(-1)?.results.join()).toContain("pay done");
   });
 
   test("after a crash, only the unfinished one of two runs again, with the same id", async () => {
@@ -442,7 +370,10 @@ describe("tools", () => {
     await it.until(() => it.watch.value.status === "error");
     await it.chat.regenerate();
     await it.ended();
-    expect(it.lines()).toEqual(["user: Go", "assistant: ok"]);
+    expect([it.lines()[1], it.ran]).toEqual([
+      "assistant: <tool-look output-available>ok",
+      ["look"],
+    ]);
     expect(await it.mesh.named.runs.list()).toMatchObject([{ status: "failed" }]);
   });
 });

@@ -4,13 +4,17 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
+import { createAnthropic } from "@ai-sdk/anthropic";
+import { createOpenAI } from "@ai-sdk/openai";
 
-/** What a model answers. A promise among its words holds the rest back until it resolves. */
+/** What a model answers. A promise or an async function among its words holds the rest back until it resolves. */
 export interface Reply {
-  readonly words?: readonly (string | Promise<unknown>)[];
+  readonly words?: readonly (string | Promise<unknown> | (() => Promise<unknown>))[];
   readonly calls?: readonly { name: string; input: object }[];
   /** Refuses the request with this status. */
   readonly status?: number;
+  /** The message of that refusal. */
+  readonly says?: string;
   /** Breaks the connection after the words. */
   readonly breaks?: boolean;
   /** Ends the response after the words, without its last events. */
@@ -37,6 +41,8 @@ interface Protocol {
   text(send: Send, id: string): { add(delta: string): void; end(): void };
   call(send: Send, index: number, id: string, name: string, input: string): void;
   end(send: Send, hasCalls: boolean): void;
+  /** The response to a request without streaming. */
+  whole(id: string, text: string, calls: { id: string; name: string; input: object }[]): object;
 }
 
 const partsOf = (content) => (typeof content === "string" ? [{ text: content }] : (content ?? []));
@@ -70,6 +76,25 @@ const responses: Protocol = {
     send({ type: "response.output_item.done", output_index, item: done });
   },
   end: (send) => send({ type: "response.completed", response: { usage } }),
+  whole: (id, text, calls) => ({
+    id,
+    usage,
+    output: [
+      {
+        type: "message",
+        role: "assistant",
+        id: `msg_${id}`,
+        content: [{ type: "output_text", text, annotations: [] }],
+      },
+      ...calls.map(({ id, name, input }) => ({
+        type: "function_call",
+        id: `fc_${id}`,
+        call_id: id,
+        name,
+        arguments: JSON.stringify(input),
+      })),
+    ].slice(text === "" ? 1 : 0),
+  }),
 };
 
 const choice = (delta, finish_reason?) => ({ choices: [{ index: 0, delta, finish_reason }] });
@@ -88,6 +113,18 @@ const completions: Protocol = {
     send(choice({ tool_calls: [call] }));
   },
   end: (send, hasCalls) => send(choice({}, hasCalls ? "tool_calls" : "stop")),
+  whole(id, content, calls) {
+    const tool_calls = calls.map(({ id, name, input }) => ({
+      id,
+      type: "function",
+      function: { name, arguments: JSON.stringify(input) },
+    }));
+    const finish_reason = calls.length > 0 ? "tool_calls" : "stop";
+    return {
+      id,
+      choices: [{ index: 0, message: { role: "assistant", content, tool_calls }, finish_reason }],
+    };
+  },
 };
 
 const messages: Protocol = {
@@ -120,6 +157,17 @@ const messages: Protocol = {
     send({ type: "message_delta", delta: { stop_reason }, usage });
     send({ type: "message_stop" });
   },
+  whole: (id, text, calls) => ({
+    type: "message",
+    id,
+    model: "m",
+    usage,
+    stop_reason: calls.length > 0 ? "tool_use" : "end_turn",
+    content: [
+      ...(text === "" ? [] : [{ type: "text", text }]),
+      ...calls.map((call) => ({ type: "tool_use", ...call })),
+    ],
+  }),
 };
 
 const PROTOCOLS = {
@@ -128,9 +176,20 @@ const PROTOCOLS = {
   "/messages": messages,
 };
 
-/** Serves on loopback. Like the real endpoints, it refuses a conversation in which a tool call has no result. */
+/** The AI SDK's models for the server at `baseURL`. */
+export const MODELS = {
+  "OpenAI Responses": (baseURL) => createOpenAI({ baseURL, apiKey: "k" })("gpt-4o"),
+  "OpenAI Chat": (baseURL) => createOpenAI({ baseURL, apiKey: "k" }).chat("gpt-4o"),
+  Anthropic: (baseURL) => createAnthropic({ baseURL, apiKey: "k" })("claude-sonnet-4-5"),
+};
+
+/**
+ * Serves on loopback. It refuses what the real endpoints are reported to refuse: a tool call without a result, a result
+ * without its call, and an item of a response that did not finish.
+ */
 export async function serveProviders(script: (asked: Asked) => Reply) {
   const asked: Asked[] = [];
+  const unfinished = new Set<string>();
   const server = createServer(async (request, response) => {
     const protocol: Protocol = PROTOCOLS[request.url as string];
     const body = await json(request);
@@ -138,6 +197,12 @@ export async function serveProviders(script: (asked: Asked) => Reply) {
     const last = items.findLastIndex(({ text }) => text !== undefined);
     const open = items.find(({ call }) => call && !items.some((it) => it.resultOf === call));
     if (open !== undefined) return refuse(response, 400, `no result for ${open.call}`);
+    const stray = items.find(
+      ({ resultOf }) => resultOf && !items.some((it) => it.call === resultOf),
+    );
+    if (stray !== undefined) return refuse(response, 400, `no call for ${stray.resultOf}`);
+    const lost = body.input?.find(({ id }) => unfinished.has(/_(r\d+)/.exec(id)?.[1]));
+    if (lost !== undefined) return refuse(response, 404, `no item ${lost.id}`);
     const results = items.slice(last + 1).filter(({ resultOf }) => resultOf !== undefined);
     asked.push({
       text: items[last]?.text ?? "",
@@ -145,7 +210,12 @@ export async function serveProviders(script: (asked: Asked) => Reply) {
       body: JSON.stringify(body),
       closed: once(response, "close"),
     });
-    await stream(response, protocol, script(asked[asked.length - 1]), `r${asked.length}`);
+    const [id, reply] = [`r${asked.length}`, script(asked[asked.length - 1])];
+    if (reply.status !== undefined)
+      return refuse(response, reply.status, reply.says ?? "the key sk-secret is refused");
+    unfinished.add(id);
+    response.once("finish", () => reply.endsEarly || unfinished.delete(id));
+    await (body.stream ? stream : whole)(response, protocol, reply, id);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   return {
@@ -163,15 +233,14 @@ function refuse(response: ServerResponse, status: number, message: string): void
 }
 
 async function stream(response: ServerResponse, protocol: Protocol, reply: Reply, id: string) {
-  const { words = [], calls = [], status, breaks } = reply;
-  if (status !== undefined) return refuse(response, status, "the key sk-secret is refused");
+  const { words = [], calls = [], breaks } = reply;
   const send: Send = (event) => void response.write(`data: ${JSON.stringify(event)}\n\n`);
   response.writeHead(200, { "content-type": "text/event-stream" });
   protocol.begin(send, id);
   const text = words.length > 0 ? protocol.text(send, `msg_${id}`) : undefined;
   for (const word of words) {
     if (typeof word === "string") text?.add(word);
-    else await word;
+    else await (typeof word === "function" ? word() : word);
   }
   if (breaks) return void response.socket?.end();
   if (reply.endsEarly) return void response.end();
@@ -180,6 +249,15 @@ async function stream(response: ServerResponse, protocol: Protocol, reply: Reply
     protocol.call(send, i + 1, `call_${id}_${i}`, name, JSON.stringify(input));
   protocol.end(send, calls.length > 0);
   response.end();
+}
+
+async function whole(response: ServerResponse, protocol: Protocol, reply: Reply, id: string) {
+  const { words = [], calls = [] } = reply;
+  for (const word of words) await (typeof word === "function" ? word() : word);
+  const text = words.filter((word) => typeof word === "string").join("");
+  const withIds = calls.map((call, i) => ({ ...call, id: `call_${id}_${i}` }));
+  response.writeHead(200, { "content-type": "application/json" });
+  response.end(JSON.stringify(protocol.whole(id, text, withIds)));
 }
 
 /** A promise for a reply's words, and the function that resolves it. */
