@@ -1,6 +1,6 @@
 import { idle } from "./capacity/idle.ts";
 import { spawn } from "./capacity/spawn.ts";
-import { chatToken } from "./chat/index.ts";
+import { chatLimited, chatToken, chatTokenAfterTool } from "./chat/index.ts";
 import { CLIENTS } from "./clients/index.ts";
 import { firstPaint } from "./console/first-paint.ts";
 import { watched } from "./console/watched.ts";
@@ -44,6 +44,8 @@ export const BENCHES: readonly Bench[] = [
   ...MODELS,
   ...CLIENTS,
   chatToken,
+  chatTokenAfterTool,
+  chatLimited,
   ...DEVICES,
   durable,
   linkTell,

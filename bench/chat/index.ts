@@ -1,15 +1,20 @@
+import assert from "node:assert/strict";
 import { withDirectory } from "../capacity/directory.ts";
 import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
 import { askProcess } from "../harness/processes.ts";
+import { leastMs, startLimitedEndpoint } from "../models/endpoint.ts";
+import type { ThreadsQuestion } from "./threads-process.ts";
 import type { TokenQuestion } from "./token-process.ts";
 
 const MESSAGES = parameter("chat.token messages", { smoke: 20, full: 1000 });
 const TOKENS = parameter("chat.token tokens", { smoke: 10, full: 500 });
 
-function after(messages: number): Contestant {
+const ROWS = parameter("chat.token-after-tool rows", { smoke: 30, full: 3000 });
+
+function after(messages: number, rows?: number): Contestant {
   return (measured) =>
     withDirectory(async (dataDir) => {
-      const asked: TokenQuestion = { messages, tokens: TOKENS, dataDir };
+      const asked: TokenQuestion = { messages, rows, tokens: TOKENS, dataDir };
       const figures = await askProcess<Record<string, number>>("chat/token-process", asked);
       for (const [metric, value] of Object.entries(figures)) measured(metric, value);
     });
@@ -22,4 +27,42 @@ export const chatToken: Bench = {
   metrics: { cpu: { unit: "µs", better: "less" }, bytes: { unit: "B", better: "less" } },
   ours: after(MESSAGES),
   peers: { "empty thread": after(0) },
+};
+
+/** Both figures should be at most 1.5 times the peer's. */
+export const chatTokenAfterTool: Bench = {
+  name: "chat.token-after-tool",
+  question:
+    "What does a token of an answer cost after a tool has returned 230 kB, with one watcher?",
+  metrics: { cpu: { unit: "µs", better: "less" }, bytes: { unit: "B", better: "less" } },
+  ours: after(0, ROWS),
+  peers: { "empty result": after(0, 0) },
+};
+
+const THREADS = parameter("chat.limited threads", { smoke: 12, full: 300 });
+const SLOTS = parameter("chat.limited slots", { smoke: 3, full: 10 });
+const ANSWER_MS = parameter("chat.limited answer ms", { smoke: 50, full: 1000 });
+
+/** Many chats on one model. */
+export const chatLimited: Bench = {
+  name: "chat.limited",
+  question:
+    "What share of the possible rate do 300 chats reach at an endpoint that refuses requests beyond its slots?",
+  metrics: {
+    rate: { unit: "%", better: "more", goal: 85 },
+    refused: { unit: "%", better: "less" },
+  },
+  async ours(measured) {
+    const limit = { type: "refuses", slots: SLOTS } as const;
+    await using endpoint = await startLimitedEndpoint(limit, ANSWER_MS);
+    const elapsedMs = await withDirectory((dataDir) => {
+      const asked: ThreadsQuestion = { threads: THREADS, url: endpoint.url, dataDir };
+      return askProcess<number>("chat/threads-process", asked);
+    });
+    const { answered, refused } = endpoint.counts;
+    assert.equal(answered, THREADS);
+    measured("rate", (100 * leastMs(limit, THREADS, ANSWER_MS)) / elapsedMs);
+    measured("refused", (100 * refused) / (answered + refused));
+  },
+  peers: {},
 };

@@ -1,20 +1,37 @@
 import { setTimeout as delay } from "node:timers/promises";
+import { jsonSchema } from "ai";
 import { addMessage, defineChat, type RespondOptions } from "../../ai/index.ts";
 import type { Kind } from "../../index.ts";
 
 /** Longer than a watch's round trip, so that each token is an update of its own, ms. */
 const TOKEN_MS = 2;
 
-/** Answers with as many tokens as the body of the request says. */
-function modelOf(tokens: number): RespondOptions["model"] {
+/** The body of a request. With `rows`, the model first calls a tool that returns that many. */
+interface Body {
+  readonly tokens: number;
+  readonly rows: number | undefined;
+}
+
+/** About 77 bytes as JSON. */
+function rowOf(_: unknown, id: number): object {
+  return { id, name: `Customer ${id}`, city: "Paris", total: id * 3, tags: ["a", "b"] };
+}
+
+function modelOf({ tokens, rows }: Body): RespondOptions["model"] {
+  const usage = { inputTokens: {}, outputTokens: {} };
+  let requests = 0;
   async function* parts(): AsyncGenerator<object> {
+    if (rows !== undefined && requests++ === 0) {
+      yield { type: "tool-call", toolCallId: "1", toolName: "list", input: "{}" };
+      yield { type: "finish", finishReason: { unified: "tool-calls" }, usage };
+      return;
+    }
     yield { type: "text-start", id: "1" };
     for (let i = 0; i < tokens; i++) {
       await delay(TOKEN_MS);
       yield { type: "text-delta", id: "1", delta: "word " };
     }
     yield { type: "text-end", id: "1" };
-    const usage = { inputTokens: {}, outputTokens: {} };
     yield { type: "finish", finishReason: { unified: "stop" }, usage };
   }
   const doStream = async (): Promise<object> => {
@@ -32,7 +49,11 @@ function modelOf(tokens: number): RespondOptions["model"] {
 
 export const thread: Kind = defineChat({
   allow: () => true,
-  respond: (_, { body }) => ({ model: modelOf(body as number) }),
+  respond(_, { body }) {
+    const execute = (): object[] => Array.from({ length: (body as Body).rows ?? 0 }, rowOf);
+    const list = { inputSchema: jsonSchema({ type: "object" }), execute };
+    return { model: modelOf(body as Body), tools: { list } };
+  },
   actions: {
     remove: (ctx): void => ctx.destroy(),
     fill(ctx, count: number): void {
