@@ -57,12 +57,13 @@ const BEFORE_TESTS: ReadonlySet<string> = new Set([
   "npm run build && npm run plots",
 ]);
 
-/** The snippets that tests load with `consoleOf`: the page and the beginning of each. */
-const RUN_BY_TESTS = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" })
+const TESTS = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".test.ts"))
-  .flatMap((name) => [
-    ...read(`test/${name}`).matchAll(/\bconsoleOf\(\s*"([^"]+)",\s*"([^"]+)",?\s*\)/g),
-  ]);
+  .map((name) => read(`test/${name}`));
+/** The snippets that tests load with `consoleOf`: the page and the beginning of each. */
+const RUN_BY_TESTS = TESTS.flatMap((text) => [
+  ...text.matchAll(/\bconsoleOf\(\s*"([^"]+)",\s*"([^"]+)",?\s*\)/g),
+]);
 
 /** Whether some test runs a snippet verbatim. */
 function isRun(page: string, { text }: Block): boolean {
@@ -115,12 +116,13 @@ describe("the snippets of README and docs/", () => {
     );
   });
 
-  test("that are files are used: run, imported, or passed to a command", () => {
+  test("that are files are used: run, imported, passed to a command, or loaded by a test", () => {
     const unused = all.filter(({ page, block }) => {
       const name = fileName(block)?.replace(/\.ts$/, ".js");
       const others = read(page).replace(block.text, "");
       const uses = [`\`node ${name}\` prints`, `./${name}`, `--config ${name}`];
-      return name !== undefined && !uses.some((use) => others.includes(use));
+      if (name === undefined || uses.some((use) => others.includes(use))) return false;
+      return !TESTS.some((text) => text.includes(`fileOf("${page}", "${name}")`));
     });
     assert.deepEqual(
       unused.map(({ page, block }) => `${page}:${block.line}: ${fileName(block)}`),

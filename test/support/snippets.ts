@@ -40,6 +40,13 @@ export function blocksOf(page: string): Block[] {
 export const fileName = ({ text }: Block): string | undefined =>
   /^(?:\/\/|#) ([\w-]+\.(?:[jt]s|yaml))\n/.exec(text)?.[1];
 
+/** The page's snippet with this file name. Tests must get files here, so that `snippets.test.ts` knows they are run. */
+export function fileOf(page: string, name: string): { name: string; text: string } {
+  const found = blocksOf(page).find((block) => fileName(block) === name);
+  if (found === undefined) throw new Error(`${page} has no file ${name}`);
+  return { name, text: found.text };
+}
+
 /** A pattern for a printed line that allows other numbers, and borders and gaps of any length. */
 export function shape(line: string): RegExp {
   const pattern = line
