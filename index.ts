@@ -137,6 +137,7 @@ export {
 export type {
   AccessRequest,
   CallOrigin,
+  ContextOf,
   CronOptions,
   Declarations,
   EmitOptions,
@@ -175,6 +176,12 @@ export type {
 export type * from "./api/named/queries.ts";
 export type * from "./api/named/runs.ts";
 export type * from "./api/named/services.ts";
+export {
+  type ReceivedSignal,
+  type ReceiveOptions,
+  type SignalType,
+  signal,
+} from "./api/named/signals.ts";
 export type { StandardSchema } from "./api/named/standard-schema.ts";
 export type * from "./api/named/steps.ts";
 export * from "./api/named/tables.ts";

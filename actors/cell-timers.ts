@@ -47,6 +47,10 @@ class Sleep implements TimerTarget {
     this.#resolve(restMs > 0 ? Promise.reject(deadlineError()) : undefined);
   }
 
+  cancel({ wheel }: ThreadContext): void {
+    wheel.cancel(this.#id);
+  }
+
   /** Rejects the sleep early. */
   end(error: Error, { wheel }: ThreadContext): void {
     wheel.cancel(this.#id);
@@ -83,13 +87,36 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     const sleptMs = Math.min(delay, Math.max(0, leftMs));
     const restMs = leftMs < delay ? Math.max(Number.MIN_VALUE, delay - sleptMs) : 0;
     return new Promise<undefined>((resolve) => {
-      const sleep = new Sleep(this, resolve);
-      sleep.begin(sleptMs, restMs, this.cell.host.thread);
-      sleep.next = this.#firstSleep;
-      if (sleep.next !== undefined) sleep.next.previous = sleep;
-      this.#firstSleep = sleep;
-      this.cell.host.thread.nudge();
+      this.#begin(new Sleep(this, resolve), sleptMs, restMs);
     });
+  }
+
+  /**
+   * A sleep that ignores the message's deadline, and that the returned function cancels. Calls `onTimer` after
+   * `delayMs`, unless the sleep is cancelled or rejected first.
+   */
+  cancellableSleep(delayMs: number, onTimer: () => void): () => void {
+    let isOver = false;
+    const sleep = new Sleep(this, (rejection) => {
+      isOver = true;
+      if (rejection === undefined) onTimer();
+      else rejection.catch(() => {});
+    });
+    this.#begin(sleep, delayMs, 0);
+    return () => {
+      if (isOver) return;
+      isOver = true;
+      sleep.cancel(this.cell.host.thread);
+      this.awake(sleep);
+    };
+  }
+
+  #begin(sleep: Sleep, delayMs: number, restMs: number): void {
+    sleep.begin(delayMs, restMs, this.cell.host.thread);
+    sleep.next = this.#firstSleep;
+    if (sleep.next !== undefined) sleep.next.previous = sleep;
+    this.#firstSleep = sleep;
+    this.cell.host.thread.nudge();
   }
 
   /** Unlinks a finished sleep; its turn continues. */

@@ -49,6 +49,8 @@ export interface KindEntry {
   readonly reads: ReadonlyMap<string, ActionFunction> | undefined;
   /** The actions that cancel an open run, each with a function that throws for an invalid input; undefined if there is none. */
   readonly interrupts: ReadonlyMap<string, (input: unknown) => unknown> | undefined;
+  /** The signals, each with a function that returns its validated value or throws; undefined if there is none. */
+  readonly signals: ReadonlyMap<string, (value: unknown) => unknown> | undefined;
   /** Whether the kind has `onLoad` or `onUnload`. */
   readonly hasLoadHooks: boolean;
   readonly phases: ReadonlyMap<string, Phases>;
@@ -162,6 +164,15 @@ function entryOf(
       actions.set(action, async (ctx, ...args) => both.act(ctx, await both.prepare(ctx, ...args)));
     } else actions.set(action, run);
   }
+  const signals = new Map<string, (value: unknown) => unknown>();
+  for (const [signal, type] of Object.entries<StandardSchema>(Object(definition.signals))) {
+    const validated = "~standard" in type;
+    const keep: ActionFunction = (_, value) => value;
+    const parse = validated ? withValidation(`${name}.${signal}`, type, keep) : keep;
+    signals.set(signal, (value) => parse(undefined as never, value));
+    // Every way in sends a signal as it sends a call of an action.
+    outline.actions[signal] = { stream: false, validated, signal: true };
+  }
   return {
     name,
     index,
@@ -176,6 +187,7 @@ function entryOf(
     phases,
     reads: reads.size > 0 ? reads : undefined,
     interrupts: interrupts.size > 0 ? interrupts : undefined,
+    signals: signals.size > 0 ? signals : undefined,
     hasLoadHooks: (definition.onLoad ?? definition.onUnload) !== undefined,
     outline: timeoutMs === undefined ? outline : { ...outline, timeoutMs },
     usualState,

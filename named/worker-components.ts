@@ -27,9 +27,11 @@ import { ConcurrentReads } from "./reads/concurrent-reads.ts";
 import { AgentProgress } from "./reads/progress.ts";
 import { deviceHost } from "./remote/device-host.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
+import { BlockedCalls } from "./runs/blocked-calls.ts";
 import { EarlyCalls } from "./runs/early-calls.ts";
 import { Interrupts } from "./runs/interrupts.ts";
 import type { Run } from "./runs/run.ts";
+import { SignalDelivery } from "./runs/signal-delivery.ts";
 import { StoredErrors } from "./runs/stored-errors.ts";
 import { Suspensions } from "./runs/suspensions.ts";
 import { Wakeups } from "./schedules/wakeups.ts";
@@ -116,7 +118,7 @@ export function buildComponents(
       suspensions.suspendAll();
       rowStalls.watch();
     },
-    mayCloseCycle: (slot, activation) => earlyCalls.isFromParent(slot, activation),
+    mayCloseCycle: (slot, activation) => earlyCalls.mayCloseCycle(slot, activation),
     onAwaitedLoad(row) {
       const cell = thread.cells.cellOf(row);
       if (cell !== undefined) loads.promote(cell);
@@ -125,7 +127,10 @@ export function buildComponents(
       progress.onEnd(activation);
       loadHooks.unload(activation);
     },
-    offer: (slot, activation) => reads.take(slot, activation),
+    offer(slot, activation) {
+      blockedCalls.onArrival(slot, activation);
+      return reads.take(slot, activation);
+    },
   });
   const progress = new AgentProgress(codec, (agent) => watches.onProgress(agent));
   const newId = callIds(ports);
@@ -174,7 +179,15 @@ export function buildComponents(
     ...base,
     interruptStream: (...args) => streams.interrupt(...args),
   });
-  const earlyCalls: EarlyCalls = new EarlyCalls({ ...base, interrupts, results });
+  const signals = new SignalDelivery({ ...base, memory, committer });
+  const blockedCalls = new BlockedCalls(base);
+  const earlyCalls: EarlyCalls = new EarlyCalls({
+    ...base,
+    interrupts,
+    results,
+    signals,
+    blockedCalls,
+  });
   const suspensions: Suspensions = new Suspensions({
     ...base,
     interrupts,
@@ -191,7 +204,17 @@ export function buildComponents(
   );
   const stubs = new Stubs(outline, view.topology, table);
   const onRun = (run: Run): void => earlyCalls.onRun(run);
-  const runParts = { ...base, memory, committer, errors, onRun, interrupts, suspensions };
+  const onLongWait = (run: Run): void => blockedCalls.watch(run);
+  const runParts = {
+    ...base,
+    memory,
+    committer,
+    errors,
+    onRun,
+    onLongWait,
+    interrupts,
+    suspensions,
+  };
   const contextParts = { ...runParts, stubs, events, model, modelLimits, newId };
   const streams: StreamHost = new StreamHost(contextParts);
   const leases = new KindLeases(thread, table);
@@ -225,5 +248,6 @@ export function buildComponents(
     watches,
     lists,
     earlyCalls,
+    signals,
   };
 }

@@ -26,6 +26,7 @@ export const SELECTION = [
       ValidatedAction: WHOLE,
       refuse: WHOLE,
       event: WHOLE,
+      signal: WHOLE,
       table: WHOLE,
     },
   },
@@ -35,7 +36,7 @@ export const SELECTION = [
     names: {
       KindContext: [
         ...["key", "state", "caller", "get", "emit", "schedule", "tables"],
-        ...["step", "sleep", "progress", "llm", "destroy"],
+        ...["step", "sleep", "receive", "now", "progress", "llm", "destroy"],
       ],
       Schedule: WHOLE,
       ReadonlyTable: WHOLE,

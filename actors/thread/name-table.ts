@@ -109,6 +109,11 @@ export class NameTable {
     return this.peersAvoidNames;
   }
 
+  /** The same for a run's signals, which such a node would lose if it took over the run. */
+  get peersKeepSignals(): boolean {
+    return this.peersAvoidNames;
+  }
+
   /** Sets the lowest `protocol` among the nodes. It is the last word, and 0 without nodes. */
   setPeerProtocol(protocol: number): void {
     this.#words[this.#words.length - 1] = protocol;

@@ -46,6 +46,8 @@ export interface ErrorReply {
   readonly refusal?: SentRefusal;
   /** The caller's own node has made this reply, because the agent's node was lost before it answered. */
   readonly isNodeLost?: true;
+  /** The error is the call's own timeout, which its agent has foreseen and explained. */
+  readonly isTimeout?: true;
 }
 
 /** Fields of a reply that say which events the agent emitted before it, so that a client can keep both in order. */
@@ -91,6 +93,7 @@ export function resultOf(answer: Answer, [name, action]: Call): unknown {
     }
     if (reply.error === undefined) return reply.result;
     const error = errorIn(reply as ErrorReply);
+    if ((reply as ErrorReply).isTimeout) throw new MeshError("MESH_TIMEOUT", error.message);
     if (error.code !== "MESH_DEADLINE") throw error;
     // The action saw the call's deadline before the caller's own timer did.
     throw new MeshError("MESH_TIMEOUT", `${name} did not finish ${action} within timeoutMs`);

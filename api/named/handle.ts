@@ -5,6 +5,7 @@ import type { Forecast } from "../operation/prediction.ts";
 import type { AllForecastOptions, AllOptions, AllResult, KindDelegateOptions } from "./all.ts";
 import type { Kind } from "./kind.ts";
 import type { FieldsOf, FindOptions, Match, Where } from "./queries.ts";
+import type { SignalMethods } from "./signals.ts";
 import type { SchemaInput } from "./standard-schema.ts";
 
 /** Options of `get`; they apply to every call through the handle. */
@@ -110,7 +111,13 @@ export type Returned<Result> = 0 extends 1 & Result
 /**
  * A handle whose calls go to a group of agents. Generator actions are not supported. `Form` selects the result's type.
  */
-export type GroupHandle<Of extends Kind, Form extends "all" | "forecast" | "one"> = {
+export type GroupHandle<Of extends Kind, Form extends "all" | "forecast" | "one"> = GroupMethods<
+  Of,
+  Form
+> &
+  (Form extends "all" ? SignalMethods<Of, Promise<AllResult<undefined>>> : unknown);
+
+type GroupMethods<Of extends Kind, Form extends "all" | "forecast" | "one"> = {
   readonly [Name in keyof Of["actions"]]: Returned<ResultOf<Of["actions"][Name]>> extends Promise<
     infer Value
   >
@@ -120,15 +127,22 @@ export type GroupHandle<Of extends Kind, Form extends "all" | "forecast" | "one"
     : never;
 };
 
-/** A named agent as its caller sees it: one method for each action of its kind. */
-export type AgentHandle<Of extends Kind> = {
+/**
+ * A named agent as its caller sees it: one method for each action and signal of its kind. A signal's method resolves
+ * once the signal is stored in a run, and rejects with MESH_RUN_NOT_FOUND if there is none.
+ */
+export type AgentHandle<Of extends Kind> = ActionMethods<Of> & SignalMethods<Of, Promise<void>>;
+
+type ActionMethods<Of extends Kind> = {
   readonly [Name in keyof Of["actions"]]: (
     ...args: ArgumentsOf<Of["actions"][Name]>
   ) => Returned<ResultOf<Of["actions"][Name]>>;
 };
 
 /** A handle whose methods return `Sent` instead of the action's result. */
-export type OneWayHandle<Of extends Kind, Sent> = {
+export type OneWayHandle<Of extends Kind, Sent> = OneWayMethods<Of, Sent> & SignalMethods<Of, Sent>;
+
+type OneWayMethods<Of extends Kind, Sent> = {
   readonly [Name in keyof Of["actions"]]: (...args: ArgumentsOf<Of["actions"][Name]>) => Sent;
 };
 

@@ -14,6 +14,7 @@ import type {
 } from "./handle.ts";
 import type { Kind } from "./kind.ts";
 import type { Llm } from "./llm.ts";
+import type { DeclaredSignals, ReceivedSignal, ReceiveOptions, SignalValue } from "./signals.ts";
 import type { StepContext, StepOptions } from "./steps.ts";
 import type { ReadonlyTablesOf, TablesOf } from "./tables.ts";
 
@@ -73,10 +74,32 @@ export type EmitArguments<Events> = unknown extends Events
     }[keyof Events & string];
 
 /** The types of what a kind declares besides its state and actions. */
-export interface Declarations<Tables = unknown, Events = unknown> {
+export interface Declarations<Tables = unknown, Events = unknown, Signals = unknown> {
   readonly tables: Tables;
   readonly events: Events;
+  readonly signals?: Signals;
 }
+
+type FieldOf<Of, Field extends string> = Field extends keyof Of
+  ? unknown extends Of[Field]
+    ? unknown
+    : NonNullable<Of[Field]>
+  : unknown;
+
+type SignalsOf<Declared> = DeclaredSignals<FieldOf<Declared, "signals">>;
+
+/** Undefined if `receive` with these options may time out. */
+type TimeoutOf<Options> = "timeoutMs" extends keyof Options ? undefined : never;
+
+/**
+ * The `ctx` of a kind's actions, for a helper function: `ContextOf<typeof order>`. If an action returns the helper's
+ * result, give that action a return type, because the kind's type would otherwise depend on itself.
+ */
+export type ContextOf<Of extends { readonly state: (key: string) => unknown }> = KindContext<
+  ReturnType<Of["state"]>,
+  Of extends { readonly actions: infer Actions } ? keyof Actions : string,
+  Declarations<FieldOf<Of, "tables">, FieldOf<Of, "events">, FieldOf<Of, "signals">>
+>;
 
 /** A call that an agent has scheduled for itself. */
 export interface ScheduledCall {
@@ -236,10 +259,32 @@ export interface KindContext<
    * Resolves after a delay in ms or at a Date, and at once if that has passed. Rejects at the call's deadline, or if the
    * call's run is cancelled.
    *
-   * Other calls to this agent wait meanwhile, except reads, subscriptions and cancellations. A workflow
+   * Other calls to this agent wait meanwhile, except reads, subscriptions, signals and cancellations. A workflow
    * stores the time at which the sleep ends, and is unloaded during a long sleep.
    */
   sleep(time: number | Date): Promise<void>;
+  /**
+   * Waits for one of the kind's `signals`, and resolves with its value, or with undefined after `timeoutMs`. A signal
+   * that came earlier in this run is received at once. The call becomes a run, which is unloaded, cancelled and replayed
+   * as in a sleep (docs/signals.md).
+   *
+   * Rejects with MESH_CANCELLED, InvalidOptionError, and in a generator or `prepare` with MESH_UNSUPPORTED.
+   */
+  receive<
+    Signal extends keyof SignalsOf<Declared>,
+    Options extends ReceiveOptions = Record<never, never>,
+  >(
+    name: Signal,
+    options?: Options,
+  ): Promise<SignalValue<SignalsOf<Declared>[Signal]> | TimeoutOf<Options>>;
+  /** Waits for the first of several signals, and resolves with its name and value. */
+  receive<
+    Signal extends keyof SignalsOf<Declared>,
+    Options extends ReceiveOptions = Record<never, never>,
+  >(
+    names: readonly Signal[],
+    options?: Options,
+  ): Promise<ReceivedSignal<SignalsOf<Declared>, Signal> | TimeoutOf<Options>>;
   /** Deletes the state, the tables and the schedule when the action returns. The next call creates the agent again. */
   destroy(): void;
 }

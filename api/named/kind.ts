@@ -25,6 +25,7 @@ const FIELDS: readonly string[] = [
   "migrate",
   "tables",
   "events",
+  "signals",
   ...HOOKS,
 ];
 /** A handle with a `then` method would be awaited as a promise. */
@@ -38,6 +39,7 @@ export interface Kind<
   Tables = unknown,
   Events = unknown,
   Fields = unknown,
+  Signals = unknown,
 > {
   /** Creates the state of a new agent. */
   readonly state: (key: string) => State;
@@ -64,6 +66,11 @@ export interface Kind<
   onUnload?(ctx: NoInfer<ReadContext<State, Tables>>): unknown;
   /** The events that its actions emit, by name; each made by `event()`. */
   readonly events?: Events;
+  /**
+   * The values that its runs can wait for with `ctx.receive`, by name; each a Standard Schema, or made by `signal()`. A
+   * handle has a method for each, so none may have an action's name.
+   */
+  readonly signals?: Signals;
   /** A transaction that runs for each new subscriber. If it throws, the subscription is refused. */
   onSubscribe?(ctx: NoInfer<KindContext<State, string, Declarations<Tables, Events>>>): unknown;
   /** A transaction that runs once for each `onSubscribe`, when that subscription has ended. */
@@ -169,6 +176,7 @@ export function defineKind<
   Tables = unknown,
   Events = unknown,
   Fields extends IndexFields = IndexFields,
+  Signals = unknown,
 >(
   // `Scheduled` is `Actions` again. An action whose result comes from `ctx.schedule` fixes it too early, as unknown.
   definition: { readonly actions: Scheduled } & Kind<
@@ -181,14 +189,22 @@ export function defineKind<
         Schemas,
         NoInfer<Name> | keyof Schemas,
         Scheduled,
-        Declarations<NoInfer<Tables>, NoInfer<Events>>
+        Declarations<NoInfer<Tables>, NoInfer<Events>, NoInfer<Signals>>
       > &
       NoInfer<MatchingPhases<Actions>>,
     Tables,
     Events,
-    Fields
+    Fields,
+    Signals
   >,
-): Kind<State, { [Each in keyof Actions]: PlainAction<Actions[Each]> }, Tables, Events, Fields>;
+): Kind<
+  State,
+  { [Each in keyof Actions]: PlainAction<Actions[Each]> },
+  Tables,
+  Events,
+  Fields,
+  Signals
+>;
 export function defineKind(definition: Kind): Kind {
   if (typeof definition !== "object" || definition === null)
     throw invalid("definition", definition, "an object with `state` and `actions`");
@@ -210,6 +226,7 @@ export function defineKind(definition: Kind): Kind {
   for (const [name, action] of Object.entries(actions)) checkAction(name, action);
   checkDeclared("tables", definition.tables, "isTable", "table()");
   checkDeclared("events", definition.events, "isEvent", "event()");
+  checkSignals(definition.signals, actions);
   for (const hook of HOOKS) {
     const value = definition[hook];
     if (value !== undefined && (typeof value !== "function" || isGenerator(value)))
@@ -246,6 +263,21 @@ function checkDeclared(field: string, declared: unknown, mark: string, maker: st
         "a name of 1 to 64 printable characters that does not begin with #",
       );
     if (value?.[mark] !== true) throw invalid(`${field}.${name}`, value, `the result of ${maker}`);
+  }
+}
+
+function checkSignals(signals: unknown, actions: object): void {
+  if (signals === undefined) return;
+  if (typeof signals !== "object" || signals === null || Array.isArray(signals))
+    throw invalid("signals", signals, "an object, such as { paid: signal() }");
+  for (const [name, type] of Object.entries(signals)) {
+    if (!DECLARED_NAME.test(name) || RESERVED_ACTIONS.includes(name)) {
+      const expected = `a name of 1 to 64 printable characters that does not begin with #, other than ${RESERVED_ACTIONS.join(", ")}`;
+      throw invalid("signals", name, expected);
+    }
+    if (Object.hasOwn(actions, name)) throw invalid("signals", name, "a name that no action has");
+    if (type?.isSignal !== true && typeof type?.["~standard"]?.validate !== "function")
+      throw invalid(`signals.${name}`, type, "a Standard Schema, or the result of signal()");
   }
 }
 

@@ -19,6 +19,8 @@ export interface ActionOutline {
   readonly reads?: true;
   /** The action has `interrupts`, so calling it cancels the agent's run. */
   readonly interrupts?: true;
+  /** This is no action, but one of the kind's `signals`, which callers send in the same way. */
+  readonly signal?: true;
 }
 
 /** A kind and its actions. */

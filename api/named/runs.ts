@@ -1,4 +1,5 @@
-/** What an action has awaited. A `request` is a `ctx.ask`, `all` or `delegate`, or a call of a device. */
+/** What an action has awaited. A `request` is a `ctx.ask`, `all` or `delegate`, or a call of a device. A `signal`
+ * is the arrival of one, and a `receive` the wait for one. */
 export type RunEntryType =
   | "step"
   | "tool"
@@ -7,6 +8,8 @@ export type RunEntryType =
   | "request"
   | "model"
   | "sleep"
+  | "receive"
+  | "signal"
   | "cancel";
 
 /** A run that has not ended, or whose history is kept for another attempt. */
@@ -36,7 +39,7 @@ export interface RunSummary {
 /** One thing that a run has awaited. */
 export interface RunEntry {
   readonly type: RunEntryType;
-  /** A step's or tool's name, `kind:key.action`, or the action that has cancelled the run. */
+  /** A step's or tool's name, `kind:key.action`, the names of signals, or the action that has cancelled the run. */
   readonly name: string;
   /** Number of steps and tools that this entry is nested in; 0 at the top level. */
   readonly depth: number;
@@ -61,6 +64,8 @@ export interface RunDetails extends RunSummary {
   readonly caller?: string;
   /** The `ctx.progress` of an open run, printed. */
   readonly progress?: string;
+  /** The names of the signals that an open run waits for, if any. */
+  readonly awaitedSignals?: readonly string[];
   /** The last 1,000 entries of the history, in the order in which they began. */
   readonly history: readonly RunEntry[];
   /** The number of earlier entries that `history` leaves out. */

@@ -151,11 +151,25 @@ function peakBench(
   };
 }
 
-function sleeping(runs: number): Contestant {
+const SLEEPING_METRICS = {
+  rss: { unit: "MiB", better: "less" },
+  peak: { unit: "MiB", better: "less" },
+  call: { unit: "ms", better: "less" },
+  rssRestarted: { unit: "MiB", better: "less" },
+  callRestarted: { unit: "ms", better: "less" },
+} as const;
+
+function sleeping(runs: number, action: SleepingQuestion["action"] = "sleep"): Contestant {
   return (measured) =>
     withDirectory(async (dataDir) => {
       const ask = (isRestart: boolean): Promise<SleepingAnswer> => {
-        const question: SleepingQuestion = { dataDir, runs, calls: SLEEPING_CALLS, isRestart };
+        const question: SleepingQuestion = {
+          dataDir,
+          action,
+          runs,
+          calls: SLEEPING_CALLS,
+          isRestart,
+        };
         return askProcess("named/sleeping-process", question, LONG_LIMIT_MS);
       };
       const first = await ask(false);
@@ -273,15 +287,16 @@ export const NAMED: readonly Bench[] = [
   {
     name: "named.sleeping",
     question: "Do memory and another agent's calls grow with the number of sleeping runs?",
-    metrics: {
-      rss: { unit: "MiB", better: "less" },
-      peak: { unit: "MiB", better: "less" },
-      call: { unit: "ms", better: "less" },
-      rssRestarted: { unit: "MiB", better: "less" },
-      callRestarted: { unit: "ms", better: "less" },
-    },
+    metrics: SLEEPING_METRICS,
     ours: sleeping(SLEEPING),
     peers: { "a tenth as many": sleeping(SLEEPING / 10), "no runs": sleeping(0) },
+  },
+  {
+    name: "named.waiting",
+    question: "Do runs that wait for a signal take more memory than sleeping ones?",
+    metrics: SLEEPING_METRICS,
+    ours: sleeping(SLEEPING / 10, "receive"),
+    peers: { "sleeping runs": sleeping(SLEEPING / 10) },
   },
   {
     name: "named.year",

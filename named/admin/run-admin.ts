@@ -10,7 +10,7 @@ import { type Caller, outlineIn } from "../calls/stubs.ts";
 import type { MainParts } from "../main.ts";
 import { anyValueOf, rangesOf } from "../queries/conditions.ts";
 import { RUNS_FIELD } from "../queries/fields.ts";
-import { CANCEL, type Entry, RESUME, type RunRecord } from "../runs/records.ts";
+import { CANCEL, type Entry, isReceipt, RESUME, type RunRecord } from "../runs/records.ts";
 import { RunRows } from "../runs/run-rows.ts";
 import { StoredErrors } from "../runs/stored-errors.ts";
 import { warnOfDamage } from "../stores/damage.ts";
@@ -85,8 +85,11 @@ export function runAdmin(parts: RunAdminParts): Runs {
     throw notFound(agent, id);
   }
 
-  function entryOf(entry: Entry, depth: number): RunEntry {
-    const { type, name, id, startedMs, endedMs, attempts, order, error, bytes, value } = entry;
+  /** `received` is the entry of the signal that `entry` has received. */
+  function entryOf(entry: Entry, depth: number, received: Entry | undefined): RunEntry {
+    const { type, name, id, startedMs, endedMs, attempts, order, error, payload } = entry;
+    const bytes = entry.bytes ?? payload;
+    const value = received?.name ?? entry.value;
     const thrown = error && errors.decode(error);
     let result = bytes === undefined ? value : codec.decode(bytes);
     // The stored reply of a call or read has its value in the field `result`.
@@ -103,7 +106,7 @@ export function runAdmin(parts: RunAdminParts): Runs {
       ...(endedMs !== undefined && { endedMs }),
       ...(error !== undefined && { error: text.slice(0, TEXT) }),
       ...(result !== undefined && { result: printed(result, TEXT) }),
-      isKept: order !== undefined,
+      isKept: (order ?? payload) !== undefined,
     };
   }
 
@@ -146,6 +149,12 @@ export function runAdmin(parts: RunAdminParts): Runs {
         byPosition.has(parent) ? 1 + depthOf(byPosition.get(parent) as Entry) : 0;
       // Hide the children of a model request: they are only the events of its streamed answer.
       const entries = all.filter(({ parent }) => byPosition.get(parent)?.type !== "model");
+      const receivedBy = (entry: Entry): Entry | undefined =>
+        isReceipt(entry) ? byPosition.get(entry.value as number) : undefined;
+      const awaited = all.flatMap(({ awaits = [], endedMs }) =>
+        endedMs === undefined ? awaits : [],
+      );
+      const isWaiting = record.status === "open" && awaited.length > 0;
       const { address } = fieldsOf(call.header);
       const { progress }: AgentDetails = record.status === "open" ? await parts.details(agent) : {};
       return {
@@ -154,7 +163,10 @@ export function runAdmin(parts: RunAdminParts): Runs {
         args: printed(call.args, TEXT).replace(/\n\s*/g, " "),
         ...(address !== undefined && { caller: address }),
         ...(progress !== undefined && { progress }),
-        history: entries.slice(-MAX_SHOWN).map((entry) => entryOf(entry, depthOf(entry))),
+        ...(isWaiting && { awaitedSignals: [...new Set(awaited)] }),
+        history: entries
+          .slice(-MAX_SHOWN)
+          .map((entry) => entryOf(entry, depthOf(entry), receivedBy(entry))),
         shownMs: Math.round(wallNowMs(main.thread.ports.clock)),
         omitted: Math.max(0, entries.length - MAX_SHOWN),
       };

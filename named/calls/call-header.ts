@@ -28,6 +28,10 @@ export interface HeaderFields extends CallOrigin {
   readonly failures?: number;
   /** Counts an operator's cancellations of a run that is already cancelled, so that each interrupts the run once. */
   readonly cancelNumber?: number;
+  /** The run named in `run` will not be retried, and is to be deleted. */
+  readonly isOutdated?: boolean;
+  /** In the dead letter of a signal: the id of the only run that may receive it. */
+  readonly signalRun?: string;
   /** The id of the parent run that awaits this call, or that asks about its child run: see `runs/child-protocol.ts`. */
   readonly parentRun?: string;
   /** The timeout of the parent run's call, ms. The child's own deadline does not shorten it. */

@@ -14,6 +14,10 @@ const RUNTIME = "#runtime";
  */
 const RUNTIME_FORMAT = 1;
 
+/** The entry of a node whose kinds have signals. Other code would continue a run without its signals. */
+const SIGNALS = "#signals";
+const SIGNAL_FORMAT = 1;
+
 /** The feature that stored data needs if this release does not know its format. */
 export const NEWER_RUNTIME: string = `${RUNTIME}@${RUNTIME_FORMAT + 1}`;
 
@@ -65,19 +69,23 @@ export function isVersion(feature: string): boolean {
 
 /** What a node with these kinds publishes. */
 export function publishedKinds(kinds: readonly KindOutline[]): NodeCode["kinds"] {
+  const hasSignals = kinds.some(({ actions }) =>
+    Object.values(actions).some(({ signal }) => signal),
+  );
   return Object.fromEntries([
     ...kinds.map(({ name, version, actions, index = [] }) => [
       name,
       [version, ...Object.keys(actions), ...index.map((field) => `#${field}`)],
     ]),
     [RUNTIME, [RUNTIME_FORMAT]],
+    ...(hasSignals ? [[SIGNALS, [SIGNAL_FORMAT]]] : []),
   ]);
 }
 
 /** The features that a node needs in order to read all that a node with these kinds may store. */
 export function storedFeatures(kinds: NodeCode["kinds"]): string[] {
   return Object.entries(kinds)
-    .filter(([kind, [version]]) => kind === RUNTIME || version > 1)
+    .filter(([kind, [version]]) => kind === RUNTIME || kind === SIGNALS || version > 1)
     .map(([kind, [version]]) => versionFeature(kind, version));
 }
 

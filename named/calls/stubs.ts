@@ -37,7 +37,7 @@ export type GetOptions = CallOptions | OneWayOptions;
 export interface Caller {
   ask(target: number, call: Call, options: AskOptions): Promise<Answer>;
   oneWay(target: number, call: Call, options: Omit<OneWayOptions, "oneWay">): unknown;
-  /** Called after an interrupting call was sent, so that the call is not held back by its agent's backlog. */
+  /** Called after an interrupting call or a signal was sent, so that the call is not held back by its agent's backlog. */
   expedite?(target: number, call: Call, priority: number | undefined): void;
   /** Whether the caller's own mesh has begun to stop. */
   isStopping?(): boolean;
@@ -116,7 +116,7 @@ class Stub {
         this.#caller.expedite?.(this.#target, call, this.#options.priority);
         return result;
       }
-      const plain = actions[action].interrupts ? interrupt : value;
+      const plain = actions[action].interrupts || actions[action].signal ? interrupt : value;
       const method = actions[action].stream ? stream : plain;
       Object.defineProperty(AgentHandle.prototype, action, { value: method, configurable: true });
     }

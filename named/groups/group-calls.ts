@@ -135,6 +135,11 @@ export function groupHandle(
   if (!hasT && timeoutMs !== undefined) own.timeoutMs ??= timeoutMs;
   const call = (action: string, args: unknown[]): unknown => {
     if (remote !== true && actions[action].stream) throw streamNeedsReader(kind, action);
+    if (actions[action]?.signal && (verb !== "all" || hasT || own.forecast === true)) {
+      const expected =
+        "an action; send a signal through get, or through all without at or forecast";
+      throw new InvalidOptionError("action", action, expected);
+    }
     return send({
       verb: verb === "every" ? "all" : verb,
       kind,

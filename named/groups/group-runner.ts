@@ -89,13 +89,16 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
     options.signal?.throwIfAborted();
     const isRemote = selections.isRemote(kind);
     const isOneByOne = !isRemote && !hasT && options.forecast !== true;
-    const interrupts = outlineIn(parts.kinds(), kind).actions[call.action]?.interrupts === true;
+    const action = outlineIn(parts.kinds(), kind).actions[call.action];
+    const interrupts = (action?.interrupts ?? action?.signal) === true;
     const deferred = new Set<string>();
     const keys = await keysOf(call, isOneByOne && interrupts ? deferred : undefined);
     if (call.onlySelects) return [...(keys as Set<string>)];
     const loads =
       !isRemote && (options.stored === true || (call.keys ?? options.where) !== undefined);
-    if (isOneByOne && ((call.keys ?? options.where) !== undefined || deferred.size > 0)) {
+    // Only a call by name can be answered during a run, as a signal must be.
+    const isByName = (call.keys ?? options.where) !== undefined || action?.signal === true;
+    if (isOneByOne && (isByName || deferred.size > 0)) {
       const { thresholds } = planGather(settingsOf(options)[1], QUORUM);
       const outcomes = await callMatches(parts, call, keys as Set<string>, interrupts);
       for (const key of deferred) if (!showsAdmission(outcomes.get(key))) outcomes.delete(key);
@@ -158,7 +161,8 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
     const { where, stored, signal } = options as AllOptions;
     const outline = outlineIn(parts.kinds(), kind);
     const isRestricted = hasUser(origin) && (outline.hasRule || origin.admits !== undefined);
-    if (where === undefined && !isRestricted && !call.onlySelects) return undefined;
+    const needsKeys = isRestricted || call.onlySelects || outline.actions[action]?.signal;
+    if (where === undefined && !needsKeys) return undefined;
     const keys = new Set<string>();
     if (where !== undefined) {
       // Search as the calling user. Otherwise the filter would reveal the values of fields that `find` hides from that

@@ -13,7 +13,7 @@ import type { HeaderFields } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { ActionScope } from "../tables/action-scope.ts";
-import { AgentTable } from "../tables/agent-table.ts";
+import { AgentTable, type TableScope } from "../tables/agent-table.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
@@ -46,7 +46,7 @@ async function lookUp(
   key: string,
 ): Promise<{ first: StoredResult | undefined; row: string; expired: string[] }> {
   // A row's key is its day followed by this id, so expired rows sort first.
-  const id = digestOf(JSON.stringify([action, key]));
+  const id = rowIdOf([action, key]);
   // Look in tomorrow's rows too: the clock may have been set back, or a node whose clock is ahead may have written the
   // row.
   const [expired, ...found] = await Promise.all([
@@ -67,9 +67,49 @@ export async function storedResultOf(
   action: string,
   key: string,
 ): Promise<StoredResult | undefined> {
+  return (await findResult(parts, activation, [action, key])).first;
+}
+
+/** A call's action and its key. */
+type CallKey = readonly [action: string, key: string];
+
+/** Like {@link storedResultOf}, and also gives some `expired` rows for {@link storeResult}. */
+export function findResult(
+  parts: Parts,
+  activation: Activation,
+  [action, key]: CallKey,
+): Promise<{ first: StoredResult | undefined; expired: string[] }> {
   const table = new AgentTable<string, StoredResult>(parts, { activation }, TABLE);
-  const { first } = await lookUp(table, wallNowMs(parts.thread.ports.clock), action, key);
-  return first;
+  return lookUp(table, wallNowMs(parts.thread.ports.clock), action, key);
+}
+
+/** Stores the result of a call that runs no action, and deletes the `expired` rows. */
+export function storeResult(
+  parts: Parts,
+  scope: TableScope,
+  key: CallKey,
+  stored: StoredResult,
+  expired: readonly string[],
+): void {
+  const table = new AgentTable<string, StoredResult>(parts, scope, TABLE);
+  for (const old of expired) table.delete(old);
+  table.set(dayOf(wallNowMs(parts.thread.ports.clock)) + rowIdOf(key), stored);
+}
+
+/** Keeps a result that was stored at `storedMs` (since the epoch) for as long as one that is stored now. */
+export function renewResult(
+  parts: Parts,
+  scope: TableScope,
+  key: CallKey,
+  stored: StoredResult,
+  storedMs: number,
+): void {
+  const isToday = dayOf(storedMs) === dayOf(wallNowMs(parts.thread.ports.clock));
+  if (!isToday) storeResult(parts, scope, key, stored, []);
+}
+
+function rowIdOf(key: CallKey): string {
+  return digestOf(JSON.stringify(key));
 }
 
 /**

@@ -118,14 +118,14 @@ export class ConcurrentReads {
   }
 
   /**
-   * Decodes the call in `slot`. Returns undefined, without decoding, if it cannot be a read, a built-in call or an
-   * interruption.
+   * Decodes the call in `slot`. Returns undefined, without decoding, if it cannot be a read, a built-in call, an
+   * interruption or a signal.
    */
   #callIn(slot: number, { kind }: Activation): Call | undefined {
     const { view, payloadReader } = this.#parts.thread;
     const { words, bytes } = view.custody;
     const isWanted =
-      kind?.interrupts !== undefined ||
+      (kind?.interrupts ?? kind?.signals) !== undefined ||
       (kind?.reads !== undefined && view.custody.kindOf(slot) === FrameKind.ASK) ||
       mayBeBuiltIn(words, bytes, slot + SLOT_FRAME);
     try {

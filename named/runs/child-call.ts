@@ -225,7 +225,7 @@ export class ChildCall {
       if (child === "running") continue;
       if (child !== "none") return reply;
       if (hasBegun) return RESEND;
-      throw this.#notBegun();
+      throw this.#notBegun(Object(reply).reason);
     }
   }
 
@@ -267,11 +267,14 @@ export class ChildCall {
     throw error;
   }
 
-  #notBegun(): MeshError {
+  #notBegun(reason: string | undefined): MeshError {
     const { agent, action } = this.#child;
     this.#abort.abort();
     this.#entry.isUnchanged = true;
-    const text = `${agent} did not begin ${action} within ${this.#options.beginMs} ms, so the call was withdrawn; ${agent} is busy, is itself waiting for this run, or finds no room (see maxActive)`;
+    const why =
+      reason ??
+      `${agent} is busy, is itself waiting for this run, or finds no room (see maxActive)`;
+    const text = `${agent} did not begin ${action} within ${this.#options.beginMs} ms, so the call was withdrawn; ${why}`;
     return new MeshError("MESH_TIMEOUT", text);
   }
 

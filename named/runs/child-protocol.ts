@@ -27,7 +27,8 @@ export const REQUEST_PRIORITY = 2;
 
 /** A reply that reports the child's status instead of its result or error. */
 export type ChildStatus =
-  | { readonly child: "none" }
+  // `reason` says what the agent's run waits for, if that has kept the child from beginning.
+  | { readonly child: "none"; readonly reason?: string }
   | { readonly child: "running"; readonly isStored?: true }
   | { readonly child: "waiting"; readonly isStored: true; readonly untilMs: number };
 

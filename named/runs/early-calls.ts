@@ -1,6 +1,6 @@
 /**
  * Calls that act before their turn, while an action of their agent awaits something: interrupting calls, an operator's
- * cancellation or reset, and the messages between runs and their children.
+ * cancellation or reset, signals, and the messages between runs and their children.
  */
 import { MeshError } from "../../api/actor/errors.ts";
 import { actionOf, type Call, isWake } from "../../api/named/call.ts";
@@ -13,12 +13,14 @@ import { RESET } from "../calls/protocol.ts";
 import { pause, thawed } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
+import { type BlockedCalls, whyBlocked } from "./blocked-calls.ts";
 import { childOriginOf, endedChildReply, needsAttempt, statusOfOpen } from "./child-answers.ts";
 import { type ChildRequest, NO_CHILD, RUNNING, requestIn } from "./child-protocol.ts";
 import { type Interrupts, isInterruptible, openRunOf } from "./interrupts.ts";
 import { originOfCall } from "./kept-runs.ts";
 import { CANCEL } from "./records.ts";
 import type { Run } from "./run.ts";
+import type { SignalDelivery } from "./signal-delivery.ts";
 import { RunSuspension } from "./suspensions.ts";
 import {
   answerWaiting,
@@ -39,6 +41,11 @@ interface Mailbox {
    */
   readonly early: Map<number, WaitingCall>;
   readonly children: Map<number, WaitingCall>;
+  /** The signals that no run has been offered yet, by rank. */
+  readonly signals: Map<number, WaitingCall>;
+  /** The delivery of signals that is in progress, and whether another must follow it. */
+  delivery: Promise<void> | undefined;
+  needsDelivery: boolean;
   /** The ranks of the early calls that are being handled right now. */
   readonly busy: Set<number>;
   /** All messages up to this rank have been read; −1 until the first scan. */
@@ -50,6 +57,8 @@ export interface EarlyCallParts
   extends Pick<WorkerParts, "thread" | "codec" | "store" | "directory"> {
   readonly interrupts: Interrupts;
   readonly results: LargeResults;
+  readonly signals: SignalDelivery;
+  readonly blockedCalls: BlockedCalls;
 }
 
 /**
@@ -70,7 +79,7 @@ export class EarlyCalls {
 
   /** Notes a call that is about to enter a busy agent's mailbox, if it is an early call. */
   onArrival(slot: number, activation: Activation, message: Call): void {
-    if (isEarly(activation, message)) this.note(slot, activation);
+    if (isEarly(activation, message) || isSignal(activation, message)) this.note(slot, activation);
   }
 
   /**
@@ -80,12 +89,15 @@ export class EarlyCalls {
   note(slot: number, activation: Activation): void {
     const { thread } = this.#parts;
     const call = readCall(thread, slot);
-    if (call === undefined || !isEarly(activation, call.message)) return;
+    if (call === undefined) return;
+    const isSent = isSignal(activation, call.message);
+    if (!isSent && !isEarly(activation, call.message)) return;
     const mailbox = this.#mailboxOf(activation);
+    const calls = isSent ? mailbox.signals : mailbox.early;
     // Forget calls that have left the mailbox here, so that ordinary turns do not have to.
-    if (mailbox.early.size > 2 * thread.mailboxes.depth[activation.row])
+    if (calls.size > 2 * thread.mailboxes.depth[activation.row])
       this.#dropGone(activation, mailbox);
-    mailbox.early.set(call.rank, call);
+    calls.set(call.rank, call);
     const aheadMs = call.arrivalMs - thread.context.nowMs;
     const due = aheadMs > 0 ? pause(thread, aheadMs) : thawed(thread);
     void due.then(() => this.#retry(activation));
@@ -102,7 +114,9 @@ export class EarlyCalls {
     const { activation } = during;
     if (this.#parts.thread.mailboxes.depth[activation.row] === 0) return;
     const mailbox = this.#mailboxOf(activation);
-    if (mailbox.scannedRank >= 0) {
+    const isScanned = mailbox.scannedRank >= 0;
+    if (activation.kind?.signals !== undefined) this.#offerSignals(during, mailbox);
+    if (isScanned) {
       if (mailbox.early.size > 0) this.#actOn(during, mailbox);
       return;
     }
@@ -114,6 +128,35 @@ export class EarlyCalls {
       paused?.resume();
       run?.nudge();
     });
+  }
+
+  /** Delivers the signals in the mailbox, if the action of `during` is a run. One delivery runs at a time, to keep their order. */
+  #offerSignals(during: Transaction, mailbox: Mailbox): void {
+    if (during.signal !== undefined || !isInterruptible(during)) return;
+    const run = during.run as Run;
+    mailbox.needsDelivery = mailbox.delivery !== undefined;
+    mailbox.delivery ??= this.#deliverSignals(run, mailbox).then(() => {
+      mailbox.delivery = undefined;
+      run.signals.arriving = undefined;
+      if (mailbox.needsDelivery) this.#retry(during.activation);
+    });
+    run.signals.arriving = mailbox.delivery;
+  }
+
+  async #deliverSignals(run: Run, mailbox: Mailbox): Promise<void> {
+    const { thread, signals, blockedCalls } = this.#parts;
+    await this.#scan(run.transaction.activation, mailbox);
+    const due = [...mailbox.signals.values()]
+      .filter(({ arrivalMs }) => arrivalMs <= thread.context.nowMs)
+      .sort((a, b) => a.rank - b.rank);
+    for (const call of due) {
+      if (!(await signals.toOpenRun(run, call))) return;
+      mailbox.signals.delete(call.rank);
+    }
+    if (due.length === 0) return;
+    blockedCalls.watch(run);
+    // The signals may have kept the run from being suspended.
+    run.continueSoon();
   }
 
   /**
@@ -130,14 +173,15 @@ export class EarlyCalls {
   }
 
   /**
-   * Whether the call in `slot` comes from a parent run, and is either a request about a child or a copy of the call now
-   * running.
+   * Whether the call in `slot` cannot deadlock with the running action: a signal for an open run, a parent's request
+   * about a child, or a parent's copy of the call now running.
    */
-  isFromParent(slot: number, { awaiting }: Activation): boolean {
-    const during = awaiting as Transaction | undefined;
+  mayCloseCycle(slot: number, activation: Activation): boolean {
+    const during = activation.awaiting as Transaction | undefined;
     const call = readCall(this.#parts.thread, slot);
-    if (call === undefined || fieldsOf(headerOf(call.message)).parentRun === undefined)
-      return false;
+    if (call === undefined) return false;
+    if (isSignal(activation, call.message)) return openRunOf(activation) !== undefined;
+    if (fieldsOf(headerOf(call.message)).parentRun === undefined) return false;
     const isCopy = during !== undefined && call.origin === originOfCall(during, during.action);
     return isCopy || requestIn(call.message) !== undefined;
   }
@@ -155,7 +199,15 @@ export class EarlyCalls {
   #mailboxOf(activation: Activation): Mailbox {
     let mailbox = this.#mailboxes.get(activation);
     if (mailbox === undefined) {
-      mailbox = { early: new Map(), children: new Map(), busy: new Set(), scannedRank: -1 };
+      mailbox = {
+        early: new Map(),
+        children: new Map(),
+        signals: new Map(),
+        delivery: undefined,
+        needsDelivery: false,
+        busy: new Set(),
+        scannedRank: -1,
+      };
       this.#mailboxes.set(activation, mailbox);
     }
     return mailbox;
@@ -182,6 +234,7 @@ export class EarlyCalls {
         mailbox.scannedRank = rankOf(entry);
         if (call === undefined) continue;
         if (isEarly(activation, call.message)) mailbox.early.set(call.rank, call);
+        if (isSignal(activation, call.message)) mailbox.signals.set(call.rank, call);
         if (isChildCall(call.message)) mailbox.children.set(call.rank, call);
       }
       if (unread.length <= SCAN_BATCH) return;
@@ -189,11 +242,11 @@ export class EarlyCalls {
     }
   }
 
-  #dropGone({ row }: Activation, { early, children }: Mailbox): void {
+  #dropGone({ row }: Activation, { early, children, signals }: Mailbox): void {
     const { thread } = this.#parts;
-    if (early.size + children.size === 0) return;
+    if (early.size + children.size + signals.size === 0) return;
     const ranks = new Set(entriesOf(thread, row).map((each) => thread.view.overflow.rankOf(each)));
-    for (const calls of [early, children])
+    for (const calls of [early, children, signals])
       for (const rank of calls.keys()) if (!ranks.has(rank)) calls.delete(rank);
   }
 
@@ -280,7 +333,10 @@ export class EarlyCalls {
             errorReply(error, thread.plan.maxPayloadBytes),
           );
     await thawed(thread);
-    return during.cell.alive && answerWaiting(thread, activation.row, call, reply);
+    const run = reply === NO_CHILD ? openRunOf(activation) : undefined;
+    const reason = run && whyBlocked(run);
+    const explained = reason === undefined ? reply : { ...NO_CHILD, reason };
+    return during.cell.alive && answerWaiting(thread, activation.row, call, explained);
   }
 
   async #withdrawAndReply(
@@ -329,6 +385,10 @@ function isEarly({ kind }: Activation, message: Call): boolean {
   const action = actionOf(withoutHeader(message)) as string;
   if (run === undefined) return action === RESET || kind?.interrupts?.has(action) === true;
   return action === CANCEL || parentRun !== undefined || isChildNotice === true;
+}
+
+function isSignal({ kind }: Activation, message: Call): boolean {
+  return kind?.signals?.has(actionOf(withoutHeader(message)) as string) === true;
 }
 
 function isChildCall(message: Call): boolean {

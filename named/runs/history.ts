@@ -3,7 +3,7 @@ import type { RunEntryType } from "../../api/named/runs.ts";
 import { Deferred } from "../../platform/promises.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { Departures } from "./departures.ts";
-import { type Entry, isEffect } from "./records.ts";
+import { type Entry, isEffect, isReceipt } from "./records.ts";
 import type { Run } from "./run.ts";
 
 /**
@@ -302,6 +302,11 @@ export class RunHistory {
     this.#run.start(wait);
   }
 
+  /** Whether an outcome of `wait` would still be recorded, and reach the action. */
+  isRecording(wait: Wait): boolean {
+    return this.#open.has(wait) && !this.#isClosed && !this.#isCutOff;
+  }
+
   /** Called when the effect of `entry` begins. Marks all outcomes that the action has received so far as final. */
   actOn(entry: Entry): void {
     entry.seen = this.#delivered;
@@ -350,7 +355,7 @@ export class RunHistory {
    * does not, the run fails with MESH_STEP_ORDER. Undefined if no effect is left.
    */
   replayed(): Promise<void> | undefined {
-    const hasEffects = this.#recorded.some(({ type }) => isEffect(type));
+    const hasEffects = this.#recorded.some(isRequired);
     if (!hasEffects && !this.#supervision?.departures.isStepMissing) return undefined;
     return new Promise((resolve) => {
       this.#onReplayed = resolve;
@@ -556,7 +561,7 @@ export class RunHistory {
       // Changed code may make additional reads. Run them unrecorded, because their entries would be out of order.
       for (const wait of this.#held.filter(isNewRead)) this.#run.start(wait);
       this.#held = this.#held.filter((wait) => !isNewRead(wait));
-    } else if (isEffect(missing.type) && this.#supervision !== undefined) {
+    } else if (isRequired(missing) && this.#supervision !== undefined) {
       const [instead] = [...this.#held, ...this.#asked.values()];
       this.#depart().depart(missing, instead?.operation);
     } else {
@@ -570,6 +575,11 @@ export class RunHistory {
     this.close();
     return this.#supervision as Supervision;
   }
+}
+
+/** Whether a replay fails if its code skips the entry. A skipped `receive` would lose its signal. */
+function isRequired(entry: Entry): boolean {
+  return isEffect(entry.type) || isReceipt(entry);
 }
 
 function keyOf({ type, name }: Pick<Entry, "type" | "name">): string {

@@ -4,7 +4,7 @@
  *   table      key             value
  *   #runs      id              RunRecord
  *   #history   id              RunCall
- *   #history   id + position   Entry
+ *   #history   id + position   Entry, for an awaited operation or a signal
  *
  * Optional fields are added without a new format if the previous release can continue a run while it ignores them.
  * The agent's schedule says whether there are any, so an agent without runs never reads these tables.
@@ -22,6 +22,11 @@ import {
 
 /** The version of these rows. */
 export const RUN_FORMAT = 1;
+/** Limits on the history of one run, which is read whole for a replay. */
+export const MAX_ENTRIES = 100_000;
+export const MAX_HISTORY_BYTES: number = 64 * 1024 * 1024;
+/** The `parent` of a signal's entry, which is in no action's or step's order of outcomes. */
+export const SIGNALS = -2;
 /** Built-in scheduled action. It is due while a run is open, so that the agent wakes after a crash. */
 export const RESUME = "\0resume";
 /** Built-in action: cancels the run that its header names. */
@@ -53,6 +58,9 @@ export interface RunRecord {
   readonly failures: number;
   /** The number of entries in the run's history. Not kept up to date while the run is open. */
   readonly entries: number;
+  /** For a run that waits for a retry: how many signals it has not received, and the bytes of its history. */
+  readonly waitingSignals?: number | undefined;
+  readonly bytes?: number | undefined;
   /** Whether the run was started by a one-way call or by a scheduled call. */
   readonly isOneWay: boolean;
   /**
@@ -128,7 +136,7 @@ export interface Outcome {
   error?: Uint8Array | undefined;
 }
 
-/** One thing that an action has awaited. */
+/** One thing that an action has awaited, or a signal. A signal's `id` is its key. */
 export interface Entry extends Outcome {
   readonly position: number;
   /** The position of the step or tool inside which this operation ran; −1 if the action awaited it directly. */
@@ -170,7 +178,11 @@ export interface Entry extends Outcome {
    * replay.
    */
   isRepeated?: boolean | undefined;
-  /** When a sleep, a step's back-off or a call's `timeoutMs` ends, ms since the epoch. */
+  /** A signal's encoded value. Removed when the signal becomes a dead letter. */
+  payload?: Uint8Array | undefined;
+  /** The names of the signals that a `receive` takes. */
+  awaits?: readonly string[] | undefined;
+  /** When a sleep, a step's back-off or the `timeoutMs` of a call or `receive` ends, ms since the epoch. */
   dueMs?: number | undefined;
   /** How many attempts of a step have failed in its current series of retries. */
   failedAttempts?: number | undefined;
@@ -205,6 +217,11 @@ export interface StoredRun {
 /** Whether an operation may change something outside its action's transaction. */
 export function isEffect(type: RunEntryType): boolean {
   return type === "step" || type === "tool" || type === "call" || type === "request";
+}
+
+/** Whether an entry is a `receive` that has got a signal. Its `value` is the position of the signal's entry. */
+export function isReceipt({ type, order, value }: Entry): boolean {
+  return type === "receive" && order !== undefined && value !== undefined;
 }
 
 /** A short hash that is safe in URLs and headers. */

@@ -1,7 +1,7 @@
 /** What becomes of a run's rows in the transaction that ends its turn. */
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
-import type { Call } from "../../api/named/call.ts";
+import { agentOf, type Call } from "../../api/named/call.ts";
 import { RESEND_WINDOW_MS } from "../../api/named/client-port.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { callOf, fieldsOf } from "../calls/call-header.ts";
@@ -13,6 +13,7 @@ import type { Transaction } from "../transaction.ts";
 import { noticeMessage, REQUEST_PRIORITY } from "./child-protocol.ts";
 import { KeptRuns, keyOf, originOfCall } from "./kept-runs.ts";
 import {
+  CANCEL,
   type Entry,
   isEffect,
   keyedRunId,
@@ -26,6 +27,7 @@ import {
 import type { Run } from "./run.ts";
 import type { LogParts, RunLog } from "./run-log.ts";
 import { RunRows } from "./run-rows.ts";
+import { deadLetterSignals, renewSignalKeys } from "./signal-ending.ts";
 import { findVerdict } from "./verdicts.ts";
 
 /**
@@ -64,6 +66,12 @@ export function updateRuns(parts: LogParts, last: Transaction, change: RunChange
   const { runs } = activation;
   const nowMs = wallNowMs(parts.thread.ports.clock);
   const gone = new Set(runs.outdated(last.newSchedule, nowMs, id, next !== undefined));
+  // A run's waiting signals must become dead letters, so such a run is deleted in a later turn, which can read them.
+  for (const record of [...gone].filter(({ waitingSignals }) => waitingSignals)) {
+    const header = { run: record.id, failures: record.failures, isOutdated: true };
+    gone.delete(record);
+    sendAtCommit(parts, last, callOf(activation.name, header, CANCEL, []));
+  }
   if (verdict !== undefined) gone.add(verdict);
   const mayChangeExistence = staysAbsent || activation.isAbsent || runs.open?.isFirst;
   if (id === undefined && gone.size === 0 && !activation.isAbsent) return;
@@ -102,6 +110,10 @@ export function finishRun(parts: LogParts, last: Transaction, result: unknown): 
   const run = last.run as Run | undefined;
   const log = run?.log?.isStored ? run.log : undefined;
   if (run !== undefined) tellParent(parts, last, run);
+  if (run !== undefined && kind.signals !== undefined && log !== undefined) {
+    deadLetterSignals(parts, last, run.id, run.signals.waiting);
+    if (!last.isDestroying) renewSignalKeys(parts, last, run.signals.all);
+  }
   if (last.isDestroying) {
     if (run?.awaitsMessage || fieldsOf(last.header).isRunCall) keepResultOnly(parts, last, result);
     return;
@@ -174,13 +186,16 @@ function keepResultOnly(parts: LogParts, last: Transaction, result: unknown): vo
  * Notifies the parent run that this child has ended. A parent that was told to wait would otherwise ask again only when
  * the child's sleep was due to end.
  */
-function tellParent({ thread }: LogParts, last: Transaction, run: Run): void {
+function tellParent(parts: LogParts, last: Transaction, run: Run): void {
   const { parentRun, address } = fieldsOf(run.transaction.header);
-  const isUnheard = run.log?.record.wasSuspended && isOneWay(thread, last.cell);
+  const isUnheard = run.log?.record.wasSuspended && isOneWay(parts.thread, last.cell);
   if (!isUnheard || parentRun === undefined || address === undefined) return;
-  const message = noticeMessage(address, parentRun);
+  sendAtCommit(parts, last, noticeMessage(address, parentRun));
+}
+
+function sendAtCommit({ thread }: LogParts, last: Transaction, message: Call): void {
   last.addSend({
-    target: coordinatorOfName(thread.view.topology, address),
+    target: coordinatorOfName(thread.view.topology, agentOf(message)),
     message,
     options: { durable: thread.journal !== undefined, priority: REQUEST_PRIORITY },
     bytes: thread.codec.encode(message, "message"),
@@ -264,9 +279,9 @@ export function failRun(
   fate: Fate,
 ): void {
   const log = run.log as RunLog;
-  const { activation } = last;
   const nowMs = run.wallMs();
   const keepMs = fate === "none" ? keepMsOf(run) : Number.POSITIVE_INFINITY;
+  const { waiting } = run.signals;
   const cut = cutCompensation(run, error);
   if (cut !== undefined) undoCancellation(run, cut);
   const isCancelled = isCancellation(run, error) && cut === undefined;
@@ -282,7 +297,13 @@ export function failRun(
     // After a departure, keep the earlier state's digest, because the history was recorded with that state.
     state: run.departure !== undefined || keepMs === 0 ? log.record.state : run.stateMark(),
     isCompensationCut: cut !== undefined,
+    waitingSignals: status === "retrying" ? waiting.length : undefined,
+    bytes: status === "retrying" ? run.bytes : undefined,
   };
+  // Signals wait for a scheduled retry. Any other attempt may never come.
+  const unreceived = status === "retrying" ? [] : waiting;
+  for (const entry of unreceived) run.touch({ ...entry, payload: undefined });
+  renewSignalKeys(parts, last, run.signals.all);
   if (keepMs > 0) log.keep(last, record, callWithError(parts, run, error));
   else {
     new RunRows(parts, last).delete(record);
@@ -293,7 +314,13 @@ export function failRun(
   const next = keepMs > 0 ? record : undefined;
   updateRuns(parts, last, { id: record.id, next, staysAbsent: record.isFirst });
   tellParent(parts, last, run);
-  if (fate !== "dead letter") return;
+  if (fate === "dead letter") deadLetterRun(parts, last, run, record);
+  // These follow the run's own letter, so that a replay of all letters finds the run open.
+  deadLetterSignals(parts, last, record.id, unreceived);
+}
+
+function deadLetterRun(parts: LogParts, last: Transaction, run: Run, record: RunRecord): void {
+  const { activation } = last;
   const header = { run: record.id, failures: record.failures };
   const letterOf = (args: unknown[]): Call => callOf(activation.name, header, record.action, args);
   // The dead letter shows the arguments only for the operator, so they may be left out. A replay uses the run's stored
@@ -327,9 +354,18 @@ function callWithError({ thread }: LogParts, run: Run, error: unknown): RunCall 
   return { args: run.arguments(), header, originId, errorReply: reply };
 }
 
-function keepMsOf({ transaction, awaitsMessage, hasEffects, isCancelled }: Run): number {
+function keepMsOf({
+  transaction,
+  awaitsMessage,
+  hasEffects,
+  isCancelled,
+  log,
+  signals,
+}: Run): number {
   const { idempotencyKey, ticket, isRunCall } = fieldsOf(transaction.header);
   if (awaitsMessage) return AWAITED_MS;
+  // Without this run the agent would be deleted, and with it the keys of the run's signals.
+  if (log?.record.isFirst && signals.all.length > 0) return isRunCall ? AWAITED_MS : KEY_MS;
   if (!hasEffects && !isCancelled) return 0;
   if (idempotencyKey !== undefined) return isRunCall ? AWAITED_MS : KEY_MS;
   return ticket === undefined ? 0 : RESEND_WINDOW_MS;

@@ -19,18 +19,21 @@ import {
   digestOf,
   type Entry,
   isEffect,
+  isReceipt,
   keyedRunId,
+  MAX_ENTRIES,
+  MAX_HISTORY_BYTES,
   RUN_FORMAT,
   type RunRecord,
   type StoredRun,
 } from "./records.ts";
 import { type LogParts, RunLog } from "./run-log.ts";
+import { RunSignals } from "./signals.ts";
 import type { StepChanges } from "./step-changes.ts";
 import type { StoredErrors } from "./stored-errors.ts";
 
-/** Limits on the history of one run, which is read whole for a replay. */
-const MAX_ENTRIES = 100_000;
-const MAX_BYTES = 64 * 1024 * 1024;
+/** A wait of at least this long is written when it begins, so that a replay waits only for the rest, ms. */
+const LONG_WAIT_MS = 1000;
 /** Limit on one outcome, which has to fit into a commit, bytes. */
 const MAX_OUTCOME_BYTES = 15 * 1024 * 1024;
 
@@ -45,6 +48,8 @@ export interface RunParts extends LogParts {
   readonly errors: StoredErrors;
   /** Called when an action has become a run. */
   readonly onRun: (run: Run) => void;
+  /** Called when a run begins a long wait. */
+  readonly onLongWait: (run: Run) => void;
   readonly suspensions: {
     readonly isMeshStopping: boolean;
     /** `watch` is called when a run may have nothing to do for a while, and `forget` when the run has ended. */
@@ -92,6 +97,10 @@ export class Run {
   departure: MeshError | undefined = undefined;
   /** The number of entries in the run's history. */
   size = 0;
+  /** The bytes of the outcomes and signals in the run's history. */
+  bytes = 0;
+  /** Whether this attempt has begun a wait that is long enough to be stored. */
+  hasLongWait = false;
   /** Tracks which steps change the transaction. Created for the run's first step. */
   changes: StepChanges | undefined = undefined;
   /** The number of running steps with `cancellable: false`, including nested ones. */
@@ -119,8 +128,7 @@ export class Run {
   #log: RunLog | undefined;
   #children: Children | undefined;
   #onEnd: (() => void)[] | undefined;
-  #hasLongWait = false;
-  #bytes = 0;
+  #signals: RunSignals | undefined;
   /** Operations that the action has asked for. They start in this order, once the history before them is on disk. */
   #starts: Wait[] = [];
   #flushing: Wait[] = [];
@@ -136,7 +144,7 @@ export class Run {
     this.isRecorded = signal === undefined && !(activation.isPrepared && kind.phases.has(action));
     for (const entry of stored?.entries ?? []) {
       this.entriesIn(entry.parent).push(entry);
-      this.#bytes += entry.bytes?.length ?? 0;
+      this.bytes += (entry.bytes ?? entry.payload)?.length ?? 0;
       // An effect's entry is written before the effect starts, so a stored entry counts as at least one attempt.
       if (entry.seen !== undefined) entry.attempts ||= 1;
       this.size = entry.position + 1;
@@ -152,7 +160,7 @@ export class Run {
         mayInterrupt: () => this.uncancellableSteps === 0 && this.children.stopAll(),
         onInterrupted: (isFinal) => this.#onInterrupted(isFinal),
         onOutcome: () => this.changes?.endWatch(),
-        onWaiting: () => this.#hasLongWait && parts.suspensions.watch(this),
+        onWaiting: () => this.hasLongWait && parts.suspensions.watch(this),
         isListening: () => getEventListeners(cell.signal, "abort").length > 0,
         abortSignal: (error) => void (cell.signal.aborted || cell.more.controller?.abort(error)),
       },
@@ -185,6 +193,16 @@ export class Run {
   get children(): Children {
     this.#children ??= new Children(this.#parts, this);
     return this.#children;
+  }
+
+  get signals(): RunSignals {
+    this.#signals ??= new RunSignals(this);
+    return this.#signals;
+  }
+
+  /** The names of the signals that the run waits for now. */
+  get awaitedSignals(): readonly string[] {
+    return this.#signals?.awaited ?? [];
   }
 
   get isMeshStopping(): boolean {
@@ -242,12 +260,12 @@ export class Run {
    * must then continue the history or get its outcome, instead of starting over.
    */
   get hasEffects(): boolean {
-    if (this.#hasLongWait || this.#log?.record.wasSuspended) return true;
+    if (this.hasLongWait || this.#log?.record.wasSuspended) return true;
     // The parent may have been told that this child is stored, and would take a missing outcome for a deletion.
     if (fieldsOf(this.stored?.call.header).parentRun !== undefined) return true;
     const isChange = ({ type, isUnchanged, error }: Entry): boolean =>
       isEffect(type) && !(isUnchanged && error === undefined);
-    return this.history.entries.some(isChange);
+    return this.history.entries.some((entry) => isChange(entry) || isReceipt(entry));
   }
 
   /** Continues a stored run. */
@@ -374,13 +392,17 @@ export class Run {
     });
   }
 
-  /** Stores the start of a long wait, so that after a crash the run waits only for the remaining time. */
-  onLongWait({ entry }: Wait): void {
-    if (!this.isRun) return;
-    this.#hasLongWait = true;
+  /**
+   * Called when an operation begins to wait for `delayMs`. Stores the start of a long wait, so that after a crash the
+   * run waits only for the remaining time.
+   */
+  onIdle({ entry }: Wait, delayMs: number): void {
+    if (!this.isRun || delayMs < LONG_WAIT_MS) return;
+    this.hasLongWait = true;
     this.#openLog();
     if (entry !== undefined) this.touch(entry);
     this.#parts.suspensions.watch(this);
+    this.#parts.onLongWait(this);
     // Wait 1 ms, so that an immediate suspension, which writes the same data, can go first.
     this.later(1, () => this.transaction.isOver || this.flushSoon());
   }
@@ -401,8 +423,8 @@ export class Run {
     for (const listener of this.beforeOperation) listener();
     if (!this.isRun && this.isRecorded) {
       const { header, cell } = this.transaction;
-      const isStep = operation.type === "step";
-      if (isStep || keyOf(header) !== undefined || isOneWay(this.#parts.thread, cell))
+      const needsRun = operation.type === "step" || operation.type === "receive";
+      if (needsRun || keyOf(header) !== undefined || isOneWay(this.#parts.thread, cell))
         this.#becomeRun();
     }
     return history.perform(operation);
@@ -448,8 +470,8 @@ export class Run {
     }
     for (const entry of entries) {
       if (entry.order !== undefined) continue;
-      // Mark the sleep as ended, so that it restarts from zero. It may be the timeout of a step that restarts too.
-      if (entry.type === "sleep") entry.endedMs ??= this.wallMs();
+      // Mark the wait as ended, so that it restarts from zero. It may be the timeout of a step that restarts too.
+      if (isTimer(entry.type)) entry.endedMs ??= this.wallMs();
       forgetTimers(entry);
       this.touch(entry);
       this.#rollBack(entry);
@@ -477,7 +499,7 @@ export class Run {
 
   /** Starts an operation, and calls {@link RunHistory.settle} when it has ended. */
   start(wait: Wait): void {
-    if (wait.operation.type === "sleep") this.#launch(wait, wait.operation.start);
+    if (isTimer(wait.operation.type)) this.#launch(wait, wait.operation.start);
     // Start in a microtask: a step begun in the same tick makes the call a run, and this operation then needs an id.
     else if (this.#starts.push(wait) === 1) queueMicrotask(() => this.startOperations());
   }
@@ -502,7 +524,7 @@ export class Run {
     // If the disk is failing and the run is not stored yet, give its waiting caller the error now, before any effect
     // happens.
     const isRefused = fault !== undefined && !isOneWay(this.#parts.thread, this.transaction.cell);
-    (isRefused ? Promise.reject(fault) : this.#flush()).then(
+    (isRefused ? Promise.reject(fault) : this.flush()).then(
       () =>
         then((wait) => this.#log?.legacy?.outcomeOf(wait.entry?.id) ?? wait.operation.start(wait)),
       (error) => then(() => Promise.reject(error)),
@@ -518,8 +540,8 @@ export class Run {
     if (entry === undefined || wait.deliver !== undefined) return false;
     const { type } = operation;
     const isEffectful = isEffect(type);
-    if (isEffectful && this.isRun && (this.size > MAX_ENTRIES || this.#bytes > MAX_BYTES)) {
-      const text = `a run of ${this.transaction.activation.name} exceeded its history limit (${MAX_ENTRIES} steps, calls and sleeps, or ${MAX_BYTES} bytes of results); continue in a scheduled call`;
+    if (isEffectful && this.isRun && (this.size > MAX_ENTRIES || this.bytes > MAX_HISTORY_BYTES)) {
+      const text = `a run of ${this.transaction.activation.name} exceeded its history limit (${MAX_ENTRIES} steps, calls and sleeps, or ${MAX_HISTORY_BYTES} bytes of results); continue in a scheduled call`;
       history.settle(wait, true, new MeshError("MESH_STEP_LIMIT", text));
       return false;
     }
@@ -585,7 +607,8 @@ export class Run {
   record(wait: Wait, isError: boolean, value: unknown): void {
     const entry = wait.entry as Entry;
     const { type } = entry;
-    entry.isFinal = !isError && isEffect(type) && !entry.isUnchanged;
+    const isTaken = type === "receive" && value !== undefined;
+    entry.isFinal = !isError && (isTaken || (isEffect(type) && !entry.isUnchanged));
     // Do not rerun a failed step in replays to repeat its changes, because the action may have compensated for the
     // failure.
     if (isError && type === "step") entry.isRepeated = undefined;
@@ -593,23 +616,23 @@ export class Run {
     // A retry of the run makes a new request, unless it keeps a task's agent.
     if (entry.requestKey !== undefined && entry.assignedTo === undefined)
       entry.requestKey = undefined;
-    if (!this.isRecorded || this.size > 2 * MAX_ENTRIES || this.#bytes > 2 * MAX_BYTES) {
+    if (!this.isRecorded || this.size > 2 * MAX_ENTRIES || this.bytes > 2 * MAX_HISTORY_BYTES) {
       // This history will never be replayed, so drop its entries to keep it from growing without limit.
       if (this.#log === undefined) wait.history.entries.length = 0;
       return;
     }
     this.note(entry, isError, value);
     entry.endedMs = this.wallMs();
-    // These outcomes need no immediate write: a called agent stores its own answer, and reads and sleeps are safe to
-    // repeat.
-    const isCheap = type === "call" ? entry.id !== undefined : type === "read" || type === "sleep";
+    // These outcomes need no immediate write: a called agent stores its own answer, reads and sleeps are safe to
+    // repeat, and a signal is already stored.
+    const isCheap = type === "call" ? entry.id !== undefined : type === "read" || isTimer(type);
     if (isCheap || this.#log === undefined) return;
     wait.isWriting = true;
     const written = (): void => {
       wait.isWriting = false;
       wait.history.continue();
     };
-    this.#flush().then(written, written);
+    this.flush().then(written, written);
   }
 
   /** Puts a value or an error into an entry. */
@@ -619,7 +642,7 @@ export class Run {
     entry.error = isError ? errors.encode(value) : undefined;
     entry.bytes = isObject ? codec.copyOf(value, "result") : undefined;
     entry.value = isError || isObject ? undefined : value;
-    this.#bytes += entry.bytes?.length ?? (typeof value === "string" ? value.length : 0);
+    this.bytes += entry.bytes?.length ?? (typeof value === "string" ? value.length : 0);
     this.touch(entry);
   }
 
@@ -647,10 +670,11 @@ export class Run {
 
   /** Writes the history so far, if the run has been written before. Never rejects. */
   async flushSoon(): Promise<void> {
-    if (this.#log !== undefined) await this.#flush().catch(() => {});
+    if (this.#log !== undefined) await this.flush().catch(() => {});
   }
 
-  async #flush(): Promise<void> {
+  /** Writes the history so far. Resolves and rejects as {@link RunLog.flush} does. */
+  async flush(): Promise<void> {
     await this.#openLog().flush();
   }
 
@@ -787,7 +811,7 @@ export class Run {
   }
 
   #end(): void {
-    if (this.#hasLongWait) this.#parts.suspensions.forget(this);
+    if (this.hasLongWait) this.#parts.suspensions.forget(this);
     for (const then of this.#onEnd?.splice(0) ?? []) then();
   }
 
@@ -795,6 +819,11 @@ export class Run {
   wallMs(): number {
     return Math.round(wallNowMs(this.#parts.thread.ports.clock));
   }
+}
+
+/** Whether an operation only waits, and so can start without an id or a write. */
+function isTimer(type: RunEntryType): boolean {
+  return type === "sleep" || type === "receive";
 }
 
 /** Clears an entry's due time and failed attempts, so that its next start has a fresh timeout and fresh retries. */

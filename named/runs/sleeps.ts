@@ -5,9 +5,6 @@ import type { Transaction } from "../transaction.ts";
 import type { Operation, Wait } from "./history.ts";
 import type { Run } from "./run.ts";
 
-/** A wait of at least this long is written when it begins, so that a replay waits only for the rest, ms. */
-const LONG_WAIT_MS = 1000;
-
 /**
  * The length of a sleep that begins at `nowMs` (since the epoch), ms. It is 0 for a past date or a negative delay.
  * Throws InvalidOptionError.
@@ -53,7 +50,7 @@ function idleFor(run: Run, wait: Wait, delayMs: number): Promise<void> {
   const sleep = sleepFor(run.transaction, delayMs, wait);
   const untilMs = run.wallMs() + delayMs;
   wait.idleUntilMs = untilMs;
-  if (delayMs >= LONG_WAIT_MS) run.onLongWait(wait);
+  run.onIdle(wait, delayMs);
   const end = (): void => {
     if (wait.idleUntilMs === untilMs) wait.idleUntilMs = undefined;
   };

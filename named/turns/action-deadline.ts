@@ -106,12 +106,14 @@ export class ActionDeadline implements TimerTarget {
   }
 
   /**
-   * Postpones the default deadline while the action sleeps or awaits a call, because those have their own time limits.
+   * Postpones the default deadline while the action sleeps or awaits a call or signal, because those have their own time limits.
    * Returns whether it did. A kind's explicit `deadlineMs` is never postponed.
    */
   #isPostponed(nowMs: number): boolean {
     const { kind, waitsUntilMs, openWaits } = this.#transaction;
-    const dueMs = (openWaits > 0 ? Math.max(nowMs, waitsUntilMs) : waitsUntilMs) + kind.deadlineMs;
+    const run = this.#transaction.run as Run | undefined;
+    const isWaiting = openWaits > 0 || Boolean(run?.awaitedSignals.length);
+    const dueMs = (isWaiting ? Math.max(nowMs, waitsUntilMs) : waitsUntilMs) + kind.deadlineMs;
     if (kind.definition.deadlineMs !== undefined || dueMs <= nowMs) return false;
     const isQueued = this.#thread.view.registry.isQueued[this.#transaction.activation.row] === 1;
     if (!this.#isReported && !isQueued) {

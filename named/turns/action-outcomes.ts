@@ -31,6 +31,7 @@ import {
   needsOperator,
   suspendRun,
 } from "../runs/run-ending.ts";
+import type { SignalDelivery } from "../runs/signal-delivery.ts";
 import { RunSuspension } from "../runs/suspensions.ts";
 import {
   afterRun,
@@ -57,6 +58,7 @@ export type StateInspector = (name: string, kind: string, state: unknown) => str
 export interface OutcomeParts extends ContextParts {
   readonly reads: ConcurrentReads;
   readonly earlyCalls: EarlyCalls;
+  readonly signals: SignalDelivery;
   readonly results: LargeResults;
   readonly committer: Committer;
   readonly memory: MemoryBudget;

@@ -505,6 +505,8 @@ export class ActionRunner implements TurnSteps {
       let action =
         kind.actions.get(actionOf(call) as string) ?? this.#builtIn(transaction, actionOf(call));
       if (action === undefined) {
+        if (kind.signals?.has(actionOf(call) as string))
+          return this.#takeSignal(transaction, call);
         const error = unknownAction(kind.outline, actionOf(call));
         return this.rejectUnknown(transaction, actionOf(call), message, error);
       }
@@ -523,6 +525,16 @@ export class ActionRunner implements TurnSteps {
       return this.#outcomes.fail(transaction, message, error);
     }
     return this.#outcomes.finish(transaction, message, result);
+  }
+
+  #takeSignal(transaction: Transaction, call: Call): TurnResult {
+    const { activation, scheduled, run } = transaction;
+    if ((scheduled ?? run) !== undefined) {
+      const text = `${actionOf(call)} of ${activation.name} was an action when this call was stored, and is now a signal; keep the action, and give the signal another name`;
+      throw new MeshError("MESH_UNKNOWN_ACTION", text);
+    }
+    if (!activation.exists) this.#keepAbsent(activation);
+    return this.#runs.signalInTurn(transaction, call);
   }
 
   /** Counts the call, and names its span. */

@@ -13,6 +13,7 @@ import type { OneWayOptions } from "../../api/named/handle.ts";
 import { isKind } from "../../api/named/kind.ts";
 import type { EmitOptions, KindContext, Schedule } from "../../api/named/kind-context.ts";
 import type { Llm } from "../../api/named/llm.ts";
+import type { ReceiveOptions } from "../../api/named/signals.ts";
 import type { StepContext, StepOptions } from "../../api/named/steps.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { throwToAgent } from "../../platform/stray-errors.ts";
@@ -32,6 +33,7 @@ import type { Interrupts } from "../runs/interrupts.ts";
 import { keyOf } from "../runs/kept-runs.ts";
 import { digestOf } from "../runs/records.ts";
 import { runOf } from "../runs/run.ts";
+import { cannotReceive, checkReceive } from "../runs/signals.ts";
 import { delayOf, sleepFor, sleeping } from "../runs/sleeps.ts";
 import { perform, step } from "../runs/steps.ts";
 import { Scheduler } from "../schedules/scheduler.ts";
@@ -293,6 +295,23 @@ export class ActionContext implements KindContext {
     if (transaction.signal !== undefined) return sleepFor(transaction, delayOf(time, this.now()));
     const run = runOf(this.#parts, transaction);
     return perform(run, sleeping(run, time)) as Promise<void>;
+  }
+
+  receive(names: unknown, options?: ReceiveOptions): never {
+    const result = this.#receive(names, options);
+    // A cancellation also rejects a `receive` that the action has not awaited yet.
+    result.catch(() => {});
+    return result as never;
+  }
+
+  async #receive(given: unknown, options: ReceiveOptions = {}): Promise<unknown> {
+    const { names, timeoutMs } = checkReceive(this.#transaction.kind, given, options);
+    const run = runOf(this.#parts, this.#transaction);
+    if (!run.isRecorded) throw cannotReceive(run);
+    const position = await perform(run, run.signals.receiving(names, timeoutMs));
+    if (position === undefined) return undefined;
+    const signal = run.signals.at(position as number);
+    return Array.isArray(given) ? signal : signal.value;
   }
 
   destroy(): void {

@@ -11,11 +11,13 @@ import { SUBSCRIBE } from "../events/notices.ts";
 import { argumentsDigest, keyReused } from "../idempotency/keyed-calls.ts";
 import { childOriginOf, needsAttempt, statusOfOpen, storedErrorOf } from "../runs/child-answers.ts";
 import { type ChildRequest, requestOf } from "../runs/child-protocol.ts";
-import { KeptRuns, keyOf, originOf } from "../runs/kept-runs.ts";
+import { KeptRuns, keyOf, originOf, originOfCall } from "../runs/kept-runs.ts";
 import { CANCEL, RESUME, type RunRecord, type StoredRun } from "../runs/records.ts";
 import { Run, type RunParts } from "../runs/run.ts";
 import { updateRuns } from "../runs/run-ending.ts";
 import { RunRows } from "../runs/run-rows.ts";
+import { deadLetterSignals } from "../runs/signal-ending.ts";
+import { unreceivedIn } from "../runs/signals.ts";
 import { afterRun, dueOf, originIdOf, withFirst } from "../schedules/schedule-table.ts";
 import { fromStore } from "../stores/store-outages.ts";
 import type { Transaction } from "../transaction.ts";
@@ -78,8 +80,9 @@ export class RunTurns {
       if (dueOf(transaction.schedule) > wallNowMs(cell.clock)) return NO_RUN;
       if (this.#parts.suspensions.isMeshStopping) return undefined;
     }
-    if (action === CANCEL && own.isCancelled && own !== runs.open)
-      return this.#delete(transaction, call, own, undefined);
+    const deletes =
+      action === CANCEL && (own.isCancelled || header.isOutdated) && own !== runs.open;
+    if (deletes && !own.waitingSignals) return this.#delete(transaction, call, own, undefined);
     const isMessage = header.run === undefined && !isWake(call);
     const result = isMessage ? this.#answerRepeat(transaction, call, own) : NO_RUN;
     if (result !== NO_RUN) return result;
@@ -88,6 +91,10 @@ export class RunTurns {
       cell,
       fromStore(this.#parts.thread, cell, () => rows.load(own)),
       (stored) => {
+        if (deletes) {
+          deadLetterSignals(this.#parts, transaction, own.id, unreceivedIn(stored.entries));
+          return this.#delete(transaction, call, own, undefined);
+        }
         if (own.status === "finished") return this.#answerFinished(transaction, call, stored);
         const error = header.isJoin && own.status !== "open" && storedErrorOf(stored.call);
         if (error) return this.#outcomes.read(activation, cell, ready(error));
@@ -169,6 +176,24 @@ export class RunTurns {
       isHit === true && retrying !== undefined ? this.#first(transaction, retrying, CANCEL) : run();
     return this.#outcomes.after(cell, hits, proceed, (error) =>
       this.#steps.reject(transaction, call, error),
+    );
+  }
+
+  /** The turn of a signal that no open run has taken. */
+  signalInTurn(transaction: Transaction, call: Call): TurnResult {
+    const { activation, cell, header } = transaction;
+    const { thread, signals } = this.#parts;
+    transaction.action = actionOf(call) as string;
+    const sent = { call, header, origin: originOfCall(transaction, actionOf(call)) };
+    return this.#outcomes.after(
+      cell,
+      fromStore(thread, cell, () => signals.inTurn(transaction, sent)),
+      (write) => {
+        if (write === undefined) return this.#outcomes.read(activation, cell, undefined);
+        write();
+        return this.#outcomes.apply(transaction, call, undefined);
+      },
+      (error) => this.#steps.reject(transaction, call, error),
     );
   }
 

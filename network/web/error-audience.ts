@@ -12,11 +12,11 @@ const codes = (names: string): RegExp => new RegExp(`^MESH_(${names.replaceAll(/
 
 const TRANSIENT =
   codes(`BUSY CALL_LIMIT CALL_UNCERTAIN CUSTODY_FULL JOURNAL_DISK MODE NO_ROOM NODE_SILENT OVERFLOW_FULL
-  RATE_LIMIT SLOW_READER STOPPED STORE STORE_FENCED SUSPENDED TIMEOUT UNDELIVERABLE`);
+  RATE_LIMIT SIGNAL_LIMIT SLOW_READER STOPPED STORE STORE_FENCED SUSPENDED TIMEOUT UNDELIVERABLE`);
 /** The mesh's own refusals of a client. */
 const REFUSED =
   codes(`BAD_FRAME BUSY CALL_LIMIT CLIENT_LIMIT DESTROYED DISCONNECTED FORBIDDEN KEY_REUSED
-  RATE_LIMIT SLOW_READER STREAM_LIMIT SUBSCRIBER_LIMIT SUBSCRIPTION_LIMIT SUBSCRIPTION_MOVED UNAUTHENTICATED WATCH_LIMIT`);
+  RATE_LIMIT SIGNAL_LIMIT SLOW_READER STREAM_LIMIT SUBSCRIBER_LIMIT SUBSCRIPTION_LIMIT SUBSCRIPTION_MOVED UNAUTHENTICATED WATCH_LIMIT`);
 /** Mistakes in the request if this thread has found them, and otherwise in the action. They name no file or host. */
 const MISTAKEN =
   codes(`ACTION_ENDED CALL_UNCERTAIN INDEX_INCOMPLETE INVALID_OPTION NO_INDEX NOBODY NOBODY_IN_TIME
@@ -55,7 +55,10 @@ export class ErrorAudience {
       return { name, ...reasonOf({ code: thrown.code, message }), data: thrown.data, retry };
     const isMistake = MISTAKEN.test(code ?? "");
     // Not that of another agent, which the action has called.
-    const isAbsent = code === "MESH_NOT_FOUND" && message.startsWith(`${kind}:${key} `);
+    const isAbsent =
+      (code === "MESH_NOT_FOUND" && message.startsWith(`${kind}:${key} `)) ||
+      (code === "MESH_RUN_NOT_FOUND" &&
+        message.startsWith(`the signal ${action} of ${kind}:${key} `));
     const isAboutRequest =
       REFUSED.test(code ?? "") || isAbsent || (isMistake && thrown instanceof MeshError);
     const isExpected = isAboutRequest

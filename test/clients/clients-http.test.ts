@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { Agent, request } from "node:http";
 import http2 from "node:http2";
 import { text } from "node:stream/consumers";
+import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket } from "ws";
@@ -66,6 +67,20 @@ describe("a POST", () => {
       expect(answer).toMatchObject([400, { message: expect.stringMatching(/^charset: /) }]);
     },
   );
+
+  test("sends a signal once for its key, and gets 404 without a run", async () => {
+    const kinds = fileURLToPath(new URL("../fixtures/signals/kinds.mjs", import.meta.url));
+    const own = await createMesh({ kinds, workers: 1, maxActive: 256, log: "silent" });
+    onTestFinished(() => own.stop({ deadlineMs: 0 }));
+    const job = `${(await serve(own, { allow: () => true })).url}/job/a`;
+    const noRun = { code: "MESH_RUN_NOT_FOUND", message: expect.stringContaining("found no run") };
+    expect(await post(`${job}/note`, '["early"]')).toMatchObject([404, noRun]);
+    await own.get("job", "a", { oneWay: true }).work();
+    for (const text of ["one", "one", "two"])
+      expect((await post(`${job}/note`, `["${text}"]`, { "idempotency-key": text }))[0]).toBe(200);
+    await post(`${job}/go`, "[]");
+    expect(await own.get("job", "a").seen()).toEqual([true, "one", "two", undefined]);
+  });
 
   test("says that a compressed body, or the number of arguments, is what it refuses", async () => {
     const echo = `${(await serve(mesh)).url}/room/a/echo`;

@@ -6,6 +6,7 @@ import { projectWith, ROOT } from "../support/project.ts";
 test.each([
   ["streams, all and delegate", "typed-groups.ts"],
   ["tables, events, queries and steps", "typed-tables.ts"],
+  ["signals, refusals and a helper's ctx", "typed-signals.ts"],
   ["steady ticks", "typed-every.ts"],
   ["tools and structured output", "typed-llm.ts"],
 ])("%s are typed, and their misuse does not compile", async (_, fixture) => {

@@ -1,10 +1,12 @@
 // Generated workflows under crashes, failing steps, bugs, timeouts, repeated keys, replays and cancellations, and generated
-// trips with child runs, deadlines and every way to cancel, under the runtime's own trouble.
+// trips with child runs, deadlines and every way to cancel, under the runtime's own trouble. Generated runs with
+// signals, children and schedules are replayed at every await, and compared with undisturbed ones.
 // `WORKFLOW_SEEDS=500 npx vitest run test/named/workflows.slow` tries more.
 import { expect, test } from "vitest";
 import { testMesh } from "../../dist/testing/index.js";
 import { seededRandom } from "../../platform/clock.ts";
 import * as kinds from "../agents/workflow-kinds.mjs";
+import { plansOf, play } from "../support/signalled-runs.ts";
 import { outcomesOf, travel, tripsOf } from "../support/trips.ts";
 import { checkOnePath, programOf, WAYS } from "../support/workflows.ts";
 
@@ -92,3 +94,51 @@ test.each(SEEDS)("no disturbance changes the result of a trip (seed %i)", async 
     } else expect([["booked"], ["MESH_CANCELLED"]], name).toContainEqual(outcomes);
   }
 });
+
+test.each(SEEDS)(
+  "no replay changes a run, or loses or repeats a signal (seed %i)",
+  async (seed) => {
+    const plans = plansOf(seed, ORDERS);
+    const calm = await play(seed, plans, false);
+    const replayed = await play(seed, plans, true);
+    // Each copy of a late one-way signal is a dead letter, and the disturbed runs are sent more copies.
+    const visible = ({ attempts: _, letters, ...rest }) => ({ ...rest, letters: new Set(letters) });
+    for (const [i, plan] of plans.entries()) {
+      const name = JSON.stringify(plan);
+      expect(calm[i].attempts, name).toBe(1);
+      expect(replayed[i].attempts, name).toBeGreaterThan(2 * plan.program.length);
+      if (!plan.isRacing) expect(visible(replayed[i]), name).toEqual(visible(calm[i]));
+      for (const result of [calm[i], replayed[i]]) checkSignals(plan, result);
+    }
+    expect(calm.flatMap(receivedIn).length).toBeGreaterThan(2);
+  },
+);
+
+function receivedIn({ outcomes }) {
+  return outcomes.flatMap(({ outcome }) => outcome?.value ?? []);
+}
+
+/** An accepted signal is received once or is a dead letter, and a refused one reaches no run. */
+function checkSignals(plan, result): void {
+  const { outcomes, answers, letters } = result;
+  const arrived = [...receivedIn(result), ...letters];
+  expect(outcomes).toHaveLength(plan.program.length);
+  for (const { id, way, tick } of plan.signals) {
+    const name = `signal ${id} of ${JSON.stringify({ plan, result })}`;
+    const isLate = tick > outcomes.at(-1).tick;
+    const expected = {
+      awaited: isLate ? "MESH_RUN_NOT_FOUND" : "accepted",
+      "one-way": "accepted",
+      invalid: "MESH_INVALID_INPUT",
+      forbidden: "MESH_FORBIDDEN",
+    }[way];
+    const codes = answers.flatMap(([of, code]) => (of === id ? code : []));
+    expect(new Set(codes), name).toEqual(new Set([expected]));
+    if (isLate && way === "one-way") expect(letters, name).toContain(id);
+    else
+      expect(
+        arrived.filter((each) => each === id),
+        name,
+      ).toHaveLength(Number(expected === "accepted"));
+  }
+}

@@ -16,7 +16,7 @@ const KEYS = ["a", "b", "c", "d", "e", "f"];
 const ROUNDS = 6;
 const PATIENT = { timeout: 120_000, interval: 200 };
 
-const KINDS = `import { defineKind } from "${PACKAGE}";
+const KINDS = `import { defineKind, signal } from "${PACKAGE}";
 const busy = () => new Promise((resolve) => setTimeout(resolve, 100));
 export const desk = defineKind({ state: () => ({ all: 0, where: 0, active: 0, delegate: 0, call: 0 }), index: () => ({ isOpen: true }), actions: {
   add: async (ctx, way) => (await busy(), ++ctx.state[way]),
@@ -29,6 +29,12 @@ export const sleeper = defineKind({ state: () => ({ status: "new" }), actions: {
     await new Promise((resolve) => ctx.signal.addEventListener("abort", resolve));
   },
   look: { read: (ctx) => ctx.progress ?? ctx.state.status },
+} });
+export const inbox = defineKind({ state: () => ({ notes: [] }), signals: { note: signal() }, idleMs: 1000, actions: {
+  async collect(ctx) {
+    while (ctx.state.notes.length < ${ROUNDS}) ctx.state.notes.push(await ctx.receive("note"));
+  },
+  notes: { read: (ctx) => ctx.state.notes },
 } });
 const WAYS = {
   read: (ctx, key) => ctx.get(desk, key).look(),
@@ -94,7 +100,7 @@ async function twoNodes(database: string) {
 }
 
 for (const signal of ["SIGTERM", "SIGKILL"] as const)
-  test(`a run gets no error when another node gets ${signal}`, async () => {
+  test(`a run gets no error, and each signal once, when another node gets ${signal}`, async () => {
     const { mesh, other } = await twoNodes(signal.toLowerCase());
     const desks = KEYS.map((key) => mesh.get("desk", key, { timeoutMs: 60_000 }));
     const sumOf = async (way) =>
@@ -105,8 +111,20 @@ for (const signal of ["SIGTERM", "SIGKILL"] as const)
     await Promise.all(
       jobs.map((way, i) => mesh.get("job", `j${i}`, { oneWay: true }).work(way, KEYS)),
     );
+    const inboxes = Array.from({ length: 12 }, (_, i) => `i${i}`);
+    const note = (round) => {
+      const options = { idempotencyKey: `n${round}`, timeoutMs: 120_000 };
+      return Promise.all(inboxes.map((key) => mesh.get("inbox", key, options).note(round)));
+    };
+    await Promise.all(inboxes.map((key) => mesh.get("inbox", key, { oneWay: true }).collect()));
+    await note(0);
     await expect.poll(() => sumOf("all"), PATIENT).toBeGreaterThan(0);
     other.kill(signal);
+
+    const rounds = Array.from({ length: ROUNDS }, (_, round) => round);
+    for (const round of rounds) await note(round);
+    const notes = () => Promise.all(inboxes.map((key) => mesh.get("inbox", key).notes()));
+    await expect.poll(notes, PATIENT).toEqual(inboxes.map(() => rounds));
 
     const results = () => Promise.all(jobs.map((_, i) => mesh.get("job", `j${i}`).result()));
     await expect.poll(results, PATIENT).not.toContain("none");

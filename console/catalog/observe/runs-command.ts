@@ -116,6 +116,7 @@ function renderRun(run: RunDetails, style: Style): string {
     `${run.agent} ${run.action} ${run.args}`,
     `run ${run.id}: ${statusOf(run)}, started ${formatMoment(run.startedMs)}${caller}`,
     ...(run.error ? [`${formatCount(run.failures, "failure")}; the last: ${run.error}`] : []),
+    ...(run.awaitedSignals ? [`waits for the signal ${run.awaitedSignals.join(" or ")}`] : []),
     ...(run.progress === undefined ? [] : [`progress: ${run.progress.replaceAll(/\s+/g, " ")}`]),
     ...(run.omitted > 0 ? [`${run.omitted} earlier entries are not shown`] : []),
   ];

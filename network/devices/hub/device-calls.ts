@@ -96,8 +96,9 @@ export function deviceCalls({ kinds, named, view, later }: DeviceCallsPorts): De
       return named.port.call(kind, key, action, args, settings, origin);
     };
     const row = isHandlerWaiting === undefined ? -1 : named.rowOf(address);
-    // A `read` action does not wait for the agent's turn.
-    if (isHandlerWaiting === undefined || row < 0 || outline?.reads) return call();
+    // A `read` action and a signal do not wait for the agent's turn.
+    if (isHandlerWaiting === undefined || row < 0 || outline?.reads || outline?.signal)
+      return call();
     return unlessCycle(row, { callee: `${kind}:${key}`, isWaiting: isHandlerWaiting }, call);
   };
 }
