@@ -72,6 +72,16 @@ test.each(["data", "frozen.mesh"])(
   },
 );
 
+test("a stored run keeps its date, its signals and their keys", async () => {
+  const fixture = (path) => fileURLToPath(new URL(`../fixtures/signals/${path}`, import.meta.url));
+  const dataDir = temporaryDirectory();
+  cpSync(fixture("data"), dataDir, { recursive: true });
+  await using mesh = await startNamed({ kinds: fixture("kinds.mjs"), dataDir, workers: 1 });
+  await mesh.get("job", "a", { idempotencyKey: "second" }).note("waiting");
+  await mesh.get("job", "a").go();
+  expect(await mesh.get("job", "a").seen()).toEqual([true, "received", "waiting", undefined]);
+});
+
 test("an open and a failed run of format 1 continue", async () => {
   const fixture = (path) => fileURLToPath(new URL(`../fixtures/runs/${path}`, import.meta.url));
   const dataDir = temporaryDirectory();
