@@ -505,8 +505,7 @@ export class ActionRunner implements TurnSteps {
       let action =
         kind.actions.get(actionOf(call) as string) ?? this.#builtIn(transaction, actionOf(call));
       if (action === undefined) {
-        if (kind.signals?.has(actionOf(call) as string))
-          return this.#takeSignal(transaction, call);
+        if (kind.signals?.has(actionOf(call) as string)) return this.#takeSignal(transaction, call);
         const error = unknownAction(kind.outline, actionOf(call));
         return this.rejectUnknown(transaction, actionOf(call), message, error);
       }
