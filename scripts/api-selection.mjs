@@ -78,11 +78,11 @@ export const SELECTION = [
   },
   {
     heading: "Build a chat",
-    text: "Import `defineChat` and `durable` from `mesh-30k/ai`, and `chatHooks` from `mesh-30k/ai/react`. [Chats](chats.md) is the guide.",
+    text: "Import `defineChat` from `mesh-30k/ai`, and `chatHooks` from `mesh-30k/ai/react`. [Chats](chats.md) is the guide.",
     names: {
       defineChat: WHOLE,
       ChatDefinition: WHOLE,
-      durable: WHOLE,
+
       chatHooks: WHOLE,
       ChatHelpers: WHOLE,
     },
