@@ -82,7 +82,6 @@ export const SELECTION = [
     names: {
       defineChat: WHOLE,
       ChatDefinition: WHOLE,
-
       chatHooks: WHOLE,
       ChatHelpers: WHOLE,
     },
