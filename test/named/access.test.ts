@@ -467,7 +467,8 @@ describe("one user", () => {
 
   test("cannot do so with calls that it gives up, either", async () => {
     const { mesh, client } = await start(kinds, { limits: { maxQueuedCalls: 4 } });
-    await mesh.get("any", "a", { oneWay: true }).wait(5000);
+    // Behind one long sleep, the agent would take the calls out of its mailbox at their timeouts.
+    for (const _ of numbers(10)) await mesh.get("any", "a", { oneWay: true }).wait(500);
     const codes = [];
     for (const _ of numbers(5))
       codes.push(await codeOf(client.get("any", "a", { timeoutMs: 100 }).add()));
