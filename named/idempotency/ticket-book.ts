@@ -48,6 +48,8 @@ export interface Booking {
   readonly row: number;
   /** The packed results of earlier calls that `row` must keep alongside the new result. */
   readonly earlier: string;
+  /** The `settled` to store in `row`. Calls can arrive out of order, and `row` may be the only one with the highest. */
+  readonly settled: number;
   /** The rows to delete. */
   readonly expired: readonly number[];
   /** The value of {@link TicketBook.forgottenMs} once the `expired` rows are deleted. */
@@ -184,6 +186,7 @@ export class TicketBook {
       this.forgottenMs = forgottenMs;
       this.add(row, ticket, nowMs, packed && earlier + packed);
     };
-    return { row, earlier, expired, forgottenMs, confirm };
+    const settled = Math.max(own?.settled ?? 0, ticket.settled);
+    return { row, earlier, settled, expired, forgottenMs, confirm };
   }
 }

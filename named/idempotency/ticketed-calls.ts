@@ -115,15 +115,15 @@ export function onceByTicket(
     const own = isOneWay ? book.oneWay(ticket) : ticket;
     const { run } = transaction;
     if (run === undefined || run.isRepeat) refuseIfLate(book, own, isOneWay);
-    const { session, number, settled } = own;
+    const { session, number } = own;
     const store = (result: unknown): unknown => {
       if (isRefusal(result) || isConflict(result)) return result;
       // A call that changed nothing is safe to run again, so its result is not stored.
       if (transaction.hasOnlyRead(parts.codec)) return result;
       const atMs = wallNowMs(ctx.clock);
       const kept = isOneWay ? undefined : result;
-      const packed = settled < number - 1 ? pack(parts.codec, number, kept) : "";
-      const { row, earlier, expired, forgottenMs, confirm } = book.book(own, packed, atMs);
+      const packed = own.settled < number - 1 ? pack(parts.codec, number, kept) : "";
+      const { row, earlier, settled, expired, forgottenMs, confirm } = book.book(own, packed, atMs);
       for (const old of expired) table.delete(old);
       const stored = { session, number, settled, atMs, result: kept, earlier };
       table.set(row, forgottenMs === 0 ? stored : { ...stored, forgottenMs });

@@ -120,6 +120,14 @@ test("a copy that has waited an hour behind another client's call, as in a backu
   expect((await plain.read()).sum).toBe(2);
 });
 
+test("a late copy of a client's call does not run again, whatever the order of the later calls", async () => {
+  const { mesh, ticketed } = await start();
+  // Call 5 takes the row of call 2. Call 4, which was sent before call 2 was answered, then shares that row.
+  expect([await ticketed(2, 1), await ticketed(5, 3), await ticketed(4, 1)]).toEqual([1, 2, 3]);
+  await mesh.crash();
+  expect([await ticketed(2, 1), await ticketed(4, 1)]).toEqual(["MESH_TIMEOUT", 3]);
+});
+
 describe("a client's one-way call", () => {
   async function withOneWay() {
     const { mesh, plain } = await start();
