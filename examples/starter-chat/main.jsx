@@ -1,13 +1,9 @@
-import { chatHooks } from "mesh-30k/ai/react";
+// The page: the login, and the list of threads next to the open one.
 import { connectMesh } from "mesh-30k/client";
-import { meshHooks } from "mesh-30k/react";
 import { StrictMode, useState, useSyncExternalStore } from "react";
 import { createRoot } from "react-dom/client";
-
-/** @type {import("mesh-30k/react").MeshHooks<typeof import("./kinds.js")>} */
-const hooks = meshHooks();
-const { MeshProvider, useAgent, useFind } = hooks;
-const { useChat } = chatHooks(hooks);
+import { Chat } from "./chat.jsx";
+import { MeshProvider, useAgent, useFind } from "./hooks.js";
 
 const newId = () => crypto.getRandomValues(new Uint32Array(2)).join("");
 
@@ -29,13 +25,16 @@ function Login() {
   }
   return (
     <form id="login" onSubmit={logIn}>
+      <h1>Chat</h1>
       <label>
         Name <input name="name" autoComplete="username" required />
       </label>
       <label>
         Password <input name="password" type="password" required />
       </label>
-      <button type="submit">Log in</button>
+      <button type="submit" className="primary">
+        Log in
+      </button>
       <small>A new name creates an account.</small>
       {error && <p role="alert">{error}</p>}
     </form>
@@ -51,132 +50,71 @@ async function logOut() {
 function App({ owner }) {
   const open = `${owner}.${useSyncExternalStore(onHashChange, () => location.hash.slice(1))}`;
   const threads = useFind("thread", { owner }, { orderBy: "updatedMs", reverse: true });
+  // On a phone, the list of threads takes the place of the chat.
+  const [showsThreads, setShowsThreads] = useState(false);
+  function newChat() {
+    location.assign(`#${newId()}`);
+    setShowsThreads(false);
+  }
   return (
-    <>
+    <div id="app" className={showsThreads ? "shows-threads" : undefined}>
+      <header>
+        <button
+          type="button"
+          className="quiet"
+          aria-label="Threads"
+          aria-expanded={showsThreads}
+          onClick={() => setShowsThreads(!showsThreads)}
+        >
+          ☰
+        </button>
+        <h1>{threads.value?.find(({ key }) => key === open)?.fields.title || "Chat"}</h1>
+        {threads.status === "offline" && <small role="status">Reconnecting…</small>}
+      </header>
       <nav>
-        <button type="button" onClick={() => location.assign(`#${newId()}`)}>
+        <button type="button" onClick={newChat}>
           New chat
         </button>
         <ul>
           {threads.value?.map(({ key, fields }) => (
-            <ThreadLink key={key} threadKey={key} title={fields.title} isOpen={key === open} />
+            <ThreadLink
+              key={key}
+              threadKey={key}
+              title={fields.title || "Untitled"}
+              isOpen={key === open}
+              onOpen={() => setShowsThreads(false)}
+            />
           ))}
         </ul>
-        <button type="button" onClick={logOut}>
+        <button type="button" className="quiet" onClick={logOut}>
           Log out {owner}
         </button>
-        {threads.status === "offline" && <p role="status">Reconnecting…</p>}
       </nav>
       <Chat key={open} threadKey={open} />
-    </>
+    </div>
   );
 }
 
-function ThreadLink({ threadKey, title, isOpen }) {
+function ThreadLink({ threadKey, title, isOpen, onOpen }) {
   const thread = useAgent("thread", threadKey);
   return (
     <li>
-      <a href={`#${threadKey.slice(threadKey.indexOf(".") + 1)}`} aria-current={isOpen}>
-        {title || "Untitled"}
+      <a
+        href={`#${threadKey.slice(threadKey.indexOf(".") + 1)}`}
+        aria-current={isOpen}
+        onClick={onOpen}
+      >
+        {title}
       </a>
-      <button type="button" aria-label={`Delete ${title}`} onClick={() => thread.remove()}>
+      <button
+        type="button"
+        className="quiet"
+        aria-label={`Delete ${title}`}
+        onClick={() => thread.remove()}
+      >
         ×
       </button>
     </li>
-  );
-}
-
-function Chat({ threadKey }) {
-  const chat = useChat("thread", threadKey);
-  const isBusy = chat.status === "submitted" || chat.status === "streaming";
-  function send(event) {
-    event.preventDefault();
-    const { text, files } = event.target.elements;
-    if (text.value.trim() === "" && files.files.length === 0) return;
-    chat.sendMessage({ text: text.value, files: files.files });
-    event.target.reset();
-  }
-  return (
-    <main data-status={chat.status}>
-      <div id="messages">
-        <div>
-          {chat.hasEarlier && (
-            <button type="button" onClick={chat.loadEarlier}>
-              Earlier messages
-            </button>
-          )}
-          {chat.messages.map((message) => (
-            <Message key={message.id} message={message} decide={chat.addToolApprovalResponse} />
-          ))}
-          {chat.status === "submitted" && <p>Thinking…</p>}
-          {chat.error && <p role="alert">{chat.error.message}</p>}
-        </div>
-      </div>
-      <form onSubmit={send}>
-        <input name="text" aria-label="Message" placeholder="Say hello" autoComplete="off" />
-        <input
-          name="files"
-          aria-label="Image"
-          type="file"
-          accept="image/png,image/jpeg,image/webp"
-        />
-        <button type="submit">Send</button>
-        <button type="button" disabled={!isBusy} onClick={chat.stop}>
-          Stop
-        </button>
-        <button
-          type="button"
-          disabled={isBusy || chat.messages.length === 0}
-          onClick={() => chat.regenerate()}
-        >
-          Regenerate
-        </button>
-      </form>
-    </main>
-  );
-}
-
-const ENDINGS = {
-  stopped: "Stopped",
-  length: "Cut off at the limit on tokens",
-  "content-filter": "Cut off by the provider's filter",
-  error: "Failed",
-};
-
-function Message({ message: { role, parts, metadata }, decide }) {
-  const ending = role === "assistant" && ENDINGS[metadata?.finishReason];
-  return (
-    <article className={role}>
-      {parts.map((part, index) => (
-        <Part key={index} part={part} decide={decide} />
-      ))}
-      {ending && <small>{ending}</small>}
-    </article>
-  );
-}
-
-function Part({ part, decide }) {
-  if (part.type === "text") return <p>{part.text}</p>;
-  if (part.type === "file") return <img src={part.url} alt={part.filename} />;
-  if (!part.type.startsWith("tool-")) return null;
-  const answer = (approved) => () => decide({ id: part.approval.id, approved });
-  const outcome = part.state === "output-denied" ? "denied" : (part.errorText ?? part.output);
-  return (
-    <p className="tool">
-      {part.type.slice("tool-".length)}({JSON.stringify(part.input)}){" "}
-      {part.state === "approval-requested" ? (
-        <>
-          <button type="button" onClick={answer(true)}>
-            Approve
-          </button>{" "}
-          <button type="button" onClick={answer(false)}>
-            Deny
-          </button>
-        </>
-      ) : (
-        `→ ${JSON.stringify(outcome) ?? "…"}`
-      )}
-    </p>
   );
 }
 

@@ -9,7 +9,18 @@ import { testWith } from "../support/programs.ts";
 import { projectWith, ROOT } from "../support/project.ts";
 
 const test = testWith("chromium");
-const PACKAGES = ["@ai-sdk", "@vitejs", "ai", "express", "react", "react-dom", "vite", "zod"];
+const PACKAGES = [
+  "@ai-sdk",
+  "@vitejs",
+  "ai",
+  "express",
+  "react",
+  "react-dom",
+  "react-markdown",
+  "remark-gfm",
+  "vite",
+  "zod",
+];
 const PATIENT = { timeout: 40_000 };
 const PIXEL =
   "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==";
@@ -65,7 +76,7 @@ test("it runs at once with its script: login, threads, stop, regenerate, approva
   await textOf(two, "[role=alert]").toBe("wrong password");
   await logIn(two, "ada");
   await textOf(two, "nav li a").toBe("tell me a story");
-  await two.waitForSelector("article.assistant p");
+  await two.waitForSelector("article.assistant p:has-text('day')");
   await click(one, "Stop");
   await ready(two);
   await click(one, "Regenerate");
@@ -74,6 +85,7 @@ test("it runs at once with its script: login, threads, stop, regenerate, approva
   await answersOf(one).toEqual([expect.stringMatching(/^On .*Stopped$/)]);
 
   await click(one, "New chat");
+  await one.getByText("How can I help?").waitFor();
   await say(one, "remind me in 1 second to stretch");
   await answersOf(one).toEqual([expect.stringContaining("scheduled"), "Reminder: stretch"]);
   await say(one, "pay 20 euros");
@@ -94,7 +106,115 @@ test("it runs at once with its script: login, threads, stop, regenerate, approva
   await ready(two);
   expect(await two.locator("nav li, article").count()).toBe(0);
   await say(one, "weather in Oslo");
-  await textOf(one, "article:last-of-type").toContain("sunny in Oslo");
+  await textOf(one, "article:last-of-type").toContain("Result: sunny in Oslo");
+  await ready(one);
+  const reasoning = one.getByText("I cannot know today's weather in Oslo");
+  await reasoning.waitFor({ state: "hidden" });
+  await one.getByText("Reasoning", { exact: true }).click();
+  await reasoning.waitFor();
+}, 240_000);
+
+/** Replaces the scripted model with the one line that the comment in kinds.js gives for this provider. */
+function useProvider(directory, provider, url) {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv(`${provider.toUpperCase()}_BASE_URL`, url);
+  vi.stubEnv(`${provider.toUpperCase()}_API_KEY`, "key");
+  const path = join(directory, "kinds.js");
+  const kinds = readFileSync(path, "utf8");
+  const [line] = new RegExp(`const model = .*@ai-sdk/${provider}.*`).exec(kinds) as string[];
+  writeFileSync(path, kinds.replace("const model = scriptedModel;", line));
+}
+
+const MARKDOWN = `## Plan
+
+| Day | City |
+| --- | --- |
+| **1** | ${"Lisbon".repeat(40)} |
+
+\`\`\`
+${"wide ".repeat(100)}
+\`\`\`
+
+[guide](http://127.0.0.1/guide) [script](javascript:document.title='changed') [thread](#other)
+
+![chart](/leak.png?secret) ![logo][logo] <b>raw</b> <img src="/leak.png" onerror="document.title='changed'">
+
+<iframe src="/leak.html"></iframe>
+
+[logo]: /leak.png
+`;
+
+/** Dynamic, and with results in blocks, as those of an MCP client. */
+const MCP_TOOLS = `
+  import { dynamicTool } from "ai";
+  const search = dynamicTool({
+    inputSchema: z.object({ query: z.string() }),
+    needsApproval: true,
+    execute: ({ query }) => ({ content: [{ type: "text", text: "<i>" + query + "</i>" }], isError: query === "bad" }),
+  });`;
+
+test("it renders Markdown without raw HTML or images, shows MCP's tools, and fits a phone", async () => {
+  const models = await serveProviders(({ text, results }) => {
+    if (results.length > 0) return { words: ["Finished."] };
+    const [, query] = /^find (\w+)/.exec(text) ?? [];
+    return query ? { calls: [{ name: "search", input: { query } }] } : { words: [MARKDOWN] };
+  });
+  onTestFinished(models.close);
+  const { directory, node } = await project();
+  useProvider(directory, "openai", models.url);
+  const path = join(directory, "kinds.js");
+  const kinds = readFileSync(path, "utf8").replace("tools: { weather", "tools: { search, weather");
+  writeFileSync(path, kinds + MCP_TOOLS);
+  const [built, open] = await Promise.all([
+    node("node_modules/vite/bin/vite.js", "build"),
+    browse(),
+  ]);
+  expect(built.code).toBe(0);
+  const { port } = await startServer(["server.js", "--built"], directory);
+  const page = await logIn(await open(port, "t"), "ada");
+  const requested: string[] = [];
+  page.on("request", (request) => requested.push(request.url()));
+
+  const message = page.getByLabel("Message");
+  await message.pressSequentially("**a**");
+  await message.press("Shift+Enter");
+  await message.pressSequentially("b");
+  await message.press("Enter");
+  await textOf(page, "article.assistant").toContain('<iframe src="/leak.html">');
+  expect(models.asked.map(({ text }) => text)).toEqual(["**a**\nb"]);
+  expect(await page.textContent("article.user")).toBe("**a**\nb");
+  expect(await message.inputValue()).toBe("");
+  expect(await page.locator("article :is(h2, td strong)").allTextContents()).toEqual(["Plan", "1"]);
+  expect(await page.locator("article a").allTextContents()).toEqual(["guide"]);
+  await textOf(page, "article.assistant").toContain("[Image: chart] [Image: logo] <b>raw</b> <img");
+  expect(await page.locator("article :is(img, iframe, b)").count()).toBe(0);
+
+  for (const [query, button, status, result] of [
+    ["good", "Approve", "Done", ["<i>good</i>"]],
+    ["bad", "Approve", "Failed", ["<i>bad</i>"]],
+    ["secrets", "Deny", "Denied", []],
+  ]) {
+    await ready(page);
+    await say(page, `find ${query}`);
+    const card = page.getByLabel("Tool search").filter({ hasText: query });
+    await card.getByText("Needs your approval").waitFor();
+    expect(await card.locator("dt, dd").allTextContents()).toEqual(["query", query]);
+    await click(card, button);
+    await textOf(page, "article:last-of-type").toContain("Finished.");
+    expect(await card.locator("h3").textContent()).toBe(`search ${status}`);
+    expect(await card.locator(".result").allTextContents()).toEqual(result);
+  }
+  expect(requested.filter((url) => url.includes("leak"))).toEqual([]);
+
+  await page.setViewportSize({ width: 360, height: 640 });
+  await page.locator("nav").waitFor({ state: "hidden" });
+  const widths = "['html', '#messages'].map((it) => document.querySelector(it).scrollWidth)";
+  expect(Math.max(...(await page.evaluate(widths)))).toBe(360);
+  await click(page, "Threads");
+  await page.locator("nav a").click();
+  await page.locator("nav").waitFor({ state: "hidden" });
+  const send = await page.getByRole("button", { name: "Send" }).boundingBox();
+  expect(send.y + send.height).toBeLessThanOrEqual(640);
 }, 240_000);
 
 for (const provider of ["anthropic", "openai"])
@@ -106,22 +226,18 @@ for (const provider of ["anthropic", "openai"])
       return { words: ["Looking."], calls: [{ name: "weather", input: { city: text } }] };
     });
     onTestFinished(models.close);
-    onTestFinished(() => void vi.unstubAllEnvs());
-    vi.stubEnv(`${provider.toUpperCase()}_BASE_URL`, models.url);
-    vi.stubEnv(`${provider.toUpperCase()}_API_KEY`, "key");
 
-    // The one line that the comment in kinds.js gives, and a record of each tool's runs.
     const { directory, node } = await project();
+    useProvider(directory, provider, models.url);
+    // A record of each tool's runs.
     const [path, record] = [join(directory, "kinds.js"), join(directory, "ran.txt")];
-    const kinds = readFileSync(path, "utf8");
-    const [line] = new RegExp(`const model = .*@ai-sdk/${provider}.*`).exec(kinds) as string[];
     const recording = `
       import { appendFileSync } from "node:fs";
       for (const each of [weather, pay]) {
         const { execute } = each;
         each.execute = (input, options) => (appendFileSync("ran.txt", Object.values(input) + " "), execute(input, options));
       }`;
-    writeFileSync(path, kinds.replace("const model = scriptedModel;", line) + recording);
+    writeFileSync(path, readFileSync(path, "utf8") + recording);
     // The model never ends its answer, so a stop would wait for all of its deadline.
     const main = join(directory, "server.js");
     writeFileSync(
@@ -156,17 +272,18 @@ for (const provider of ["anthropic", "openai"])
       rest = gate();
       await say(tabs[0], text, text === "reload" ? PHOTO : undefined);
       if (text === "pay") {
-        await tabs[0].getByText("Approve").waitFor();
+        await tabs[0].getByText("Approve", { exact: true }).waitFor();
         expect(ran()).not.toContain("20");
         await click(tabs[1], "Approve");
       }
+      // The texts of the card's elements, joined.
       const tool =
         text === "pay"
-          ? 'pay({"euros":20}) → "paid 20 euros"'
-          : `Looking.weather({"city":"${text}"}) → "sunny in ${text}"`;
-      await answersOf(tabs[0]).toEqual([...answers, `${tool}It is `]);
+          ? "pay Doneeuros20paid 20 euros"
+          : `Looking.weather Donecity${text}sunny in ${text}`;
+      await answersOf(tabs[0]).toEqual([...answers, `${tool}It is`]);
       await trouble();
-      for (const tab of tabs) await answersOf(tab).toEqual([...answers, `${tool}It is `]);
+      for (const tab of tabs) await answersOf(tab).toEqual([...answers, `${tool}It is`]);
       rest.open();
       answers.push(`${tool}It is sunny.`);
       for (const tab of tabs) await answersOf(tab).toEqual(answers);
