@@ -582,7 +582,7 @@ export class Directory {
   /** Gives all of a sector's free rows to its waiting calls, so that a listing has their agents. */
   admitAll(sector: number): void {
     const rows = this.#sectors.get(sector);
-    if (rows === undefined || !this.#mayAdmit(rows)) return;
+    if (rows === undefined || !this.#mayAdmit(rows) || this.#thread.freezeBarrier.isFrozen) return;
     const admit = this.#admitterOf(rows);
     rows.handOut(admit);
     while (rows.hasRoots) rows.handOutOldest(admit);
