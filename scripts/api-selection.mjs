@@ -59,7 +59,7 @@ export const SELECTION = [
   {
     heading: "Serve clients",
     text: "Import from `mesh-30k`. The guides are [Web apps](web-apps.md) and [Logins and permissions](permissions.md).",
-    names: { attachMesh: WHOLE, AttachOptions: WHOLE, ClientPolicy: WHOLE },
+    names: { attachMesh: WHOLE, AttachOptions: WHOLE, ClientPolicy: "description" },
   },
   {
     heading: "Connect a client",
@@ -83,7 +83,7 @@ export const SELECTION = [
       defineChat: WHOLE,
       ChatDefinition: WHOLE,
       chatHooks: WHOLE,
-      ChatHelpers: WHOLE,
+      ChatHelpers: "description",
     },
   },
 ];
