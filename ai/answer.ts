@@ -50,22 +50,24 @@ export interface Answering {
   readonly clientTools: ReadonlySet<string>;
 }
 
+/** The AI SDK's default of `maxRetries`. */
+const DEFAULT_RETRIES = 2;
 const NOT_FINISHED = "The answer could not be finished. The server's log has the reason.";
 
 /** Schedules a new answer, or with `continued` the rest of one. It begins when the calling action has committed. */
 export function scheduleAnswer(
   ctx: ThreadContext,
   body: unknown,
-  continued?: { readonly id: string; readonly position: number },
+  continued?: { readonly id: string; readonly position: number; readonly retries?: number },
 ): void {
   const { chat } = ctx.state;
   // Its row is reserved now, so that a message that is added meanwhile comes after it.
-  const { id, position } = continued ?? { id: newId(ctx), position: ++chat.lastPosition };
+  const due = continued ?? { id: newId(ctx), position: ++chat.lastPosition };
   if (continued === undefined || body !== undefined) chat.lastBody = body;
-  chat.answer = { id, position, user: ctx.caller.user, body: chat.lastBody };
+  chat.answer = { ...due, user: ctx.caller.user, body: chat.lastBody };
   chat.approvalPosition = undefined;
   chat.error = undefined;
-  ctx.schedule.after(0, ANSWER, id);
+  ctx.schedule.after(0, ANSWER, due.id);
   // It gets a turn only if the run fails in a way that it cannot catch, such as code that departs from its history.
   ctx.schedule.after(1, ABANDON);
 }
@@ -136,17 +138,20 @@ async function abandon(
 export async function answer(ctx: ThreadContext, answering: Answering, id: string): Promise<void> {
   // An operator may replay one that has been abandoned.
   if (ctx.state.chat.answer?.id !== id || id === undefined) return;
-  const { position, user, body } = ctx.state.chat.answer;
+  const { position, user, body, retries = 0 } = ctx.state.chat.answer;
   const asUser = withCaller(ctx, { user });
   const begun = await ctx.tables.messages.get(position);
   const generation = new Generation(ctx, begun ?? { id, role: "assistant", parts: [] });
   let finishReason: string | undefined;
   let error: unknown;
+  let maxRetries = 0;
+  let isRetried = false;
   try {
     const messages = await historyUpTo(ctx, position);
     const options = await answering.respond(asUser, { messages, body });
     if (options?.model === undefined)
       throw new InvalidOptionError("respond", options, "the options of streamText, with a model");
+    maxRetries = options.maxRetries ?? DEFAULT_RETRIES;
     await generation.run(options, messages);
     finishReason = generation.finishReason;
   } catch (thrown) {
@@ -155,6 +160,7 @@ export async function answer(ctx: ThreadContext, answering: Answering, id: strin
     if (!isStopped) {
       error = thrown;
       ctx.state.chat.error = reportFailure(ctx, thrown);
+      isRetried = retries < maxRetries && generation.rewindForRetry(thrown);
     }
   }
   const message = await generation.message(answering.clientTools);
@@ -167,7 +173,10 @@ export async function answer(ctx: ThreadContext, answering: Answering, id: strin
     usage: generation.transcript.usage,
     error,
   });
-  await scheduleNextAnswer(ctx);
+  if (!isRetried) return scheduleNextAnswer(ctx);
+  // Without its metadata, the message no longer counts as failed.
+  if (message.parts.length > 0) putMessage(ctx, position, { ...message, metadata: undefined });
+  scheduleAnswer(asUser, body, { id, position, retries: retries + 1 });
 }
 
 /** Stores an answer that has ended, and awaits `onAnswer`. */

@@ -40,6 +40,22 @@ export async function completed(
   return { ...draft, parts: [...parts, ...shown.slice(rounds.length - 1).flatMap(asCutOff)] };
 }
 
+/**
+ * The draft before its unfinished request. Undefined if that has no output yet, or has a tool that the provider runs,
+ * because such a tool must stay in the message.
+ */
+export function beforeUnfinishedRequest(
+  begun: UIMessage,
+  draft: UIMessage,
+  { rounds }: Transcript,
+): UIMessage | undefined {
+  const requests = byRequest(draft.parts.slice(begun.parts.length));
+  const unfinished = requests.slice(rounds.length - 1).flat();
+  if (unfinished.every(({ type }) => type === "step-start")) return undefined;
+  if (unfinished.some((part) => isToolUIPart(part) && part.providerExecuted)) return undefined;
+  return { ...draft, parts: draft.parts.slice(0, -unfinished.length) };
+}
+
 /** The message without as many of its largest results as it takes to store it. */
 export function storable(message: UIMessage): UIMessage {
   const parts = [...message.parts];

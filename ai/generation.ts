@@ -3,7 +3,7 @@ import type { KindContext } from "../api/named/kind-context.ts";
 import { Drafts } from "./drafts.ts";
 import { type LoopOptions, withSteps } from "./durable.ts";
 import { errorTextOf } from "./error-text.ts";
-import { completed } from "./final-message.ts";
+import { beforeUnfinishedRequest, completed } from "./final-message.ts";
 import { closed, pausedOrClosed, withRemovedToolsEnded } from "./open-parts.ts";
 import {
   convertToModelMessages,
@@ -51,6 +51,18 @@ export class Generation {
     const draft = this.#drafts.latest;
     if (this.#isComplete) return pausedOrClosed(draft, clientTools);
     return closed(await completed(this.#begun, draft, this.transcript));
+  }
+
+  /**
+   * Removes the output of the request that has failed with `error`, if another attempt may succeed. The AI SDK retries
+   * only errors that precede the output, but an overloaded llama.cpp sends its 500 in the middle of a response.
+   */
+  rewindForRetry(error: unknown): boolean {
+    const { isRetryable, statusCode } = Object(error);
+    if (isRetryable !== true || !(statusCode >= 400)) return false;
+    const earlier = beforeUnfinishedRequest(this.#begun, this.#drafts.latest, this.transcript);
+    if (earlier !== undefined) this.#drafts.latest = earlier;
+    return earlier !== undefined;
   }
 
   /** Rejects with the model's error, or with that of a step that was cancelled. */

@@ -26,6 +26,8 @@ export interface ChatFields {
         readonly position: number;
         readonly user: unknown;
         readonly body: unknown;
+        /** How often it has been retried after an error in a response. */
+        readonly retries?: number;
       }
     | undefined;
   /** Who has sent a message since, and with which `body`, if that answer has approved tools to run first. */

@@ -86,8 +86,9 @@ function withoutRetryIfUnpaid(error: unknown, { target, clock }: LimitedCall): u
 
 /** What the endpoint has said, from an `APICallError`, a gateway's error or an error in a stream. Otherwise undefined. */
 function endpointErrorOf(error: unknown): EndpointError | undefined {
-  const { statusCode, message, responseBody, responseHeaders, cause } = Object(error);
-  if (typeof statusCode !== "number" || statusCode < 400) return undefined;
+  // Some providers pass the error in a stream on as the endpoint has sent it, with its status as `code`.
+  const { code, statusCode = code, message, responseBody, responseHeaders, cause } = Object(error);
+  if (typeof statusCode !== "number" || statusCode < 400 || statusCode > 599) return undefined;
   const headers = new Headers(responseHeaders ?? Object(cause).responseHeaders);
   return new EndpointError(statusCode, String(responseBody || message), headers);
 }

@@ -108,6 +108,51 @@ describe.each(Object.keys(MODELS))("with %s", (provider) => {
   });
 });
 
+describe("an error in the middle of a response", () => {
+  const provider = "OpenAI Chat";
+  /** As llama.cpp b9222 sends it. */
+  const error = { code: 500, message: "Context size has been exceeded.", type: "server_error" };
+  const half = { words: ["Half"], error };
+
+  test("is retried without its text or the earlier tools, and the page sees no failure", async () => {
+    const ends: unknown[] = [];
+    const onAnswer = (ctx, { message, error }) =>
+      ends.push([ctx.caller.user.id, message.metadata.finishReason, error?.statusCode]);
+    const replies = [half, { calls: [call("look")] }, half, { words: ["Whole"] }];
+    const it = await start(replies, { provider, onAnswer });
+    const shown: unknown[] = [];
+    it.watch.subscribe(({ error, draft }) => shown.push(error, draft?.metadata));
+    await it.chat.send({ text: "Hi" });
+    await it.ended();
+    expect([it.ran, it.lines()]).toEqual([
+      ["look"],
+      ["user: Hi", "assistant: <tool-look output-available>Whole"],
+    ]);
+    expect([it.asked[1].body, it.asked[3].body]).toEqual([it.asked[0].body, it.asked[2].body]);
+    expect(shown.filter(Boolean)).toEqual([]);
+    expect(ends).toEqual([
+      ["ada", "error", 500],
+      ["ada", "error", 500],
+      ["ada", "stop", undefined],
+    ]);
+  });
+
+  test.each([
+    ["after two retries", half, undefined, 3],
+    ["with maxRetries: 0", half, 0, 1],
+    ["if it is the request's fault", { ...half, error: { ...error, code: 400 } }, undefined, 1],
+  ])("fails the answer with its text so far %s", async (_, reply, maxRetries, requests) => {
+    const it = await start(Array(4).fill(reply), { provider, respond: () => ({ maxRetries }) });
+    await it.chat.send({ text: "Hi" });
+    await it.ended();
+    expect([it.watch.value.status, it.lines(), it.asked.length]).toEqual([
+      "error",
+      ["user: Hi", "assistant: Half"],
+      requests,
+    ]);
+  });
+});
+
 describe.each(Object.keys(MODELS))("a retry with %s", (provider) => {
   test("continues after a payment instead of repeating it, unless it names the message", async () => {
     const calls = [call("look"), call("pay"), call("pay")];
