@@ -192,7 +192,7 @@ function warnOfCut({ ctx, client }: LoopParts, fields: LlmMessage, answer: Answe
   const own = maxTokens ?? max_tokens ?? max_completion_tokens ?? client.settings.chat.maxTokens;
   if (own !== undefined || warned.has(client)) return;
   warned.add(client);
-  const text = `the model's answer was cut off after ${answer.completionTokens} tokens, and its \`finish\` is "length"; set maxTokens to allow more`;
+  const text = `the model's answer was cut off after ${answer.completionTokens} tokens, and its \`finish\` is "length"; set maxTokens to allow more, or shorten the prompt if the model's context window is full`;
   ctx.log.warn({}, text);
 }
 

@@ -29,6 +29,8 @@ const NO_CREDIT =
 /** OpenAI sends the first with 429, and some servers send the others with 500. */
 const TOO_LARGE =
   /request[ _]too[ _]large|context_length_exceeded|exceed_context_size|maximum context length/i;
+/** llama.cpp sends it with 500, if its model reads only text. */
+const UNSUPPORTED_INPUT = /(?:image|audio) input is not supported/i;
 /** For errors inside a response that carry no number. */
 const STATUS_BY_NAME: readonly (readonly [RegExp, number])[] = [
   [/rate_?limit|too_many_requests|resource_exhausted/i, 429],
@@ -100,7 +102,8 @@ export class EndpointError extends Error {
     if (NO_CREDIT.test(text)) return "no-credit";
     // With a time to wait, OpenRouter means that calls in flight have reserved the credit.
     if (status === 402) return hasWait ? "transient" : "no-credit";
-    if (REJECTED.has(status) || TOO_LARGE.test(text)) return "rejected";
+    if (REJECTED.has(status) || TOO_LARGE.test(text) || UNSUPPORTED_INPUT.test(text))
+      return "rejected";
     if (this.#headers?.get("x-should-retry") === "false") return "refused";
     if (status === 429 || (OVERLOADED.has(status) && hasWait))
       return this.#namesQuota() ? "quota" : "busy";

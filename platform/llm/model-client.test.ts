@@ -372,6 +372,15 @@ describe("an error", () => {
     ["a 402 in a stream", "LLM_NO_CREDIT", inStream({ code: 402 })],
     ["too large a request", "LLM_REJECTED", error(429, { message: "Request too large for m" })],
     ["too long a context", "LLM_REJECTED", error(500, { type: "exceed_context_size_error" })],
+    [
+      "llama.cpp's, for an image",
+      "LLM_REJECTED",
+      error(500, {
+        code: 500,
+        type: "server_error",
+        message: "image input is not supported - hint",
+      }),
+    ],
     ["a 400 in a stream", "LLM_REJECTED", inStream({ code: "400" })],
     ["a named error in a stream", "LLM_REJECTED", inStream({ type: "invalid_request_error" })],
     ["TGI's", "LLM_REJECTED", status(200, events([{ error: "Input validation error: too long" }]))],
@@ -395,6 +404,7 @@ describe("an error", () => {
     ["a 522", status(522, "")],
     ["a 529", error(529, { type: "overloaded_error" })],
     ["a 503 in a stream", inStream({ code: 503 })],
+    ["llama.cpp's overload", inStream({ code: 500, message: "Context size has been exceeded." })],
     ["a 402 with a time to wait", status(402, "", { "retry-after": "0.1" })],
   ])("is retried and costs nothing: %s", async (_, reply) => {
     const { ask, onPause, spent } = await endpoint([reply, OK]);
