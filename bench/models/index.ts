@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { type Bench, parameter } from "../harness/harness.ts";
 import { askProcess } from "../harness/processes.ts";
 import { type EndpointLimit, leastMs, startLimitedEndpoint } from "./endpoint.ts";
+import { realServer } from "./real-server.ts";
 import type { SwarmQuestion } from "./swarm-process.ts";
 
 function swarm(name: string, what: string, limitOf: (agents: number) => EndpointLimit): Bench {
@@ -46,4 +47,5 @@ export const MODELS: readonly Bench[] = [
     requests: agents / 2,
     windowMs: WINDOW_MS,
   })),
+  realServer,
 ];

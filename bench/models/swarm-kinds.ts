@@ -1,4 +1,5 @@
 import { defineKind, type Kind } from "../../index.ts";
+import { MAX_TOKENS, promptOf } from "./prompt.ts";
 
 /** Asks the model once. */
 export const voter: Kind = defineKind({
@@ -9,7 +10,8 @@ export const voter: Kind = defineKind({
       ctx.state.vote = "none";
     },
     async vote(ctx) {
-      ctx.state.vote = (await ctx.llm.complete("yes or no?")).text;
+      const request = { prompt: promptOf(Number(ctx.key)), maxTokens: MAX_TOKENS, temperature: 0 };
+      ctx.state.vote = (await ctx.llm.complete(request)).text;
     },
   },
 });

@@ -8,12 +8,17 @@ import { moduleUrl } from "../harness/threads.ts";
 export interface SwarmQuestion {
   readonly agents: number;
   readonly url: string;
+  readonly model?: string;
+  /** The number of the first agent, which is part of its prompt. */
+  readonly first?: number;
 }
 
-const { agents, url } = question<SwarmQuestion>();
+const { agents, url, model = "mock", first = 0 } = question<SwarmQuestion>();
 const kinds = moduleUrl("models/swarm-kinds");
-const mesh = await createMesh({ kinds, llm: { url, model: "mock" }, log: "silent" });
-await Promise.all(Array.from({ length: agents }, (_, i) => mesh.get("voter", `v${i}`).join()));
+const mesh = await createMesh({ kinds, llm: { url, model }, log: "silent" });
+await Promise.all(
+  Array.from({ length: agents }, (_, i) => mesh.get("voter", `${first + i}`).join()),
+);
 const { ready, elapsedMs } = await mesh.all("voter").vote();
 await mesh.stop();
 assert.equal(ready, agents);

@@ -3,12 +3,14 @@
 //   node examples/swarm/main.js ["a question"]
 // It calls a local mock endpoint, unless OPENAI_BASE_URL and MODEL (and OPENAI_API_KEY) name a real one.
 // AGENTS sets the number of agents, and BUDGET_TOKENS what all of them together may spend.
+// MAX_TOKENS limits each answer, for a small model that does not stop after one word.
 import { createMesh } from "mesh-30k";
 import { startEndpoint } from "./endpoint.js";
 
 const { OPENAI_BASE_URL, OPENAI_API_KEY, MODEL = "mock" } = process.env;
 const agents = wholeNumber("AGENTS", 30_000);
 const tokens = wholeNumber("BUDGET_TOKENS", 2_000_000);
+const maxTokens = process.env.MAX_TOKENS === undefined ? undefined : wholeNumber("MAX_TOKENS");
 const question = process.argv[2] ?? "Should the town close its center to cars?";
 
 const endpoint = OPENAI_BASE_URL ? undefined : await startEndpoint();
@@ -20,6 +22,7 @@ const mesh = await createMesh({
     url: OPENAI_BASE_URL || endpoint.url,
     model: MODEL,
     ...(OPENAI_BASE_URL && OPENAI_API_KEY && { apiKey: { env: "OPENAI_API_KEY" } }),
+    maxTokens,
     budget: { mesh: { tokens } },
   },
   log: "warn",

@@ -1,0 +1,81 @@
+// A swarm on a server whose best rate is not known, and is therefore measured first.
+import assert from "node:assert/strict";
+import { randomInt } from "node:crypto";
+import { argument, type Bench, parameter } from "../harness/harness.ts";
+import { askProcess } from "../harness/processes.ts";
+import { startLimitedEndpoint } from "./endpoint.ts";
+import { MAX_TOKENS, promptOf } from "./prompt.ts";
+import type { SwarmQuestion } from "./swarm-process.ts";
+
+const IN_FLIGHT = [1, 2, 4, 8, 16, 32];
+const LEVEL_MS = parameter("swarm.server ms for each level", { smoke: 200, full: 12_000 });
+const SWARM_MS = parameter("swarm.server ms for the swarm", { smoke: 500, full: 60_000 });
+const MAX_AGENTS = 2_000;
+const REQUEST_LIMIT_MS = 120_000;
+
+/** A server, and the number of its next prompt. */
+interface Server {
+  readonly url: string;
+  readonly model: string;
+  nextVoter: number;
+}
+
+/** Compares a swarm with plain loops, at the server that `--url` names. */
+export const realServer: Bench = {
+  name: "swarm.server",
+  question: "What share of a real server's best rate does a swarm reach?",
+  metrics: {
+    rate: { unit: "%", better: "more", goal: 85 },
+    best: { unit: "1/s", better: "more" },
+    agents: { unit: "1", better: "more" },
+  },
+  async ours(measured) {
+    const given = argument("--url")?.replace(/\/+$/, "");
+    await using mock = given
+      ? undefined
+      : await startLimitedEndpoint({ type: "queues", slots: 4 }, 50);
+    const url = given ?? (mock?.url as string);
+    const model = argument("--model") ?? "local";
+    // The server may have cached the prompts of an earlier run.
+    const server: Server = { url, model, nextVoter: randomInt(900_000) };
+    await ask(server);
+    let best = 0;
+    for (const inFlight of IN_FLIGHT) best = Math.max(best, await plainRate(server, inFlight));
+    const agents = Math.min(MAX_AGENTS, Math.ceil((best * SWARM_MS) / 1000));
+    const question: SwarmQuestion = { agents, url, model, first: server.nextVoter };
+    const elapsedMs = await askProcess<number>("models/swarm-process", question);
+    measured("rate", (100 * ((1000 * agents) / elapsedMs)) / best);
+    measured("best", best);
+    measured("agents", agents);
+  },
+  peers: {},
+};
+
+/** Answers per second with a fixed number of requests in flight. */
+async function plainRate(server: Server, inFlight: number): Promise<number> {
+  const startMs = performance.now();
+  let answered = 0;
+  const loop = async (): Promise<void> => {
+    for (; performance.now() - startMs < LEVEL_MS; answered++) await ask(server);
+  };
+  await Promise.all(Array.from({ length: inFlight }, loop));
+  return (1000 * answered) / (performance.now() - startMs);
+}
+
+async function ask(server: Server): Promise<void> {
+  const response = await fetch(`${server.url}/chat/completions`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({
+      model: server.model,
+      messages: [{ role: "user", content: promptOf(server.nextVoter++) }],
+      max_tokens: MAX_TOKENS,
+      temperature: 0,
+      stream: true,
+    }),
+    signal: AbortSignal.timeout(REQUEST_LIMIT_MS),
+  });
+  const text = await response.text();
+  const isWhole = response.ok && /"finish_reason": ?"(stop|length)"/.test(text);
+  assert.ok(isWhole, `the server answered ${response.status} ${JSON.stringify(text.slice(-300))}`);
+}
