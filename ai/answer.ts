@@ -50,8 +50,8 @@ export interface Answering {
   readonly clientTools: ReadonlySet<string>;
 }
 
-/** The AI SDK's default of `maxRetries`. */
-const DEFAULT_RETRIES = 2;
+/** Retries after an error in a response, without `maxRetries`. The model's limit halves this often from 32 to 1. */
+const DEFAULT_RETRIES = 5;
 const NOT_FINISHED = "The answer could not be finished. The server's log has the reason.";
 
 /** Schedules a new answer, or with `continued` the rest of one. It begins when the calling action has committed. */

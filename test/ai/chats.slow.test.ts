@@ -138,11 +138,11 @@ describe("an error in the middle of a response", () => {
   });
 
   test.each([
-    ["after two retries", half, undefined, 3],
+    ["after five retries", half, undefined, 6],
     ["with maxRetries: 0", half, 0, 1],
     ["if it is the request's fault", { ...half, error: { ...error, code: 400 } }, undefined, 1],
   ])("fails the answer with its text so far %s", async (_, reply, maxRetries, requests) => {
-    const it = await start(Array(4).fill(reply), { provider, respond: () => ({ maxRetries }) });
+    const it = await start(Array(7).fill(reply), { provider, respond: () => ({ maxRetries }) });
     await it.chat.send({ text: "Hi" });
     await it.ended();
     expect([it.watch.value.status, it.lines(), it.asked.length]).toEqual([
