@@ -7,8 +7,10 @@ import { startLimitedEndpoint } from "./endpoint.ts";
 import { MAX_TOKENS, promptOf } from "./prompt.ts";
 import type { SwarmQuestion } from "./swarm-process.ts";
 
-const IN_FLIGHT = [1, 2, 4, 8, 16, 32];
-const LEVEL_MS = parameter("swarm.server ms for each level", { smoke: 200, full: 12_000 });
+/** The requests in flight double at least to the first number, and then while that raises the rate, up to the second. */
+const MIN_IN_FLIGHT = 8;
+const MAX_IN_FLIGHT = 256;
+const LEVEL_MS = parameter("swarm.server ms for each level", { smoke: 200, full: 10_000 });
 const SWARM_MS = parameter("swarm.server ms for the swarm", { smoke: 500, full: 60_000 });
 const MAX_AGENTS = 2_000;
 const REQUEST_LIMIT_MS = 120_000;
@@ -39,8 +41,7 @@ export const realServer: Bench = {
     // The server may have cached the prompts of an earlier run.
     const server: Server = { url, model, nextVoter: randomInt(900_000) };
     await ask(server);
-    let best = 0;
-    for (const inFlight of IN_FLIGHT) best = Math.max(best, await plainRate(server, inFlight));
+    const best = await bestRate(server);
     const agents = Math.min(MAX_AGENTS, Math.ceil((best * SWARM_MS) / 1000));
     const question: SwarmQuestion = { agents, url, model, first: server.nextVoter };
     const elapsedMs = await askProcess<number>("models/swarm-process", question);
@@ -50,6 +51,16 @@ export const realServer: Bench = {
   },
   peers: {},
 };
+
+async function bestRate(server: Server): Promise<number> {
+  let best = 0;
+  for (let inFlight = 1; inFlight <= MAX_IN_FLIGHT; inFlight *= 2) {
+    const rate = await plainRate(server, inFlight);
+    if (rate <= best && inFlight >= MIN_IN_FLIGHT) break;
+    best = Math.max(best, rate);
+  }
+  return best;
+}
 
 /** Answers per second with a fixed number of requests in flight. */
 async function plainRate(server: Server, inFlight: number): Promise<number> {
@@ -63,18 +74,27 @@ async function plainRate(server: Server, inFlight: number): Promise<number> {
 }
 
 async function ask(server: Server): Promise<void> {
-  const response = await fetch(`${server.url}/chat/completions`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify({
-      model: server.model,
-      messages: [{ role: "user", content: promptOf(server.nextVoter++) }],
-      max_tokens: MAX_TOKENS,
-      temperature: 0,
-      stream: true,
-    }),
-    signal: AbortSignal.timeout(REQUEST_LIMIT_MS),
-  });
+  const send = (): Promise<Response> =>
+    fetch(`${server.url}/chat/completions`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({
+        model: server.model,
+        messages: [{ role: "user", content: promptOf(server.nextVoter++) }],
+        max_tokens: MAX_TOKENS,
+        temperature: 0,
+        stream: true,
+      }),
+      signal: AbortSignal.timeout(REQUEST_LIMIT_MS),
+    });
+  // The server may close an idle connection just as it is reused.
+  const response = await send()
+    .catch(send)
+    .catch((error) => {
+      throw new Error(
+        `the server at --url does not answer: ${error.cause?.message ?? error.message}`,
+      );
+    });
   const text = await response.text();
   const isWhole = response.ok && /"finish_reason": ?"(stop|length)"/.test(text);
   assert.ok(isWhole, `the server answered ${response.status} ${JSON.stringify(text.slice(-300))}`);

@@ -246,9 +246,9 @@ class Session {
 
 /** Writes the files of all pages, and compiles all TypeScript and program fragments in one pass. */
 async function writeAll(): Promise<void> {
-  mkdirSync(join(folder, "node_modules"));
+  mkdirSync(join(folder, "node_modules/@ai-sdk"), { recursive: true });
   symlinkSync(ROOT, join(folder, "node_modules/mesh-30k"), "dir");
-  for (const name of ["ai", "zod", "express", "hono", "@hono", "jose", "piscina"])
+  for (const name of ["ai", "@ai-sdk/openai", "zod", "express", "hono", "@hono", "jose", "piscina"])
     symlinkSync(join(ROOT, "node_modules", name), join(folder, "node_modules", name), "dir");
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n');
   const sources: string[] = [];
