@@ -10,6 +10,8 @@ import type { SwarmQuestion } from "./swarm-process.ts";
 /** The requests in flight double at least to the first number, and then while that raises the rate, up to the second. */
 const MIN_IN_FLIGHT = 8;
 const MAX_IN_FLIGHT = 256;
+/** A rate that grows by less than this factor is noise. */
+const MIN_GROWTH = 1.1;
 const LEVEL_MS = parameter("swarm.server ms for each level", { smoke: 200, full: 10_000 });
 const SWARM_MS = parameter("swarm.server ms for the swarm", { smoke: 500, full: 60_000 });
 const MAX_AGENTS = 2_000;
@@ -56,8 +58,9 @@ async function bestRate(server: Server): Promise<number> {
   let best = 0;
   for (let inFlight = 1; inFlight <= MAX_IN_FLIGHT; inFlight *= 2) {
     const rate = await plainRate(server, inFlight);
-    if (rate <= best && inFlight >= MIN_IN_FLIGHT) break;
+    const hasGrown = rate > MIN_GROWTH * best;
     best = Math.max(best, rate);
+    if (!hasGrown && inFlight >= MIN_IN_FLIGHT) break;
   }
   return best;
 }
@@ -74,27 +77,24 @@ async function plainRate(server: Server, inFlight: number): Promise<number> {
 }
 
 async function ask(server: Server): Promise<void> {
-  const send = (): Promise<Response> =>
-    fetch(`${server.url}/chat/completions`, {
-      method: "POST",
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify({
-        model: server.model,
-        messages: [{ role: "user", content: promptOf(server.nextVoter++) }],
-        max_tokens: MAX_TOKENS,
-        temperature: 0,
-        stream: true,
-      }),
-      signal: AbortSignal.timeout(REQUEST_LIMIT_MS),
-    });
-  // The server may close an idle connection just as it is reused.
-  const response = await send()
-    .catch(send)
-    .catch((error) => {
-      throw new Error(
-        `the server at --url does not answer: ${error.cause?.message ?? error.message}`,
-      );
-    });
+  const sent = fetch(`${server.url}/chat/completions`, {
+    method: "POST",
+    // Under load, llama.cpp closes connections that it has promised to keep.
+    headers: { "content-type": "application/json", connection: "close" },
+    body: JSON.stringify({
+      model: server.model,
+      messages: [{ role: "user", content: promptOf(server.nextVoter++) }],
+      max_tokens: MAX_TOKENS,
+      temperature: 0,
+      stream: true,
+    }),
+    signal: AbortSignal.timeout(REQUEST_LIMIT_MS),
+  });
+  const response = await sent.catch((error) => {
+    throw new Error(
+      `the server at --url does not answer: ${error.cause?.message ?? error.message}`,
+    );
+  });
   const text = await response.text();
   const isWhole = response.ok && /"finish_reason": ?"(stop|length)"/.test(text);
   assert.ok(isWhole, `the server answered ${response.status} ${JSON.stringify(text.slice(-300))}`);
