@@ -44,7 +44,7 @@ export interface RunHandle {
   readonly hasEffects: boolean;
   readonly isCancellationDelivered: boolean;
   /** Callbacks for the action's changes, which detect changes that are made inside a step. */
-  readonly changes: { onChange(): void; onStateAccess(): void } | undefined;
+  readonly changes: { onChange(rowKey?: ByteString): void; onStateAccess(): void } | undefined;
   /** The run had failed, and its caller has sent the call again. */
   readonly isRepeat: boolean;
   readonly stored: { readonly call: { readonly originId: string } } | undefined;
@@ -313,7 +313,7 @@ export class Transaction {
       const text = `an action of ${this.activation.name} exceeded its limit of ${MAX_ROW_BYTES} bytes written to its tables; continue in a scheduled call`;
       throw new MeshError("MESH_TABLE_LIMIT", text);
     }
-    this.run?.changes?.onChange();
+    this.run?.changes?.onChange(key);
     this.#rowBytes = bytes;
     this.rowWriteCount++;
     this.rowWrites = writes.set(key, value);

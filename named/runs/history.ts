@@ -1,8 +1,10 @@
 /** The order in which an action gets what it awaits. It is recorded in the first attempt, and replayed in later ones. */
+
 import type { RunEntryType } from "../../api/named/runs.ts";
 import { Deferred } from "../../platform/promises.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { Departures } from "./departures.ts";
+import { repeatChanges } from "./failed-changes.ts";
 import { type Entry, isEffect, isReceipt } from "./records.ts";
 import type { Run } from "./run.ts";
 
@@ -449,6 +451,7 @@ export class RunHistory {
     this.#asked.delete(entry);
     const replay = (): void => {
       try {
+        if (entry.changes !== undefined) repeatChanges(this.#run, entry.changes);
         wait?.resolve(this.#run.outcomeOf(entry));
       } catch (error) {
         wait?.reject(error);

@@ -178,6 +178,8 @@ export interface Entry extends Outcome {
    * replay.
    */
   isRepeated?: boolean | undefined;
+  /** What a failed step has changed: see `failed-changes.ts`. */
+  changes?: Uint8Array | undefined;
   /** A signal's encoded value. Removed when the signal becomes a dead letter. */
   payload?: Uint8Array | undefined;
   /** The names of the signals that a `receive` takes. */

@@ -205,6 +205,7 @@ export class RunLog {
       bytes: undefined,
       value: undefined,
       error: undefined,
+      changes: undefined,
     };
     for (const entry of left) {
       if (fitting.has(entry)) rows.writeEntry(record.id, entry);
@@ -230,7 +231,7 @@ function batchOf(changed: ReadonlySet<Entry>): Entry[] {
   return end < 0 ? entries : entries.slice(0, end);
 }
 
-function sizeOf({ name, bytes, error, value, selection = [] }: Entry): number {
+function sizeOf({ name, changes, bytes = changes, error, value, selection = [] }: Entry): number {
   const text = typeof value === "string" ? Buffer.byteLength(value) : 0;
   const keys = selection.reduce((sum, key) => sum + Buffer.byteLength(key), 0);
   return ENTRY_BYTES + name.length + text + keys + (bytes?.length ?? 0) + (error?.length ?? 0);

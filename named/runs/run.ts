@@ -13,6 +13,7 @@ import { isOneWay } from "../stores/store-outages.ts";
 import type { Transaction } from "../transaction.ts";
 import { Children } from "./children.ts";
 import { Departures } from "./departures.ts";
+import { encodeChanges } from "./failed-changes.ts";
 import { type Operation, RunHistory, rollBack, type Wait } from "./history.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
 import {
@@ -29,7 +30,7 @@ import {
 } from "./records.ts";
 import { type LogParts, RunLog } from "./run-log.ts";
 import { RunSignals } from "./signals.ts";
-import type { StepChanges } from "./step-changes.ts";
+import type { StepChanges, StepWrites } from "./step-changes.ts";
 import type { StoredErrors } from "./stored-errors.ts";
 
 /** A wait of at least this long is written when it begins, so that a replay waits only for the rest, ms. */
@@ -144,7 +145,7 @@ export class Run {
     this.isRecorded = signal === undefined && !(activation.isPrepared && kind.phases.has(action));
     for (const entry of stored?.entries ?? []) {
       this.entriesIn(entry.parent).push(entry);
-      this.bytes += (entry.bytes ?? entry.payload)?.length ?? 0;
+      this.bytes += (entry.bytes ?? entry.payload ?? entry.changes)?.length ?? 0;
       // An effect's entry is written before the effect starts, so a stored entry counts as at least one attempt.
       if (entry.seen !== undefined) entry.attempts ||= 1;
       this.size = entry.position + 1;
@@ -612,6 +613,7 @@ export class Run {
     // Do not rerun a failed step in replays to repeat its changes, because the action may have compensated for the
     // failure.
     if (isError && type === "step") entry.isRepeated = undefined;
+    const writes = this.changes?.takeWrites(entry);
     forgetTimers(entry);
     // A retry of the run makes a new request, unless it keeps a task's agent.
     if (entry.requestKey !== undefined && entry.assignedTo === undefined)
@@ -621,6 +623,7 @@ export class Run {
       if (this.#log === undefined) wait.history.entries.length = 0;
       return;
     }
+    if (writes !== undefined || entry.changes !== undefined) this.#noteChanges(entry, writes);
     this.note(entry, isError, value);
     entry.endedMs = this.wallMs();
     // These outcomes need no immediate write: a called agent stores its own answer, reads and sleeps are safe to
@@ -633,6 +636,12 @@ export class Run {
       wait.history.continue();
     };
     this.flush().then(written, written);
+  }
+
+  #noteChanges(entry: Entry, writes: StepWrites | undefined): void {
+    const changes = writes && encodeChanges(this, writes);
+    entry.changes = (changes?.length ?? 0) <= MAX_OUTCOME_BYTES ? changes : undefined;
+    this.bytes += entry.changes?.length ?? 0;
   }
 
   /** Puts a value or an error into an entry. */

@@ -1,19 +1,28 @@
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import type { StateCodec } from "../state/state-codec.ts";
+import type { ByteString } from "../stores/ordered-keys.ts";
 import type { Transaction } from "../transaction.ts";
-import { digestOf, type Entry } from "./records.ts";
+import type { Entry } from "./records.ts";
 
 /** A period in which any change of the state is attributed to `steps`. */
 interface Watch {
   readonly steps: Set<Entry>;
-  /** A digest of the state when the period began; undefined if that was the committed state. */
-  readonly before: unknown;
+  /** The encoded state when the period began; undefined if that was the committed state, null if it has no encoding. */
+  readonly before: Uint8Array | null | undefined;
+}
+
+/** What the attempts of a step have written. */
+export interface StepWrites {
+  /** The encoded state before and after each period in which the step changed it. */
+  readonly states: [before: Uint8Array, after: Uint8Array][];
+  readonly rowKeys: Set<ByteString>;
 }
 
 /**
  * Finds the steps that change their action's transaction, because those must run again in a replay. The action's own
  * code may also change the state while a step runs, and a step blamed for that would be repeated needlessly. So the
- * state is compared only over periods in which the action's own code cannot run: from a step's use of `ctx.state` to
- * its next `await`, and from the start of a step that runs alone.
+ * state is compared only over periods in which the action's own code cannot run: from a step's start or its use of
+ * `ctx.state` to its next `await`, and for as long as a step runs alone.
  */
 export class StepChanges {
   readonly #transaction: Transaction;
@@ -21,6 +30,7 @@ export class StepChanges {
   readonly #enclosing: () => readonly Entry[];
   /** The running steps, and whether each has changed something. */
   readonly #running = new Map<Entry, boolean>();
+  readonly #writes = new Map<Entry, StepWrites>();
   #watch: Watch | undefined;
 
   /** `enclosing` gives the steps that the running code is inside of. */
@@ -36,6 +46,8 @@ export class StepChanges {
     const isAlone = [...this.#running.keys()].every((each) => outer.includes(each));
     this.#running.set(step, false);
     if (isAlone) this.#beginWatch([step, ...outer]);
+    // The step may change the state through a reference that the action has taken earlier.
+    else if (this.#transaction.hasState) this.#watchUntilAwait([step, ...outer]);
   }
 
   /** Returns whether the attempt has changed the transaction. */
@@ -46,9 +58,19 @@ export class StepChanges {
     return hasChanged;
   }
 
-  /** Call it for a change other than of the state: a send, a row, an event or the schedule. */
-  onChange(): void {
-    if (this.#running.size > 0) this.#blame(this.#enclosing());
+  /** Returns and forgets what a step has written. Call it when the step has its outcome. */
+  takeWrites(step: Entry): StepWrites | undefined {
+    if (this.#watch?.steps.has(step)) this.endWatch();
+    const writes = this.#writes.get(step);
+    this.#writes.delete(step);
+    return writes;
+  }
+
+  /** Call it for a change other than of the state: a send, an event, the schedule, or the row with `rowKey`. */
+  onChange(rowKey?: ByteString): void {
+    if (this.#running.size === 0) return;
+    for (const step of this.#blame(this.#enclosing()))
+      if (rowKey !== undefined) this.#writesOf(step).rowKeys.add(rowKey);
   }
 
   /** Call it before code gets or replaces the state. */
@@ -57,10 +79,12 @@ export class StepChanges {
     const steps = this.#enclosing();
     if (steps.length === 0) this.endWatch();
     else if (this.#watch !== undefined) for (const step of steps) this.#watch.steps.add(step);
-    else {
-      const watch = this.#beginWatch(steps);
-      queueMicrotask(() => this.#watch === watch && this.endWatch());
-    }
+    else this.#watchUntilAwait(steps);
+  }
+
+  #watchUntilAwait(steps: readonly Entry[]): void {
+    const watch = this.#beginWatch(steps);
+    queueMicrotask(() => this.#watch === watch && this.endWatch());
   }
 
   /** Call it before the action's own code runs. */
@@ -68,27 +92,43 @@ export class StepChanges {
     const watch = this.#watch;
     this.#watch = undefined;
     if (watch === undefined || this.#transaction.isOver) return;
-    const hasChanged =
-      watch.before === undefined
-        ? this.#transaction.hasChangedState(this.#codec)
-        : watch.before !== this.#digest();
-    if (hasChanged) this.#blame(watch.steps);
+    const { before } = watch;
+    if (before === undefined && !this.#transaction.hasChangedState(this.#codec)) return;
+    const after = this.#encode();
+    if (before && after ? Buffer.compare(before, after) === 0 : before === after) return;
+    for (const step of this.#blame(watch.steps))
+      if (before !== null && after !== null) this.#addStates(step, before, after);
+  }
+
+  #addStates(step: Entry, before: Uint8Array | undefined, after: Uint8Array): void {
+    const { states } = this.#writesOf(step);
+    const latest = states.at(-1);
+    const from =
+      before ?? this.#codec.copyOf(this.#transaction.activation.committedState(), "state");
+    if (latest !== undefined && Buffer.compare(latest[1], from) === 0) latest[1] = after;
+    else states.push([from, after]);
+  }
+
+  #writesOf(step: Entry): StepWrites {
+    return getOrCreate(this.#writes, step, () => ({ states: [], rowKeys: new Set() }));
   }
 
   #beginWatch(steps: readonly Entry[]): Watch {
-    const before = this.#transaction.hasState ? this.#digest() : undefined;
+    const before = this.#transaction.hasState ? this.#encode() : undefined;
     this.#watch = { steps: new Set(steps), before };
     return this.#watch;
   }
 
-  #blame(steps: Iterable<Entry>): void {
-    for (const step of steps) if (this.#running.has(step)) this.#running.set(step, true);
+  /** Returns those of the steps that are running. */
+  #blame(steps: Iterable<Entry>): Entry[] {
+    const running = [...steps].filter((step) => this.#running.has(step));
+    for (const step of running) this.#running.set(step, true);
+    return running;
   }
 
-  #digest(): unknown {
-    const codec = this.#codec;
+  #encode(): Uint8Array | null {
     try {
-      return digestOf(codec.view(codec.encode(this.#transaction.activation.state, "state")));
+      return this.#codec.copyOf(this.#transaction.activation.state, "state");
     } catch {
       // The state cannot be encoded, which is allowed until the commit. No change can be detected in such a state.
       return null;

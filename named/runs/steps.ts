@@ -136,6 +136,8 @@ async function attempts(
         continue;
       }
       const copy = run.copyOf(result, `the result of step ${name}`);
+      // It has succeeded, so a replay repeats its changes by running it.
+      changes.takeWrites(entry);
       if (isReplay) return run.outcomeOf(entry);
       // A crash loses the step's uncommitted changes to the transaction, so every replay must run the step again.
       if (hasChanged && !(CHANGES_NOTHING in options)) entry.isRepeated = true;

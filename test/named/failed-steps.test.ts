@@ -1,0 +1,89 @@
+// A replay has the same state and rows as an undisturbed run, also where it cannot run a step again.
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { defineKind, table } from "../../dist/index.js";
+import { testMesh } from "../../dist/testing/index.js";
+
+const fail = () => Promise.reject(new Error("wrong PIN"));
+let effects = 0;
+
+const FLOWS = {
+  "a failed step": (ctx) =>
+    ctx.step("check", async () => {
+      ctx.state.tries++;
+      ctx.tables.log.set("attempt", ++effects);
+      await fail();
+    }),
+  async "a failed step between the action's own changes"(ctx) {
+    const { cart } = ctx.state;
+    cart.push("before");
+    const check = () => fail(cart.push({ effect: ++effects }));
+    await ctx.step("check", check).catch(() => cart.push("after"));
+  },
+  "a failed step inside another": (ctx) =>
+    ctx.step("outer", () =>
+      ctx.step("inner", () => fail(ctx.state.cart.push(++effects))).catch(() => {}),
+    ),
+  "a cancelled step": (ctx) =>
+    ctx.step("wait", () => {
+      ctx.state.tries += ++effects;
+      return ctx.sleep(2000);
+    }),
+  "a parallel step with an earlier reference"(ctx) {
+    const { cart } = ctx.state;
+    return Promise.all([
+      ctx.step("look up", async () => ++effects),
+      ctx.step("add", async () => cart.push("x")),
+    ]);
+  },
+};
+
+const shop = defineKind({
+  state: () => ({ tries: 0, cart: [] }),
+  tables: { log: table() },
+  actions: {
+    async run(ctx, flow) {
+      await FLOWS[flow](ctx).catch(() => {});
+      await ctx.sleep(5000);
+    },
+    async replace(ctx, before, after) {
+      ctx.state = before;
+      const replace = () => fail(Object.assign(ctx, { state: after }));
+      await ctx.step("replace", replace).catch(() => {});
+      await ctx.sleep(5000);
+    },
+    cancel: { interrupts: true, run: () => {} },
+    read: async (ctx) => ({ state: ctx.state, rows: await ctx.tables.log.list() }),
+  },
+});
+
+test.each(Object.keys(FLOWS))("a crash keeps the changes of %s", async (flow) => {
+  await using mesh = await testMesh({ kinds: { shop }, log: "silent" });
+  const outcomes = [];
+  for (const key of ["calm", "crashed"]) {
+    effects = 0;
+    await mesh.get("shop", key, { oneWay: true }).run(flow);
+    await mesh.advance(500);
+    if (flow.includes("cancelled")) await mesh.get("shop", key, { oneWay: true }).cancel();
+    await mesh.advance(500);
+    if (key === "crashed") await mesh.crash();
+    await mesh.advance(10_000);
+    outcomes.push({ ...(await mesh.get("shop", key).read()), effects });
+  }
+  expect(outcomes[0].state).not.toEqual({ tries: 0, cart: [] });
+  expect(outcomes[1]).toEqual({ ...outcomes[0], effects: 1 });
+});
+
+test("a failed step may replace any state by any other", async () => {
+  await using mesh = await testMesh({ kinds: { shop }, log: "silent" });
+  const key = fc.constantFrom("a", "b", "c");
+  const state = fc.anything({ key, maxDepth: 3, withMap: true, values: [fc.nat(3), key] });
+  const pairs = fc.sample(fc.tuple(state, state), 200);
+  for (const [i, pair] of pairs.entries())
+    await mesh.get("shop", `${i}`, { oneWay: true }).replace(...pair);
+  await mesh.advance(500);
+  await mesh.crash();
+  await mesh.advance(10_000);
+  for (const [i, [before, after]] of pairs.entries())
+    expect([before, (await mesh.get("shop", `${i}`).read()).state]).toEqual([before, after]);
+});
