@@ -122,7 +122,7 @@ function continueAnswer(
 
 /** The action `stop`. A running answer has ended before its turn, so only one that has not begun is left. */
 export async function stop(ctx: ThreadContext): Promise<void> {
-  if (ctx.state.chat.answer !== undefined) await dropAnswer(ctx);
+  if (ctx.state.chat.answer !== undefined) await dropAnswer(ctx, "stopped");
 }
 
 /**

@@ -1,12 +1,12 @@
 /** An answer from its scheduling to its commit. */
-import { describeError, summaryOf } from "../api/actor/error-details.ts";
-import { InvalidOptionError } from "../api/actor/errors.ts";
 import { isRefusal } from "../api/actor/refusal.ts";
 import type { AiPort, FailedRun } from "../api/named/ai-port.ts";
 import type { CallOrigin } from "../api/named/kind-context.ts";
+import { logFailure, publicTextOf } from "./failures.ts";
 import { completed, storable } from "./final-message.ts";
 import { Generation, type RespondOptions } from "./generation.ts";
 import { historyUpTo } from "./history.ts";
+import { checkLoopOptions } from "./loop-options.ts";
 import { awaitsOutput, awaitsUser, closed } from "./open-parts.ts";
 import type { UIMessage } from "./sdk.ts";
 import { newId, putMessage, type ThreadContext } from "./thread.ts";
@@ -53,6 +53,9 @@ export interface Answering {
 /** Retries after an error in a response, without `maxRetries`. The model's limit halves this often from 32 to 1. */
 const DEFAULT_RETRIES = 5;
 const NOT_FINISHED = "The answer could not be finished. The server's log has the reason.";
+const ABANDONED =
+  "a chat has ended the answer of its failed run, and kept its tools; regenerate() continues it, and a replay of the dead letter only removes that and the run";
+const RESPOND_RESULT = "the options of streamText, such as { model, tools }";
 
 /** Schedules a new answer, or with `continued` the rest of one. It begins when the calling action has committed. */
 export function scheduleAnswer(
@@ -77,13 +80,15 @@ export async function dueMessage({ state, tables }: ThreadContext): Promise<UIMe
   return state.chat.answer && tables.messages.get(state.chat.answer.position);
 }
 
-/** Gives up the answer that is due, or waits for the user. */
-export async function dropAnswer(ctx: ThreadContext): Promise<void> {
+/** Gives up the answer that is due, or waits for the user. `finishReason` replaces that of its message. */
+export async function dropAnswer(ctx: ThreadContext, finishReason?: string): Promise<void> {
   const { chat } = ctx.state;
   const position = chat.answer?.position ?? chat.approvalPosition;
   if (position === undefined) return;
   const message = await ctx.tables.messages.get(position);
-  if (message !== undefined) putMessage(ctx, position, closed(message, awaitsOutput));
+  const ending = finishReason !== undefined && { metadata: { finishReason } };
+  if (message !== undefined)
+    putMessage(ctx, position, { ...closed(message, awaitsOutput), ...ending });
   chat.approvalPosition = undefined;
   chat.nextAnswer = undefined;
   endAnswer(ctx);
@@ -104,7 +109,7 @@ export async function abandonIfFailed(ctx: ThreadContext, answering: Answering):
 async function failedRunOf(ctx: ThreadContext): Promise<FailedRun | undefined> {
   const { answer: due, abandonedRun } = ctx.state.chat;
   if (due === undefined) return undefined;
-  const run = await (Object(ctx).aiPort as AiPort).lastFailedRun(ANSWER);
+  const run = await portOf(ctx).lastFailedRun(ANSWER);
   // An answer that continues keeps its id, so an earlier run may have the same argument.
   return run?.args[0] === due.id && run.id !== abandonedRun ? run : undefined;
 }
@@ -124,20 +129,28 @@ async function abandon(
   const message = storable(
     closed(await completed(begun, begun, transcript), () => run === undefined),
   );
-  if (run !== undefined) chat.abandonedRun = run.id;
+  if (run !== undefined) {
+    chat.abandonedRun = run.id;
+    ctx.log.warn({ run: run.id }, ABANDONED);
+  }
   chat.error = NOT_FINISHED;
   chat.nextAnswer = undefined;
   await storeAnswer(withCaller(ctx, { user }), answering, position, {
     message: { ...message, metadata: { finishReason: "error" } },
     usage: transcript.usage,
-    error: new Error(NOT_FINISHED),
+    error: errorOf(run),
   });
+}
+
+function errorOf(run: FailedRun | undefined): Error {
+  const code = run?.errorCode;
+  return Object.assign(new Error(run?.error ?? NOT_FINISHED), code !== undefined && { code });
 }
 
 /** The action {@link ANSWER}. A failure or a stop ends it normally, so that the text so far is stored. */
 export async function answer(ctx: ThreadContext, answering: Answering, id: string): Promise<void> {
-  // An operator may replay one that has been abandoned.
-  if (ctx.state.chat.answer?.id !== id || id === undefined) return;
+  // An operator may replay one that has been abandoned. Its message has its steps already.
+  if (ctx.state.chat.answer?.id !== id || id === undefined) return portOf(ctx).skipHistory();
   const { position, user, body, retries = 0 } = ctx.state.chat.answer;
   const asUser = withCaller(ctx, { user });
   const begun = await ctx.tables.messages.get(position);
@@ -149,11 +162,11 @@ export async function answer(ctx: ThreadContext, answering: Answering, id: strin
   try {
     const messages = await historyUpTo(ctx, position);
     const options = await answering.respond(asUser, { messages, body });
-    if (options?.model === undefined)
-      throw new InvalidOptionError("respond", options, "the options of streamText, with a model");
+    checkLoopOptions("respond()", options, RESPOND_RESULT);
     maxRetries = options.maxRetries ?? DEFAULT_RETRIES;
     await generation.run(options, messages);
     finishReason = generation.finishReason;
+    warnOfUnlistedTools(ctx, generation.unansweredTools, options, answering);
   } catch (thrown) {
     const isStopped = ctx.signal.reason?.code === "MESH_CANCELLED";
     finishReason = isStopped ? "stopped" : "error";
@@ -168,6 +181,7 @@ export async function answer(ctx: ThreadContext, answering: Answering, id: strin
     ctx.state.chat.error ??= `The model gave no answer (${finishReason}).`;
     error ??= new Error(ctx.state.chat.error);
   }
+  if (error !== undefined) portOf(ctx).countFailure(error);
   await storeAnswer(asUser, answering, position, {
     message: { ...message, metadata: { finishReason } },
     usage: generation.transcript.usage,
@@ -218,19 +232,29 @@ function endAnswer({ state, schedule }: ThreadContext): void {
   schedule.cancel(ABANDON);
 }
 
-/** Logs an error, and returns what users may see of it. A provider's message can quote a key or the prompt. */
+function warnOfUnlistedTools(
+  { log }: ThreadContext,
+  names: readonly string[],
+  { tools }: RespondOptions,
+  { clientTools }: Answering,
+): void {
+  for (const tool of new Set(names)) {
+    if (clientTools.has(tool) || tools?.[tool]?.execute !== undefined) continue;
+    const text =
+      "a chat's tool was not run; give it execute, or name it in clientTools if the page runs it";
+    log.warn({ tool }, text);
+  }
+}
+
+/** Logs an error, and returns what users may see of it. */
 function reportFailure(ctx: ThreadContext, error: unknown): string {
   if (isRefusal(error)) return error.message;
   logFailure(ctx, error, "a chat's answer failed");
-  const { lastError = error } = Object(error);
-  const { statusCode = Object(lastError).cause?.statusCode } = Object(lastError);
-  const status = statusCode >= 400 ? ` (HTTP ${statusCode})` : "";
-  return `The answer failed${status}. The server's log has the reason.`;
+  return publicTextOf("The answer", error);
 }
 
-function logFailure(ctx: ThreadContext, error: unknown, text: string): void {
-  const details = describeError(error);
-  ctx.log.warn({ error: summaryOf(details), stack: details.stack }, text);
+function portOf(ctx: ThreadContext): AiPort {
+  return Object(ctx).aiPort;
 }
 
 /** A scheduled call has no caller, but `respond` and its tools act for the user who has asked. */

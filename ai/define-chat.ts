@@ -36,7 +36,7 @@ export interface ChatActions {
   file: { read(ctx: never, url: string): Promise<string> };
   /** Stores a user's message and returns its id; the answer follows. During an answer it waits for that to end. */
   send(ctx: never, request: SendRequest): Promise<string>;
-  /** Deletes an answer and all after it, and answers again. Without `messageId`, a failed one continues after its tools. */
+  /** Deletes an answer and all after it, and answers again. Without `messageId`, a failed or stopped one continues after its tools. */
   regenerate(ctx: never, request?: RegenerateRequest): Promise<void>;
   /** Approves or denies a tool call. Repeating a decision changes nothing. */
   approve(ctx: never, request: ApproveRequest): Promise<void>;

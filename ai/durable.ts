@@ -1,5 +1,5 @@
 /** Runs the AI SDK's loop of requests and tools inside a run, so that a replay repeats none that has finished. */
-import { InvalidOptionError } from "../api/actor/errors.ts";
+import { checkLoopOptions } from "./loop-options.ts";
 import { ModelSteps } from "./model-steps.ts";
 import type { LanguageModel, ToolSet } from "./sdk.ts";
 import { type DurableContext, StepRunner } from "./step-runner.ts";
@@ -43,8 +43,7 @@ export function durable<Options extends { readonly model: LanguageModel }>(
   options: Options,
 ): Options {
   const runner = new StepRunner(ctx);
-  if (Object(options).model === undefined)
-    throw new InvalidOptionError("durable: options", options, "the AI SDK's options, with a model");
+  checkLoopOptions("durable: options", options, "the AI SDK's options, with a model");
   const { prepareCall } = options as LoopOptions;
   if (prepareCall === undefined) return { ...options, ...(withSteps(runner, options) as object) };
   // An agent's `prepareCall` may replace the model and the tools.
@@ -66,7 +65,7 @@ export function withSteps(
   const callNumbers = new WeakMap<object, number>();
   const labelOf = ({ steps, stepNumber }: LoopStep): string => {
     if (transcript !== undefined) return `${stepNumber + 1}`;
-    if (!callNumbers.has(steps)) callNumbers.set(steps, runner.port.nextNumber());
+    if (!callNumbers.has(steps)) callNumbers.set(steps, runner.port.beginLoop());
     return `${callNumbers.get(steps)}.${stepNumber + 1}`;
   };
   return {

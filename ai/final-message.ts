@@ -1,6 +1,6 @@
 /** Completes the message of an answer that has ended early, from its transcript. */
 import { errorTextOf } from "./error-text.ts";
-import { asCutOff, CUT_OFF, isOpen, withError } from "./open-parts.ts";
+import { asCutOff, CUT_OFF, isOpen, NOT_RUN, withError } from "./open-parts.ts";
 import type { StreamPart } from "./responses.ts";
 import {
   getToolName,
@@ -99,7 +99,7 @@ function withOutcome(part: Part, { calls }: Round): Part {
   const call = calls.get(toolStepName(getToolName(part), part.toolCallId));
   if (call === undefined) return part;
   // The stream has the interruption as the call's error.
-  if (call.outcome === undefined) return withError(part, CUT_OFF);
+  if (call.outcome === undefined) return withError(part, call.hasBegun() ? CUT_OFF : NOT_RUN);
   if (!isOpen(part)) return part;
   if ("error" in call.outcome) return withError(part, errorTextOf(call.outcome.error));
   const result = { state: "output-available", output: call.outcome.value, preliminary: undefined };

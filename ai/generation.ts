@@ -4,9 +4,11 @@ import { Drafts } from "./drafts.ts";
 import { type LoopOptions, withSteps } from "./durable.ts";
 import { errorTextOf } from "./error-text.ts";
 import { beforeUnfinishedRequest, completed } from "./final-message.ts";
-import { closed, pausedOrClosed, withRemovedToolsEnded } from "./open-parts.ts";
+import { awaitsOutput, closed, pausedOrClosed, withRemovedToolsEnded } from "./open-parts.ts";
 import {
   convertToModelMessages,
+  getToolName,
+  isToolUIPart,
   type ModelMessage,
   streamText,
   type UIMessage,
@@ -27,7 +29,7 @@ export type RespondOptions = Omit<StreamOptions, "prompt" | "messages"> & {
   readonly messages?: ModelMessage[] | undefined;
 };
 
-type Context = Pick<KindContext, "step" | "signal" | "progress">;
+type Context = Pick<KindContext, "step" | "signal" | "progress" | "log">;
 
 /** One attempt at an answer. */
 export class Generation {
@@ -41,7 +43,7 @@ export class Generation {
 
   /** `begun` is the answer so far, which has parts only if it continues. */
   constructor(ctx: Context, begun: UIMessage) {
-    this.#runner = new StepRunner(ctx);
+    this.#runner = new StepRunner(ctx, { endsBetweenSteps: true });
     this.#drafts = new Drafts(ctx, begun);
     this.#begun = begun;
   }
@@ -51,6 +53,11 @@ export class Generation {
     const draft = this.#drafts.latest;
     if (this.#isComplete) return pausedOrClosed(draft, clientTools);
     return closed(await completed(this.#begun, draft, this.transcript));
+  }
+
+  /** The names of the tools whose calls have no result yet. */
+  get unansweredTools(): string[] {
+    return this.#drafts.latest.parts.filter(isToolUIPart).filter(awaitsOutput).map(getToolName);
   }
 
   /**
@@ -106,10 +113,12 @@ export class Generation {
         if (chunk.type === "error") failure ??= { error: errors.get(chunk.errorText) };
         else if (chunk.type === "abort")
           failure ??= { error: new Error(`the request was aborted: ${chunk.reason}`) };
-        else controller.enqueue(withAcceptedInput(chunk));
+        else controller.enqueue(withAcceptedInput(withStoredError(chunk)));
       },
     });
-    const chunks = result.toUIMessageStream({ onError, sendSources: true });
+    // The AI SDK would warn of a tool's error that `onError` has changed, although the model gets the same change.
+    const uiOptions = { onError, sendSources: true, redactToolErrors: false };
+    const chunks = result.toUIMessageStream(uiOptions);
     await this.#drafts.show(chunks.pipeThrough(withoutFailures), this.#runner.signal, (error) => {
       failure ??= { error };
     });
@@ -117,6 +126,11 @@ export class Generation {
     // The AI SDK reports no error for a stream that is closed early, as by a proxy.
     if (this.finishReason === "interrupted") throw new Error("the model's response was cut off");
   }
+}
+
+function withStoredError(chunk: UIMessageChunk): UIMessageChunk {
+  if (chunk.type !== "tool-output-error" && chunk.type !== "tool-input-error") return chunk;
+  return chunk.providerExecuted ? chunk : { ...chunk, errorText: errorTextOf(chunk.errorText) };
 }
 
 /** Within an answer, the AI SDK sends an input that is no JSON object back as an empty one. Later requests must too. */

@@ -18,6 +18,7 @@ import {
   wrapLanguageModel,
 } from "./sdk.ts";
 import { either, type StepRunner } from "./step-runner.ts";
+import { isOutput, withOutputBegun } from "./stream-start.ts";
 import { requestStepName, type Transcript } from "./transcript.ts";
 
 /** A model may think for longer than the default deadline of an action, ms. It includes the wait for a slot. */
@@ -25,15 +26,6 @@ const REQUEST_MS = 30 * 60_000;
 const STEP_OPTIONS = { timeoutMs: REQUEST_MS, [CHANGES_NOTHING]: true };
 /** The wait before the AI SDK's first retry, ms. It doubles for each further one. */
 const FIRST_RETRY_MS = 2000;
-/** Parts that an endpoint sends before its model has written anything. */
-const PREAMBLE: ReadonlySet<string> = new Set([
-  "stream-start",
-  "response-metadata",
-  "custom",
-  "ping",
-  "raw",
-  "error",
-]);
 
 type WrapStream = NonNullable<LanguageModelMiddleware["wrapStream"]>;
 type Call = Pick<Parameters<WrapStream>[0], "model" | "params">;
@@ -120,7 +112,9 @@ export class ModelSteps {
     const attempt = this.#begin<readonly StreamPart[]>(request);
     const signal = await attempt.begun;
     if (signal === undefined) return { stream: await this.#replayed(attempt) };
-    const admitted = await this.#send(attempt, call, signal, (it) => call.model.doStream(it));
+    const admitted = await this.#send(attempt, call, signal, async (it) =>
+      withOutputBegun(await call.model.doStream(it), it.abortSignal),
+    );
     const reader = admitted.response.stream.getReader();
     const cancel = (error: unknown): void => {
       admitted.end({ error });
@@ -164,8 +158,8 @@ export class ModelSteps {
       for (let next = await reader.read(); !next.done; next = await reader.read()) {
         const part = next.value;
         if (part.type === "error") throw part.error;
-        if (!hasOutput && !PREAMBLE.has(part.type)) admitted.onFirstToken();
-        hasOutput ||= !PREAMBLE.has(part.type);
+        if (!hasOutput && isOutput(part)) admitted.onFirstToken();
+        hasOutput ||= isOutput(part);
         recordPart(parts, part);
         this.#notePart(part, attempt);
         if (part.type === "finish") finish = part;

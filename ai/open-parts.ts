@@ -3,7 +3,8 @@ import { getToolName, isToolUIPart, type ToolSet, type UIMessage } from "./sdk.t
 
 type Part = UIMessage["parts"][number];
 
-const NOT_RUN = "The tool was not run.";
+/** The error of a tool call that has not begun. */
+export const NOT_RUN = "The tool was not run.";
 /** The error of a tool call that has begun and has no result. */
 export const CUT_OFF = "The answer ended before the tool had a result. It may have had its effect.";
 /** Replaces the provider's metadata of a tool that it has run in a request that was then cut off. */
@@ -51,10 +52,10 @@ export function withRemovedToolsEnded(message: UIMessage, tools: ToolSet): UIMes
   return { ...message, parts };
 }
 
-/** A failed answer up to its last request with a tool that may have had an effect. Undefined for any other message. */
+/** A failed or stopped answer up to its last request with a tool that may have had an effect. Undefined for any other message. */
 export function resumable({ metadata, ...message }: UIMessage): UIMessage | undefined {
   const last = message.parts.findLastIndex(mayHaveRun);
-  if (Object(metadata).finishReason !== "error" || last < 0) return undefined;
+  if (!["error", "stopped"].includes(Object(metadata).finishReason) || last < 0) return undefined;
   const next = message.parts.findIndex(({ type }, index) => index > last && type === "step-start");
   return next < 0 ? message : { ...message, parts: message.parts.slice(0, next) };
 }

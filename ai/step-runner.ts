@@ -3,14 +3,16 @@ import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { AiPort } from "../api/named/ai-port.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
 import type { StepContext, StepOptions } from "../api/named/steps.ts";
+import { logFailure } from "./failures.ts";
+import { described } from "./loop-options.ts";
 
 /** The `ctx` of an action, as far as `durable` uses it. */
-export type DurableContext = Pick<KindContext, "step" | "signal">;
+export type DurableContext = Pick<KindContext, "step" | "signal" | "log">;
 
 /**
  * The AI SDK swallows what tools and callbacks throw, including a cancellation. So the loop is aborted when one of its own
- * steps is interrupted, and its next step fails if another was. It does not listen to `ctx.signal`, because a replay has
- * to reach the step that was interrupted.
+ * steps is interrupted, and its next step fails if another was. `ctx.signal` alone does not abort it, because a replay
+ * has to reach the step that was interrupted.
  */
 export class StepRunner {
   readonly port: AiPort;
@@ -18,16 +20,22 @@ export class StepRunner {
   readonly #abort = new AbortController();
   /** Undefined for a loop that begins after an interruption, for example to compensate. */
   readonly #actionSignal: AbortSignal | undefined;
+  readonly #endsBetweenSteps: boolean;
 
-  /** Throws InvalidOptionError unless `ctx` is an action's. */
-  constructor(ctx: DurableContext) {
-    const { aiPort } = Object(ctx) as { readonly aiPort?: AiPort };
-    if (aiPort === undefined)
-      throw new InvalidOptionError(
-        "durable: ctx",
-        typeof ctx,
-        "the ctx of an action, not of a read",
-      );
+  /**
+   * With `endsBetweenSteps`, a cancellation also ends the loop while no step is open, and {@link abort} must be called at
+   * its end. Throws InvalidOptionError unless `ctx` is an action's.
+   */
+  constructor(ctx: DurableContext, options: { readonly endsBetweenSteps?: boolean } = {}) {
+    const { aiPort, model } = Object(ctx) as { readonly aiPort?: AiPort; readonly model?: unknown };
+    if (aiPort === undefined) {
+      const expected =
+        model === undefined
+          ? "the ctx of an action, not of a read"
+          : "the action's ctx first, as in durable(ctx, options)";
+      throw new InvalidOptionError("durable: ctx", described(ctx), expected);
+    }
+    this.#endsBetweenSteps = options.endsBetweenSteps === true;
     this.port = aiPort;
     this.#ctx = ctx;
     this.#actionSignal = ctx.signal.aborted ? undefined : ctx.signal;
@@ -45,7 +53,17 @@ export class StepRunner {
 
   /** Ends the loop. */
   abort(reason?: unknown): void {
+    this.#actionSignal?.removeEventListener("abort", this.#onInterrupted);
     this.#abort.abort(reason);
+  }
+
+  readonly #onInterrupted = (): void => {
+    if (this.port.wasInterruptedBetweenSteps()) this.abort(this.#actionSignal?.reason);
+  };
+
+  /** Logs an error as a warning. */
+  logFailure(error: unknown, text: string): void {
+    logFailure(this.#ctx, error, text);
   }
 
   /** Like `ctx.step`. */
@@ -59,6 +77,9 @@ export class StepRunner {
       return work(step);
     };
     this.signal.throwIfAborted();
+    // Not before the first request, because the tools that the user has approved must run in any case.
+    if (this.#endsBetweenSteps && options.cancellable !== false)
+      this.#actionSignal?.addEventListener("abort", this.#onInterrupted);
     try {
       return await this.#ctx.step(name, run, options);
     } catch (error) {

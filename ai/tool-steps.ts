@@ -1,6 +1,7 @@
 /** Makes each call of a tool a step, so that a finished one does not run again after a crash. */
 import { isGenerator } from "../api/named/kind.ts";
 import type { StepContext } from "../api/named/steps.ts";
+import { isModelFailure, publicTextOf } from "./failures.ts";
 import type { ModelSteps } from "./model-steps.ts";
 import type { ToolSet } from "./sdk.ts";
 import { either, type StepRunner } from "./step-runner.ts";
@@ -54,14 +55,21 @@ export class ToolSteps {
       }
       return asJson(output);
     };
+    const runOrReport = (step: StepContext): Promise<unknown> =>
+      run(step).catch((error) => {
+        if (!isModelFailure(error)) throw error;
+        // A tool's error goes to the model and the page.
+        this.#runner.logFailure(error, `a model request of the tool ${name} failed`);
+        throw new Error(publicTextOf("The tool's request to a model", error));
+      });
     const response = this.#requests.responseWith(toolCallId);
     await response;
     // Only an approved call has no response in this loop. A stop must not leave it open whether that has paid.
     const cancellable = response !== undefined;
     const step = toolStepName(name, toolCallId);
-    const call = this.#transcript?.addCall(step);
+    const call = this.#transcript?.addCall(step, () => this.#runner.port.hasBegun(step));
     try {
-      const value = await this.#runner.step(step, run, { cancellable });
+      const value = await this.#runner.step(step, runOrReport, { cancellable });
       if (call !== undefined) call.outcome = { value };
       return value;
     } catch (error) {

@@ -13,6 +13,8 @@ export interface AnswerUsage {
 export interface ToolCall {
   /** Undefined until the call has ended, and if it was cut off. */
   outcome: KeptStep["outcome"];
+  /** False if the answer has ended before the call's step could start. */
+  hasBegun(): boolean;
 }
 
 /** A model's response, and the tool calls after it by the names of their steps. */
@@ -69,8 +71,8 @@ export class Transcript {
   }
 
   /** Notes that a tool call of the latest response may begin. */
-  addCall(stepName: string): ToolCall {
-    const call = { outcome: undefined };
+  addCall(stepName: string, hasBegun = (): boolean => true): ToolCall {
+    const call = { outcome: undefined, hasBegun };
     this.rounds[this.rounds.length - 1].calls.set(stepName, call);
     return call;
   }

@@ -2,6 +2,8 @@ import type { ThreadContext } from "../actors/thread/context.ts";
 import { thrownMessage } from "../api/actor/error-details.ts";
 import { isRefusal } from "../api/actor/refusal.ts";
 import type { UnreadableStates } from "../api/named/named-agents.ts";
+import type { Activation } from "./activation.ts";
+import type { NamedThread } from "./thread.ts";
 
 /** An action is timed at most once in this time, ms. The calls in between read no clock and allocate nothing. */
 const SAMPLE_MS = 10;
@@ -128,6 +130,20 @@ export class ActionCounters {
       lastFailure: excessFailures > 0 ? this.#lastFailure : undefined,
     };
   }
+}
+
+/** Counts an error of an agent's action, and keeps it as that agent's last one. */
+export function countActionError(
+  { context: { nowMs }, view }: NamedThread,
+  { kind, name, row }: Activation,
+  action: unknown,
+  error: unknown,
+): void {
+  const counters = kind?.counters.get(action as string);
+  counters?.fail(name, error, nowMs);
+  if (!isRefusal(error)) view.lastErrors.set(row, thrownMessage(error, 200), nowMs);
+  // Raise only the failure count. The error goes to the caller, and must not lower the agent's reliability score.
+  if (counters !== undefined) view.registry.failed[row]++;
 }
 
 /**

@@ -34,6 +34,9 @@ export interface KeptStep {
 export interface FailedRun {
   readonly id: string;
   readonly args: readonly unknown[];
+  /** The summary of its error, as `runs show` has it. */
+  readonly error: string | undefined;
+  readonly errorCode: string | undefined;
   /** The steps that the action itself has begun, in that order. */
   readonly steps: readonly KeptStep[];
 }
@@ -49,8 +52,22 @@ export interface AiPort {
     options: { readonly signal: AbortSignal; readonly delayMs: number },
     send: () => PromiseLike<Response>,
   ): Promise<AdmittedRequest<Response>>;
-  /** Counts from 1, separately for the action and for each attempt of a step, so a replay gets the same numbers. */
-  nextNumber(): number;
+  /**
+   * Returns the number of a new loop. It counts from 1, separately for the action and for each attempt of a step, so a
+   * replay gets the same numbers. From then on, a replay of that step fails with MESH_STEP_ORDER if it skips an effect.
+   */
+  beginLoop(): number;
+  /** Whether one of the action's own steps with this name may have started, in this attempt or an earlier one. */
+  hasBegun(stepName: string): boolean;
+  /**
+   * Whether the run's latest interruption has found it between its operations. Otherwise the code must continue until
+   * the operation that was cut off rejects, because a replay has to reach that.
+   */
+  wasInterruptedBetweenSteps(): boolean;
+  /** Lets a replay end without the operations in its history. Call it before the action's first `await`. */
+  skipHistory(): void;
+  /** Counts the action as failed with this error, in `health` and the metrics, when it commits. */
+  countFailure(error: unknown): void;
   /** The run of an action that has failed last, if it is still kept. */
   lastFailedRun(action: string): Promise<FailedRun | undefined>;
 }

@@ -1,6 +1,7 @@
 /** The runtime's side of `mesh-30k/ai`. */
 import type { AiPort, FailedRun, KeptStep } from "../../api/named/ai-port.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
+import { countActionError } from "../action-counters.ts";
 import type { RunHistory } from "../runs/history.ts";
 import type { Entry } from "../runs/records.ts";
 import { type Run, type RunParts, runOf } from "../runs/run.ts";
@@ -36,14 +37,40 @@ export function aiPort(ctx: KindContext, transaction: Transaction, parts: AiPort
       };
       return request(slots, call, send);
     },
-    nextNumber() {
+    beginLoop() {
       const history = currentHistory(runOf(parts, transaction));
+      history.isStrict = true;
       const number = (lastNumbers.get(history) ?? 0) + 1;
       lastNumbers.set(history, number);
       return number;
     },
+    hasBegun: (stepName) =>
+      runOf(parts, transaction).history.entries.some(
+        ({ type, name, attempts }) => type === "step" && name === stepName && attempts > 0,
+      ),
+    // The signal also aborts at a crash or a stop of the mesh, when `runOf` would throw.
+    wasInterruptedBetweenSteps: () =>
+      isBetweenSteps((transaction.run as Run | undefined)?.history.entries ?? []),
+    skipHistory: () => runOf(parts, transaction).history.skip(),
+    countFailure(error) {
+      const { activation, action } = transaction;
+      transaction.whenCommitted(() => countActionError(parts.thread, activation, action, error));
+    },
     lastFailedRun: (action) => lastFailedRun(parts, transaction, action),
   };
+}
+
+/** Whether the latest cancellation has rejected no operation, and has left no step of an earlier attempt unfinished. */
+function isBetweenSteps(entries: readonly Entry[]): boolean {
+  const mark = entries.findLast(({ type }) => type === "cancel");
+  // Only the entries of a cancellation are final, unlike those of a deadline.
+  if (mark?.order === undefined || mark.seen !== mark.order) return false;
+  const markOrder = mark.order;
+  return entries.every(({ type, position, order = Number.POSITIVE_INFINITY, seen }) => {
+    if (order <= markOrder) return true;
+    const isRejected = seen === order;
+    return !isRejected && !(type === "step" && position < mark.position);
+  });
 }
 
 async function lastFailedRun(
@@ -65,7 +92,13 @@ async function lastFailedRun(
       outcome: outcomeOf(run, entry),
       hasLostChanges: entry.isRepeated === true,
     }));
-  return { id: record.id, args: call.args, steps };
+  return {
+    id: record.id,
+    args: call.args,
+    error: record.error,
+    errorCode: record.errorCode,
+    steps,
+  };
 }
 
 function outcomeOf(run: Run, entry: Entry): KeptStep["outcome"] {

@@ -145,6 +145,8 @@ export class RunHistory {
   readonly id: () => string;
   readonly parent: number;
   readonly depth: number;
+  /** Whether a replay of the enclosing step fails the run if it skips an effect, as a replay of the action does. */
+  isStrict = false;
   readonly #run: Run;
   /** The entry of the enclosing step or tool. */
   readonly #step: Entry | undefined;
@@ -365,6 +367,25 @@ export class RunHistory {
     });
   }
 
+  /** Call this when a step's code has ended. Fails the run, and returns true, if that has skipped a required entry. */
+  departIfSkipped(): boolean {
+    if (!this.#mustFollow) return false;
+    const missing = this.#recorded.findLast((it) => isRequired(it) && !this.#asked.has(it));
+    if (missing !== undefined) this.#depart().depart(missing, undefined);
+    return missing !== undefined;
+  }
+
+  /** Whether skipping a required entry fails the run. */
+  get #mustFollow(): boolean {
+    return this.#supervision !== undefined || (this.isStrict && this.#run.stored !== undefined);
+  }
+
+  /** Drops what is left to replay, for an action whose work is no longer wanted. */
+  skip(): void {
+    this.#recorded.length = 0;
+    this.#supervision?.departures.begun.clear();
+  }
+
   /**
    * Ends the attempt. With `error`, the open operations are aborted. Without it, they continue, but their outcomes are
    * not recorded.
@@ -564,7 +585,7 @@ export class RunHistory {
       // Changed code may make additional reads. Run them unrecorded, because their entries would be out of order.
       for (const wait of this.#held.filter(isNewRead)) this.#run.start(wait);
       this.#held = this.#held.filter((wait) => !isNewRead(wait));
-    } else if (isRequired(missing) && this.#supervision !== undefined) {
+    } else if (isRequired(missing) && this.#mustFollow) {
       const [instead] = [...this.#held, ...this.#asked.values()];
       this.#depart().depart(missing, instead?.operation);
     } else {
@@ -576,7 +597,7 @@ export class RunHistory {
   #depart(): Supervision {
     this.#held = [];
     this.close();
-    return this.#supervision as Supervision;
+    return this.#supervision ?? this.#run.history.#depart();
   }
 }
 

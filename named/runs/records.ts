@@ -80,6 +80,8 @@ export interface RunRecord {
   readonly request?: string | undefined;
   /** A summary of the run's last error. */
   readonly error?: string | undefined;
+  /** The code of that error, if it is a MeshError. Releases up to 0.4.0 stored none. */
+  readonly errorCode?: string | undefined;
   /**
    * When the run may be deleted, ms since the epoch. If undefined, the run is kept until it is replayed or cancelled.
    */

@@ -1,6 +1,7 @@
 /** What becomes of a run's rows in the transaction that ends its turn. */
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import { agentOf, type Call } from "../../api/named/call.ts";
 import { RESEND_WINDOW_MS } from "../../api/named/client-port.ts";
 import { wallNowMs } from "../../platform/clock.ts";
@@ -293,6 +294,7 @@ export function failRun(
     failures: log.record.failures + 1,
     entries: run.size,
     error: summaryOf(describeError(error, MAX_ERROR_BYTES)),
+    errorCode: error instanceof MeshError ? error.code : undefined,
     expiresMs: Number.isFinite(keepMs) ? nowMs + keepMs : undefined,
     // After a departure, keep the earlier state's digest, because the history was recorded with that state.
     state: run.departure !== undefined || keepMs === 0 ? log.record.state : run.stateMark(),

@@ -2,7 +2,7 @@ import type { AgentCell } from "../../actors/cell.ts";
 import { deadlineOf } from "../../actors/current-message.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
-import { describeError, summaryOf, thrownMessage } from "../../api/actor/error-details.ts";
+import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { isRefusal, RefusalError } from "../../api/actor/refusal.ts";
 import { isConflict, ready } from "../../api/actor/result.ts";
@@ -10,6 +10,7 @@ import { type Call, isWake } from "../../api/named/call.ts";
 import { ConflictError } from "../../api/named/conflict-error.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { wallNowMs } from "../../platform/clock.ts";
+import { countActionError } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
 import { operationConflict, reportConflict } from "../call-conflicts.ts";
 import { fieldsOf } from "../calls/call-header.ts";
@@ -495,18 +496,8 @@ export class ActionOutcomes {
   }
 
   /** Counts an action's error in the metrics, and marks the turn's trace span as failed. */
-  observeError(
-    { kind, name, row }: Activation,
-    action: unknown,
-    cell: AgentCell,
-    error: unknown,
-  ): void {
-    const counters = kind?.counters.get(action as string);
-    const { nowMs } = this.#thread.context;
-    counters?.fail(name, error, nowMs);
-    if (!isRefusal(error)) this.#thread.view.lastErrors.set(row, thrownMessage(error, 200), nowMs);
-    // Raise only the failure count. The error goes to the caller, and must not lower the agent's reliability score.
-    if (counters !== undefined) this.#thread.view.registry.failed[row]++;
+  observeError(activation: Activation, action: unknown, cell: AgentCell, error: unknown): void {
+    countActionError(this.#thread, activation, action, error);
     this.#thread.spans.failTurn(cell, error);
   }
 

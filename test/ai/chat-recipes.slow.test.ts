@@ -73,6 +73,9 @@ test("a user's threads share a quota", async () => {
   expect((await ask(threadOf("ada", 1), { text: "Hi" })).status).toBe("ready");
   await mesh.advance(100);
   expect((await ask(threadOf("ada", 2), { text: "Hi" })).error).toBe("your plan is used up");
+  expect((await ask(mesh.get("thread", "ada.3"), { text: "Hi" })).error).toBe(
+    "your plan is used up",
+  );
   expect((await ask(threadOf("bob", 1), { text: "Hi" })).status).toBe("ready");
   expect([await mesh.get("account", "ada").tokensLeft(), asked.length]).toEqual([-400, 2]);
 }, 60_000);

@@ -178,7 +178,9 @@ describe("the limit", () => {
 });
 
 test("a wrong argument is named", async () => {
-  expect(() => durable({ model: "m" })).toThrow("durable: ctx");
+  expect(() => durable({ model: "m" })).toThrow(
+    "durable: ctx: expected the action's ctx first, as in durable(ctx, options), got { model }",
+  );
   const work = (ctx) =>
     Promise.resolve()
       .then(() => durable(ctx, {}))

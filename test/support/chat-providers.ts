@@ -17,8 +17,8 @@ export interface Reply {
   readonly says?: string;
   /** Breaks the connection after the words. */
   readonly breaks?: boolean;
-  /** Ends the response after the words with this error event, as an overloaded llama.cpp does. Only for "OpenAI Chat". */
-  readonly error?: { code: number; message: string; type: string };
+  /** Ends the response after the words with this error event, as an overloaded llama.cpp does. Not for "OpenAI Responses". */
+  readonly error?: { code?: number; message: string; type: string };
   /** Ends the response after the words, without its last events. */
   readonly endsEarly?: boolean;
 }
@@ -245,7 +245,7 @@ async function stream(response: ServerResponse, protocol: Protocol, reply: Reply
     else await (typeof word === "function" ? word() : word);
   }
   if (breaks) return void response.socket?.end();
-  if (reply.error) send({ error: reply.error });
+  if (reply.error) send({ type: "error", error: reply.error });
   if (reply.endsEarly || reply.error) return void response.end();
   text?.end();
   for (const [i, { name, input }] of calls.entries())

@@ -19,10 +19,10 @@ export const lineOf = ({ role, parts }) =>
     .map((part) => part.text ?? `<${part.type} ${part.state ?? part.url}>`)
     .join("")}`;
 
-/** The model gives `replies` in order. `work` is what the tools do. */
+/** The model gives `replies` in order. `work` is what the tools do. `respond` adds options, and `ownRespond` gives all. */
 export async function start(
   replies: Reply[],
-  { provider = "Anthropic", work, respond, ...more } = {},
+  { provider = "Anthropic", work, respond, ownRespond, log = "silent", ...more } = {},
 ) {
   const models = await serveProviders(() => replies.shift() ?? { words: ["ok"] });
   onTestFinished(models.close);
@@ -52,9 +52,10 @@ export async function start(
       note: (ctx, text) => addMessage(ctx, text),
       remove: { interrupts: true, run: (ctx) => ctx.destroy() },
     },
+    ...(ownRespond && { respond: ownRespond }),
     ...more,
   });
-  const mesh = await testMesh({ kinds: { thread }, log: "silent", realWaitMs: 5 });
+  const mesh = await testMesh({ kinds: { thread }, log, realWaitMs: 5 });
   const client = await mesh.connect({ user: { id: "ada" } });
   const watch = await client.watch("thread", "ada").view();
   /** The model works in real time, and the mesh in virtual time. */
@@ -66,6 +67,7 @@ export async function start(
     client,
     watch,
     ran,
+    url: models.url,
     until,
     asked: models.asked,
     chat: client.get("thread", "ada"),
