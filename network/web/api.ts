@@ -130,6 +130,9 @@ export interface MeshClients<User = ClientUser> extends AsyncDisposable {
     user: ((user: User) => boolean) | User | string | number,
     options?: { readonly reconnect?: boolean },
   ): number;
-  /** Stops serving, as `mesh.stop()` also does. Clients try to reconnect. The server and the mesh keep running. */
+  /**
+   * Stops serving, and leaves the path to the application. Clients try to reconnect. The server and the mesh keep
+   * running. `mesh.stop()` also stops serving, but answers requests with 503.
+   */
   close(): Promise<void>;
 }

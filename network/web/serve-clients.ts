@@ -49,6 +49,9 @@ const refusalIn = (outage: NodeOutage | undefined): TransientError | undefined =
     ? new TransientError("MESH_DISCONNECTED", "this node is cut off; connect to another")
     : undefined;
 
+/** By server and path: ends the refusals of a mesh that has stopped. */
+const stoppedRoutes = new WeakMap<Server, Map<string, () => void>>();
+
 /** Implements `attachMesh`. */
 export function serveClients(
   mesh: Mesh,
@@ -80,6 +83,9 @@ export function serveClients(
     if (refusal !== undefined) endpoint.closeConnections(refusal);
   });
 
+  const stopped = stoppedRoutes.get(server) ?? new Map<string, () => void>();
+  stoppedRoutes.set(server, stopped);
+  stopped.get(path)?.();
   named.port.servers.add(endpoint);
   const stopGuarding = guardOpenFiles(server);
   const release = intercept(server, {
@@ -111,9 +117,8 @@ export function serveClients(
   });
 
   let closing: Promise<void> | undefined;
-  const close = (): Promise<void> => {
+  const stopServing = (): Promise<void> => {
     if (closing !== undefined) return closing;
-    release();
     named.port.servers.delete(endpoint);
     stopGuarding();
     stopWatching();
@@ -121,8 +126,22 @@ export function serveClients(
     closing = sockets.close();
     return closing;
   };
-  // Clients then resend their calls to the next mesh, instead of seeing them fail.
-  const stopWatching = mesh.on("state", (state) => isOver(state) && void close());
+  const releaseRoutes = (): void => {
+    if (stopped.get(path) === releaseRoutes) stopped.delete(path);
+    release();
+  };
+  const close = (): Promise<void> => {
+    releaseRoutes();
+    return stopServing();
+  };
+  // Clients then resend their calls to the next mesh, instead of seeing them fail. The routes stay until that one is
+  // attached, because the application's own handler might answer a POST with 200.
+  const stopWatching = mesh.on("state", (state) => {
+    if (!isOver(state)) return;
+    refusal = new TransientError("MESH_STOPPED", "the server is stopping");
+    stopped.set(path, releaseRoutes);
+    void stopServing();
+  });
   return {
     get connections() {
       return endpoint.connections;

@@ -29,6 +29,23 @@ async function post(url, body, headers = {}) {
 }
 
 describe("a POST", () => {
+  test("gets 503 once the mesh stops, until the next is attached or the routes are closed", async () => {
+    const start = () =>
+      createMesh({ kinds: CLIENT_KINDS, workers: 1, maxActive: 8, log: "silent" });
+    await using first = await start();
+    const { server, url } = await serve(first);
+    const echo = () => post(`${url}/room/a/echo`, "[1]");
+    const stopped = first.stop();
+    expect(await echo()).toMatchObject([503, { code: "MESH_STOPPED" }]);
+    await stopped;
+    expect(await echo()).toMatchObject([503, { code: "MESH_STOPPED" }]);
+    await using second = await start();
+    const clients = await attachMesh(second, server, POLICY);
+    expect(await echo()).toEqual([200, 1]);
+    await clients.close();
+    expect(await (await fetch(`${url}/room/a/echo`, { method: "POST" })).text()).toBe("app");
+  });
+
   test("passes an object as the one argument, and its raw body to authenticate", async () => {
     const sign = (body) => createHmac("sha256", "secret").update(body).digest("hex");
     const authenticate = ({ body, url, headers }) =>
