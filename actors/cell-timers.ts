@@ -211,8 +211,11 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
   }
 }
 
+/** The longest delay of a timer, ms. As a date, that is in 2004. */
+export const MAX_DELAY_MS: number = 2 ** 40;
+
 /** Returns a duration, ms. Throws InvalidOptionError. */
 export function checkDuration(field: string, value: number, least: number): number {
-  if (typeof value === "number" && value >= least && value <= 2 ** 40) return value;
-  throw new InvalidOptionError(field, value, `ms from ${least} to ${2 ** 40}`);
+  if (typeof value === "number" && value >= least && value <= MAX_DELAY_MS) return value;
+  throw new InvalidOptionError(field, value, `ms from ${least} to ${MAX_DELAY_MS}`);
 }

@@ -263,6 +263,14 @@ export interface KindContext<
    * stores the time at which the sleep ends, and is unloaded during a long sleep.
    */
   sleep(time: number | Date): Promise<void>;
+  /** Waits for the first of several signals, and resolves with its name and value. */
+  receive<
+    Signal extends keyof SignalsOf<Declared>,
+    Options extends ReceiveOptions = Record<never, never>,
+  >(
+    names: readonly Signal[],
+    options?: Options,
+  ): Promise<ReceivedSignal<SignalsOf<Declared>, Signal> | TimeoutOf<Options>>;
   /**
    * Waits for one of the kind's `signals`, and resolves with its value, or with undefined after `timeoutMs`. A signal
    * that came earlier in this run is received at once. The call becomes a run, which is unloaded, cancelled and replayed
@@ -277,14 +285,6 @@ export interface KindContext<
     name: Signal,
     options?: Options,
   ): Promise<SignalValue<SignalsOf<Declared>[Signal]> | TimeoutOf<Options>>;
-  /** Waits for the first of several signals, and resolves with its name and value. */
-  receive<
-    Signal extends keyof SignalsOf<Declared>,
-    Options extends ReceiveOptions = Record<never, never>,
-  >(
-    names: readonly Signal[],
-    options?: Options,
-  ): Promise<ReceivedSignal<SignalsOf<Declared>, Signal> | TimeoutOf<Options>>;
   /** Deletes the state, the tables and the schedule when the action returns. The next call creates the agent again. */
   destroy(): void;
 }

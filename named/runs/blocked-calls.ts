@@ -1,7 +1,7 @@
 /** Calls that wait in the mailbox behind a run which sleeps or waits for a signal. */
 import { deadlineOf } from "../../actors/current-message.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { actionOf, type ErrorReply } from "../../api/named/call.ts";
+import { actionOf, type ErrorReply, isWake } from "../../api/named/call.ts";
 import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -82,6 +82,7 @@ export class BlockedCalls {
     const { activation } = run.transaction;
     this.#scans.set(run, { atMs: Number.POSITIVE_INFINITY, cancel() {} });
     if (openRunOf(activation) !== run) return;
+    this.#dropWake(activation);
     const nowMs = thread.ports.clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
     let isFirst = true;
@@ -96,6 +97,16 @@ export class BlockedCalls {
       if (reply !== undefined) answerWaiting(thread, activation.row, call as WaitingCall, reply);
     }
     this.#scanAt(run, Math.max(nextMs, nowMs + MIN_SCAN_MS));
+  }
+
+  /** After a crash, a run is resumed by its own message and also sent a wake. That would look like a stalled call. */
+  #dropWake(activation: Activation): void {
+    const { thread } = this.#parts;
+    const [first] = entriesOf(thread, activation.row);
+    const call = first === undefined ? undefined : readCall(thread, first);
+    if (call?.frameKind !== FrameKind.TELL || !isWake(call.message)) return;
+    // The run's end or suspension sets the agent's timer again.
+    if (answerWaiting(thread, activation.row, call, undefined)) activation.wokenMs = 0;
   }
 
   /** The reply for a call that cannot begin in time. Undefined for a call that is left to its caller's timer. */

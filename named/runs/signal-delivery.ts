@@ -215,13 +215,8 @@ export class SignalDelivery {
     const [given] = argumentsOf(signal.call);
     // The dead letter of a bound signal has the schema's output, which need not be a valid input.
     const value = signalRun === undefined ? await this.#parse(transaction, signal, given) : given;
-    if (runId === undefined || runId !== (signalRun ?? runId)) {
-      const text =
-        signalRun === undefined
-          ? `${what} found no run; send it after the call that starts the run, and before the run ends`
-          : `${what} is for the run ${signalRun}, which is not open`;
-      throw new MeshError("MESH_RUN_NOT_FOUND", text);
-    }
+    if (runId === undefined || runId !== (signalRun ?? runId))
+      throw new MeshError("MESH_RUN_NOT_FOUND", `${what} ${whyNoRun(activation, signalRun)}`);
     // The signal must be able to become a dead letter.
     if (!fitsDeadLetter(thread, signalLetter(activation.name, runId, signal.name, value)))
       throw tooLarge();
@@ -279,6 +274,14 @@ export class SignalDelivery {
     const fields = { actor: name, action, error: summaryOf(describeError(error)) };
     thread.ports.log.warn(fields, "a one-way signal was refused, and is a dead letter");
   }
+}
+
+function whyNoRun({ runs }: Activation, signalRun: string | undefined): string {
+  if (signalRun !== undefined) return `is for the run ${signalRun}, which is not open`;
+  const failed = [...(runs?.byId.values() ?? [])].findLast(({ status }) => status === "failed");
+  return failed === undefined
+    ? "found no run; send it after the call that starts the run, and before the run ends"
+    : `found no open run; a run of ${failed.action} has failed, so send it again once that run is replayed`;
 }
 
 function checkLimits({ name }: Activation, { waiting, entries, bytes }: Usage): void {

@@ -1,4 +1,4 @@
-import { checkDuration } from "../../actors/cell-timers.ts";
+import { checkDuration, MAX_DELAY_MS } from "../../actors/cell-timers.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { Transaction } from "../transaction.ts";
@@ -12,6 +12,12 @@ import type { Run } from "./run.ts";
 export function delayOf(time: number | Date, nowMs: number): number {
   if (time instanceof Date && Number.isNaN(time.getTime()))
     throw new InvalidOptionError("sleep: time", String(time), "a valid Date, or a delay in ms");
+  if (typeof time === "number" && Number.isFinite(time) && time > MAX_DELAY_MS)
+    throw new InvalidOptionError(
+      "sleep: time",
+      time,
+      "a delay in ms; for a date, pass new Date(ms)",
+    );
   const givenMs = time instanceof Date ? time.getTime() - nowMs : time;
   return checkDuration("delayMs", Number.isFinite(givenMs) && givenMs < 0 ? 0 : givenMs, 0);
 }

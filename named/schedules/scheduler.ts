@@ -110,7 +110,13 @@ export class Scheduler implements Schedule {
   }
 
   #checkAction(action: string): void {
-    const { actions, outline } = this.#transaction.kind;
+    const { actions, signals, outline } = this.#transaction.kind;
+    if (signals?.has(action))
+      throw new InvalidOptionError(
+        "schedule: action",
+        action,
+        "an action; a signal cannot be scheduled",
+      );
     if (!actions.has(action)) throw unknownAction(outline, action);
   }
 }

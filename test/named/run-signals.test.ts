@@ -138,6 +138,18 @@ describe("a signal is refused", () => {
     expect([mesh.deadLetters.list().length, await mesh.named.stored("job")]).toEqual([1, []]);
   });
 
+  test("after its run has failed, and says so", async () => {
+    const { mesh, job, oneWay } = await start((_, step) => step("invoice", down));
+    await oneWay.work();
+    await mesh.advance(1000);
+    await expect(job.note()).rejects.toThrow("a run of work has failed");
+  });
+
+  test("in a schedule", async () => {
+    const { job } = await start((ctx) => ctx.schedule.after(5, "note"));
+    await expect(job.work()).rejects.toThrow("a signal cannot be scheduled");
+  });
+
   test("by its schema, by its size, and by allow, which sees the run's changes", async () => {
     const work = (ctx) => (ctx.state.owner = "ada") && ctx.receive("paid");
     const allow = (ctx) => ctx.caller.user === ctx.state.owner;
@@ -278,6 +290,22 @@ describe("during a rolling upgrade", () => {
       true,
     ]);
   });
+});
+
+test("a run that waits after a crash has nothing queued, and still times out", async () => {
+  const { mesh, job, oneWay } = await start(checkout);
+  await oneWay.work();
+  await mesh.advance(500);
+  await mesh.crash();
+  await mesh.advance(20_000);
+  expect((await mesh.inspect("job:a")).queue).toMatchObject({ depth: 0 });
+  await mesh.advance(3 * DAY_MS);
+  expect(await job.result()).toBe("expired");
+});
+
+test("a sleep that is given a date as a number names the fix", async () => {
+  const { job } = await start((ctx) => ctx.sleep(ctx.now() + 1000));
+  await expect(job.work()).rejects.toThrow("pass new Date(ms)");
 });
 
 test("a waiting run is shown, explains the timeouts behind it, and can be cancelled", async () => {
