@@ -83,12 +83,23 @@ test.each(["the work ends", "a T is set"])("a warm-up waits until %s", async (re
   const work = setInterval(() => (control[CONTROL_TURNS] += 1e7), 10);
   onTestFinished(() => clearInterval(work));
   let checks = 0;
-  await untilCalm(plan, () => {
+  const isUrgent = () => {
     if (++checks === 2 && reason === "the work ends") clearInterval(work);
     return checks === 2 && reason === "a T is set";
-  });
+  };
+  await untilCalm(plan, isUrgent, () => 0);
   // After the work, three calm periods have to pass, with a check between each two.
   expect(checks).toBe(reason === "a T is set" ? 2 : 4);
+});
+
+test("a warm-up also waits while a few long turns keep its thread busy", async () => {
+  const utilizations = [0.9, 0.9, 0, 0, 0, 0.9];
+  await untilCalm(
+    plan,
+    () => false,
+    () => utilizations.shift(),
+  );
+  expect(utilizations).toEqual([0.9]);
 });
 
 test("every named agent of the warm-up acts in each operation", async () => {

@@ -33,6 +33,8 @@ const MAX_PAUSES = 5;
 const [BUSY_TURNS_PER_MS, BUSY_NAMED_TURNS_PER_MS] = [200, 4];
 /** With named agents, a warm-up begins once every worker has been below this rate for longer than a wait for the store. */
 const [CALM_TURNS_PER_MS, CALM_MS, CALM_PERIODS] = [0.5, 200, 3];
+/** Long turns and workflows keep a thread busy with few turns, so its share of time outside waits counts too. */
+const MAX_CALM_UTILIZATION = 0.25;
 /** The spare pauses this long before and after a T, ms: the compiler's threads take a while to finish their jobs. */
 const BEFORE_T_MS = 400;
 const AFTER_T_MS = 100;
@@ -136,13 +138,28 @@ export function yieldToWorkers(
  * Resolves when no worker is busy, or `isUrgent`. Busy named agents compile their own code, and a second mesh on their
  * thread would make V8 discard it. Does not keep the thread alive.
  */
-export async function untilCalm(plan: MeshPlan, isUrgent: () => boolean): Promise<void> {
+export async function untilCalm(
+  plan: MeshPlan,
+  isUrgent: () => boolean,
+  utilization: () => number = utilizationMeter(),
+): Promise<void> {
   const isBusy = busyMeter(plan, systemClock, CALM_TURNS_PER_MS);
   let calm = 0;
   do {
     await new Promise((resolve) => setTimeout(resolve, CALM_MS).unref());
-    calm = isBusy() ? 0 : calm + 1;
+    const hasLongTurns = utilization() > MAX_CALM_UTILIZATION;
+    calm = isBusy() || hasLongTurns ? 0 : calm + 1;
   } while (calm < CALM_PERIODS && !isUrgent());
+}
+
+/** A function that gives the share of the time since its last call in which this thread did not wait. */
+function utilizationMeter(): () => number {
+  let last = performance.eventLoopUtilization();
+  return () => {
+    const before = last;
+    last = performance.eventLoopUtilization();
+    return performance.eventLoopUtilization(last, before).utilization;
+  };
 }
 
 function workersOf({ threads }: MeshPlan): number[] {
