@@ -394,7 +394,7 @@ export class Directory {
     const isRoot =
       Frame.kind(words, at) === FrameKind.TELL && Frame.priority(words, at) < REQUEST_PRIORITY;
     if (!isRoot) return rows.waiting.size === 0 || !rows.hasCallers;
-    return rows.waiting.size === 0 && this.#parts.roots.tryEnter();
+    return rows.waiting.size === 0 && this.#parts.roots.tryEnter(rows);
   }
 
   #waitForRow(rows: SectorRows, name: string, slot: number): void {

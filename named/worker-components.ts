@@ -103,6 +103,10 @@ export function buildComponents(
   const profiles = new Profiles(plan, view);
   const memory = new MemoryBudget(activeAgentBytes(plan.threads - 1), () => unloader.shed());
   const loads = new LoadQueue(memory, view.registry.turnClass);
+  const awaitsFirstTurn = (row: number): boolean =>
+    directory.at(row)?.isLoaded === false &&
+    thread.mailboxes.depth[row] > 0 &&
+    !thread.turnRunner.isBusy(row);
   const directory: Directory = new Directory({
     thread,
     catalog,
@@ -111,7 +115,7 @@ export function buildComponents(
     profiles,
     memory,
     trees: new TreeCache(thread.context),
-    roots: new RootQueue({ thread: thread.context, table, memory, loads }),
+    roots: new RootQueue({ thread: thread.context, table, memory, loads, awaitsFirstTurn }),
     onDemand(rows) {
       unloader.watch(rows !== undefined);
       if (rows?.isShort !== true) return;

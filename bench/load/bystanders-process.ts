@@ -84,7 +84,8 @@ const done = work().finally(() => {
 const calls: Promise<number>[] = [];
 for (let i = 0; workMs === undefined; i++) {
   const dueMs = beganMs + PERIOD_MS * i;
-  if (dueMs > performance.now()) await sleep(dueMs - performance.now());
+  const waitMs = dueMs - performance.now();
+  if (waitMs > 0) await sleep(waitMs);
   const fromMs = Math.min(dueMs, performance.now());
   const call = mesh.get("bystander", isCold ? `new ${i}` : String(i % BYSTANDERS)).step();
   calls.push(call.then(() => performance.now() - fromMs));

@@ -46,9 +46,9 @@ export class LoadQueue {
     this.#turnClass = turnClass;
   }
 
-  /** How many more agents in the background could begin to load without waiting. Negative if some wait. */
-  get backgroundRoom(): number {
-    return WINDOW - this.#background.open - this.#background.waiting.size;
+  /** How many agents in the background are loading, or wait to. */
+  get inBackground(): number {
+    return this.#background.open + this.#background.waiting.size;
   }
 
   /** Resolves when more may be read from the store: memory is not behind, and what was read has begun its actions. */

@@ -8,10 +8,17 @@ function burst() {
   const control = new Int32Array(CONTROL_CYCLES + 1);
   const thread = { nowMs: 0, view: { control } };
   const memory = { backlog: undefined, writingRuns: 0 };
-  const loads = { backgroundRoom: 256 };
+  const loads = { inBackground: 0 };
+  const runQueue = { isStuck: false };
   const admitting = [];
   const table = { setAdmitting: (sector, is) => admitting.splice(sector, 1, is) };
-  const queue = new RootQueue({ thread, table, memory, loads });
+  const queue = new RootQueue({
+    thread,
+    table,
+    memory,
+    loads,
+    awaitsFirstTurn: () => runQueue.isStuck,
+  });
   for (const sector of [0, 1]) {
     const rows = new SectorRows(sector, [...Array(300).keys()], 300, false);
     for (let i = 0; i < 200; i++) rows.add(`${sector}.${i}`, i);
@@ -29,28 +36,37 @@ function burst() {
     );
     return admitted;
   }
-  return { queue, memory, loads, admitting, cycle };
+  return { queue, memory, loads, runQueue, admitting, cycle };
 }
 
 test("a burst is admitted a part each cycle, by sectors in turn, and ahead of new calls", () => {
   const { queue, admitting, cycle } = burst();
+  const rows = { free: [0] };
   expect([cycle().slice(0, 4), admitting]).toEqual([
     ["0.0", "1.0", "0.1", "1.1"],
     [true, true],
   ]);
   expect(Array.from({ length: 5 }, () => cycle().length)).toEqual([64, 64, 64, 64, 64]);
-  expect(queue.tryEnter()).toBe(false);
-  expect([cycle().length, admitting, queue.tryEnter()]).toEqual([16, [false, false], true]);
+  expect(queue.tryEnter(rows)).toBe(false);
+  expect([cycle().length, admitting, queue.tryEnter(rows)]).toEqual([16, [false, false], true]);
 });
 
 test("admission keeps pace with loads and with the journal, but never stops for them", () => {
   const { memory, loads, cycle } = burst();
-  loads.backgroundRoom = 5;
+  loads.inBackground = 59;
   expect(cycle().length).toBe(5);
-  memory.writingRuns = 62;
+  memory.writingRuns = 3;
   expect(cycle().length).toBe(2);
   memory.writingRuns = 300;
   expect([cycle(9).length, cycle(1).length, cycle(1).length]).toEqual([0, 16, 0]);
+});
+
+test("no more are admitted while those before them wait for their turns", () => {
+  const { runQueue, cycle } = burst();
+  runQueue.isStuck = true;
+  expect([cycle().length, cycle().length, cycle(1000).length]).toEqual([64, 0, 0]);
+  runQueue.isStuck = false;
+  expect(cycle().length).toBe(64);
 });
 
 test("nothing is admitted while memory is behind", () => {

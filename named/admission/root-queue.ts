@@ -3,14 +3,12 @@ import type { NameTable } from "../../actors/thread/name-table.ts";
 import { CONTROL_CYCLES } from "../../mailbox/layout.ts";
 import type { SectorRows } from "./sector-rows.ts";
 
-/** Agents that one cycle admits. Starting thousands at once would hold up the thread's other calls. */
-const MAX_PER_CYCLE = 64;
 /**
- * Runs that may wait for the journal before admission pauses. More would finish no sooner, but would outlive V8's
- * young generation, which doubles both their time and the heap.
+ * Agents that may wait for their first turn, their load or the journal before admission pauses. More would finish no
+ * sooner, and their continuations would hold up the thread's other calls.
  */
-const MAX_WRITING_RUNS = 64;
-/** After a pause this long, ms, a few agents are admitted anyway: the disk may be slow, or the runs in the foreground. */
+const MAX_UNDER_WAY = 64;
+/** After a pause this long, ms, a few agents are admitted unless as many wait for a turn: the disk may be slow, or the runs in the foreground. */
 const MAX_PAUSE_MS = 10;
 const AFTER_PAUSE = 16;
 
@@ -21,7 +19,9 @@ export interface RootQueueParts {
   /** See `MemoryBudget`. */
   readonly memory: { readonly backlog: Promise<void> | undefined; readonly writingRuns: number };
   /** See `LoadQueue`. */
-  readonly loads: { readonly backgroundRoom: number };
+  readonly loads: { readonly inBackground: number };
+  /** Whether the agent in `row` waits for the thread, and has had no turn in that row. */
+  awaitsFirstTurn(row: number): boolean;
 }
 
 /**
@@ -33,6 +33,8 @@ export class RootQueue {
   readonly #parts: RootQueueParts;
   /** The sectors that have both waiting calls and free rows, next first. */
   readonly #sectors = new Set<SectorRows>();
+  /** The rows of admitted agents that may not have had a turn yet. */
+  #admitted: number[] = [];
   /** How many more agents the cycle `#cycle` admits. */
   #allowance = 0;
   #cycle = -1;
@@ -42,9 +44,9 @@ export class RootQueue {
     this.#parts = parts;
   }
 
-  /** Admits a root call that has just arrived, unless it has to wait. */
-  tryEnter(): boolean {
-    return this.#sectors.size === 0 && this.#take();
+  /** Admits a root call that has just arrived to the sector's next free row, unless it has to wait. */
+  tryEnter(rows: SectorRows): boolean {
+    return this.#sectors.size === 0 && this.#take(rows);
   }
 
   /** Queues a sector if it {@link SectorRows.hasRoots}, and otherwise removes it. */
@@ -66,7 +68,7 @@ export class RootQueue {
   /** Has the sectors admit their oldest call in turn, as long as there is room. */
   admit(admitOldest: (rows: SectorRows) => void): void {
     for (const rows of this.#sectors) {
-      if (!this.#take()) return;
+      if (!this.#take(rows)) return;
       admitOldest(rows);
       this.#sectors.delete(rows);
       if (rows.hasRoots) this.#sectors.add(rows);
@@ -74,7 +76,7 @@ export class RootQueue {
     }
   }
 
-  #take(): boolean {
+  #take({ free }: SectorRows): boolean {
     const { nowMs, view } = this.#parts.thread;
     if (this.#cycle !== view.control[CONTROL_CYCLES]) {
       this.#cycle = view.control[CONTROL_CYCLES];
@@ -82,14 +84,17 @@ export class RootQueue {
     }
     if (this.#allowance === 0) return false;
     this.#allowance--;
+    this.#admitted.push(free[free.length - 1]);
     this.#admittedMs = nowMs;
     return true;
   }
 
   #room(pausedMs: number): number {
-    const { memory, loads } = this.#parts;
+    const { memory, loads, awaitsFirstTurn } = this.#parts;
     if (memory.backlog !== undefined) return 0;
-    const room = Math.min(loads.backgroundRoom, MAX_WRITING_RUNS - memory.writingRuns);
-    return Math.min(MAX_PER_CYCLE, Math.max(room, pausedMs < MAX_PAUSE_MS ? 0 : AFTER_PAUSE));
+    this.#admitted = this.#admitted.filter(awaitsFirstTurn);
+    const room = MAX_UNDER_WAY - this.#admitted.length - loads.inBackground - memory.writingRuns;
+    const isStalled = pausedMs >= MAX_PAUSE_MS && this.#admitted.length < AFTER_PAUSE;
+    return Math.max(room, isStalled ? AFTER_PAUSE : 0);
   }
 }

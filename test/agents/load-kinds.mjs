@@ -3,7 +3,7 @@ import { appendFileSync, existsSync } from "node:fs";
 import { defineKind, table } from "../../dist/index.js";
 
 /** Of this worker. */
-const scene = { turns: 0, gate: undefined, isSeen: false, checks: 0 };
+const scene = { turns: 0, gate: undefined, isSeen: false, isAdded: false, checks: 0 };
 
 function compute(ms) {
   const endMs = performance.now() + ms;
@@ -39,9 +39,14 @@ export const counter = defineKind({
   actions: {
     add(ctx) {
       compute(0.2);
+      scene.isAdded = true;
       return ++ctx.state.count;
     },
     count: (ctx) => ctx.state.count,
+    /** Keeps its mailbox from ever being empty, until another agent has been added to. */
+    spin(ctx) {
+      if (!scene.isAdded) ctx.get(counter, ctx.key, { oneWay: true }).spin();
+    },
     fanOut(ctx, agents) {
       for (let i = 0; i < agents; i++) ctx.get(counter, String(i), { oneWay: true }).add();
     },

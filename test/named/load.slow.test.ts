@@ -52,6 +52,15 @@ test("agents whose one-way calls wait for admission are reached by all, and keep
   expect([...all.values].filter(([, count]) => count === 0)).toEqual([["root", 0]]);
 });
 
+test("agents that are never idle do not keep others from being admitted", async () => {
+  await using mesh = await start();
+  const oneWay = (key) => mesh.get("counter", key, { oneWay: true });
+  await Promise.all(keys("spinning ", 200).map((key) => oneWay(key).spin()));
+  await oneWay("late").add();
+  await until("the end of the spinning", () => mesh.status().messages.inFlight === 0);
+  expect(await mesh.get("counter", "late").count()).toBe(1);
+});
+
 test("a call that has hung its worker runs again only after the calls that waited", async () => {
   await using mesh = await start({ watchdogMs: 1000 });
   const log = join(temporaryDirectory(), "log");
