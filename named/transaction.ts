@@ -38,13 +38,29 @@ const MAX_ROW_BYTES = 16 * 1024 * 1024;
  */
 const SPARE_ROW_BYTES = 64 * 1024;
 
+/** A change of a transaction other than of its state. */
+export type Change =
+  | { readonly type: "row"; readonly key: ByteString; readonly value: Uint8Array | undefined }
+  | { readonly type: "send"; readonly send: PendingSend }
+  | { readonly type: "schedule"; readonly before: ScheduleTable; readonly after: ScheduleTable }
+  | {
+      readonly type: "event";
+      readonly name: string;
+      readonly value: Uint8Array;
+      /** Ms since the epoch. */
+      readonly atMs: number | undefined;
+      /** The ids of its subscribers; undefined for all. */
+      readonly to: string[] | undefined;
+    }
+  | { readonly type: "destroy" };
+
 /** What the end of a turn and its deadline need of a `Run`. */
 export interface RunHandle {
   readonly running: ReadonlySet<RunningStep>;
   readonly hasEffects: boolean;
   readonly isCancellationDelivered: boolean;
   /** Callbacks for the action's changes, which detect changes that are made inside a step. */
-  readonly changes: { onChange(rowKey?: ByteString): void; onStateAccess(): void } | undefined;
+  readonly changes: { onChange(change: Change): void; onStateAccess(): void } | undefined;
   /** The run had failed, and its caller has sent the call again. */
   readonly isRepeat: boolean;
   readonly stored: { readonly call: { readonly originId: string } } | undefined;
@@ -151,7 +167,11 @@ export class Transaction {
   }
 
   set schedule(table: ScheduleTable) {
-    this.run?.changes?.onChange();
+    this.run?.changes?.onChange({
+      type: "schedule",
+      before: this.newSchedule ?? this.activation.schedule,
+      after: table,
+    });
     this.newSchedule = table;
   }
 
@@ -282,7 +302,7 @@ export class Transaction {
       const text = `an action of ${this.activation.name} exceeded its limit of ${limit}; continue in a scheduled call`;
       throw new MeshError("MESH_SEND_LIMIT", text);
     }
-    this.run?.changes?.onChange();
+    this.run?.changes?.onChange({ type: "send", send });
     this.#sendBytes += send.bytes;
     if (this.sends === undefined) this.sends = [send];
     else this.sends.push(send);
@@ -313,7 +333,7 @@ export class Transaction {
       const text = `an action of ${this.activation.name} exceeded its limit of ${MAX_ROW_BYTES} bytes written to its tables; continue in a scheduled call`;
       throw new MeshError("MESH_TABLE_LIMIT", text);
     }
-    this.run?.changes?.onChange(key);
+    this.run?.changes?.onChange({ type: "row", key, value });
     this.#rowBytes = bytes;
     this.rowWriteCount++;
     this.rowWrites = writes.set(key, value);

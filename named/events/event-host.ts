@@ -136,6 +136,9 @@ export class EventHost {
       } else if (fits) this.#add(transaction, changes, event);
       else throw tooManyEvents(activation.name);
     }
+    if (volatile || transaction.run?.changes === undefined) return;
+    const to = "to" in options ? groups.flatMap((ids) => ids ?? []) : undefined;
+    transaction.run.changes.onChange({ type: "event", name, value, atMs, to });
   }
 
   #add(transaction: Transaction, changes: EventChanges, event: EventNotice): void {

@@ -1,13 +1,19 @@
 /**
- * What a failed step has changed in the state and the tables. A replay cannot run such a step again to repeat its
+ * What a failed step has changed in its transaction. A replay cannot run such a step again to repeat its
  * changes, because it might then succeed after the action has compensated for it. So its entry stores them.
  */
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
+import { agentOf, type Call } from "../../api/named/call.ts";
+import type { KindContext } from "../../api/named/kind-context.ts";
 import { applyEdits, type Edit, EditType } from "../../api/protocol/edits.ts";
+import { storedArgumentsOf } from "../arguments/worker-arguments.ts";
+import { SUBSCRIBER_TABLE } from "../events/subscribers.ts";
+import { type ScheduleEntry, withCall } from "../schedules/schedule-table.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { diffTree } from "../state/state-diff.ts";
 import { isObject, NOT_A_TREE, type StateNode, treeOf } from "../state/state-tree.ts";
-import type { ByteString } from "../stores/ordered-keys.ts";
-import type { Transaction } from "../transaction.ts";
+import { encodeScalar } from "../stores/ordered-keys.ts";
+import type { Change, Transaction } from "../transaction.ts";
 import type { StepWrites } from "./step-changes.ts";
 
 /** What this file needs of a `Run`. */
@@ -17,37 +23,98 @@ interface ChangedRun {
   stateMark(): readonly unknown[];
 }
 
+/** A {@link Change} as it is stored. A send has its large arguments, and the schedule only its difference. */
+type StoredChange =
+  | Exclude<Change, { type: "send" | "schedule" }>
+  | (Extract<Change, { type: "send" }> & { readonly large: Uint8Array | undefined })
+  | { readonly type: "schedule"; readonly added: ScheduleEntry[]; readonly cancelled: number[] };
+
+/** These rows have the position of the agent's events, which a repeated `emit` writes itself. */
+const SUBSCRIBER_ROWS = encodeScalar(SUBSCRIBER_TABLE);
+
 interface FailedChanges {
   /** The `stateMark` of the committed state, for which alone the edits are valid. */
   readonly mark: readonly unknown[];
   readonly edits: readonly Edit[];
-  readonly rows: readonly (readonly [key: ByteString, value: Uint8Array | undefined])[];
+  readonly others: readonly StoredChange[];
 }
 
 /** Encodes a failed step's changes for its entry. */
-export function encodeChanges(run: ChangedRun, { states, rowKeys }: StepWrites): Uint8Array {
+export function encodeChanges(
+  run: ChangedRun,
+  { states, changes: others }: StepWrites,
+): Uint8Array {
   const { codec, transaction } = run;
   const changes: FailedChanges = {
     mark: run.stateMark(),
     edits: states.flatMap(([before, after]) => editsOf(codec.decode(before), codec.decode(after))),
-    rows: Array.from(rowKeys, (key) => [key, transaction.rowWrites?.get(key)]),
+    others: others.flatMap((change) => stored(transaction, change)),
   };
   return codec.copyOf(changes, "state");
 }
 
+function stored({ largeArguments }: Transaction, change: Change): StoredChange | [] {
+  if (change.type === "row") return change.key.startsWith(SUBSCRIBER_ROWS) ? [] : change;
+  if (change.type === "send") {
+    const id = change.send.isTuple ? storedArgumentsOf(change.send.message as Call) : undefined;
+    return { ...change, large: id === undefined ? undefined : largeArguments?.get(id) };
+  }
+  if (change.type !== "schedule") return change;
+  const { before, after } = change;
+  const kept = new Set(after.calls.map(({ id }) => id));
+  return {
+    type: "schedule",
+    added: after.calls.filter(({ id }) => id > before.lastId),
+    cancelled: before.calls.flatMap(({ id }) => (kept.has(id) ? [] : id)),
+  };
+}
+
 /** Makes those changes again, unless other calls or a migration have changed the agent since. */
-export function repeatChanges(run: ChangedRun, encoded: Uint8Array): void {
+export function repeatChanges(run: ChangedRun, ctx: KindContext, encoded: Uint8Array): void {
   const { codec, transaction } = run;
   const { activation } = transaction;
-  const { mark, edits, rows } = codec.decode(new Uint8Array(encoded)) as FailedChanges;
+  const { mark, edits, others } = codec.decode(new Uint8Array(encoded)) as FailedChanges;
   if (run.stateMark().some((part, i) => part !== mark[i])) return;
-  for (const [key, value] of rows) transaction.writeRow(key, value);
+  for (const change of others) repeat(run, ctx, change);
   if (edits.length === 0) return;
   transaction.hasState = true;
   // Edit in place, because the action may refer to the state or its parts.
   const objects = new Set<object>();
   ifTree(() => treeOf(activation.state, objects));
   activation.state = applyEdits(activation.state, edits, objects);
+}
+
+function repeat({ codec, transaction }: ChangedRun, ctx: KindContext, change: StoredChange): void {
+  if (change.type === "row") transaction.writeRow(change.key, change.value);
+  else if (change.type === "destroy") ctx.destroy();
+  else if (change.type === "send") repeatSend(transaction, change);
+  else if (change.type === "event") {
+    const { name, value, atMs, to } = change;
+    const options = { ...(atMs !== undefined && { at: new Date(atMs) }), ...(to && { to }) };
+    Reflect.apply(ctx.emit, ctx, [name, codec.decode(value), options]);
+  } else {
+    const { schedule } = transaction;
+    const calls = schedule.calls.filter(({ id }) => !change.cancelled.includes(id));
+    // Another attempt may have given out other ids before this step.
+    const add = (table: typeof schedule, call: ScheduleEntry): typeof schedule =>
+      withCall(table, { ...call, id: Math.max(call.id, table.lastId + 1) });
+    transaction.schedule = change.added.reduce(add, { ...schedule, calls });
+  }
+}
+
+function repeatSend(
+  transaction: Transaction,
+  { send, large }: Extract<StoredChange, { type: "send" }>,
+): void {
+  const call = send.message as Call;
+  if (large !== undefined) {
+    transaction.largeArguments ??= new Map();
+    transaction.largeArguments.set(storedArgumentsOf(call) as string, large);
+  }
+  // The row of a named agent's coordinator changes with `maxActive`.
+  const { topology } = transaction.cell.host.thread.view;
+  const target = send.isTuple ? coordinatorOfName(topology, agentOf(call)) : send.target;
+  transaction.addSend({ ...send, target });
 }
 
 function editsOf(before: unknown, after: unknown): readonly Edit[] {

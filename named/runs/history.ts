@@ -4,7 +4,6 @@ import type { RunEntryType } from "../../api/named/runs.ts";
 import { Deferred } from "../../platform/promises.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { Departures } from "./departures.ts";
-import { repeatChanges } from "./failed-changes.ts";
 import { type Entry, isEffect, isReceipt } from "./records.ts";
 import type { Run } from "./run.ts";
 
@@ -40,6 +39,8 @@ export interface Operation {
   start(wait: Wait): unknown;
   /** Called instead of `start` if the action ends first. */
   startLate?(wait: Wait): unknown;
+  /** Called in a replay with the `changes` of a step that has failed. */
+  repeat?(changes: Uint8Array): void;
 }
 
 /**
@@ -472,7 +473,7 @@ export class RunHistory {
     this.#asked.delete(entry);
     const replay = (): void => {
       try {
-        if (entry.changes !== undefined) repeatChanges(this.#run, entry.changes);
+        if (entry.changes !== undefined) wait?.operation.repeat?.(entry.changes);
         wait?.resolve(this.#run.outcomeOf(entry));
       } catch (error) {
         wait?.reject(error);

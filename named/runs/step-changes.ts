@@ -1,7 +1,6 @@
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import type { StateCodec } from "../state/state-codec.ts";
-import type { ByteString } from "../stores/ordered-keys.ts";
-import type { Transaction } from "../transaction.ts";
+import type { Change, Transaction } from "../transaction.ts";
 import type { Entry } from "./records.ts";
 
 /** A period in which any change of the state is attributed to `steps`. */
@@ -15,7 +14,7 @@ interface Watch {
 export interface StepWrites {
   /** The encoded state before and after each period in which the step changed it. */
   readonly states: [before: Uint8Array, after: Uint8Array][];
-  readonly rowKeys: Set<ByteString>;
+  readonly changes: Change[];
 }
 
 /**
@@ -66,11 +65,10 @@ export class StepChanges {
     return writes;
   }
 
-  /** Call it for a change other than of the state: a send, an event, the schedule, or the row with `rowKey`. */
-  onChange(rowKey?: ByteString): void {
+  /** Call it for a change other than of the state: a send, a row, an event or the schedule. */
+  onChange(change: Change): void {
     if (this.#running.size === 0) return;
-    for (const step of this.#blame(this.#enclosing()))
-      if (rowKey !== undefined) this.#writesOf(step).rowKeys.add(rowKey);
+    for (const step of this.#blame(this.#enclosing())) this.#writesOf(step).changes.push(change);
   }
 
   /** Call it before code gets or replaces the state. */
@@ -110,7 +108,7 @@ export class StepChanges {
   }
 
   #writesOf(step: Entry): StepWrites {
-    return getOrCreate(this.#writes, step, () => ({ states: [], rowKeys: new Set() }));
+    return getOrCreate(this.#writes, step, () => ({ states: [], changes: [] }));
   }
 
   #beginWatch(steps: readonly Entry[]): Watch {

@@ -8,6 +8,7 @@ import type { RunningStep, StepContext, StepOptions } from "../../api/named/step
 import { backOffMs } from "../../platform/back-off.ts";
 import { inStepSpan } from "../call-spans.ts";
 import { type LinkedSignal, linked } from "../linked-signal.ts";
+import { repeatChanges } from "./failed-changes.ts";
 import type { Operation, RunHistory, Wait } from "./history.ts";
 import { digestOf, type Entry } from "./records.ts";
 import type { Run } from "./run.ts";
@@ -70,6 +71,7 @@ export function step(
     name,
     isUncancellable: options.cancellable === false,
     start: (wait) => attempts(run, ctx, wait, outer, work, options),
+    repeat: (changes) => repeatChanges(run, ctx, changes),
   });
 }
 

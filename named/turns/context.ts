@@ -143,7 +143,6 @@ export class ActionContext implements KindContext {
 
   emit(name: string, value?: unknown, options?: EmitOptions): void {
     this.#parts.events.emit(this.#transaction, name, value, options);
-    if (options?.volatile !== true) this.#transaction.run?.changes?.onChange();
   }
 
   get envelope(): Envelope {
@@ -316,7 +315,7 @@ export class ActionContext implements KindContext {
 
   destroy(): void {
     this.#transaction.checkOpen();
-    this.#transaction.run?.changes?.onChange();
+    this.#transaction.run?.changes?.onChange({ type: "destroy" });
     this.#transaction.isDestroying = true;
   }
 

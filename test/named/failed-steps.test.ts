@@ -1,7 +1,7 @@
 // A replay has the same state and rows as an undisturbed run, also where it cannot run a step again.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { defineKind, table } from "../../dist/index.js";
+import { defineKind, event, table } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 
 const fail = () => Promise.reject(new Error("wrong PIN"));
@@ -41,6 +41,7 @@ const FLOWS = {
 const shop = defineKind({
   state: () => ({ tries: 0, cart: [] }),
   tables: { log: table() },
+  events: { declined: event() },
   actions: {
     async run(ctx, flow) {
       await FLOWS[flow](ctx).catch(() => {});
@@ -52,6 +53,23 @@ const shop = defineKind({
       await ctx.step("replace", replace).catch(() => {});
       await ctx.sleep(5000);
     },
+    async decline(ctx) {
+      const reminder = ctx.schedule.after(60_000, "note", "cancelled");
+      const check = () => {
+        effects++;
+        ctx.emit("declined", { tries: 1 }, { to: () => true, at: "in 1s" });
+        ctx.emit("declined", { tries: 0 }, { to: () => false });
+        ctx.get("shop", ctx.key, { oneWay: true }).note("sent");
+        ctx.get("shop", ctx.key, { oneWay: true }).note("large", "x".repeat(2_000_000));
+        ctx.schedule.cancel(reminder);
+        ctx.schedule.after(30_000, "note", "scheduled");
+        return fail();
+      };
+      await ctx.step("check", check).catch(() => {});
+      ctx.emit("declined", { tries: 2 });
+      await ctx.sleep(5000);
+    },
+    note: (ctx, text, more = "") => void ctx.state.cart.push(`${text} ${more.length}`),
     cancel: { interrupts: true, run: () => {} },
     read: async (ctx) => ({ state: ctx.state, rows: await ctx.tables.log.list() }),
   },
@@ -72,6 +90,24 @@ test.each(Object.keys(FLOWS))("a crash keeps the changes of %s", async (flow) =>
   }
   expect(outcomes[0].state).not.toEqual({ tries: 0, cart: [] });
   expect(outcomes[1]).toEqual({ ...outcomes[0], effects: 1 });
+});
+
+test("a replay sends, emits and schedules what a failed step has", async () => {
+  await using mesh = await testMesh({ kinds: { shop }, log: "silent" });
+  const heard = [];
+  effects = 0;
+  await mesh.subscribe("shop", "a", { declined: ({ tries }) => void heard.push(tries) });
+  await mesh.get("shop", "a", { oneWay: true }).decline();
+  await mesh.advance(1000);
+  await mesh.kill("worker-1");
+  await mesh.kill("worker-2");
+  await mesh.advance(120_000);
+  const { state } = await mesh.get("shop", "a").read();
+  expect([state.cart, heard, effects]).toEqual([
+    ["sent 0", "large 2000000", "scheduled 0"],
+    [1, 2],
+    1,
+  ]);
 });
 
 test("a failed step may replace any state by any other", async () => {
