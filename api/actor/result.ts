@@ -26,6 +26,8 @@ export interface Transit {
   readonly state: 0;
   /** How long the asker waited, ms. */
   readonly waitedMs: number;
+  /** Set if a named agent has said why the call cannot begin in time. The call will then never run. */
+  readonly reason?: string;
 }
 
 /** Maximum length of a conflict type that is converted from a non-string value. */

@@ -3,7 +3,7 @@
 import { reviveError } from "../actor/error-details.ts";
 import { MeshError, UndeliverableError } from "../actor/errors.ts";
 import { dataOf, RefusalError, type SentRefusal } from "../actor/refusal.ts";
-import type { Answer } from "../actor/result.ts";
+import { type Answer, ready } from "../actor/result.ts";
 
 /**
  * A call of a named agent as a message: `[name, action, ...args]`.
@@ -46,8 +46,8 @@ export interface ErrorReply {
   readonly refusal?: SentRefusal;
   /** The caller's own node has made this reply, because the agent's node was lost before it answered. */
   readonly isNodeLost?: true;
-  /** The error is the call's own timeout, which its agent has foreseen and explained. */
-  readonly isTimeout?: true;
+  /** Set if the error is the call's own timeout, which its agent has foreseen and explained: that timeout, ms. */
+  readonly timeoutMs?: number;
 }
 
 /** Fields of a reply that say which events the agent emitted before it, so that a client can keep both in order. */
@@ -82,6 +82,19 @@ export function errorIn({ error, refusal }: ErrorReply): Error & { readonly code
   return Object.setPrototypeOf(revived, RefusalError.prototype);
 }
 
+/** TRANSIT if the reply is a timeout that the agent has foreseen, and otherwise the same answer. */
+export function withTransit(answer: Answer): Answer {
+  const reply = Object(answer.state === 1 && answer.value) as ErrorReply;
+  if (reply.timeoutMs === undefined) return answer;
+  return { state: 0, waitedMs: reply.timeoutMs, reason: errorIn(reply).message };
+}
+
+/** READY with the result of a call, or else its TRANSIT or CONFLICT. Throws the action's error. */
+export function answerOf(given: Answer, call: Call): Answer {
+  const answer = withTransit(given);
+  return answer.state === 1 ? ready(resultOf(answer, call)) : answer;
+}
+
 /** The result in the answer to a call. Throws the action's error, or MESH_TIMEOUT. */
 export function resultOf(answer: Answer, [name, action]: Call): unknown {
   if (answer.state === 1) {
@@ -93,7 +106,7 @@ export function resultOf(answer: Answer, [name, action]: Call): unknown {
     }
     if (reply.error === undefined) return reply.result;
     const error = errorIn(reply as ErrorReply);
-    if ((reply as ErrorReply).isTimeout) throw new MeshError("MESH_TIMEOUT", error.message);
+    if ("timeoutMs" in reply) throw new MeshError("MESH_TIMEOUT", error.message);
     if (error.code !== "MESH_DEADLINE") throw error;
     // The action saw the call's deadline before the caller's own timer did.
     throw new MeshError("MESH_TIMEOUT", `${name} did not finish ${action} within timeoutMs`);

@@ -83,7 +83,7 @@ export function renderAnswer(answer: Answer, elapsedMs: number, style: Style): s
     case 1:
       return `${style.green("READY")} ${shown(answer.value)} ${after}`;
     case 0:
-      return `${style.yellow("TRANSIT")} no answer came in ${formatDuration(answer.waitedMs)}`;
+      return `${style.yellow("TRANSIT")} no answer came in ${formatDuration(answer.waitedMs)}${answer.reason === undefined ? "" : `: ${shown(answer.reason)}`}`;
     case -1:
       return `${style.red("CONFLICT")} ${shown(answer.conflict)} ${after}`;
   }

@@ -7,7 +7,7 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
 import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
 import type { AskGroups } from "../../api/mesh/operation-api.ts";
-import { agentOf, type Call, isCall, resultOf } from "../../api/named/call.ts";
+import { agentOf, answerOf, type Call, isCall, resultOf } from "../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import { withName } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
@@ -49,7 +49,7 @@ export function withNames(parts: NamedAdminParts): ActorAccess {
         timeoutMs === undefined ? options : { timeoutMs, ...options },
       )
       .catch((error) => Promise.reject(withName(error, agentOf(call))))) as Answer;
-    return answer.state === 1 ? ready(resultOf(answer, call)) : answer;
+    return answerOf(answer, call);
   };
   const askSample: ActorAccess["ask"] = async (selection, message, options) => {
     const [name, ...rest] = callOf((selection as { select: string }).select, message);

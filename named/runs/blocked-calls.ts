@@ -126,7 +126,7 @@ export class BlockedCalls {
     const timeoutMs = Math.round(this.#timeoutMsOf(slot));
     const text = `${activation.name} did not begin ${action} within ${timeoutMs} ms (timeoutMs), because ${whyBlocked(run)}`;
     const reply = errorReply(new MeshError("MESH_TIMEOUT", text), plan.maxPayloadBytes);
-    return { ...reply, isTimeout: true };
+    return { ...reply, timeoutMs };
   }
 
   /** Whether a caller waits for the message. A delegated task is left out, because its queue handles its timeout. */

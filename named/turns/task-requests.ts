@@ -12,7 +12,7 @@ import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
 import type { KindDelegateOptions } from "../../api/named/all.ts";
-import { agentOf, type Call, isCall, resultOf } from "../../api/named/call.ts";
+import { agentOf, type Call, isCall, resultOf, withTransit } from "../../api/named/call.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type { DelegateOptions, DelegationResult } from "../../api/operation/delegation.ts";
 import { defined } from "../../coordination/primitives/values.ts";
@@ -202,7 +202,8 @@ export function plainTask(parts: Parts, run: Run, call: TaskCall, plain: Operati
       ? askService(ask, named, requestKeys.next(entry, agent, "the task"))
       : ask(isNamed ? named : task));
     const elapsedMs = ports.clock.nowMs() - startedMs;
-    let answer = outcomeOfAnswer(reply, isNamed, elapsedMs).answer as Answer;
+    let answer = outcomeOfAnswer(isNamed ? withTransit(reply) : reply, isNamed, elapsedMs)
+      .answer as Answer;
     if (isNamed && !callsAction && answer.state === 1) answer = ready(resultOf(answer, [agent]));
     return { agent, answer, elapsedMs, tried: [agent], hedged: false };
   }

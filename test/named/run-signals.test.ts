@@ -328,6 +328,11 @@ test("a waiting run is shown, explains the timeouts behind it, and can be cancel
       code: "MESH_TIMEOUT",
       message: expect.stringContaining(reason),
     });
+  expect(await mesh.ask("job:a", ["peek"], { timeoutMs: 2000 })).toEqual({
+    state: 0,
+    waitedMs: 2000,
+    reason: expect.stringContaining(reason),
+  });
   expect(await job.cancel()).toBe("MESH_CANCELLED");
   await oneWay.work();
   await expect(job.peek()).rejects.toThrow("its run of work sleeps until 20");

@@ -1,13 +1,13 @@
 /** Passes a message through stages; each stage gets the previous one's answer. */
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
-import { type Answer, ready } from "../../../api/actor/result.ts";
+import type { Answer } from "../../../api/actor/result.ts";
 import type {
   ActionStage,
   PipelineOptions,
   PipelineResult,
   PipelineStage,
 } from "../../../api/mesh/operation-api.ts";
-import { type Call, resultOf } from "../../../api/named/call.ts";
+import { answerOf, type Call } from "../../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../../api/named/name.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { checkSendOptions } from "../../sending/send-options.ts";
@@ -101,7 +101,7 @@ async function callAction(
   const call: Call = [to, action, ...args];
   const unwrapped = ({ agent, answer }: StageEnd): StageEnd => ({
     agent,
-    answer: answer.state === 1 ? ready(resultOf(answer, call)) : answer,
+    answer: answerOf(answer, call),
   });
   if (keyOfName(to) === "*")
     return unwrapped(
