@@ -4,7 +4,7 @@ import { DeadLetterCode } from "../../../actors/sending/dead-letter-code.ts";
 import { FrameRouter } from "../../../actors/sending/frame-router.ts";
 import type { Outbox } from "../../../actors/sending/outbox.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
-import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
+import { getOrCreate, setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
@@ -16,6 +16,7 @@ import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
 import type { LaneQueue } from "./lane-queue.ts";
 import type { PendingAcks } from "./pending-acks.ts";
 import type { SectorMap } from "./sector-map.ts";
+import { SlewedOffset } from "./slewed-offset.ts";
 
 interface ArrivalPorts {
   readonly thread: ThreadContext;
@@ -35,6 +36,8 @@ interface ArrivalPorts {
   readonly back: (node: string, id: number) => void;
 }
 
+/** Nodes, and earlier lives of nodes, whose clock offsets are kept. */
+const MAX_SOURCES = 1024;
 /** Maximum blocks pooled for reuse when messages have to wait for capacity. */
 const SPARE_BLOCKS = 8;
 
@@ -53,6 +56,8 @@ export class InboundMessages {
   readonly #header: Header = emptyHeader();
   /** By source node: the number that identifies it in traces. */
   readonly #places = new Map<string, number>();
+  /** By source node. */
+  readonly #offsets = new Map<string, SlewedOffset>();
   #block = new MessageBlock();
   /** Pooled because a block that has waited is in the old generation, and freeing it needs a full collection. */
   readonly #spare: MessageBlock[] = [];
@@ -84,13 +89,15 @@ export class InboundMessages {
     const block = this.#block;
     block.read(messages);
     const { rows } = thread.view.topology;
+    const slewed = this.#offsets.get(node) ?? new SlewedOffset();
+    if (!this.#offsets.has(node)) setNewest(this.#offsets, node, slewed, MAX_SOURCES);
     for (let word = block.first; word !== undefined; word = block.next(word)) {
       const fault = block.faultAt(word, rows);
       if (fault !== undefined) {
         thread.ports.log.error({ node, fault }, "received malformed messages from a node");
         break;
       }
-      this.#take(node, block, word, offsetMs);
+      this.#take(node, block, word, slewed.next(offsetMs, Frame.createdMs(block.doubles, word)));
     }
     if (!lanes.isEmpty) this.#releaseAfterWaiting(block);
   }
