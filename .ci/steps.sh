@@ -7,7 +7,7 @@ exec </dev/null
 # A service test whose program is missing fails instead of skipping.
 export CI=true
 
-# The runtimes that users have. docs/node.md lists what runs on each.
+# The runtimes that users have. docs/platforms.md lists what runs on each.
 readonly NODE_OLDEST=20 NODE_LTS=24 NODE_NEWEST=26 BUN=1.5.0 DENO=2.9.6
 
 deadline=$((SECONDS + TIME_LIMIT))

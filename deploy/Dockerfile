@@ -29,7 +29,7 @@ ENV NODE_ENV=production \
     MESH_HTTP_PLAIN=true \
     MESH_HTTP_NAME=localhost
 # Publish the port on loopback only (-p 127.0.0.1:7300:7300), or behind a TLS proxy whose host name is set in
-# MESH_HTTP_NAME. With MESH_TLS_CERT and MESH_TLS_KEY the mesh serves TLS itself. For logins, see docs/operators.md
+# MESH_HTTP_NAME. With MESH_TLS_CERT and MESH_TLS_KEY the mesh serves TLS itself. For logins, see docs/access-control.md
 WORKDIR /app
 COPY --from=packages /app/node_modules ./node_modules
 COPY --from=packages /beside/node_modules /node_modules

@@ -28,7 +28,7 @@ export type AgentKind =
  * environment variables or handles. Linux namespaces block access to other processes, sockets and the network. Node's
  * permission model blocks files, threads and child processes. The code may read its module's directory, except for
  * files that only their owner can read. If the process dies, the agents whose turns it was running fail
- * (docs/agents.md).
+ * (docs/fixed-agents.md).
  *
  * - The process is started on first use, and has 15 s to load the module.
  * - It may only send a `tell`, an `ask` or a log line, in an open turn and in the name of that turn's agent: at most
@@ -90,7 +90,7 @@ export type AgentsByClass = { readonly [Name in ImpedanceClass | "default"]?: Ag
  *
  * `receivedMs` and `answeredMs` in a response let the mesh separate network time from work. Without them all of the
  * time counts as work. They also give each agent's clock. The agent has acted only if it reports `actedMs`, and is
- * offline while it cannot be reached (docs/remote-agents.md).
+ * offline while it cannot be reached (docs/adapters.md).
  */
 export interface HttpAgentOptions {
   /** The URL to POST to. `{address}`, `{sector}`, `{cluster}` and `{agent}` (numbered from 1) are placeholders. */
@@ -131,7 +131,7 @@ export interface HttpAgentOptions {
 }
 
 /**
- * Agents behind a NATS server: any process that answers requests at the subjects in docs/remote-agents.md. Body,
+ * Agents behind a NATS server: any process that answers requests at the subjects in docs/adapters.md. Body,
  * idempotency key and answers are those of {@link HttpAgentOptions}. Requires the package `@nats-io/transport-node`.
  *
  * While the server is down, nothing subscribes to the subject, or `presenceMs` has lapsed, a message waits: until its

@@ -1,4 +1,4 @@
-# All agents are worker.py, behind a nats-server on this machine (docs/remote-agents.md).
+# All agents are worker.py, behind a nats-server on this machine (docs/adapters.md).
 #   node runtime start --config examples/nats-worker/mesh.yaml
 sectors: 2
 clusters: 2

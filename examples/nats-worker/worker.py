@@ -1,6 +1,6 @@
 """An agent in Python without any package: the protocol of NATS is text. Usage: worker.py HOST PORT [PREFIX]
 
-It answers for every agent of the mesh, and says each second that it is here. docs/remote-agents.md has the subjects.
+It answers for every agent of the mesh, and says each second that it is here. docs/adapters.md has the subjects.
 """
 
 import json

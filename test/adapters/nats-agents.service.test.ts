@@ -47,7 +47,7 @@ test("a dependency-free Python process, started as in the guide, serves forty ag
   const config = readFileSync(join(ROOT, "examples/nats-worker/mesh.yaml"), "utf8");
   writeFileSync(join(cwd, "mesh.yaml"), placed(config, places));
   const here = { ...places, "examples/nats-worker/mesh.yaml": "mesh.yaml" };
-  const { typed, shown } = consoleOf("docs/remote-agents.md", "$ nats-server");
+  const { typed, shown } = consoleOf("docs/adapters.md", "$ nats-server");
   const [server, ...others] = typed;
   await using terminal = new Terminal(cwd, here);
   terminal.type(server);

@@ -50,7 +50,7 @@ test("start --for --no-repl --json prints one document and exits with 0", async 
   assert.deepInclude(status, { workers: 1, lost: 0, mode: "FULL" });
 });
 
-/** Creates the directory layout of `operations.md` and `deployment.md`, and returns its local paths. */
+/** Creates the directory layout of `runbook.md` and `deployment.md`, and returns its local paths. */
 function serviceFolder(): Places {
   const unit = join(cwd, "etc/systemd/system");
   const data = join(cwd, ".mesh-30k");
@@ -66,7 +66,7 @@ function serviceFolder(): Places {
     "systemd-analyze verify": `sed -i 's#/usr/bin/node#${process.execPath}#' ${unit}/*; systemd-analyze verify`,
   };
   for (const name of ["mesh.yaml", "my-agent.js"]) {
-    const block = blocksOf("docs/operations.md").find((one) => fileName(one) === name);
+    const block = blocksOf("docs/runbook.md").find((one) => fileName(one) === name);
     writeFileSync(join(cwd, name), placed(block?.text ?? "", places));
   }
   return places;
@@ -78,12 +78,12 @@ testWith("systemd-analyze")(
     const places = serviceFolder();
     const small = { MESH_CLUSTERS: "1", MESH_AGENTS: "1", MESH_HTTP: "127.0.0.1:0" };
     for (const [name, value] of Object.entries(small)) vi.stubEnv(name, value);
-    const { typed } = consoleOf("docs/operations.md", "mesh-30k start --config mesh.yaml");
+    const { typed } = consoleOf("docs/runbook.md", "mesh-30k start --config mesh.yaml");
     const mesh = begin(typed[0].split(" ").slice(1), "nothing");
     vi.unstubAllEnvs();
     await mesh.says(/mesh ready/);
     const crontab = [
-      ...consoleOf("docs/operations.md", "0 8 * * *").typed,
+      ...consoleOf("docs/runbook.md", "0 8 * * *").typed,
       ...consoleOf("docs/deployment.md", "# /etc/cron.d/mesh-30k").typed,
     ];
     await using terminal = new Terminal(cwd, places);

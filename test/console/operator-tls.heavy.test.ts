@@ -77,7 +77,7 @@ function ask(url: URL, path: string, body?: object): Promise<Reply> {
 }
 
 test("off loopback, the first operator is invited over TLS 1.3, and there is no other way in", async () => {
-  const { typed } = consoleOf("docs/operators.md", "$ mesh-30k start --http 0.0.0.0:7300");
+  const { typed } = consoleOf("docs/access-control.md", "$ mesh-30k start --http 0.0.0.0:7300");
   const [, , ...words] = placed(typed[0], { "0.0.0.0:7300": "0.0.0.0:0" }).split(" ");
   const url = await start(...words);
   // No operator can enrol while a threat holds the mesh.

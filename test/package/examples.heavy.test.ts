@@ -82,7 +82,7 @@ test("module-reload: a TypeScript module changes while its agents run, and a bad
 });
 
 test("http-agents: one agent crashes, one hangs, and 298 keep calling the web service", () => {
-  const { typed } = consoleOf("docs/agents.md", "node examples/http-agents/main.js");
+  const { typed } = consoleOf("docs/fixed-agents.md", "node examples/http-agents/main.js");
   const [, , name] = typed[0].split(/[ /]/);
   const stdout = run(name);
   assert.match(stdout, /all 300 agents called the service/);

@@ -280,9 +280,9 @@ describe("the package, installed in an empty project", () => {
       consoleOf("docs/deployment.md", "sudo useradd"),
       consoleOf("docs/deployment.md", "cd /opt/app"),
       consoleOf("docs/deployment.md", "docker volume create"),
-      consoleOf("docs/operations.md", "npx mesh-30k health"),
-      consoleOf("docs/operations.md", "npx mesh-30k top"),
-      consoleOf("docs/operations.md", "npx mesh-30k dead-letters replay"),
+      consoleOf("docs/runbook.md", "npx mesh-30k health"),
+      consoleOf("docs/runbook.md", "npx mesh-30k top"),
+      consoleOf("docs/runbook.md", "npx mesh-30k dead-letters replay"),
       consoleOf("docs/deployment.md", "npx mesh-30k backup --to"),
     );
     for (const expected of [/HEALTHY/, /Kind lamp: 3 active/, /color: 'gray'/, /Imported 1 agent/])
