@@ -52,7 +52,13 @@ export interface ChatHelpers<Message extends UIMessage = UIMessage> {
 
 /** The hook for the chats among these kinds. */
 export interface ChatHooks<Kinds> {
-  /** A thread of a kind that `defineChat` has made. It needs the `MeshProvider` of the same hooks above it. */
+  /**
+   * A thread of a kind that `defineChat` has made. It needs the `MeshProvider` of the same hooks above it.
+   *
+   * @example
+   * const { messages, sendMessage } = useChat("thread", "ada.1");
+   * const onSubmit = (text: string) => sendMessage({ text });
+   */
   useChat<Message extends UIMessage = UIMessage>(
     kind: KindName<Kinds>,
     key: string,

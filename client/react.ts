@@ -80,20 +80,36 @@ export interface MeshProviderProps<Kinds> {
 /** A provider, and the hooks for the components below it. */
 export interface MeshHooks<Kinds> {
   MeshProvider(props: MeshProviderProps<Kinds>): ReactNode;
-  /** The live result of a read. Components with equal arguments share a watch. Without a key it stays "loading". */
+  /**
+   * The live result of a read. Components with equal arguments share a watch. Without a key it stays "loading".
+   *
+   * @example
+   * const { value: cards = [], error } = useWatch("board", "plans", "cards", "todo");
+   */
   useWatch<Name extends KindName<Kinds>, Read extends ReadName<KindAt<Kinds, Name>>>(
     kind: Name,
     key: string | null | undefined,
     read: Read | ReadOptions<Read>,
     ...args: ArgumentsOf<ActionAt<Kinds, Name, Read>>
   ): WatchState<ResultOf<ActionAt<Kinds, Name, Read>>>;
-  /** The live matches of a query. Components with equal arguments share a watch. Without a `where` it stays "loading". */
+  /**
+   * The live matches of a query. Components with equal arguments share a watch. Without a `where` it stays "loading".
+   *
+   * @example
+   * const { value: orders = [] } = useFind("order", { owner: "ada" }, { orderBy: "cents" });
+   */
   useFind<Name extends KindName<Kinds>>(
     kind: Name,
     where: Where<FieldsOf<KindAt<Kinds, Name>>> | null | undefined,
     options?: UseFindOptions<FieldsOf<KindAt<Kinds, Name>>>,
   ): WatchState<MatchesOf<KindAt<Kinds, Name>>>;
-  /** A handle with the options of `get`, which is the same while those are equal. Its calls wait until the client has connected. */
+  /**
+   * A handle with the options of `get`, which is the same while those are equal. Its calls wait until the client has connected.
+   *
+   * @example
+   * const room = useAgent("room", "lobby");
+   * const onClick = () => room.say("hello");
+   */
   useAgent<Name extends KindName<Kinds>>(
     kind: Name,
     key: string,
@@ -105,7 +121,12 @@ export interface MeshHooks<Kinds> {
     key: string,
     options: OneWayOptions,
   ): OneWayHandle<KindAt<Kinds, Name>, Promise<void>>;
-  /** Subscribes while the component is mounted and has a key, and tries again if `allow` refuses. The functions of the latest render are called. */
+  /**
+   * Subscribes while the component is mounted and has a key, and tries again if `allow` refuses. The functions of the latest render are called.
+   *
+   * @example
+   * useEvents("order", "o-17", { changed: (status) => show(status) });
+   */
   useEvents<Name extends KindName<Kinds>>(
     kind: Name,
     key: string | null | undefined,

@@ -83,11 +83,20 @@ export interface TestControls {
    * passes. The mesh notices within a second of virtual time. Throws InvalidOptionError unless `ms` is finite.
    */
   stepWallClock(ms: number): void;
-  /** Lets `ms` of virtual time pass, and runs everything that is due until then. */
+  /**
+   * Lets `ms` of virtual time pass, and runs everything that is due until then.
+   *
+   * @example
+   * await mesh.advance(24 * 3_600_000);
+   */
   advance(ms: number): Promise<void>;
   /**
    * Lets time pass until no message is in flight; timers and schedules do not count. Rejects with MESH_TIMEOUT after
    * `timeoutMs` of virtual time, by default 60,000.
+   *
+   * @example
+   * await mesh.get("counter", "visits", { oneWay: true }).add(1);
+   * await mesh.settle();
    */
   settle(timeoutMs?: number): Promise<void>;
   /** Ends the random `faults`, and settles: for the checks at the end of a test. */
@@ -95,14 +104,27 @@ export interface TestControls {
   /**
    * Kills the process and starts it again from its simulated data directory. Open calls reject with MESH_STOPPED.
    * Handles and listeners keep working.
+   *
+   * @example
+   * await mesh.get("counter", "visits").add(1);
+   * await mesh.crash();
+   * await mesh.get("counter", "visits").add(1); // 2
    */
   crash(): Promise<void>;
   /**
    * Kills the worker of an agent (`lamp:porch`, an address or a ref), or without one every worker, and resolves when
    * the successor runs. Unfinished messages are delivered again.
+   *
+   * @example
+   * await mesh.crashWorker("counter:visits");
    */
   crashWorker(agent?: string | ActorRef): Promise<void>;
-  /** Stops the mesh cleanly and starts it again on the same data, with new kinds: for tests of `migrate`. */
+  /**
+   * Stops the mesh cleanly and starts it again on the same data, with new kinds: for tests of `migrate`.
+   *
+   * @example
+   * const upgraded = await mesh.redeploy({ kinds: { counter: counterV2 } });
+   */
   redeploy<Kinds extends object>(
     next: Definitions & { readonly kinds: Kinds },
   ): Promise<TestMesh<Kinds>>;

@@ -561,6 +561,9 @@ export interface Mesh extends AsyncDisposable {
    * From the call on, outside tells are `rejected` and asks reject with MeshStoppedError. `stopped` hooks get 2 s. At
    * the deadline, running turns are cut off and sends that wait for space are `dropped`. A journaled operation that is
    * cut off rejects with MESH_STOPPED and continues at the next start.
+   *
+   * @example
+   * process.once("SIGTERM", () => mesh.stop().then(() => process.exit()));
    */
   stop(options?: { readonly deadlineMs?: number }): Promise<void>;
 }

@@ -54,6 +54,9 @@ export interface EventAccess<Kinds = UntypedKinds> {
   /**
    * Runs the kind's `onSubscribe`, and from then on calls `handlers` with the agent's events, in order. Rejects with
    * what `onSubscribe` threw, MESH_FORBIDDEN, MESH_UNKNOWN_KIND, MESH_UNKNOWN_EVENT or MESH_SUBSCRIBER_LIMIT.
+   *
+   * @example
+   * const subscription = await client.subscribe("order", "o-17", { changed: (status) => show(status) });
    */
   subscribe<Name extends KindName<Kinds>>(
     kind: Name,

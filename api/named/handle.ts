@@ -8,7 +8,12 @@ import type { FieldsOf, FindOptions, Match, Where } from "./queries.ts";
 import type { SignalMethods } from "./signals.ts";
 import type { SchemaInput } from "./standard-schema.ts";
 
-/** Options of `get`; they apply to every call through the handle. */
+/**
+ * Options of `get`; they apply to every call through the handle.
+ *
+ * @example
+ * await mesh.get("counter", "orders", { idempotencyKey: "order-17", timeoutMs: 5000 }).add(1);
+ */
 export interface CallOptions {
   /**
    * The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. Default 30,000, or at least
@@ -163,7 +168,12 @@ export type UntypedKinds = Record<
 
 /** Access to named agents from outside the mesh. `Kinds` is the type of the kinds' module. */
 export interface NamedAccess<Kinds = UntypedKinds> {
-  /** A handle whose calls resolve once they are accepted: with a `dataDir`, once they are on disk. */
+  /**
+   * A handle whose calls resolve once they are accepted: with a `dataDir`, once they are on disk.
+   *
+   * @example
+   * await mesh.get("counter", "visits", { oneWay: true }).add(1);
+   */
   get<Name extends KindName<Kinds>>(
     kind: Name,
     key: string,
@@ -172,6 +182,9 @@ export interface NamedAccess<Kinds = UntypedKinds> {
   /**
    * A handle of the agent `kind:key`, which its first call creates. A call rejects with what the action threw. Throws
    * MESH_UNKNOWN_KIND, and InvalidOptionError unless `key` is Unicode text of at most 512 bytes.
+   *
+   * @example
+   * const count = await mesh.get("counter", "visits").add(1);
    */
   get<Name extends KindName<Kinds>>(
     kind: Name,
@@ -182,6 +195,9 @@ export interface NamedAccess<Kinds = UntypedKinds> {
    * Finds the active and stored agents whose index fields match. The result reflects every call that has been answered.
    * Iterating over it rejects with MESH_NO_INDEX, MESH_INDEX_INCOMPLETE, MESH_SECTOR_SILENT, MESH_STORE or
    * InvalidOptionError.
+   *
+   * @example
+   * for await (const { key } of mesh.find("order", { owner: "ada", cents: { gte: 1000 } })) console.log(key);
    */
   find<Name extends KindName<Kinds>>(
     kind: Name,
@@ -190,6 +206,9 @@ export interface NamedAccess<Kinds = UntypedKinds> {
   ): AsyncGenerator<Match<FieldsOf<Kinds[Name]>>, void, void>;
   /**
    * A handle whose calls predict their outcome and run no action. They reject with MESH_NOBODY if no agent is selected.
+   *
+   * @example
+   * const forecast = await mesh.all("lamp", { at: "in 1s", forecast: true }).flash("green");
    */
   all<Name extends KindName<Kinds>>(
     kind: Name,
@@ -198,6 +217,9 @@ export interface NamedAccess<Kinds = UntypedKinds> {
   /**
    * A handle whose calls run the action at every active agent of the kind, at the time `at`. An agent's error is part
    * of the result. A call rejects with MESH_NOBODY_IN_TIME if no agent can be ready by then.
+   *
+   * @example
+   * const { ready, failed } = await mesh.all("lamp", { at: "in 1s" }).flash("green");
    */
   all<Name extends KindName<Kinds>>(
     kind: Name,
@@ -207,6 +229,9 @@ export interface NamedAccess<Kinds = UntypedKinds> {
    * A handle whose calls are tasks: each waits in a queue, and runs at one active agent of the kind that is free. A call
    * rejects with what the action threw, MESH_NO_CAPABLE_AGENT if no agent is up, MESH_TIMEOUT or MESH_TASKS_FULL.
    * A task for services that are all down waits until its timeout.
+   *
+   * @example
+   * const report = await mesh.any("worker", { idempotent: true }).research({ topic: "tides" });
    */
   any<Name extends KindName<Kinds>>(
     kind: Name,

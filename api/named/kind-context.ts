@@ -94,6 +94,9 @@ type TimeoutOf<Options> = "timeoutMs" extends keyof Options ? undefined : never;
 /**
  * The `ctx` of a kind's actions, for a helper function: `ContextOf<typeof order>`. If an action returns the helper's
  * result, give that action a return type, because the kind's type would otherwise depend on itself.
+ *
+ * @example
+ * const isPaid = (ctx: ContextOf<typeof order>): boolean => ctx.state.status === "paid";
  */
 export type ContextOf<Of extends { readonly state: (key: string) => unknown }> = KindContext<
   ReturnType<Of["state"]>,
@@ -131,23 +134,40 @@ export interface Schedule<Name = string> {
   /**
    * Runs the action once after `delayMs`, whatever the wall clock does. If it throws, it is retried after 1, 2, 4, 8 and
    * 16 s, and then becomes a dead letter.
+   *
+   * @example
+   * const id = ctx.schedule.after(60_000, "remind");
    */
   after(delayMs: number, action: Name, ...args: unknown[]): number;
-  /** Like `after`, but runs the action when the wall clock reaches `time`: a Date, or ms since the epoch. */
+  /**
+   * Like `after`, but runs the action when the wall clock reaches `time`: a Date, or ms since the epoch.
+   *
+   * @example
+   * ctx.schedule.at(new Date("2030-01-01T09:00:00Z"), "remind");
+   */
   at(time: Date | number, action: Name, ...args: unknown[]): number;
   /**
    * Runs the action every `periodMs` (≥ 1), skipping missed periods. Scheduling the same call again does not add a
    * second one.
+   *
+   * @example
+   * ctx.schedule.every(3_600_000, "remind");
    */
   every(periodMs: number, action: Name, ...args: unknown[]): number;
   /**
    * Like `every`, at the times of a cron expression, with an optional first field for seconds. Throws InvalidOptionError
    * for an invalid expression or time zone, and if no date matches.
+   *
+   * @example
+   * ctx.schedule.cron("0 9 * * MON-FRI", "remind", { timeZone: "Europe/Berlin" });
    */
   cron(expression: string, action: Name, options?: CronOptions): number;
   /**
    * Cancels one scheduled call by its id, or all scheduled calls of an action, even of one that has since been renamed.
    * Returns the number cancelled.
+   *
+   * @example
+   * ctx.schedule.cancel("remind");
    */
   cancel(idOrAction: number | Name | (string & Record<never, never>)): number;
   /** The scheduled calls, earliest first. */
@@ -175,17 +195,41 @@ export interface KindContext<
    * The agent's state. Change it in place, or assign a new value, which is copied. It may hold whatever
    * `structuredClone` can copy, up to 16 MiB (MESH_STATE_TOO_LARGE). If it holds an agent handle or an instance with
    * private fields, the action fails with MESH_UNSUPPORTED_VALUE.
+   *
+   * @example
+   * ctx.state.status = "paid";
    */
   state: State;
   /**
    * Assign any data here to show it to reads and watches while the action runs. The data is copied and frozen, is never
    * stored, and becomes undefined when the action commits or rolls back. A function in it throws
    * MESH_UNSUPPORTED_VALUE.
+   *
+   * @example
+   * ctx.progress = { done: 3, total: 10 };
    */
   // biome-ignore lint/suspicious/noExplicitAny: each action of a kind may show another type
   progress: any;
+  /**
+   * Schedules calls of this agent's own actions.
+   *
+   * @example
+   * ctx.schedule.after(60_000, "remind");
+   */
   readonly schedule: Schedule<Name>;
+  /**
+   * The tables that the kind declares, by name.
+   *
+   * @example
+   * ctx.tables.notes.set(1, "Leave it at the door");
+   */
   readonly tables: TablesOf<Declared["tables"]>;
+  /**
+   * The user or agent that made this call.
+   *
+   * @example
+   * if (ctx.caller.user?.id !== ctx.state.owner) throw refuse("NOT_OWNER");
+   */
   readonly caller: CallOrigin;
   /**
    * In-memory data for resources such as sockets. It is empty each time the agent is loaded, and is neither stored nor
@@ -199,19 +243,30 @@ export interface KindContext<
    * workflow, and continues even if its caller goes away (docs/workflows.md).
    *
    * Rejects with the error of the last attempt, MESH_CANCELLED or MESH_STEP_LIMIT.
+   *
+   * @example
+   * const receipt = await ctx.step("charge", ({ id }) => charge(ctx.state.cents, { idempotencyKey: id }));
    */
   step<Result>(
     name: string,
     run: (step: StepContext) => Result,
     options?: StepOptions,
   ): Promise<Awaited<Result>>;
-  /** Sends an event to the agent's subscribers after the commit. */
+  /**
+   * Sends an event to the agent's subscribers after the commit.
+   *
+   * @example
+   * ctx.emit("changed", ctx.state.status);
+   */
   emit(...event: EmitArguments<Declared["events"]>): void;
   /** The mesh's language model. Throws MESH_NO_LLM if it has none. Model calls are not rolled back. */
   readonly llm: Llm;
   /**
    * A handle for one-way calls that belong to this action's transaction. Each is delivered once, or not at all if this
    * action throws.
+   *
+   * @example
+   * ctx.get(counter, "orders", { oneWay: true }).add(1);
    */
   get<Of extends Kind>(kind: Of, key: string, options: OneWayOptions): OneWayHandle<Of, void>;
   get<Of extends KindName<Registered>>(
@@ -222,6 +277,9 @@ export interface KindContext<
   /**
    * A handle of another agent. Its calls are sent at once and are not rolled back with this action. A call that would
    * deadlock rejects with MESH_ASK_CYCLE.
+   *
+   * @example
+   * const count = await ctx.get(counter, "orders").add(1);
    */
   get<Of extends Kind>(kind: Of, key: string, options?: CallOptions): AgentHandle<Of>;
   get<Of extends KindName<Registered>>(
@@ -231,6 +289,9 @@ export interface KindContext<
   ): AgentHandle<KindAt<Registered, Of>>;
   /**
    * Like `mesh.all`, but leaves out this agent. The calls are sent at once and are not rolled back with this action.
+   *
+   * @example
+   * const { ready } = await ctx.all(lamp, { at: "in 1s" }).flash("green");
    */
   all<Of extends Kind>(kind: Of, options?: AllOptions): GroupHandle<Of, "all">;
   all<Of extends KindName<Registered>>(
@@ -241,9 +302,12 @@ export interface KindContext<
    * A handle whose calls each go to the active agent of a kind, other than this one, that is predicted to finish first.
    * Takes the kind's definition, not its name. A call rejects with MESH_NO_CAPABLE_AGENT if there is no such agent;
    * in a run, it waits for one until its timeout.
+   *
+   * @example
+   * const report = await ctx.delegate(worker, { idempotent: true }).research({ topic: "tides" });
    */
   delegate<Of extends Kind>(kind: Of, options?: KindDelegateOptions): GroupHandle<Of, "one">;
-  /** As `mesh.delegate`: gives any other value, as a task, to the best agent of the fixed topology. */
+  /** As `mesh.delegate`: gives any other value, as a task, to the best fixed agent, or the best that `to` selects. */
   delegate<Value = unknown>(
     task: unknown,
     options?: DelegateOptions,
@@ -253,6 +317,9 @@ export interface KindContext<
   /**
    * The date, ms since the epoch. A replay gets the same date at the same place. It advances only when the action gets
    * the outcome of something that it has awaited through `ctx`; `ctx.clock` is the live clock.
+   *
+   * @example
+   * const tomorrow = new Date(ctx.now() + 86_400_000);
    */
   now(): number;
   /**
@@ -261,9 +328,17 @@ export interface KindContext<
    *
    * Other calls to this agent wait meanwhile, except reads, subscriptions, signals and cancellations. A workflow
    * stores the time at which the sleep ends, and is unloaded during a long sleep.
+   *
+   * @example
+   * await ctx.sleep(60_000);
    */
   sleep(time: number | Date): Promise<void>;
-  /** Waits for the first of several signals, and resolves with its name and value. */
+  /**
+   * Waits for the first of several signals, and resolves with its name and value.
+   *
+   * @example
+   * const { name, value } = await ctx.receive(["paid", "declined"]);
+   */
   receive<
     Signal extends keyof SignalsOf<Declared>,
     Options extends ReceiveOptions = Record<never, never>,
@@ -277,6 +352,10 @@ export interface KindContext<
    * as in a sleep (docs/signals.md).
    *
    * Rejects with MESH_CANCELLED, InvalidOptionError, and in a generator or `prepare` with MESH_UNSUPPORTED.
+   *
+   * @example
+   * const payment = await ctx.receive("paid", { timeoutMs: 3_600_000 });
+   * ctx.state.status = payment === undefined ? "expired" : "paid";
    */
   receive<
     Signal extends keyof SignalsOf<Declared>,
@@ -285,7 +364,12 @@ export interface KindContext<
     name: Signal,
     options?: Options,
   ): Promise<SignalValue<SignalsOf<Declared>[Signal]> | TimeoutOf<Options>>;
-  /** Deletes the state, the tables and the schedule when the action returns. The next call creates the agent again. */
+  /**
+   * Deletes the state, the tables and the schedule when the action returns. The next call creates the agent again.
+   *
+   * @example
+   * if (ctx.state.status === "expired") ctx.destroy();
+   */
   destroy(): void;
 }
 

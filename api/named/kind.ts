@@ -48,6 +48,9 @@ export interface Kind<
    * Decides whether a user may make a request, from the state that the requested action would see. Any result but
    * `true` refuses the request with MESH_FORBIDDEN. It is called again for each subscribed user when the state changes.
    * It is not called for calls without a user.
+   *
+   * @example
+   * allow: (ctx, { action }) => action === "status" || ctx.caller.user?.id === ctx.state.owner
    */
   allow?(ctx: NoInfer<RuleContext<State>>, request: AccessRequest): boolean;
   /** The ordered maps that each agent has, by name; each made by `table()`. */
@@ -55,11 +58,17 @@ export interface Kind<
   /**
    * Returns the fields by which `find` and `where` select agents. It must depend only on the state. If it throws, the
    * action that changed the state fails.
+   *
+   * @example
+   * index: (state) => ({ owner: state.owner, cents: state.cents })
    */
   index?(state: NoInfer<State>): Fields;
   /**
    * Runs before the first action after each load, to fill `ctx.local`. If it throws or takes over 30 s, the call that
    * loaded the agent fails.
+   *
+   * @example
+   * onLoad: (ctx) => (ctx.local.cache = new Map())
    */
   onLoad?(ctx: NoInfer<LoadContext<State, Tables>>): unknown;
   /** Runs when the agent is unloaded, restarted or moved, or the mesh stops; not after a crash. */
@@ -71,7 +80,12 @@ export interface Kind<
    * handle has a method for each, so none may have an action's name.
    */
   readonly signals?: Signals;
-  /** A transaction that runs for each new subscriber. If it throws, the subscription is refused. */
+  /**
+   * A transaction that runs for each new subscriber. If it throws, the subscription is refused.
+   *
+   * @example
+   * onSubscribe: (ctx) => ctx.emit("changed", ctx.state.status, { to: ctx.caller.subscription })
+   */
   onSubscribe?(ctx: NoInfer<KindContext<State, string, Declarations<Tables, Events>>>): unknown;
   /** A transaction that runs once for each `onSubscribe`, when that subscription has ended. */
   onUnsubscribe?(ctx: NoInfer<KindContext<State, string, Declarations<Tables, Events>>>): unknown;
@@ -91,6 +105,10 @@ export interface Kind<
   /**
    * Converts a state that was stored under the earlier version `from`. If it throws, the stored state is kept and the
    * agent's calls fail with MESH_STATE_UNREADABLE.
+   *
+   * @example
+   * version: 2,
+   * migrate: ({ euros, ...rest }) => ({ ...rest, cents: Math.round(euros * 100) })
    */
   // biome-ignore lint/suspicious/noExplicitAny: the types of earlier versions no longer exist
   readonly migrate?: (old: any, from: number) => NoInfer<State>;
@@ -102,7 +120,14 @@ export type Action<State, Name = string> = (
   ...args: never[]
 ) => unknown;
 
-/** An action with one argument, which is validated first. An invalid one fails with MESH_INVALID_INPUT. */
+/**
+ * An action with one argument, which is validated first. An invalid one fails with MESH_INVALID_INPUT.
+ *
+ * @example
+ * actions: {
+ *   add: { input: z.number().int().positive(), run: (ctx, cents) => (ctx.state.cents += cents) },
+ * }
+ */
 export interface ValidatedAction<State, Name, Schema> {
   /** A Standard Schema, such as one of Zod or Valibot. */
   readonly input: Schema;

@@ -92,13 +92,22 @@ export interface LlmStream<Output = undefined>
  * MESH_LLM_INVALID_OUTPUT or, if `output` was asked for, MESH_LLM_REFUSAL.
  */
 export interface Llm {
-  /** Asks the model, runs the tools that it calls, and resolves with its final answer. */
+  /**
+   * Asks the model, runs the tools that it calls, and resolves with its final answer.
+   *
+   * @example
+   * const { text } = await ctx.llm.complete("Why is the sky blue?");
+   */
   complete<Schemas, Output = undefined>(
     request: string | LlmRequest<Schemas, Output>,
   ): Promise<LlmResult<Output>>;
   /**
    * Like `complete`, but yields the text and tool calls as they happen. An answer that breaks off throws
    * MESH_REMOTE_BROKEN.
+   *
+   * @example
+   * for await (const part of ctx.llm.stream("Why is the sky blue?"))
+   *   if (part.type === "text") ctx.progress = (ctx.progress ?? "") + part.text;
    */
   stream<Schemas, Output = undefined>(
     request: string | LlmRequest<Schemas, Output>,

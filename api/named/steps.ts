@@ -13,7 +13,12 @@ export interface StepContext {
   readonly attempt: number;
 }
 
-/** Options of `ctx.step`. */
+/**
+ * Options of `ctx.step`.
+ *
+ * @example
+ * await ctx.step("charge", ({ id }) => charge(500, { idempotencyKey: id }), { attempts: 5, timeoutMs: 10_000 });
+ */
 export interface StepOptions {
   /** How often the function may run before the step fails with its last error. Default 1. */
   readonly attempts?: number;

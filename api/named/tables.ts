@@ -34,12 +34,29 @@ export interface TableListOptions<Key = TableKey> {
  * The read-only methods of a {@link Table}. Values are copies. Both methods reject with MESH_STORE if the store fails.
  */
 export interface ReadonlyTable<Key = TableKey, Value = unknown> {
+  /**
+   * The row's value, or undefined if there is no such row.
+   *
+   * @example
+   * const note = await ctx.tables.notes.get(1);
+   */
   get(key: Key): Promise<Value | undefined>;
-  /** Rows in the order of their keys. Rejects with MESH_TABLE_LIMIT if they exceed 64 MiB. */
+  /**
+   * Rows in the order of their keys. Rejects with MESH_TABLE_LIMIT if they exceed 64 MiB.
+   *
+   * @example
+   * const latest = await ctx.tables.notes.list({ reverse: true, limit: 20 });
+   */
   list(options?: TableListOptions<Key>): Promise<[key: Key, value: Value][]>;
 }
 
-/** An ordered map that belongs to one agent. Writes commit with the action, whose own reads see them at once. */
+/**
+ * An ordered map that belongs to one agent. Writes commit with the action, whose own reads see them at once.
+ *
+ * @example
+ * ctx.tables.notes.set(2, "Ring twice");
+ * ctx.tables.notes.delete(1);
+ */
 export interface Table<Key = TableKey, Value = unknown> extends ReadonlyTable<Key, Value> {
   /** Stores a copy of `value`. Throws MESH_TABLE_LIMIT once the action has written 16 MiB. */
   set(key: Key, value: Value): void;

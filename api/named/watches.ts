@@ -5,7 +5,13 @@ import type { ArgumentsOf, KindAt, KindName, ResultOf, UntypedKinds } from "./ha
 import type { Kind } from "./kind.ts";
 import type { FieldsOf, FindOptions, IndexFields, Match, Where } from "./queries.ts";
 
-/** The result of a `read` action or a query, kept up to date. It is a Svelte store. */
+/**
+ * The result of a `read` action or a query, kept up to date. It is a Svelte store.
+ *
+ * @example
+ * await using status = await client.watch("order", "o-17").status();
+ * console.log(status.value);
+ */
 export interface Watch<Value = unknown> extends AsyncDisposable {
   /** The latest result. It is frozen. Parts that did not change are the same objects as in the previous result. */
   readonly value: Value;
