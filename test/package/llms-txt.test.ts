@@ -11,7 +11,8 @@ const linksOf = (text: string): string[] => text.match(/(?<=\]\()(?!https?:)[^)#
 
 const index = read("llms.txt");
 const [introduction, ...sections] = index.split(/^## /m);
-const guide = linksOf(/^\| Guide \|.*/m.exec(read("README.md"))?.[0] ?? "");
+const guideTable = /^\| Guide \|.*?\n\n/ms.exec(read("README.md"))?.[0] ?? "";
+const guide = linksOf(guideTable);
 
 test("llms.txt has a title, a summary, and sections that are lists of links", () => {
   expect(introduction).toMatch(/^# mesh-30k\n\n> \S/);
@@ -21,6 +22,10 @@ test("llms.txt has a title, a summary, and sections that are lists of links", ()
 test("llms.txt lists the pages of the guide as the README does", () => {
   expect(guide).toContain("docs/first-mesh.md");
   expect(linksOf(sections[0])).toEqual(guide);
+});
+
+test("each group of the guide has at most five pages", () => {
+  expect(guideTable.split("\n").filter((row) => linksOf(row).length > 5)).toEqual([]);
 });
 
 test("llms-full.txt has every page of the guide with its code unchanged", () => {
