@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
+import { noFaults } from "../../testing/simulator/faults.ts";
 import { summaryOf } from "../proofs/proof-page.ts";
+import { faultList, kpiRow } from "../proofs/simulated-hour.ts";
 
 const row = {
   fault: "kill",
@@ -27,4 +29,21 @@ test("a proof that failed or did not run claims nothing", () => {
   expect(summaryOf("process-kills", [row, failed])[2]).toBe("**Failed:** 3 lost");
   const skipped = { ...row, outcome: "not run: no disk" };
   expect(summaryOf("power-cuts", [skipped])[2]).toBe("not run: no disk");
+});
+
+test("missed availability names the injected faults and the time without enough agents", () => {
+  const faults = faultList({ ...noFaults(), partition: 2, "hang-worker": 1 });
+  const kpi = {
+    name: "mesh_availability",
+    sense: "at-least",
+    unit: "share",
+    target: 0.999,
+  } as const;
+  const missed = kpiRow(
+    { ...kpi, value: 0.998, count: 1_000_000, met: false },
+    `a run with ${faults}`,
+  );
+  const [done, , outcome] = summaryOf("simulated-hour", [missed]);
+  expect(done).toContain("2 partitions, 1 hung worker");
+  expect(outcome).toMatch(/Failed.*unavailable for 2\.0 s in total; the target allows 1\.0 s/);
 });

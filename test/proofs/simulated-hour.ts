@@ -1,6 +1,11 @@
 // Checks the performance targets over an hour of virtual time, and measures the cost of simulating that hour.
-import type { Kpi } from "../../coordination/kpis/kpi.ts";
-import type { FaultProfile } from "../../testing/simulator/faults.ts";
+import { AVAILABLE_SHARE, type Kpi } from "../../coordination/kpis/kpi.ts";
+import {
+  FAULT_NAMES,
+  type FaultCounts,
+  type FaultName,
+  type FaultProfile,
+} from "../../testing/simulator/faults.ts";
 import type { SimulationOutcome } from "../../testing/simulator/simulation.ts";
 import type { Load } from "../../testing/simulator/workload.ts";
 import { count, number, type Proof, type Row } from "./proof.ts";
@@ -26,6 +31,27 @@ const CASCADES: Hour = {
   withinS: 60,
 };
 
+const FAULT_NOUNS: Readonly<Record<FaultName, string>> = {
+  lost: "lost frame",
+  duplicated: "duplicated frame",
+  reordered: "reordered frame",
+  partition: "partition",
+  "crash-agent": "agent failure",
+  "kill-worker": "killed worker",
+  "hang-worker": "hung worker",
+  "lose-worker": "worker outage",
+  "stall-worker": "worker stall",
+  "stall-main": "main-thread stall",
+  "spoil-disk": "disk fault",
+  "fail-cluster": "failed cluster",
+  "kill-coordinator": "killed coordinator",
+  "kill-lead": "killed cluster lead",
+  byzantine: "false answer",
+  flood: "flood",
+  "timing-attack": "timing attack",
+  corrupt: "corruption",
+};
+
 /** Loaded from the build, so that the measured time is what users get. */
 const built = (path: string) => import(new URL(`../../dist/${path}`, import.meta.url).href);
 
@@ -39,7 +65,8 @@ export const simulatedHour: Proof = {
     const faulty = await hour(agents, forMs, FAULTY, seed);
     const quiet = await hour(agents, forMs, QUIET, seed);
     const kpis = Object.values(faulty.kpis).filter((each): each is Kpi => "sense" in Object(each));
-    return [...kpis.map(rowOf), faulty.row, quiet.row, cascades.row];
+    const run = `${forMs / 60_000} simulated minutes of ${number.format(agents)} agents with ${faultList(faulty.injected)}`;
+    return [...kpis.map((kpi) => kpiRow(kpi, run)), faulty.row, quiet.row, cascades.row];
   },
 };
 
@@ -48,14 +75,23 @@ async function hour(
   forMs: number,
   { name: what, faults, load, withinS = Number.POSITIVE_INFINITY }: Hour,
   seed: number,
-): Promise<{ readonly kpis: SimulationOutcome["kpis"]; readonly row: Row }> {
+): Promise<{
+  readonly kpis: SimulationOutcome["kpis"];
+  readonly injected: FaultCounts;
+  readonly row: Row;
+}> {
   const { simulate } = await built("testing/simulator/simulation.js");
   const { shapeOf, loadWithin } = await built("testing/simulator/shape.js");
   const { FAULT_PROFILES } = await built("testing/simulator/faults.js");
   const { loadTraceMix } = await built("testing/demo/traces.js");
   const shape = shapeOf(agents);
   const before = process.cpuUsage();
-  const { kpis, violation, events }: SimulationOutcome = await simulate({
+  const {
+    kpis,
+    violation,
+    events,
+    faults: injected,
+  }: SimulationOutcome = await simulate({
     ...shape,
     load: { ...loadWithin(shape.load, forMs), ...load },
     forMs,
@@ -73,17 +109,37 @@ async function hour(
     outcome: violation === undefined ? `every invariant held; ${took}` : JSON.stringify(violation),
     holds: violation === undefined && tookS <= withinS,
   };
-  return { kpis, row };
+  return { kpis, injected, row };
 }
 
-function rowOf({ name, value, target, sense, unit, count: cases, met }: Kpi): Row {
+/** The faults that took effect, such as "2 partitions, 1 hung worker". */
+export function faultList(injected: FaultCounts): string {
+  const parts = FAULT_NAMES.filter((name) => injected[name] > 0).map((name) =>
+    count(injected[name], `${FAULT_NOUNS[name]}${injected[name] === 1 ? "" : "s"}`),
+  );
+  return parts.join(", ") || "no faults";
+}
+
+/** The row of a missed target also describes the run, because docs/proof.md shows only the failed rows. */
+export function kpiRow(
+  { name, value, target, sense, unit, count: cases, met }: Kpi,
+  run: string,
+): Row {
   const shown = (one: number): string =>
     unit === "ms" ? `${number.format(Math.round(one))} ms` : `${(one * 100).toFixed(1)} %`;
   const found = value === undefined ? "nothing to measure" : shown(value);
-  return {
-    fault: name,
+  const row = {
+    fault: met === false ? `${name} in ${run}` : name,
     count: number.format(Math.round(cases)),
     outcome: `${found}; target: ${sense.replace("-", " ")} ${shown(target)}`,
     holds: met !== false,
+  };
+  if (name !== "mesh_availability" || value === undefined) return row;
+  const measuredS = cases / 1000;
+  const downtime = (share: number): string => `${((1 - share) * measuredS).toFixed(1)} s`;
+  return {
+    ...row,
+    count: count(Math.round(measuredS), "s measured"),
+    outcome: `${row.outcome}. More than ${Math.round((1 - AVAILABLE_SHARE) * 100)} % of the agents were unavailable for ${downtime(value)} in total; the target allows ${downtime(target)}`,
   };
 }
