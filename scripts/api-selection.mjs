@@ -22,7 +22,17 @@ export const SELECTION = [
     text: "Import from `mesh-30k`. [Named agents](named-agents.md) is the guide.",
     names: {
       defineKind: "description",
-      Kind: WHOLE,
+      Kind: [
+        "state",
+        "actions",
+        "allow",
+        "tables",
+        "index",
+        "events",
+        "signals",
+        "version",
+        "migrate",
+      ],
       ValidatedAction: WHOLE,
       refuse: WHOLE,
       event: WHOLE,
@@ -50,7 +60,7 @@ export const SELECTION = [
     text: "A mesh with kinds has these methods. A handle has one method for each action of its kind. [Acting at T](timed-operations.md) explains `all`.",
     names: {
       NamedAccess: WHOLE,
-      CallOptions: WHOLE,
+      CallOptions: ["timeoutMs", "signal", "idempotencyKey", "create", "user"],
       WatchAccess: WHOLE,
       Watch: WHOLE,
       EventAccess: WHOLE,
@@ -64,7 +74,7 @@ export const SELECTION = [
   {
     heading: "Connect a client",
     text: "Import from `mesh-30k/client`, in a browser or another process.",
-    names: { connectMesh: WHOLE, ConnectOptions: WHOLE, MeshClient: WHOLE },
+    names: { connectMesh: WHOLE, ConnectOptions: ["url", "token", "onStatus"], MeshClient: WHOLE },
   },
   {
     heading: "Use React hooks",
@@ -74,13 +84,16 @@ export const SELECTION = [
   {
     heading: "Test in virtual time",
     text: "Import from `mesh-30k/testing`. [Testing agents](testing.md) is the guide.",
-    names: { testMesh: "first overload", TestControls: WHOLE },
+    names: {
+      testMesh: "first overload",
+      TestControls: ["nowMs", "advance", "settle", "crash", "crashWorker", "redeploy"],
+    },
   },
   {
     heading: "Build a chat",
     text: "Import `defineChat` from `mesh-30k/ai`, and `chatHooks` from `mesh-30k/ai/react`. [Chats](chats.md) is the guide.",
     names: {
-      defineChat: WHOLE,
+      defineChat: "description",
       ChatDefinition: WHOLE,
       chatHooks: WHOLE,
       ChatHelpers: "description",
