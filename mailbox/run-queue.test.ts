@@ -58,6 +58,17 @@ test("a class gets no more for having sparse agents too, or for having been idle
   expect(shares(400)).toEqual([100, 100, 200]);
 });
 
+test("new agents do not wait for the one-way calls of a long turn as well as for that turn", () => {
+  const { queue, send, turns, flood } = thread(() => 1);
+  send(0, FOREGROUND);
+  queue.peek();
+  queue.take();
+  flood(1000, BACKGROUND);
+  queue.charge(300);
+  send(1, FOREGROUND);
+  expect(turns(20)).toContain(1);
+});
+
 test("operations with a T get most of the time, and the others still run", () => {
   const { flood, shares } = thread(() => 1);
   flood(0, BACKGROUND);

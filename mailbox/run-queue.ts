@@ -22,6 +22,10 @@ const PRESSING_SHARE = 8;
 const SPARSE_MS = 0.5;
 /** What serving an agent costs at least, ms. Queues then also alternate where the clock does not move. */
 const MIN_COST_MS = 0.001;
+/** The bits of the background's two queues. */
+const BACKGROUND_QUEUES = 0b11 << WorkClass.BACKGROUND;
+/** Maximum time that the background makes up for a turn that began while it had no work, ms. */
+const MAX_IDLE_CREDIT_MS = 16;
 
 /** Nodes of a queue's list: the one before the first agent and after the last, and that of agent 0. */
 const HEAD = 1;
@@ -52,6 +56,8 @@ export class RunQueue {
   #virtualMs = 0.5;
   /** A bit for each queue that has agents. */
   #occupied = 0;
+  /** `#occupied` just before the latest {@link take}. */
+  #occupiedAtTake = 0;
   /** A bit for each queue that {@link pause} has set aside. */
   #paused = 0;
   /** The queue of the latest {@link peek}. */
@@ -144,6 +150,7 @@ export class RunQueue {
     next[base + HEAD] = following;
     next[base + node] = 0;
     this.#length--;
+    this.#occupiedAtTake = this.#occupied;
     if (following !== HEAD) return;
     this.#last[queue] = HEAD;
     this.#occupied &= ~(1 << queue);
@@ -173,6 +180,17 @@ export class RunQueue {
     const parts = 1 + ((this.#occupied >>> (queue ^ 1)) & 1);
     const share = queue <= WorkClass.TIMED ? PRESSING_SHARE : 1;
     this.#usedMs[queue] += (parts * Math.max(MIN_COST_MS, ms)) / share;
+    if ((this.#occupiedAtTake & BACKGROUND_QUEUES) === 0) this.#limitBackgroundCredit(queue);
+  }
+
+  /**
+   * A long turn often creates the background's work. The agents behind it in `queue` would otherwise wait twice: for that
+   * turn, and for as much of its work.
+   */
+  #limitBackgroundCredit(queue: number): void {
+    const usedMs = this.#usedMs;
+    for (let background: number = WorkClass.BACKGROUND; background < QUEUES; background++)
+      usedMs[background] = Math.max(usedMs[background], usedMs[queue] - MAX_IDLE_CREDIT_MS);
   }
 }
 

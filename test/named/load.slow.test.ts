@@ -2,6 +2,7 @@
 import { execFile } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { promisify } from "node:util";
 import { describe, expect, test, vi } from "vitest";
 import { createMesh, until } from "../support/mesh.ts";
@@ -33,6 +34,9 @@ describe.each(["loaded", "not loaded"])("an awaited call of an agent that is %s"
     const heavy = SCENES[name](mesh, "job ");
     await until("the twentieth turn", () => existsSync(`${gate}.reached`));
     const seen = mesh.get("bystander", state).see();
+    // The call leaves this thread in the event loop's next poll phase, which is between these two.
+    await setImmediate();
+    await setImmediate();
     writeFileSync(gate, "");
     // A load needs the main thread, which a busy machine may hold up. A loaded agent needs only its worker.
     const most = state === "loaded" && name !== "one agent's backlog" ? 30 : JOBS / 2;
