@@ -59,7 +59,7 @@ function* pagesOf(
 ): Iterable<SqlRow[]> {
   let [after, count] = [0, 0];
   const select = (list: string, most: number): SqlRow[] =>
-    sql(`SELECT ${list} FROM ${table} WHERE rowid > ? ORDER BY rowid LIMIT ?`).all(after, most);
+    sql(`SELECT ${list} FROM ${table} WHERE rowid > ? ORDER BY rowid LIMIT +?`).all(after, most);
   for (;;) {
     // SQLite knows the length of a blob without reading it.
     const sizes = select(`length(${blob}) AS size`, STEP_ROWS).map(({ size }) => Number(size));

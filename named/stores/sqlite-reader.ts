@@ -66,7 +66,9 @@ export function damagedAgent(name: string, head?: AgentHead): StoredAgent {
  * Verified reads of the agents' SQLite file, in any of its formats. The methods are those of `AgentStore`. A value that
  * fails its checksum is returned as `DAMAGED`. For damage to pages or indexes they throw an error that `isStructural`.
  *
- * A `LIMIT ?` after a single key only adds a parameter: libsql mistakes a lone Buffer for an object of named parameters.
+ * Limits are written `+?`, because recent versions of SQLite compile a statement again at each run if its limit is a bare
+ * parameter. A limit after a single key only adds a parameter: libsql mistakes a lone Buffer for an object of named
+ * parameters.
  */
 export class SqliteReader {
   readonly sql: SqliteDatabase["prepare"];
@@ -82,7 +84,7 @@ export class SqliteReader {
     this.sql = cachedPrepare(db);
     this.format = format;
     this.hasTables = format >= FORMAT_WITH_TABLES;
-    const ofAgent = `FROM ${byFirstIndex("agents")} WHERE name = ? LIMIT ?`;
+    const ofAgent = `FROM ${byFirstIndex("agents")} WHERE name = ? LIMIT +?`;
     this.#selectAgent = `SELECT ${agentColumns(format)} ${ofAgent}`;
     this.#selectHead = `SELECT ${columns(format, "revision", "fields", "head_checksum")} ${ofAgent}`;
     this.#selectRows = [false, true].map(
@@ -92,7 +94,7 @@ export class SqliteReader {
     this.#selectSecond = Object.fromEntries(
       Object.entries(KEY_OF).map(([table, key]) => [
         table,
-        `SELECT rowid AS id FROM ${bySecondIndex(table as Table, format)} WHERE ${key} LIMIT ?`,
+        `SELECT rowid AS id FROM ${bySecondIndex(table as Table, format)} WHERE ${key} LIMIT +?`,
       ]),
     );
   }
@@ -162,7 +164,7 @@ export class SqliteReader {
   countIndex({ from, to, limit }: KeyRange): number {
     if (!this.hasTables) return 0;
     const select = this.sql(
-      "SELECT count(*) AS n FROM (SELECT 1 FROM index_entries WHERE entry >= ? AND entry < ? LIMIT ?)",
+      "SELECT count(*) AS n FROM (SELECT 1 FROM index_entries WHERE entry >= ? AND entry < ? LIMIT +?)",
     );
     return Number(select.get(blobOf(from), blobOf(to), limit)?.n);
   }
@@ -174,7 +176,7 @@ export class SqliteReader {
     const rows = this.sql(`
       SELECT CAST(entry AS BLOB) AS entry, ${columns(this.format, "name", "revision", "fields", "head_checksum")}
       FROM index_entries e LEFT JOIN agents USING (name)
-      WHERE e.entry >= ? AND e.entry < ? ORDER BY e.entry ${reverse ? "DESC" : ""} LIMIT ?`).all(
+      WHERE e.entry >= ? AND e.entry < ? ORDER BY e.entry ${reverse ? "DESC" : ""} LIMIT +?`).all(
       blobOf(from),
       blobOf(to),
       limit,
@@ -200,7 +202,7 @@ export class SqliteReader {
     const select = this.sql(`
       SELECT ${columns(this.format, "name", "due_ms")} FROM agents a
       WHERE a.due_ms IS NOT NULL AND (a.due_ms, a.name) > (?, ?) AND hash >= ? AND hash < ?
-      ORDER BY a.due_ms, a.name LIMIT ?`);
+      ORDER BY a.due_ms, a.name LIMIT +?`);
     const { dueMs, name } = after ?? { dueMs: -Number.MAX_VALUE, name: ":" };
     return select
       .all(dueMs, Buffer.from(name), fromHash, toHash, limit)
@@ -222,7 +224,7 @@ export class SqliteReader {
     const rows = this.hasTables ? sumOf("length(key) + length(value)", "table_rows") : 0;
     const select = this.sql(`
       SELECT ${columns(this.format, "name")}, length(record) + ${sumOf("length(body)", "bodies")} + ${rows} AS bytes
-      FROM agents a WHERE a.name >= ? AND a.name < ? ORDER BY a.name LIMIT ?`);
+      FROM agents a WHERE a.name >= ? AND a.name < ? ORDER BY a.name LIMIT +?`);
     return select.all(...kindRange(kind, after), limit).map(sizeOfRow);
   }
 
@@ -257,7 +259,7 @@ export class SqliteReader {
   /** For a row that fails its checksum: throws unless both indexes lead to it, because the right row may be intact. */
   assertIndexed(table: Table, ...key: SqliteValue[]): void {
     const first = this.sql(
-      `SELECT rowid AS id FROM ${byFirstIndex(table)} WHERE ${KEY_OF[table]} LIMIT ?`,
+      `SELECT rowid AS id FROM ${byFirstIndex(table)} WHERE ${KEY_OF[table]} LIMIT +?`,
     ).get(...key, 1);
     const second = this.sql(this.#selectSecond[table]).get(...key, 1);
     if (first === undefined || first.id !== second?.id) throw indexesDiffer(table);
@@ -279,7 +281,7 @@ export class SqliteReader {
     const [first, second] = [byFirstIndex("agents"), bySecondIndex("agents", this.format)].map(
       (source) =>
         this.#list(
-          `SELECT hex(name) AS item FROM ${source} WHERE name >= ? AND name < ? ORDER BY name LIMIT ?`,
+          `SELECT hex(name) AS item FROM ${source} WHERE name >= ? AND name < ? ORDER BY name LIMIT +?`,
           [from, to, limit],
         ),
     );
@@ -297,7 +299,7 @@ export class SqliteReader {
 }
 
 function rowRange(reverse: boolean): string {
-  return `WHERE name = ? AND key >= ? AND key < ? ORDER BY table_rows.key ${reverse ? "DESC" : ""} LIMIT ?`;
+  return `WHERE name = ? AND key >= ? AND key < ? ORDER BY table_rows.key ${reverse ? "DESC" : ""} LIMIT +?`;
 }
 
 /** The error for a table that disagrees with its indexes. */

@@ -16,6 +16,11 @@ const UPSERT = `
     checksum = excluded.checksum`;
 /** Changes nothing if the stored agent needs a closer look: it is newer, has index entries, or is another agent. */
 const UPSERT_PLAIN = `${UPSERT} WHERE excluded.revision >= revision AND fields IS NULL AND hash = excluded.hash`;
+/** Leaves both indexes as they are. Changes nothing if a damaged index leads to another row. */
+const UPSERT_ROW = `
+  INSERT INTO table_rows VALUES (?, ?, ?, ?)
+  ON CONFLICT (name, key) DO UPDATE SET value = excluded.value, checksum = excluded.checksum
+  WHERE name = excluded.name AND key = excluded.key`;
 const DELETE_ROW = `DELETE FROM ${byFirstIndex("table_rows")} WHERE name = ? AND key = ?`;
 
 /** See `StoreAccess.save`. */
@@ -39,11 +44,14 @@ export function putValue(
   key: Uint8Array | number,
   value: Uint8Array,
 ): void {
+  const checksum = valueChecksum(name, key, value);
+  if (typeof key !== "number" && hasWritten(sql(UPSERT_ROW).run(name, key, value, checksum)))
+    return;
   const insert =
     typeof key === "number"
       ? "INSERT OR REPLACE INTO bodies VALUES (?, ?, ?, ?)"
       : "INSERT OR REPLACE INTO table_rows VALUES (?, ?, ?, ?)";
-  sql(insert).run(name, key, value, valueChecksum(name, key, value));
+  sql(insert).run(name, key, value, checksum);
 }
 
 function putWithContents(file: SqliteReader, name: Buffer, agent: StoredAgent): void {
@@ -98,12 +106,16 @@ function upsert(
     head,
     agentChecksum(head, agent),
   );
+  return hasWritten(result);
+}
+
+function hasWritten(result: unknown): boolean {
   return (result as { changes: number }).changes > 0;
 }
 
 function deleteAll({ sql }: SqliteReader, table: Table, name: Buffer): void {
   sql(`DELETE FROM ${byFirstIndex(table)} WHERE name = ? AND ?`).run(name, 1);
   // A row that the first index has lost would otherwise return when the file is rebuilt.
-  if (sql(`SELECT 1 FROM ${bySecondIndex(table)} WHERE name = ? LIMIT ?`).get(name, 1))
+  if (sql(`SELECT 1 FROM ${bySecondIndex(table)} WHERE name = ? LIMIT +?`).get(name, 1))
     throw indexesDiffer(table);
 }
