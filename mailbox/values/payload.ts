@@ -250,6 +250,8 @@ export class PayloadCodec {
 
   /** Decodes bytes of any memory. */
   decodeBytes(encoded: Uint8Array): unknown {
+    const value = this.#smallReader.readBytes(encoded);
+    if (value !== UNREAD) return value;
     if (encoded.length > this.#incoming.length) this.#growIncoming(encoded.length);
     this.#incoming.set(encoded);
     return this.#read(encoded.length);

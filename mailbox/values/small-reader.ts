@@ -45,6 +45,17 @@ export class SmallReader {
   read(source: Int32Array, word: number, length: number): unknown {
     if (length > READ_BYTES) return UNREAD;
     copyWords(source, word, words, 0, (length + 3) >> 2);
+    return this.#readCopied(length);
+  }
+
+  /** Like {@link read}, for bytes that need not begin at a word. */
+  readBytes(source: Uint8Array): unknown {
+    if (source.length > READ_BYTES) return UNREAD;
+    bytes.set(source);
+    return this.#readCopied(source.length);
+  }
+
+  #readCopied(length: number): unknown {
     at = 0;
     end = length;
     if (records !== this.#records) records = this.#records;
@@ -115,6 +126,8 @@ function readOther(marker: number): unknown {
       return readLongText(view.getUint16(skip(2)));
     case 0xdc:
       return readArray(view.getUint16(skip(2)));
+    case 0xde:
+      return readKeyedRecord(view.getUint16(skip(2)));
     default:
       return giveUp();
   }
@@ -125,6 +138,17 @@ function readArray(length: number): unknown {
   const items = new Array(length);
   for (let i = 0; i < length && at <= end; i++) items[i] = readValue();
   return items;
+}
+
+function readKeyedRecord(count: number): unknown {
+  const record: Record<string, unknown> = {};
+  for (let i = 0; i < count; i++) {
+    const key = readValue();
+    // msgpackr reserves keys that begin with underscores: see `isPlainKey`.
+    if (typeof key !== "string" || key.startsWith("__")) return giveUp();
+    record[key] = readValue();
+  }
+  return record;
 }
 
 /** Recently read short strings, by a hash of their bytes. Messages repeat their tags, and finding one beats building it. */

@@ -231,6 +231,28 @@ describe("small values", () => {
     expect(readable).toBeGreaterThan(100);
   });
 
+  test("with inline keys are read as msgpackr reads them, or not at all", () => {
+    const { packr } = parts([]);
+    const reader = new SmallReader();
+    const special = fc.constantFrom("__proto__", "__keys__", "constructor", "_id", "7", 7, null);
+    const value = fc.oneof(fc.integer(), fc.string(), fc.array(fc.boolean()));
+    let readable = 0;
+    fc.assert(
+      fc.property(fc.array(fc.tuple(fc.oneof(special, fc.string()), value)), (entries) => {
+        const members = entries.flat().map((member) => Buffer.from(packr.pack(member)));
+        const bytes = Buffer.concat([Buffer.of(0xde, 0, entries.length), ...members]);
+        expect(reader.readBytes(bytes.subarray(0, -1))).toBe(UNREAD);
+        const record = reader.readBytes(bytes);
+        if (record === UNREAD) return;
+        readable++;
+        expect(Object.entries(record)).toStrictEqual(Object.entries(packr.unpack(bytes)));
+        expect(Object.getPrototypeOf(record)).toBe(Object.prototype);
+      }),
+      { numRuns: 500 },
+    );
+    expect(readable).toBeGreaterThan(50);
+  });
+
   test("may have any text as a key", () => {
     const code = ['"}; throw 1; ({"', "\\", "\u2028", "`", "*/", "constructor", "__proto__"];
     const key = fc.oneof(fc.constantFrom(...code), fc.string({ unit: "binary", maxLength: 8 }));
