@@ -75,7 +75,8 @@ export class Activation {
    * In-memory copies of the agent's internal tables of subscribers, tickets and runs. Each is loaded when first needed.
    */
   subscribers: Subscribers | undefined = undefined;
-  tickets: TicketBook | undefined = undefined;
+  /** A book from the record cache stays text until a client calls: see `TicketBook.toText`. */
+  tickets: TicketBook | string | undefined = undefined;
   runs: KeptRuns | undefined = undefined;
   /** The committed schedule, if its calls are stored as rows. */
   longSchedule: ScheduleTable | undefined = undefined;

@@ -5,9 +5,8 @@ import { currentState } from "./loading/loader.ts";
 import { completed } from "./loading/whole-record.ts";
 import { type KindIndex, RUNS_FIELD, SIGNATURE, UNINDEXED_FIELD } from "./queries/fields.ts";
 import type { ScheduleTable } from "./schedules/schedule-table.ts";
-import { hasSchedule, readHead, rowsIn, scheduleIn, withRows } from "./state/record.ts";
+import { hasSchedule, readHead, rowsIn, scheduleIn, withoutRowWrites } from "./state/record.ts";
 import { DAMAGED, isDamaged, isDamageError } from "./stores/damage.ts";
-import { KEEP_ROWS } from "./stores/row-writes.ts";
 import type { StoredAgent } from "./stores/store.ts";
 import type { WorkerParts } from "./worker-parts.ts";
 
@@ -62,7 +61,7 @@ export function storedContents(parts: ContentsParts): ContentsOf {
       return agent;
     }
     const rows = rowsIn(whole);
-    const record = isBodyInStore ? bytes : rows ? withRows(whole, KEEP_ROWS) : whole;
+    const record = isBodyInStore ? bytes : withoutRowWrites(whole);
     let fields = kind?.fields && fieldsOf(name, whole, kind, kind.fields);
     const schedule = rows && hasSchedule(whole) && codec.decode(scheduleIn(whole));
     const { hasRuns, absentAt } = (schedule || {}) as Partial<ScheduleTable>;

@@ -32,3 +32,25 @@ test("a book that was read from its text knows the same calls, and books the nex
     }),
   );
 });
+
+test("every unsettled call is found in its row, in whatever order the calls arrived", () => {
+  const numbers = Array.from({ length: 20 }, (_, i) => i + 1);
+  fc.assert(
+    fc.property(fc.shuffledSubarray(numbers), fc.constantFrom("", "1: "), (order, packed) => {
+      const book = new TicketBook();
+      const rows = new Map();
+      for (const [i, number] of order.entries()) {
+        const ticket = { session: "a", number, settled: Math.min(...order.slice(i)) - 1 };
+        expect(book.rowOf(ticket)).toBeUndefined();
+        const { row, earlier, confirm } = book.book(ticket, packed, 0);
+        confirm();
+        for (const [old, oldRow] of rows) if (oldRow === row && earlier === "") rows.delete(old);
+        rows.set(number, row);
+        for (const each of order.slice(0, i + 1)) {
+          expect(book.rowOf({ ...ticket, number: each })).toBe(rows.get(each));
+          expect(rows.has(each) || each <= ticket.settled).toBe(true);
+        }
+      }
+    }),
+  );
+});

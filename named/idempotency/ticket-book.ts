@@ -1,5 +1,6 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import { type CallTicket, RESEND_WINDOW_MS } from "../../api/named/client-port.ts";
+import { type ResultRow, SessionResults } from "./session-results.ts";
 
 /** Maximum number of results that an agent keeps for one client until the client acknowledges (settles) them. */
 const MAX_UNSETTLED = 65_536;
@@ -18,26 +19,6 @@ export const MAX_PACKED_LENGTH = 360;
 export interface TimedTicket extends CallTicket {
   /** When the mesh received this copy of the call from the client, ms since the epoch. */
   readonly sentMs?: number;
-}
-
-/** The calls whose results are in one row. */
-interface Entry {
-  readonly row: number;
-  readonly numbers: number[];
-  /** The highest of `numbers`. */
-  last: number;
-}
-
-interface Session {
-  readonly id: string;
-  /** For each call number, the table row that has the call's result. */
-  readonly rows: Map<number, number>;
-  /** The session's rows, oldest first. */
-  readonly entries: Entry[];
-  /** The packed results of the newest row; empty if no more results can be added to that row. */
-  packed: string;
-  settled: number;
-  usedMs: number;
 }
 
 /** Each entry is its row, followed by its numbers. */
@@ -73,25 +54,13 @@ export class TicketBook {
   /** A one-way call sent before this time may be a resend of a call that the book has forgotten, ms since the epoch. */
   forgottenMs = 0;
   /** The clients' sessions by id, least recently used first. */
-  readonly #sessions = new Map<string, Session>();
+  readonly #sessions = new Map<string, SessionResults>();
   #lastRow = 0;
 
   /** Records a committed result. Add results in time order, and add the results of one row consecutively. */
   add(row: number, { session: id, number, settled }: CallTicket, atMs: number, packed = ""): void {
-    const session: Session = this.#sessions.get(id) ?? {
-      id,
-      rows: new Map(),
-      entries: [],
-      packed,
-      settled,
-      usedMs: atMs,
-    };
-    const newest = session.entries.at(-1);
-    if (newest?.row === row) {
-      newest.numbers.push(number);
-      newest.last = Math.max(newest.last, number);
-    } else session.entries.push({ row, numbers: [number], last: number });
-    session.rows.set(number, row);
+    const session = this.#sessions.get(id) ?? new SessionResults(id);
+    session.add(row, number);
     session.packed = packed.length < MAX_PACKED_LENGTH ? packed : "";
     session.settled = Math.max(session.settled, settled);
     session.usedMs = atMs;
@@ -127,8 +96,8 @@ export class TicketBook {
 
   rowOf({ session, number }: CallTicket): number | undefined {
     return (
-      this.#sessions.get(session)?.rows.get(number) ??
-      this.#sessions.get(session + ONE_WAY)?.rows.get(number)
+      this.#sessions.get(session)?.rowOf(number) ??
+      this.#sessions.get(session + ONE_WAY)?.rowOf(number)
     );
   }
 
@@ -136,7 +105,7 @@ export class TicketBook {
   oneWay(ticket: CallTicket): CallTicket {
     const session = ticket.session + ONE_WAY;
     const own = this.#sessions.get(session);
-    const oldest = own !== undefined && own.rows.size >= KEPT_ONE_WAY ? own.entries[0].last : 0;
+    const oldest = own !== undefined && own.count >= KEPT_ONE_WAY ? own.entries[0].last : 0;
     const settled = Math.max(own?.settled ?? 0, Math.min(oldest, ticket.settled));
     return { ...ticket, session, settled };
   }
@@ -152,12 +121,12 @@ export class TicketBook {
    */
   book(ticket: TimedTicket, packed: string, nowMs: number): Booking {
     const own = this.#sessions.get(ticket.session);
-    const newest = own?.entries.at(-1) as Entry;
+    const newest = own?.entries.at(-1) as ResultRow;
     const earlier = own !== undefined && newest.last > ticket.settled ? own.packed : "";
-    const freed: [Session, Entry][] = [];
+    const freed: [SessionResults, ResultRow][] = [];
     if (own !== undefined && own.entries[0].last <= ticket.settled) {
       if (earlier === "") freed.push([own, own.entries[0]]);
-    } else if (own !== undefined && own.rows.size >= MAX_UNSETTLED) {
+    } else if (own !== undefined && own.count >= MAX_UNSETTLED) {
       const text = `this client has ${MAX_UNSETTLED} unfinished calls to one agent, which is the limit; await the earlier calls first`;
       throw new MeshError("MESH_CLIENT_LIMIT", text);
     }
@@ -178,9 +147,8 @@ export class TicketBook {
     const expired = freed.map((each) => each[1].row);
     const row = earlier === "" ? (expired.shift() ?? this.#lastRow + 1) : newest.row;
     const confirm = (): void => {
-      for (const [session, { numbers }] of freed) {
-        session.entries.shift();
-        for (const number of numbers) session.rows.delete(number);
+      for (const [session] of freed) {
+        session.dropOldest();
         if (session !== own && session.entries.length === 0) this.#sessions.delete(session.id);
       }
       this.forgottenMs = forgottenMs;

@@ -81,6 +81,12 @@ async function readBook(table: AgentTable<number, TicketRow>): Promise<TicketBoo
   return book;
 }
 
+/** The agent's book, unless it has to be read from the agent's table. */
+function bookInMemory({ tickets, rows }: Activation): TicketBook | undefined {
+  if (typeof tickets === "string") return TicketBook.fromText(tickets);
+  return tickets ?? (rows === undefined ? new TicketBook() : undefined);
+}
+
 /** Whether the call with this ticket has committed. Rejects with MESH_STORE. */
 export async function hasTicket(
   parts: Pick<WorkerParts, "codec" | "store">,
@@ -88,7 +94,8 @@ export async function hasTicket(
   ticket: CallTicket,
 ): Promise<boolean> {
   if (activation.rows === undefined) return false;
-  const book = activation.tickets ?? (await readBook(new AgentTable(parts, { activation }, TABLE)));
+  const book =
+    bookInMemory(activation) ?? (await readBook(new AgentTable(parts, { activation }, TABLE)));
   return book.rowOf(ticket) !== undefined;
 }
 
@@ -135,8 +142,8 @@ export function onceByTicket(
   };
 
   return (ctx, ...args) => {
-    if (activation.tickets !== undefined || activation.rows === undefined)
-      return once(activation.tickets ?? new TicketBook(), ctx, args);
+    const known = bookInMemory(activation);
+    if (known !== undefined) return once(known, ctx, args);
     return readBook(table).then((book) => once(book, ctx, args));
   };
 }

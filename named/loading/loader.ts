@@ -6,7 +6,6 @@ import type { Activation } from "../activation.ts";
 import type { LoadPermit, LoadQueue } from "../admission/load-queue.ts";
 import { NEWER_RUNTIME, NewerStateError, versionFeature } from "../calls/code-features.ts";
 import type { KindEntry } from "../catalog.ts";
-import { TicketBook } from "../idempotency/ticket-book.ts";
 import { hasLongSchedule, readSchedule } from "../schedules/schedule-rows.ts";
 import {
   createRecord,
@@ -15,15 +14,13 @@ import {
   ownCopy,
   type RecordHead,
   readHead,
-  rowBytesIn,
   rowsIn,
   scheduleIn,
-  withRows,
+  withoutRowWrites,
 } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { agentDamaged, isDamaged, isDamageError } from "../stores/damage.ts";
 import { NameFilter } from "../stores/name-filter.ts";
-import { KEEP_ROWS } from "../stores/row-writes.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
@@ -44,7 +41,7 @@ const MISSES_FOR_FILTER = 256;
 const BODY_READS = 16;
 /** The cache gets this share of the memory for active agents, up to the limit in bytes. */
 const CACHE_SHARE = 1 / 8;
-const MAX_CACHE_BYTES = 32 * 1024 * 1024;
+const MAX_CACHE_BYTES = 24 * 1024 * 1024;
 const MAX_CACHED_BYTES = 4 * 1024;
 const NOTHING = new Uint8Array(0);
 
@@ -58,7 +55,8 @@ export class Loader {
   readonly #loads: LoadQueue;
   readonly #bodyReads = new Semaphore(BODY_READS);
   readonly #records: RecordRequests;
-  readonly #cache: RecordCache;
+  /** Undefined until an agent has lost its row. */
+  #cache: RecordCache | undefined;
   #filter: NameFilter | undefined;
   #misses = 0;
 
@@ -66,7 +64,6 @@ export class Loader {
     this.#memory = memory;
     this.#records = new RecordRequests(parts.store, loads);
     this.#loads = loads;
-    this.#cache = new RecordCache(Math.min(MAX_CACHE_BYTES, CACHE_SHARE * memory.maxBytes));
     this.#parts = parts;
     this.#codec = parts.codec;
     this.#profiles = profiles;
@@ -104,26 +101,27 @@ export class Loader {
     if (record === undefined || snapshot !== record || storedRevision !== revision) return;
     if (activation.mustCommit || activation.longSchedule !== undefined || isPatched(record)) return;
     if (record.length > MAX_CACHED_BYTES || activation.kind?.remote !== undefined) return;
+    this.#cache ??= new RecordCache(Math.min(MAX_CACHE_BYTES, CACHE_SHARE * this.#memory.maxBytes));
     this.#cache.put(name, {
-      record: rowBytesIn(record) > KEEP_ROWS.length ? withRows(record, KEEP_ROWS) : record,
+      record: withoutRowWrites(record),
       profile: this.#profiles.read(row),
-      tickets: tickets?.toText() ?? "",
+      tickets: typeof tickets === "object" ? tickets.toText() : (tickets ?? ""),
     });
   }
 
   /** Empties the cache. Call it when other workers or nodes may change this one's agents. */
   clearCache(): void {
-    this.#cache.clear();
+    this.#cache = undefined;
   }
 
   #loadCached(activation: Activation): boolean {
-    const cached = this.#cache.take(activation.name);
+    const cached = this.#cache?.take(activation.name);
     if (cached === undefined) return false;
     const { revision } = this.#adopt(activation, cached.record);
     activation.setRecord(activation.snapshot);
     activation.storedRevision = revision;
     activation.rows?.trim(revision);
-    if (cached.tickets !== "") activation.tickets = TicketBook.fromText(cached.tickets);
+    if (cached.tickets !== "") activation.tickets = cached.tickets;
     this.#profiles.apply(activation.row, cached.profile);
     activation.isLoaded = true;
     return true;

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { hashOf } from "../../actors/thread/names.ts";
 import { RecordCache } from "./record-cache.ts";
 
 const MIB = 1024 * 1024;
@@ -46,9 +47,27 @@ test("it keeps the newest entries that fit its limit", () => {
   expect(kept[0]).toBe(10_000 - kept.length);
 });
 
-test("it keeps no large entry, and nothing if a block does not fit", () => {
+test("it keeps no large entry, nor the one that it replaces", () => {
   const [roomy, tiny] = [new RecordCache(MIB), new RecordCache(1000)];
-  roomy.put("a:large", agent(1, 9000));
-  tiny.put("a:small", agent(1, 10));
+  roomy.put("a:large", agent(1, 10));
+  roomy.put("a:large", agent(2, 9000));
+  tiny.put("a:small", agent(1, 1000));
   expect([roomy.take("a:large"), tiny.take("a:small")]).toEqual([undefined, undefined]);
+});
+
+test("agents whose names have one hash keep separate entries", () => {
+  const names = new Map();
+  let name = "a:0";
+  for (let key = 1; !names.has(hashOf(name)); key++) {
+    names.set(hashOf(name), name);
+    name = `a:${(key * 2654435761).toString(36)}`;
+  }
+  const other = names.get(hashOf(name));
+  const cache = new RecordCache(MIB);
+  cache.put(name, agent(1, 10));
+  expect(cache.take(other)).toBeUndefined();
+  cache.put(other, agent(2, 10));
+  cache.put(other, agent(3, 10));
+  const taken = [name, other, other].map((each) => cache.take(each)?.tickets);
+  expect(taken).toEqual(["é1", "é3", undefined]);
 });

@@ -1,13 +1,15 @@
-import { Fifo } from "../../mailbox/fifo.ts";
+import { hashOf } from "../../actors/thread/names.ts";
 
-/** The cache grows and is evicted in blocks of this size. */
-const BLOCK_BYTES = 256 * 1024;
-/** An entry begins with the lengths of its three parts, in two bytes each. */
-const HEADER_BYTES = 6;
+/** An entry begins with the lengths of its name, record, profile and tickets, in two bytes each. */
+const HEADER_BYTES = 8;
 /** Larger entries are not kept: for those, the round trip to the store is a small part of a load. */
 const MAX_ENTRY_BYTES = 8 * 1024;
-/** What an entry is assumed to take in the heap, besides its name. */
-const INDEX_BYTES = 80;
+/** The index has a slot for this many bytes of the cache, which is about the smallest entry. */
+const BYTES_PER_SLOT = 128;
+/** A slot's hash and position. */
+const SLOT_BYTES = 12;
+/** A name is in one of this many adjacent slots. */
+const WAYS = 8;
 
 /** What an agent leaves behind. The store has the same. */
 export interface CachedAgent {
@@ -17,89 +19,95 @@ export interface CachedAgent {
   readonly tickets: string;
 }
 
-interface Block {
-  /** The position of its first byte. Positions only grow. */
-  readonly from: number;
-  readonly bytes: Buffer;
-  readonly names: string[];
-  used: number;
-  /** The memory of the block and of its entries in the index, bytes. */
-  weight: number;
-}
-
 /**
  * The records of the agents that have lost their rows most recently, so that their next call need not wait for the
- * store. They are outside the heap, in blocks that are written once and dropped oldest first.
+ * store. They are in a circular log with a set-associative index, and both drop their oldest entry when they are full.
+ * Nothing is in the heap, which V8 lets grow to several times its live size.
  */
 export class RecordCache {
-  readonly #maxBytes: number;
-  readonly #positions = new Map<string, number>();
-  #blocks = new Fifo<Block>();
-  #weight = 0;
+  readonly #log: Buffer;
+  readonly #hashes: Int32Array;
+  /** By slot: where its entry begins; 0 for none. Positions only grow, and are taken modulo the log's length. */
+  readonly #positions: Float64Array;
+  /** The position of the next entry. */
+  #head: number;
 
+  /** The memory counts only once it is used. */
   constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
+    const slots = WAYS * Math.ceil(maxBytes / BYTES_PER_SLOT / WAYS);
+    this.#log = Buffer.allocUnsafeSlow(Math.floor(maxBytes - slots * SLOT_BYTES));
+    this.#hashes = new Int32Array(slots);
+    this.#positions = new Float64Array(slots);
+    // So that position 0 counts as overwritten.
+    this.#head = 2 * this.#log.length;
   }
 
-  /** Keeps a copy, unless it is too large. */
+  /** Replaces the agent's entry by a copy of these values, or removes it if they are too large. */
   put(name: string, { record, profile, tickets }: CachedAgent): void {
+    const log = this.#log;
+    const hash = hashOf(name) | 0;
+    this.#remove(name, hash);
+    const nameBytes = Buffer.byteLength(name);
     const ticketBytes = Buffer.byteLength(tickets);
-    const length = HEADER_BYTES + record.length + profile.length + ticketBytes;
-    if (length > MAX_ENTRY_BYTES) return;
-    const block = this.#blockFor(length);
-    const { bytes, used } = block;
-    bytes.writeUInt16LE(record.length, used);
-    bytes.writeUInt16LE(profile.length, used + 2);
-    bytes.writeUInt16LE(ticketBytes, used + 4);
-    bytes.set(record, used + HEADER_BYTES);
-    bytes.set(profile, used + HEADER_BYTES + record.length);
-    if (ticketBytes > 0) bytes.write(tickets, used + length - ticketBytes);
-    this.#positions.set(name, block.from + used);
-    block.names.push(name);
-    block.used += length;
-    block.weight += INDEX_BYTES + 2 * name.length;
-    this.#weight += INDEX_BYTES + 2 * name.length;
-    while (this.#weight > this.#maxBytes) this.#dropOldest();
+    const length = HEADER_BYTES + nameBytes + record.length + profile.length + ticketBytes;
+    if (length > Math.min(MAX_ENTRY_BYTES, log.length)) return;
+    const untilEnd = log.length - (this.#head % log.length);
+    if (length > untilEnd) this.#head += untilEnd;
+    const at = this.#head % log.length;
+    const recordAt = at + HEADER_BYTES + nameBytes;
+    log.writeUInt16LE(nameBytes, at);
+    log.writeUInt16LE(record.length, at + 2);
+    log.writeUInt16LE(profile.length, at + 4);
+    log.writeUInt16LE(ticketBytes, at + 6);
+    log.write(name, at + HEADER_BYTES, nameBytes);
+    log.set(record, recordAt);
+    log.set(profile, recordAt + record.length);
+    if (ticketBytes > 0) log.write(tickets, at + length - ticketBytes, ticketBytes);
+    const slot = this.#oldestSlot(hash);
+    this.#hashes[slot] = hash;
+    this.#positions[slot] = this.#head;
+    this.#head += length;
   }
 
-  /** Removes and returns an agent's entry, whose bytes are views of the cache. */
+  /** Removes and returns an agent's entry. Its bytes are views, which the next {@link put} may overwrite. */
   take(name: string): CachedAgent | undefined {
-    const position = this.#positions.get(name);
-    if (position === undefined) return undefined;
-    this.#positions.delete(name);
-    const oldest = this.#blocks.at(0) as Block;
-    const { bytes } = this.#blocks.at(Math.floor((position - oldest.from) / BLOCK_BYTES)) as Block;
-    const at = position % BLOCK_BYTES;
-    const profileAt = at + HEADER_BYTES + bytes.readUInt16LE(at);
-    const ticketsAt = profileAt + bytes.readUInt16LE(at + 2);
+    const log = this.#log;
+    const at = this.#remove(name, hashOf(name) | 0);
+    if (at === undefined) return undefined;
+    const recordAt = at + HEADER_BYTES + log.readUInt16LE(at);
+    const profileAt = recordAt + log.readUInt16LE(at + 2);
+    const ticketsAt = profileAt + log.readUInt16LE(at + 4);
     return {
-      record: bytes.subarray(at + HEADER_BYTES, profileAt),
-      profile: bytes.subarray(profileAt, ticketsAt),
-      tickets: bytes.toString("utf8", ticketsAt, ticketsAt + bytes.readUInt16LE(at + 4)),
+      record: log.subarray(recordAt, profileAt),
+      profile: log.subarray(profileAt, ticketsAt),
+      tickets: log.toString("utf8", ticketsAt, ticketsAt + log.readUInt16LE(at + 6)),
     };
   }
 
-  clear(): void {
-    this.#positions.clear();
-    this.#blocks = new Fifo();
-    this.#weight = 0;
+  /** Frees the slot of the agent's entry, and returns that entry's offset in the log; undefined if it has none. */
+  #remove(name: string, hash: number): number | undefined {
+    const log = this.#log;
+    const first = this.#firstSlot(hash);
+    for (let slot = first; slot < first + WAYS; slot++) {
+      if (this.#hashes[slot] !== hash || this.#positions[slot] < this.#head - log.length) continue;
+      const at = this.#positions[slot] % log.length;
+      const nameAt = at + HEADER_BYTES;
+      if (log.toString("utf8", nameAt, nameAt + log.readUInt16LE(at)) !== name) continue;
+      this.#positions[slot] = 0;
+      return at;
+    }
+    return undefined;
   }
 
-  #blockFor(length: number): Block {
-    const newest = this.#blocks.at(this.#blocks.length - 1);
-    if (newest !== undefined && newest.used + length <= BLOCK_BYTES) return newest;
-    const from = newest === undefined ? 0 : newest.from + BLOCK_BYTES;
-    const bytes = Buffer.allocUnsafeSlow(BLOCK_BYTES);
-    const block = { from, bytes, names: [], used: 0, weight: BLOCK_BYTES };
-    this.#blocks.push(block);
-    this.#weight += BLOCK_BYTES;
-    return block;
+  #oldestSlot(hash: number): number {
+    const first = this.#firstSlot(hash);
+    let oldest = first;
+    for (let slot = first + 1; slot < first + WAYS; slot++)
+      if (this.#positions[slot] < this.#positions[oldest]) oldest = slot;
+    return oldest;
   }
 
-  #dropOldest(): void {
-    const { from, names, weight } = this.#blocks.shift() as Block;
-    this.#weight -= weight;
-    for (const name of names)
-      if ((this.#positions.get(name) ?? from) < from + BLOCK_BYTES) this.#positions.delete(name);
+  #firstSlot(hash: number): number {
+    return WAYS * ((hash >>> 0) % (this.#hashes.length / WAYS));
   }
 }

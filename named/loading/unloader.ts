@@ -247,12 +247,14 @@ export class Unloader implements TimerTarget {
     if (this.#isSavingOldest || this.#unloadsSinceSave < directory.size * SPARE_SHARE) return;
     this.#isSavingOldest = true;
     this.#unloadsSinceSave = 0;
-    const byAge = [...directory.activations].sort((a, b) => a.usedMs - b.usedMs);
+    const all = [...directory.activations];
+    const times = Float64Array.from(all, ({ usedMs }) => usedMs).sort();
+    const latestMs = times[Math.floor(times.length * SAVED_SHARE)];
     const done = (): void => {
       this.#isSavingOldest = false;
     };
     // The write-behind logs a failure, and retries.
-    writeBehind.flush(byAge.slice(0, byAge.length * SAVED_SHARE)).then(done, done);
+    writeBehind.flush(all.filter(({ usedMs }) => usedMs <= latestMs)).then(done, done);
   }
 
   /** Whether half of these rows have no turn and no call. That includes agents that must stay loaded, such as online devices. */

@@ -75,7 +75,9 @@ export function isNewerFormat(record: Uint8Array): boolean {
 
 /** Reads a header. Throws if the bytes are not a record of this format. */
 export function readHead(bytes: Uint8Array): RecordHead {
-  const record = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const record = Buffer.isBuffer(bytes)
+    ? bytes
+    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   if (!isKnownFormat(record))
     throw new Error(
       `the record has format ${record[0]}, and this release reads up to ${LAST_FORMAT}`,
@@ -201,9 +203,23 @@ function scheduleAt(record: Buffer): number {
   return hasRows(record) ? at + ROWS_LENGTH_BYTES + record.readUInt32LE(at) : at;
 }
 
-/** A copy of a whole record with other row writes. */
-export function withRows(record: Buffer, rows: Uint8Array): Buffer {
-  return createRecord(readHead(record), scheduleIn(record), record.subarray(stateAt(record)), rows);
+/**
+ * A whole record as it is once the store has its row writes: `record` itself if it has none, or else a copy. Do not keep
+ * the copy for long, because it may be part of Node's buffer pool.
+ */
+export function withoutRowWrites(record: Buffer): Buffer {
+  const rowBytes = rowBytesIn(record);
+  const rowsAt = bodyAt(record) + ROWS_LENGTH_BYTES;
+  if (rowBytes < 0 || (rowBytes === NO_WRITES.length && record[rowsAt] === NO_WRITES[0]))
+    return record;
+  const removed = rowBytes - NO_WRITES.length;
+  const copy = Buffer.allocUnsafe(record.length - removed);
+  record.copy(copy, 0, 0, rowsAt);
+  copy.writeUInt32LE(record.readUInt32LE(SCHEDULE_BYTES_AT) - removed, SCHEDULE_BYTES_AT);
+  copy.writeUInt32LE(NO_WRITES.length, rowsAt - ROWS_LENGTH_BYTES);
+  copy.set(NO_WRITES, rowsAt);
+  record.copy(copy, rowsAt + NO_WRITES.length, rowsAt + rowBytes);
+  return copy;
 }
 
 /** A copy of a record's header and name, flagged to say that the body is in the store. */

@@ -11,12 +11,13 @@ import {
 /** The latest write of each key. Undefined deletes the row. */
 export type RowWrites = Map<ByteString, Uint8Array | undefined>;
 
+const NO_WRITES: ReadonlyMap<ByteString, Uint8Array | undefined> = new Map();
+
 /**
  * The committed writes to an agent's tables that the store may lack. Its record carries them, so they commit with the
  * state and go wherever the record goes.
  */
 export class PendingRows {
-  readonly writes: RowWrites = new Map();
   /**
    * True if the record still carries writes that the store has saved since, so the next record must be encoded from
    * scratch.
@@ -29,8 +30,13 @@ export class PendingRows {
    * commit.
    */
   #isNextTrimmed = false;
-  /** By key, the revision that wrote it. */
-  readonly #revisions = new Map<ByteString, number>();
+  /** Undefined while there are none. Every agent that a client has called has this object, and empty maps are large. */
+  #writes: RowWrites | undefined;
+  /** The revisions of the earliest and the latest commit in `#writes`. */
+  #firstRevision = 0;
+  #lastRevision = 0;
+  /** By key, the revision that wrote it, if that is later than `#firstRevision`. */
+  #revisions: Map<ByteString, number> | undefined;
   /** The revision that deleted all earlier rows; undefined once the store has saved that revision. */
   #replacedIn: number | undefined;
 
@@ -38,7 +44,12 @@ export class PendingRows {
   constructor(encoded: Uint8Array, revision: number) {
     this.#replacedIn = replacesRows(encoded) ? revision : undefined;
     // A copy, because a commit may overwrite the record.
-    this.add(readWrites(new Uint8Array(encoded)), revision);
+    if (encoded.length > KEEP_ROWS.length) this.add(readWrites(new Uint8Array(encoded)), revision);
+  }
+
+  /** The pending writes. Read this again after an `await`. */
+  get writes(): ReadonlyMap<ByteString, Uint8Array | undefined> {
+    return this.#writes ?? NO_WRITES;
   }
 
   /** Whether these are all of the agent's rows, so that the store need not be read. */
@@ -63,7 +74,14 @@ export class PendingRows {
   add(writes: Iterable<RowWrite>, revision: number): void {
     this.isTrimmed = this.#isNextTrimmed;
     for (const [key, value] of writes) {
-      this.writes.set(key, value);
+      if (this.#writes === undefined) {
+        this.#writes = new Map();
+        this.#firstRevision = revision;
+      }
+      this.#writes.set(key, value);
+      this.#lastRevision = revision;
+      if (revision === this.#firstRevision) continue;
+      this.#revisions ??= new Map();
       this.#revisions.set(key, revision);
     }
   }
@@ -72,12 +90,17 @@ export class PendingRows {
   trim(revision: number): void {
     if (this.#replacedIn !== undefined && this.#replacedIn <= revision)
       this.#replacedIn = undefined;
-    for (const [key, writtenIn] of this.#revisions) {
-      if (writtenIn > revision) continue;
-      this.writes.delete(key);
-      this.#revisions.delete(key);
-    }
     this.isTrimmed = true;
     this.#isNextTrimmed = true;
+    if (revision >= this.#lastRevision) {
+      this.#writes = undefined;
+      this.#revisions = undefined;
+    }
+    if (this.#writes === undefined) return;
+    for (const key of this.#writes.keys()) {
+      if ((this.#revisions?.get(key) ?? this.#firstRevision) > revision) continue;
+      this.#writes.delete(key);
+      this.#revisions?.delete(key);
+    }
   }
 }
