@@ -198,10 +198,12 @@ export class Transaction {
   /** Adds to {@link onCommit}. */
   whenCommitted(then: () => void): void {
     const earlier = this.onCommit;
-    this.onCommit = () => {
+    // V8 puts a function that is assigned straight to a property into its old generation, with all that it refers to.
+    const both = (): void => {
       earlier?.();
       then();
     };
+    this.onCommit = both;
   }
 
   /** Aborts when the action ends; for a stream, after its last step. Throws MESH_ACTION_ENDED if it has ended. */

@@ -55,16 +55,20 @@ test("admission keeps pace with loads and with the journal, but never stops for 
   const { memory, loads, cycle } = burst();
   loads.inBackground = 59;
   expect(cycle().length).toBe(5);
-  memory.writingRuns = 3;
-  expect(cycle().length).toBe(2);
+  memory.writingRuns = 2;
+  expect(cycle().length).toBe(1);
   memory.writingRuns = 300;
-  expect([cycle(9).length, cycle(1).length, cycle(1).length]).toEqual([0, 16, 0]);
+  const admitted = (cycles, cycleMs) => Array.from({ length: cycles }, () => cycle(cycleMs).length);
+  expect(admitted(10, 1)).toEqual([0, 0, 0, 0, 0, 0, 0, 0, 0, 16]);
+  // Long cycles are no sign of a slow disk.
+  expect(admitted(7, 50)).toEqual([0, 0, 0, 0, 0, 0, 16]);
 });
 
 test("no more are admitted while those before them wait for their turns", () => {
   const { runQueue, cycle } = burst();
   runQueue.isStuck = true;
-  expect([cycle().length, cycle().length, cycle(1000).length]).toEqual([64, 0, 0]);
+  expect(cycle().length).toBe(64);
+  expect(Array.from({ length: 100 }, () => cycle()).flat()).toEqual([]);
   runQueue.isStuck = false;
   expect(cycle().length).toBe(64);
 });
@@ -72,7 +76,7 @@ test("no more are admitted while those before them wait for their turns", () => 
 test("nothing is admitted while memory is behind", () => {
   const { memory, cycle } = burst();
   memory.backlog = new Promise(() => {});
-  expect(cycle(1000)).toEqual([]);
+  expect(Array.from({ length: 100 }, () => cycle()).flat()).toEqual([]);
   memory.backlog = undefined;
   expect(cycle().length).toBe(64);
 });

@@ -8,9 +8,16 @@ import type { SectorRows } from "./sector-rows.ts";
  * sooner, and their continuations would hold up the thread's other calls.
  */
 const MAX_UNDER_WAY = 64;
+/**
+ * A run that waits for the journal counts as this many agents. A few steps allocate about 100 kB, so more runs at a time
+ * would outlive V8's young generation.
+ */
+const RUN_WEIGHT = 2;
 /** After a pause this long, ms, a few agents are admitted unless as many wait for a turn: the disk may be slow, or the runs in the foreground. */
 const MAX_PAUSE_MS = 10;
 const AFTER_PAUSE = 16;
+/** One cycle counts as at most this much of a pause, ms. A longer one shows that the thread is busy, not the disk. */
+const MAX_CYCLE_PAUSE_MS = 1.5;
 
 /** The dependencies of {@link RootQueue}. */
 export interface RootQueueParts {
@@ -38,7 +45,9 @@ export class RootQueue {
   /** How many more agents the cycle `#cycle` admits. */
   #allowance = 0;
   #cycle = -1;
-  #admittedMs = 0.5;
+  /** When that cycle began, and how long admission had paused by then, ms. */
+  #cycleMs = 0.5;
+  #pausedMs = 0.5;
 
   constructor(parts: RootQueueParts) {
     this.#parts = parts;
@@ -80,21 +89,23 @@ export class RootQueue {
     const { nowMs, view } = this.#parts.thread;
     if (this.#cycle !== view.control[CONTROL_CYCLES]) {
       this.#cycle = view.control[CONTROL_CYCLES];
-      this.#allowance = this.#room(nowMs - this.#admittedMs);
+      this.#pausedMs += Math.min(MAX_CYCLE_PAUSE_MS, nowMs - this.#cycleMs);
+      this.#cycleMs = nowMs;
+      this.#allowance = this.#room();
     }
     if (this.#allowance === 0) return false;
     this.#allowance--;
     this.#admitted.push(free[free.length - 1]);
-    this.#admittedMs = nowMs;
+    this.#pausedMs = 0;
     return true;
   }
 
-  #room(pausedMs: number): number {
+  #room(): number {
     const { memory, loads, awaitsFirstTurn } = this.#parts;
     if (memory.backlog !== undefined) return 0;
     this.#admitted = this.#admitted.filter(awaitsFirstTurn);
-    const room = MAX_UNDER_WAY - this.#admitted.length - loads.inBackground - memory.writingRuns;
-    const isStalled = pausedMs >= MAX_PAUSE_MS && this.#admitted.length < AFTER_PAUSE;
-    return Math.max(room, isStalled ? AFTER_PAUSE : 0);
+    const underWay = this.#admitted.length + loads.inBackground + RUN_WEIGHT * memory.writingRuns;
+    const isStalled = this.#pausedMs >= MAX_PAUSE_MS && this.#admitted.length < AFTER_PAUSE;
+    return Math.max(MAX_UNDER_WAY - underWay, isStalled ? AFTER_PAUSE : 0);
   }
 }
