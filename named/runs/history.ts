@@ -106,11 +106,7 @@ export interface Supervision {
    * ended. If not, the run calls `continue` when it has.
    */
   mayInterrupt(): boolean;
-  /**
-   * `onOutcome` is called before the action gets an outcome. `onWaiting` is called when the action has all outcomes so
-   * far, and waits.
-   */
-  onOutcome(): void;
+  /** Called when the action has all outcomes so far, and waits. */
   onWaiting(): void;
   /** Whether the action listens to `ctx.signal`, and so notices an interruption even if it awaits no operation. */
   isListening(): boolean;
@@ -205,6 +201,14 @@ export class RunHistory {
   /** Whether an operation is in progress. */
   get isWaiting(): boolean {
     return this.#open.size + this.#settled.length + this.#held.length > 0;
+  }
+
+  /** Whether a step other than that of `wait` is in progress, or about to start. */
+  hasStepBesides(wait: Wait): boolean {
+    for (const other of this.#open)
+      if (other !== wait && other.operation.type === "step") return true;
+    for (const [entry, other] of this.#asked) if (other !== wait && entry.isRepeated) return true;
+    return false;
   }
 
   /**
@@ -433,7 +437,7 @@ export class RunHistory {
     this.#cancelGrace?.();
     this.#cancelGrace = undefined;
     this.#drain();
-    this.#supervision?.onOutcome();
+    this.#run.changes?.onOutcome(this.#step);
     this.#run.noteResumed();
     deliver();
     if (entry.type === "cancel") this.#abortSignal(entry);

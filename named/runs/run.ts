@@ -160,7 +160,6 @@ export class Run {
         departAmbiguous: ({ name }) => this.#departAmbiguous(name),
         mayInterrupt: () => this.uncancellableSteps === 0 && this.children.stopAll(),
         onInterrupted: (isFinal) => this.#onInterrupted(isFinal),
-        onOutcome: () => this.changes?.endWatch(),
         onWaiting: () => this.hasLongWait && parts.suspensions.watch(this),
         isListening: () => getEventListeners(cell.signal, "abort").length > 0,
         abortSignal: (error) => void (cell.signal.aborted || cell.more.controller?.abort(error)),
@@ -820,6 +819,7 @@ export class Run {
   }
 
   #end(): void {
+    this.changes?.close();
     if (this.hasLongWait) this.#parts.suspensions.forget(this);
     for (const then of this.#onEnd?.splice(0) ?? []) then();
   }

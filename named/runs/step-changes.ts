@@ -1,14 +1,25 @@
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Change, Transaction } from "../transaction.ts";
 import type { Entry } from "./records.ts";
+import type { StepObserver, StepTracer } from "./step-tracer.ts";
 
-/** A period in which any change of the state is attributed to `steps`. */
-interface Watch {
-  readonly steps: Set<Entry>;
-  /** The encoded state when the period began; undefined if that was the committed state, null if it has no encoding. */
-  readonly before: Uint8Array | null | undefined;
+/**
+ * Limit on the state's size times the continuations of one attempt, bytes. Attempts beyond it share their periods.
+ * Otherwise two busy steps that alternate could block their thread with comparisons.
+ */
+const MAX_COMPARED_BYTES = 4 * 1024 * 1024;
+
+/** A running attempt of a step. */
+interface Attempt {
+  /** The step, followed by its enclosing steps. */
+  readonly entries: readonly Entry[];
+  hasChanged: boolean;
+  comparedBytes: number;
 }
+
+const NONE: readonly never[] = [];
 
 /** What the attempts of a step have written. */
 export interface StepWrites {
@@ -18,50 +29,71 @@ export interface StepWrites {
 }
 
 /**
- * Finds the steps that change their action's transaction, because those must run again in a replay. The action's own
- * code may also change the state while a step runs, and a step blamed for that would be repeated needlessly. So the
- * state is compared only over periods in which the action's own code cannot run: from a step's start or its use of
- * `ctx.state` to its next `await`, and for as long as a step runs alone.
+ * Finds the steps that change their action's transaction, because those must run again in a replay. Any code may have a
+ * reference to the state, so a change shows only in a comparison. A step that is blamed for another's change would be
+ * repeated needlessly. So time is divided into periods, each owned by the step whose code runs, and the state is compared
+ * between periods. A step that runs alone has one period. Concurrent steps need the {@link StepTracer}.
  */
-export class StepChanges {
+export class StepChanges implements StepObserver {
   readonly #transaction: Transaction;
   readonly #codec: StateCodec;
-  readonly #enclosing: () => readonly Entry[];
-  /** The running steps, and whether each has changed something. */
-  readonly #running = new Map<Entry, boolean>();
-  readonly #writes = new Map<Entry, StepWrites>();
-  #watch: Watch | undefined;
+  readonly #tracer: StepTracer;
+  readonly #running = new Map<Entry, Attempt>();
+  #writes: Map<Entry, StepWrites> | undefined;
+  /** The owners of the current period; none while the action's own code may run. */
+  #owners: readonly Attempt[] = NONE;
+  /** The encoded state when the period began; undefined if that was the committed state, null if it has no encoding. */
+  #before: Uint8Array | null | undefined;
+  /** Whether the period belongs to attempts beyond {@link MAX_COMPARED_BYTES}. */
+  #isShared = false;
+  #endTrace: (() => void) | undefined;
+  /** The attempts that began before the trace, and so may continue unannounced. */
+  #early: readonly Attempt[] = NONE;
+  /** Whether the microtasks in progress may include other unannounced code, such as the receiver of an outcome. */
+  #isGuarded = false;
 
-  /** `enclosing` gives the steps that the running code is inside of. */
-  constructor(transaction: Transaction, codec: StateCodec, enclosing: () => readonly Entry[]) {
+  constructor(transaction: Transaction, codec: StateCodec, tracer: StepTracer) {
     this.#transaction = transaction;
     this.#codec = codec;
-    this.#enclosing = enclosing;
+    this.#tracer = tracer;
   }
 
   /** Call it before an attempt of a step. `outer` are the steps that it is inside of. */
-  begin(step: Entry, outer: readonly Entry[]): void {
-    this.endWatch();
-    const isAlone = [...this.#running.keys()].every((each) => outer.includes(each));
-    this.#running.set(step, false);
-    if (isAlone) this.#beginWatch([step, ...outer]);
-    // The step may change the state through a reference that the action has taken earlier.
-    else if (this.#transaction.hasState) this.#watchUntilAwait([step, ...outer]);
+  begin(step: Entry, outer: readonly Entry[], hasSiblings: boolean): void {
+    const runningOuter = outer.filter((each) => this.#running.has(each));
+    if (hasSiblings || this.#running.size > runningOuter.length) this.#trace();
+    const attempt = { entries: [step, ...outer], hasChanged: false, comparedBytes: 0 };
+    this.#running.set(step, attempt);
+    this.#switchTo(attempt);
   }
 
   /** Returns whether the attempt has changed the transaction. */
   end(step: Entry): boolean {
-    if (this.#watch?.steps.has(step)) this.endWatch();
-    const hasChanged = this.#running.get(step) === true;
+    const attempt = this.#running.get(step);
+    if (attempt === undefined) return false;
+    if (this.#owners.some(({ entries }) => entries.includes(step)))
+      this.#switchTo(this.#endTrace ? undefined : this.#innermost(attempt.entries.slice(1)));
     this.#running.delete(step);
-    return hasChanged;
+    if (this.#early.includes(attempt)) this.#early = this.#early.filter((it) => it !== attempt);
+    if (this.#running.size === 0) this.close();
+    return attempt.hasChanged;
+  }
+
+  /** Ends the trace. Call it when the run's attempt ends. */
+  close(): void {
+    this.#running.clear();
+    this.#endTrace?.();
+    this.#endTrace = undefined;
+    this.#before = undefined;
+    this.#owners = NONE;
+    this.#early = NONE;
   }
 
   /** Returns and forgets what a step has written. Call it when the step has its outcome. */
   takeWrites(step: Entry): StepWrites | undefined {
-    if (this.#watch?.steps.has(step)) this.endWatch();
-    const writes = this.#writes.get(step);
-    this.#writes.delete(step);
+    if (this.#owners.some(({ entries }) => entries.includes(step))) this.#compare();
+    const writes = this.#writes?.get(step);
+    this.#writes?.delete(step);
     return writes;
   }
 
@@ -71,30 +103,112 @@ export class StepChanges {
     for (const step of this.#blame(this.#enclosing())) this.#writesOf(step).changes.push(change);
   }
 
-  /** Call it before code gets or replaces the state. */
-  onStateAccess(): void {
+  /** Call it before code inside the steps `entries` gets or replaces the state. */
+  onStateAccess(entries?: readonly Entry[]): void {
     if (this.#running.size === 0) return;
-    const steps = this.#enclosing();
-    if (steps.length === 0) this.endWatch();
-    else if (this.#watch !== undefined) for (const step of steps) this.#watch.steps.add(step);
-    else this.#watchUntilAwait(steps);
+    const attempt = this.#innermost(entries ?? this.#enclosing());
+    // Unannounced code may have changed the state before it got here.
+    if (attempt !== undefined && entries === undefined) this.onSeen(attempt.entries);
+    if (this.#isOwner(attempt) && (attempt !== undefined || this.#early.length === 0)) return;
+    this.#trace();
+    this.#switchTo(attempt);
+    this.#guard();
   }
 
-  #watchUntilAwait(steps: readonly Entry[]): void {
-    const watch = this.#beginWatch(steps);
-    queueMicrotask(() => this.#watch === watch && this.endWatch());
+  /** Call it before the code of `step`, or else the action's own code, gets an outcome. */
+  onOutcome(step: Entry | undefined): void {
+    if (this.#running.size === 0) return;
+    const isInsideLoneStep = step !== undefined && this.#owners[0]?.entries.indexOf(step) <= 0;
+    if (this.#endTrace === undefined && isInsideLoneStep) return;
+    this.#trace();
+    this.#switchTo(undefined);
+    this.#guard();
   }
 
-  /** Call it before the action's own code runs. */
-  endWatch(): void {
-    const watch = this.#watch;
-    this.#watch = undefined;
-    if (watch === undefined || this.#transaction.isOver) return;
-    const { before } = watch;
-    if (before === undefined && !this.#transaction.hasChangedState(this.#codec)) return;
+  onEnter(entries: readonly Entry[]): void {
+    if (this.#endTrace === undefined) return;
+    const attempt = this.#innermost(entries);
+    if (attempt === undefined) this.onLeave();
+    else if (attempt.comparedBytes <= MAX_COMPARED_BYTES) {
+      if (!this.#isOwner(attempt)) attempt.comparedBytes += this.#before?.length ?? 0;
+      this.#switchTo(attempt);
+    } else if (this.#isShared) this.#addOwner(attempt);
+    else {
+      this.#switchTo(attempt);
+      this.#isShared = true;
+    }
+  }
+
+  onSeen(entries: readonly Entry[]): void {
+    const attempt = this.#innermost(entries);
+    if (attempt === undefined || !this.#early.includes(attempt)) return;
+    this.#addOwner(attempt);
+    this.#guard();
+  }
+
+  onReturn(): void {
+    // Otherwise the period lasts until other code is announced, so a chain of microtasks costs one comparison.
+    if (this.#isGuarded || this.#early.length > 0) this.onLeave();
+  }
+
+  onLeave(): void {
+    if (this.#endTrace !== undefined && !this.#isShared) this.#switchTo(undefined);
+  }
+
+  #trace(): void {
+    if (this.#endTrace !== undefined || this.#transaction.isOver) return;
+    this.#early = [...this.#running.values()];
+    this.#endTrace = this.#tracer.start(this.#early.length > 0);
+  }
+
+  #guard(): void {
+    if (this.#isGuarded) return;
+    this.#isGuarded = true;
+    afterMicrotasks(() => {
+      this.#isGuarded = false;
+      if (this.#owners.length > 0) this.onLeave();
+      // An early attempt joins the period in which it continues, which must not have the action's changes then.
+      else if (this.#early.length > 0) this.#compare();
+    });
+  }
+
+  #enclosing(): readonly Entry[] {
+    const scope = this.#tracer.scopeNow();
+    return scope?.run.changes === this ? scope.entries : NONE;
+  }
+
+  #innermost(entries: readonly Entry[]): Attempt | undefined {
+    for (const entry of entries) if (this.#running.has(entry)) return this.#running.get(entry);
+    return undefined;
+  }
+
+  #isOwner(attempt: Attempt | undefined): boolean {
+    return this.#owners.length <= 1 && this.#owners[0] === attempt;
+  }
+
+  #addOwner(attempt: Attempt): void {
+    if (!this.#owners.includes(attempt)) this.#owners = [...this.#owners, attempt];
+  }
+
+  #switchTo(attempt: Attempt | undefined): void {
+    this.#isShared = false;
+    if (this.#isOwner(attempt)) return;
+    this.#compare();
+    this.#owners = attempt === undefined ? NONE : [attempt];
+  }
+
+  /** Blames the period's owners for any change of the state since the last comparison. */
+  #compare(): void {
+    const transaction = this.#transaction;
+    if (!transaction.hasState || transaction.isOver || !transaction.cell.alive) return;
+    const before = this.#before;
+    const isIntact =
+      before === undefined && this.#owners.length > 0 && !transaction.hasChangedState(this.#codec);
+    if (isIntact && this.#endTrace === undefined) return;
     const after = this.#encode();
-    if (before && after ? Buffer.compare(before, after) === 0 : before === after) return;
-    for (const step of this.#blame(watch.steps))
+    this.#before = after;
+    if (isIntact || after === before) return;
+    for (const step of this.#blame(new Set(this.#owners.flatMap(({ entries }) => entries))))
       if (before !== null && after !== null) this.#addStates(step, before, after);
   }
 
@@ -108,25 +222,24 @@ export class StepChanges {
   }
 
   #writesOf(step: Entry): StepWrites {
+    this.#writes ??= new Map();
     return getOrCreate(this.#writes, step, () => ({ states: [], changes: [] }));
-  }
-
-  #beginWatch(steps: readonly Entry[]): Watch {
-    const before = this.#transaction.hasState ? this.#encode() : undefined;
-    this.#watch = { steps: new Set(steps), before };
-    return this.#watch;
   }
 
   /** Returns those of the steps that are running. */
   #blame(steps: Iterable<Entry>): Entry[] {
     const running = [...steps].filter((step) => this.#running.has(step));
-    for (const step of running) this.#running.set(step, true);
+    for (const step of running) (this.#running.get(step) as Attempt).hasChanged = true;
     return running;
   }
 
+  /** Returns `#before` itself if the state still equals it. */
   #encode(): Uint8Array | null {
+    const codec = this.#codec;
     try {
-      return this.#codec.copyOf(this.#transaction.activation.state, "state");
+      const length = codec.encode(this.#transaction.activation.state, "state");
+      if (this.#before && codec.equals(length, this.#before, 0)) return this.#before;
+      return new Uint8Array(codec.view(length));
     } catch {
       // The state cannot be encoded, which is allowed until the commit. No change can be detected in such a state.
       return null;

@@ -15,6 +15,7 @@ import type { Run } from "./run.ts";
 import { idleUntil } from "./sleeps.ts";
 import { StepChanges } from "./step-changes.ts";
 import { checkStep } from "./step-options.ts";
+import { StepTracer } from "./step-tracer.ts";
 
 /** The attempt of a step or tool that the running code is inside of. */
 interface Scope {
@@ -30,6 +31,7 @@ interface Scope {
 
 const current = new AsyncLocalStorage<Scope>();
 let entered = 0;
+const tracer = new StepTracer(() => (entered === 0 ? undefined : current.getStore()));
 
 /** Records an operation in the history of the step that the running code is inside of, or else in the action's. */
 export function perform(run: Run, operation: Operation): Promise<unknown> {
@@ -71,7 +73,10 @@ export function step(
     name,
     isUncancellable: options.cancellable === false,
     start: (wait) => attempts(run, ctx, wait, outer, work, options),
-    repeat: (changes) => repeatChanges(run, ctx, changes),
+    repeat(changes) {
+      run.changes?.onStateAccess(outer);
+      repeatChanges(run, ctx, changes);
+    },
   });
 }
 
@@ -92,7 +97,7 @@ async function attempts(
   // outcome.
   const isReplay = entry.order !== undefined;
   const shown = { action: transaction.action, name, attempt: (entry.failedAttempts ?? 0) + 1 };
-  run.changes ??= new StepChanges(transaction, run.codec, () => enclosingSteps(run));
+  run.changes ??= new StepChanges(transaction, run.codec, tracer);
   const { changes } = run;
   let dueMs = entry.dueMs;
   let hasChanged = false;
@@ -111,7 +116,8 @@ async function attempts(
       let result: unknown;
       try {
         ctx.waitsFor(`step ${JSON.stringify(name)}`);
-        if (run.isRecorded) changes.begin(entry, outer);
+        if (run.isRecorded && !(CHANGES_NOTHING in options))
+          changes.begin(entry, outer, wait.history.hasStepBesides(wait));
         const onEnd = (): void => {
           hasChanged = changes.end(entry) || hasChanged;
         };
@@ -142,7 +148,7 @@ async function attempts(
       changes.takeWrites(entry);
       if (isReplay) return run.outcomeOf(entry);
       // A crash loses the step's uncommitted changes to the transaction, so every replay must run the step again.
-      if (hasChanged && !(CHANGES_NOTHING in options)) entry.isRepeated = true;
+      if (hasChanged) entry.isRepeated = true;
       return copy;
     }
   } finally {
@@ -221,7 +227,7 @@ function attempt(
     entered++;
     wait.onAbort(fail);
     try {
-      const result = current.run(scope, work, context);
+      const result = runIn(scope, work, context);
       if (!isThenable(result)) return leave(false, result);
       Promise.resolve(result).then(
         (value) => leave(false, value),
@@ -239,6 +245,15 @@ function attempt(
     if (timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY) return;
     cancelTimer = run.later(timeoutMs, () => fail(timeoutError(run, name, timeoutMs)));
   });
+}
+
+function runIn(scope: Scope, work: (step: StepContext) => unknown, context: StepContext): unknown {
+  tracer.enter(scope);
+  try {
+    return current.run(scope, work, context);
+  } finally {
+    tracer.exit();
+  }
 }
 
 function timeoutError({ transaction }: Run, name: string, timeoutMs: number): MeshError {

@@ -1,6 +1,6 @@
 // Generated workflows under crashes, failing steps, bugs, timeouts, repeated keys, replays and cancellations, and generated
 // trips with child runs, deadlines and every way to cancel, under the runtime's own trouble. Generated runs with
-// signals, children and schedules are replayed at every await, and compared with undisturbed ones.
+// signals, children, parallel steps and schedules are replayed at every await, and compared with undisturbed ones.
 // `WORKFLOW_SEEDS=500 npx vitest run test/named/workflows.slow` tries more.
 import { expect, test } from "vitest";
 import { testMesh } from "../../dist/testing/index.js";

@@ -1,8 +1,9 @@
-/** Generated runs with signals, children without effects and scheduled calls, played with or without replays. */
+/** Generated runs with signals, children, parallel steps and scheduled calls, played with or without replays. */
 import { z } from "zod";
 import { defineKind } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 import { seededRandom } from "../../platform/clock.ts";
+import { branchesOf, runBranches } from "./parallel-steps.ts";
 
 /** Every await begins at a tick, and lasts too briefly for a run to be suspended. */
 const TICK_MS = 10_000;
@@ -18,10 +19,20 @@ export function plansOf(seed: number, count: number) {
   const pick = (items) => items[below(items.length)];
   return Array.from({ length: count }, (_, i) => {
     const program = Array.from({ length: NODES }, () => ({
-      type: pick(["receive", "receive", "receive", "child", "schedule", "step"]),
+      type: pick([
+        "receive",
+        "receive",
+        "receive",
+        "child",
+        "schedule",
+        "step",
+        "parallel",
+        "parallel",
+      ]),
       ticks: 1 + below(LONGEST_WAIT),
       names: pick([["red"], ["blue"], NAMES]),
       fails: below(3) === 0,
+      branches: branchesOf(below),
     }));
     const signals = Array.from({ length: 5 }, (_, id) => ({
       id,
@@ -41,7 +52,7 @@ export function plansOf(seed: number, count: number) {
   });
 }
 
-function kindsOf(attempts: Map<string, number>) {
+function kindsOf(attempts: Map<string, number>, effects: string[]) {
   const idler = defineKind({
     state: () => ({}),
     actions: {
@@ -56,12 +67,17 @@ function kindsOf(attempts: Map<string, number>) {
     receive: (ctx, { names, ticks }) => ctx.receive(names, { timeoutMs: ticks * TICK_MS }),
     child: (ctx, { ticks, fails }) => ctx.get(idler, ctx.key).wait(ticks, fails),
     step: (ctx, { ticks }) => ctx.step("work", () => ctx.sleep(ticks * TICK_MS).then(() => ticks)),
+    parallel: (ctx, { branches }) =>
+      runBranches(ctx, `${ctx.key} ${ctx.state.outcomes.length}`, branches, {
+        effects,
+        unitMs: TICK_MS / 7,
+      }),
     schedule: (ctx, { ticks }, originMs) =>
       ctx.schedule.after(4 * ticks * TICK_MS, "ring", originMs),
   };
   const tickOf = (ctx, originMs) => Math.floor((ctx.now() - originMs) / TICK_MS + 0.01);
   const flow = defineKind({
-    state: () => ({ outcomes: [], rings: [] }),
+    state: () => ({ outcomes: [], rings: [], counts: {} }),
     signals: { red: z.number(), blue: z.number() },
     allow: (ctx) => ctx.caller.user !== "stranger",
     actions: {
@@ -85,9 +101,10 @@ function kindsOf(attempts: Map<string, number>) {
 /** Plays the plans. If `isDisturbed`, every run is replayed twice in each tick, and so during each of its awaits. */
 export async function play(seed: number, plans: ReturnType<typeof plansOf>, isDisturbed: boolean) {
   const attempts = new Map<string, number>();
+  const effects: string[] = [];
   const generator = seededRandom(seed);
   const options = { seed, workers: 1, log: "silent", realWaitMs: 1 } as const;
-  await using mesh = await testMesh({ kinds: kindsOf(attempts), ...options });
+  await using mesh = await testMesh({ kinds: kindsOf(attempts, effects), ...options });
   const originMs = mesh.nowMs;
   const until = (tick) => mesh.advance(Math.max(0, originMs + tick * TICK_MS - mesh.nowMs));
   const answers = new Map(plans.map(({ key }) => [key, []]));
@@ -139,6 +156,7 @@ export async function play(seed: number, plans: ReturnType<typeof plansOf>, isDi
     ...(await mesh.get("flow", key).state()),
     answers: answers.get(key).sort(),
     letters: letters.flatMap(([agent, , id]) => (agent === `flow:${key}` ? id : [])).sort(),
+    effects: effects.filter((each) => each.startsWith(`${key} `)).sort(),
     attempts: attempts.get(key),
   });
   return Promise.all(plans.map(resultOf));

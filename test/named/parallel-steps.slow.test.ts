@@ -1,0 +1,87 @@
+// A replay repeats exactly those of several concurrent steps that have changed the state, by whatever reference.
+import { expect, test } from "vitest";
+import { seededRandom } from "../../platform/clock.ts";
+import { Deferred } from "../../platform/promises.ts";
+import { branchesOf, runBranches } from "../support/parallel-steps.ts";
+import { start } from "../support/runs.ts";
+
+const definition = { state: () => ({ counts: {}, cart: [] }) };
+
+test("generated steps have the same changes and effects with a crash", async () => {
+  const random = seededRandom(Number(process.env.SEED ?? 1));
+  const below = (limit) => Math.floor(random.next() * limit);
+  const world = { effects: [], unitMs: 2000 };
+  const work = async (ctx, _, branches) => {
+    await runBranches(ctx, ctx.key, branches, world);
+    await ctx.sleep(20_000);
+    return { ...ctx.state.counts };
+  };
+  const plans = Array.from({ length: 60 }, () => branchesOf(below));
+  const play = async (crashMs?: number) => {
+    const { mesh } = await start(work, { definition });
+    for (const [i, plan] of plans.entries())
+      void mesh.get("job", `${i}`, { oneWay: true }).work(plan);
+    if (crashMs !== undefined) await mesh.advance(crashMs).then(() => mesh.crash());
+    await mesh.advance(40_000);
+    const counts = await Promise.all(plans.map((_, i) => mesh.get("job", `${i}`).result()));
+    return { counts, effects: world.effects.splice(0).sort() };
+  };
+  const calm = await play();
+  expect(calm.counts).not.toContain(undefined);
+  for (const crashMs of [3000, 15_000]) expect(await play(crashMs)).toEqual(calm);
+});
+
+test.each([
+  ["together", 0, 0],
+  ["before the other", 0, 100],
+  ["after the other", 100, 0],
+])(
+  "one promise wakes two steps, of which the changing one began %s",
+  async (_, addMs, chargeMs) => {
+    const opened = new Deferred<void>();
+    const work = async (ctx, step) => {
+      const { cart } = ctx.state;
+      const later = async (delayMs, name, then) => {
+        if (delayMs > 0) await ctx.sleep(delayMs);
+        await step(name, async () => then(await opened.promise));
+      };
+      await Promise.all([
+        later(chargeMs, "charge", () => {}),
+        later(addMs, "add", () => cart.push("x")),
+      ]);
+      await ctx.sleep(5000);
+      return [...cart];
+    };
+    const { mesh, job, oneWay, log } = await start(work, { definition });
+    await oneWay.work();
+    await mesh.advance(500);
+    opened.resolve();
+    await mesh.advance(500);
+    await mesh.crash();
+    await mesh.advance(10_000);
+    expect([await job.result(), log.sort()]).toEqual([["x"], ["add", "add", "charge"]]);
+  },
+);
+
+test("busy steps do not compare a large state at each await, and keep their changes", async () => {
+  let encodings = 0;
+  const work = async (ctx, step) => {
+    const { cart, counts } = ctx.state;
+    const text = "x".repeat(200_000);
+    Object.defineProperty(counts, "text", { enumerable: true, get: () => ++encodings && text });
+    const busy = async () => {
+      for (let i = 0; i < 5000; i++) await null;
+      cart.push("x");
+    };
+    await Promise.all([step("a", busy), step("b", busy), step("charge", () => ctx.sleep(100))]);
+    await ctx.sleep(5000);
+    return [...cart];
+  };
+  const { mesh, job, oneWay, log } = await start(work, { definition });
+  await oneWay.work();
+  await mesh.advance(500);
+  expect(encodings).toBeLessThan(500);
+  await mesh.crash();
+  await mesh.advance(10_000);
+  expect([await job.result(), log.sort().join()]).toEqual([["x", "x"], "a,a,b,b,charge"]);
+});
