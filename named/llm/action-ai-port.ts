@@ -39,7 +39,7 @@ export function aiPort(ctx: KindContext, transaction: Transaction, parts: AiPort
     },
     beginLoop() {
       const history = currentHistory(runOf(parts, transaction));
-      history.isStrict = true;
+      history.makeStrict();
       const number = (lastNumbers.get(history) ?? 0) + 1;
       lastNumbers.set(history, number);
       return number;

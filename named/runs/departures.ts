@@ -14,15 +14,21 @@ export class Departures {
    * must ask for the same steps. A retry after a failure may find that a step is no longer needed.
    */
   readonly #wasCutOff: boolean;
+  /** Whether the last attempt ended by a departure, which leaves the steps that were cut off unfinished. */
+  readonly #hasDeparted: boolean;
   /**
    * For each step name, how many more times the code may reuse a stored outcome. Filled only if the state has changed
    * since the last attempt.
    */
   readonly #reuses = new Map<string, number>();
 
+  readonly #hasStateChanged: boolean;
+
   /** `hasStateChanged` is true if the agent's state at this retry differs from its state at the last attempt. */
-  constructor(stored: StoredRun | undefined, hasStateChanged: boolean) {
+  constructor(stored: Pick<StoredRun, "record" | "entries"> | undefined, hasStateChanged: boolean) {
+    this.#hasStateChanged = hasStateChanged;
     this.#wasCutOff = stored?.record.status === "open" && stored.record.failures === 0;
+    this.#hasDeparted = stored?.record.errorCode === "MESH_STEP_ORDER";
     const names = new Set<string>();
     for (const entry of stored?.entries ?? []) {
       const { type, name, parent, order, seen } = entry;
@@ -35,6 +41,17 @@ export class Departures {
     }
   }
 
+  /** The same detection inside a step of the run `stored`, for those of its `entries` that were cut off. */
+  inside({ record }: StoredRun, entries: readonly Entry[]): Departures {
+    const inner = new Departures({ record, entries: [] }, false);
+    for (const entry of this.#hasStateChanged ? [] : entries) {
+      const { type, seen, order, endedMs } = entry;
+      if (type === "step" && seen !== undefined && (order ?? endedMs) === undefined)
+        inner.begun.add(entry);
+    }
+    return inner;
+  }
+
   /** The first step in {@link begun}, which must not be empty. */
   get firstBegun(): Entry {
     return this.begun.values().next().value as Entry;
@@ -45,6 +62,7 @@ export class Departures {
    * effect.
    */
   get isStepMissing(): boolean {
+    if (this.#hasDeparted) return [...this.begun].some(({ endedMs }) => endedMs === undefined);
     return this.#wasCutOff && this.begun.size > 0;
   }
 
@@ -53,7 +71,7 @@ export class Departures {
    * asks for that step.
    */
   replaces({ type }: Asked): boolean {
-    return this.begun.size > 0 && (type === "step" || (this.#wasCutOff && type === "call"));
+    return this.begun.size > 0 && (type === "step" || (type === "call" && this.isStepMissing));
   }
 
   /**

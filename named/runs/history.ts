@@ -142,8 +142,8 @@ export class RunHistory {
   readonly id: () => string;
   readonly parent: number;
   readonly depth: number;
-  /** Whether a replay of the enclosing step fails the run if it skips an effect, as a replay of the action does. */
-  isStrict = false;
+  /** Set if skipping an effect fails the run. */
+  #departures: Departures | undefined;
   readonly #run: Run;
   /** The entry of the enclosing step or tool. */
   readonly #step: Entry | undefined;
@@ -181,6 +181,7 @@ export class RunHistory {
   ) {
     this.#run = run;
     this.#supervision = supervision;
+    this.#departures = supervision?.departures;
     ({ entries: this.entries, id: this.id, depth: this.depth, step: this.#step } = scope);
     this.parent = scope.step?.position ?? -1;
     for (const entry of this.entries) {
@@ -253,7 +254,7 @@ export class RunHistory {
   /** Resolves or rejects with the operation's outcome. */
   perform(operation: Operation): Promise<unknown> {
     const wait = new Wait(operation, this);
-    if (this.#supervision?.departures.isAmbiguous(operation)) {
+    if (this.#departures?.isAmbiguous(operation)) {
       this.#depart().departAmbiguous(operation);
       return wait.promise;
     }
@@ -275,7 +276,7 @@ export class RunHistory {
 
   #mustHold({ entry, operation }: Wait): boolean {
     if (this.isReplaying || this.#interruption !== undefined || this.#pauses.size > 0) return true;
-    return entry === undefined && this.#supervision?.departures.replaces(operation) === true;
+    return entry === undefined && this.#departures?.replaces(operation) === true;
   }
 
   /**
@@ -292,7 +293,7 @@ export class RunHistory {
     if (same < 0 && !isLoose && !this.#run.varying.has(key)) return false;
     const [entry] = entries.splice(Math.max(0, same), 1);
     wait.entry = entry;
-    this.#supervision?.departures.begun.delete(entry);
+    this.#departures?.begun.delete(entry);
     wait.operation.onPaired?.(entry);
     return true;
   }
@@ -365,7 +366,7 @@ export class RunHistory {
    */
   replayed(): Promise<void> | undefined {
     const hasEffects = this.#recorded.some(isRequired);
-    if (!hasEffects && !this.#supervision?.departures.isStepMissing) return undefined;
+    if (!hasEffects && !this.#departures?.isStepMissing) return undefined;
     return new Promise((resolve) => {
       this.#onReplayed = resolve;
       this.continue();
@@ -373,22 +374,30 @@ export class RunHistory {
   }
 
   /** Call this when a step's code has ended. Fails the run, and returns true, if that has skipped a required entry. */
-  departIfSkipped(): boolean {
-    if (!this.#mustFollow) return false;
-    const missing = this.#recorded.findLast((it) => isRequired(it) && !this.#asked.has(it));
+  departIfSkipped(hasFailed: boolean): boolean {
+    const departures = this.#departures;
+    if (departures === undefined) return false;
+    const begun = !hasFailed && departures.isStepMissing ? departures.firstBegun : undefined;
+    const missing =
+      this.#recorded.findLast((it) => isRequired(it) && !this.#asked.has(it)) ?? begun;
     if (missing !== undefined) this.#depart().depart(missing, undefined);
     return missing !== undefined;
   }
 
-  /** Whether skipping a required entry fails the run. */
-  get #mustFollow(): boolean {
-    return this.#supervision !== undefined || (this.isStrict && this.#run.stored !== undefined);
+  /** From now on, a replay of the enclosing step fails the run if it skips an effect, as a replay of the action does. */
+  makeStrict(): void {
+    const { stored, history } = this.#run;
+    if (stored === undefined || this.#departures !== undefined) return;
+    // An attempt that has ended may have given up on its unfinished steps.
+    const hasEnded = (this.#step?.order ?? this.#step?.error) !== undefined;
+    const unasked = hasEnded ? [] : [...this.#unasked.values()].flat();
+    this.#departures = history.#departures?.inside(stored, unasked);
   }
 
   /** Drops what is left to replay, for an action whose work is no longer wanted. */
   skip(): void {
     this.#recorded.length = 0;
-    this.#supervision?.departures.begun.clear();
+    this.#departures?.begun.clear();
   }
 
   /**
@@ -496,7 +505,7 @@ export class RunHistory {
   #release(): void {
     for (const pause of this.#pauses) pause.resolve();
     if (this.#pauses.size > 0) return;
-    const departures = this.#supervision?.departures;
+    const departures = this.#departures;
     if (this.#onReplayed !== undefined && departures?.isStepMissing) {
       this.#awaitGrace(departures.firstBegun);
       return;
@@ -513,7 +522,7 @@ export class RunHistory {
     const [unpaired] = this.#held;
     if (unpaired === undefined) return;
     const similar = this.#unasked.get(keyOf(unpaired.operation))?.[0];
-    this.#awaitGrace(similar ?? (this.#supervision?.departures.firstBegun as Entry));
+    this.#awaitGrace(similar ?? (this.#departures?.firstBegun as Entry));
   }
 
   /**
@@ -584,13 +593,12 @@ export class RunHistory {
     // The code asks for the same operation with other arguments, such as the current time. Match it by name from now
     // on.
     if (this.#held.some(isUnpaired)) this.#run.varying.add(key);
-    else if (missing.order === undefined && !this.#supervision?.departures.begun.has(missing))
-      return;
+    else if (missing.order === undefined && !this.#departures?.begun.has(missing)) return;
     else if (this.#held.some(isNewRead)) {
       // Changed code may make additional reads. Run them unrecorded, because their entries would be out of order.
       for (const wait of this.#held.filter(isNewRead)) this.#run.start(wait);
       this.#held = this.#held.filter((wait) => !isNewRead(wait));
-    } else if (isRequired(missing) && this.#mustFollow) {
+    } else if (isRequired(missing) && this.#departures !== undefined) {
       const [instead] = [...this.#held, ...this.#asked.values()];
       this.#depart().depart(missing, instead?.operation);
     } else {

@@ -219,7 +219,7 @@ function attempt(
     const fail = (error: unknown): void => finish(true, error);
     const leave = (isError: boolean, outcome: unknown): void => {
       // After a departure the action must not continue with this outcome.
-      if (end !== undefined || !history?.departIfSkipped()) finish(isError, outcome);
+      if (end !== undefined || !history?.departIfSkipped(isError)) finish(isError, outcome);
       // Disable the AsyncLocalStorage when no step is running: before Node 24, it slows every promise of the thread
       // while enabled.
       if (--entered === 0) current.disable();

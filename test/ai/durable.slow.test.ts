@@ -157,6 +157,50 @@ test("one sub-agent serves several tool calls, and a crash repeats none of its t
   expect([await result(), it.mails.length, it.asked.length]).toEqual(['"mail 1""mail 2"', 2, 8]);
 });
 
+describe.each(["an agent", "a sub-agent"])("a deploy during a tool of %s", (level) => {
+  const changes = {
+    keeps: (pay) => ({ pay }),
+    renames: (pay) => ({ transfer: pay }),
+    "changes the input of": (pay) => ({
+      pay: { ...pay, inputSchema: z.object({ iban: z.string() }) },
+    }),
+  };
+
+  test.each([
+    ["keeps", 5, "Done", 2],
+    ["renames", 5, "MESH_STEP_ORDER", 1],
+    ["renames", 1, "MESH_STEP_ORDER", 1],
+    ["changes the input of", 5, "MESH_STEP_ORDER", 1],
+  ])("that %s it, in a loop of %i requests, gives %s", async (change, requests, outcome, calls) => {
+    let payments = 0;
+    const pay = tool({
+      inputSchema: z.object({}),
+      execute: () => (++payments > 1 ? "paid" : NEVER),
+    });
+    let tools = { pay };
+    const script = ({ text, results }) =>
+      results.length > 0 ? { words: ["Done"] } : { calls: [call(text === "Go" ? "ask" : "pay")] };
+    const it = await start(script, (ctx, options) => {
+      const execute = () =>
+        LOOPS.generateText(ctx, {
+          ...options,
+          tools,
+          prompt: "Pay",
+          stopWhen: stepCountIs(requests),
+        });
+      const ask = tool({ inputSchema: z.object({}), execute });
+      return level === "an agent"
+        ? execute()
+        : LOOPS.generateText(ctx, { ...options, tools: { ask } });
+    });
+    const result = it.run();
+    await it.until(() => payments === 1);
+    tools = changes[change](pay);
+    await it.mesh.crash();
+    expect([await result(), payments]).toEqual([outcome, calls]);
+  });
+});
+
 describe("the limit", () => {
   test("lets all agents wait for an endpoint that takes two requests at a time", async () => {
     let open = 0;
