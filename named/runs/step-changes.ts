@@ -89,6 +89,10 @@ export class StepChanges implements StepObserver {
     this.#early = NONE;
   }
 
+  closeIfDead(): void {
+    if (!this.#transaction.cell.alive) this.close();
+  }
+
   /** Returns and forgets what a step has written. Call it when the step has its outcome. */
   takeWrites(step: Entry): StepWrites | undefined {
     if (this.#owners.some(({ entries }) => entries.includes(step))) this.#compare();
@@ -158,7 +162,7 @@ export class StepChanges implements StepObserver {
   #trace(): void {
     if (this.#endTrace !== undefined || this.#transaction.isOver) return;
     this.#early = [...this.#running.values()];
-    this.#endTrace = this.#tracer.start(this.#early.length > 0);
+    this.#endTrace = this.#tracer.start(this, this.#early.length > 0);
   }
 
   #guard(): void {

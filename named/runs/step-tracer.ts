@@ -2,6 +2,9 @@
 import { createHook } from "node:async_hooks";
 import type { Entry } from "./records.ts";
 
+/** After this many callbacks, the traces of dead agents are ended. Their steps may never return. */
+const SWEEP_CALLBACKS = 100_000;
+
 /** The part of a run that follows its steps. `entries` are a step and its enclosing steps. */
 export interface StepObserver {
   /** Code of a step is about to run. */
@@ -12,6 +15,8 @@ export interface StepObserver {
   onReturn(): void;
   /** Code outside the run's steps is about to run. */
   onLeave(): void;
+  /** Ends its trace if a restart or a stop has ended its agent. */
+  closeIfDead(): void;
 }
 
 /** The step that some code is inside of. */
@@ -40,7 +45,8 @@ export class StepTracer {
   });
   /** The observers that have had an `onSeen` since the last callback. */
   readonly #noticed = new Set<StepObserver>();
-  #traces = 0;
+  readonly #traced = new Set<StepObserver>();
+  #untilSweep = SWEEP_CALLBACKS;
   #lateTraces = 0;
   #latest: StepObserver | undefined;
 
@@ -49,12 +55,13 @@ export class StepTracer {
   }
 
   /** Starts a trace, and returns the function that ends it. `isLate` says that a step is already awaiting something. */
-  start(isLate: boolean): () => void {
-    if (this.#traces++ === 0) this.#callbacks.enable();
+  start(observer: StepObserver, isLate: boolean): () => void {
+    if (this.#traced.add(observer).size === 1) this.#callbacks.enable();
     if (isLate && this.#lateTraces++ === 0) this.#promises.enable();
     return () => {
       if (isLate && --this.#lateTraces === 0) this.#promises.disable();
-      if (--this.#traces > 0) return;
+      this.#traced.delete(observer);
+      if (this.#traced.size > 0) return;
       this.#callbacks.disable();
       this.#stack.length = 0;
       this.#noticed.clear();
@@ -64,7 +71,7 @@ export class StepTracer {
 
   /** Call it before a step's function, and {@link exit} when that has returned. */
   enter(scope: TracedScope | undefined): void {
-    if (this.#traces === 0) return;
+    if (this.#traced.size === 0) return;
     this.#stack.push(scope);
     this.#switchTo(scope);
   }
@@ -73,6 +80,9 @@ export class StepTracer {
     this.#stack.pop();
     if (this.#stack.length > 0) this.#switchTo(this.#stack.at(-1));
     else this.#latest?.onReturn();
+    if (--this.#untilSweep > 0) return;
+    this.#untilSweep = SWEEP_CALLBACKS;
+    for (const observer of this.#traced) observer.closeIfDead();
   }
 
   #switchTo(scope: TracedScope | undefined): void {
