@@ -26,7 +26,7 @@ import { withinMs } from "../platform/promises.ts";
 import { afterMicrotasks } from "../platform/scheduler.ts";
 import { warnOfOrphans } from "./admin/orphans.ts";
 import { agentRanking } from "./admin/ranking.ts";
-import { runAdmin } from "./admin/run-admin.ts";
+import { type RunAdminParts, runAdmin } from "./admin/run-admin.ts";
 import { ArgumentSender } from "./arguments/argument-sender.ts";
 import { ArgumentStore } from "./arguments/argument-store.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
@@ -112,6 +112,8 @@ export class NamedClient implements NamedAgents {
   readonly compact: AgentTransfer["compact"];
   /** Deletes dead letters on the other nodes, and resolves to their number. The node layer sets it. */
   deleteLettersElsewhere: (owners: LetterOwners) => Promise<number> = async () => 0;
+  /** The dead letters of all nodes. The node layer replaces it. */
+  deadLetters: RunAdminParts["deadLetters"] = () => this.#parts.main.deadLetterStore;
   readonly #disk: NamedClientOptions["disk"];
   readonly #lists: ListHub;
   readonly #localWatches: LocalWatches;
@@ -179,6 +181,7 @@ export class NamedClient implements NamedAgents {
       ...parts,
       caller: this.#caller,
       sync,
+      deadLetters: () => this.deadLetters(),
       details: (agent) => this.details(agent),
     });
     const transfer = lazyTransfer({

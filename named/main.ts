@@ -32,7 +32,7 @@ export interface NamedMain {
     ask(target: number, message: unknown, options?: AskOptions): Promise<unknown>;
   };
   readonly listeners: Pick<MeshListeners, "on">;
-  readonly deadLetterStore: Pick<DeadLetterStore, "deleteOf">;
+  readonly deadLetterStore: Pick<DeadLetterStore, "deleteOf" | "list" | "replay">;
   readonly conflicts: {
     readonly quarantine: { erase(isErased: (agent: string) => boolean): Promise<number> };
   };

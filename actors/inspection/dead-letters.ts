@@ -182,6 +182,8 @@ export class DeadLetterStore implements DeadLetters {
       message: hasHeader ? message.toSpliced(1, 2) : message,
       ...(isStored && { durable: true }),
       ...(hasHeader && typeof message[2]?.run === "string" && { run: message[2].run }),
+      ...(hasHeader &&
+        typeof message[2]?.signalRun === "string" && { signalRun: message[2].signalRun }),
       ...(hasHeader && message[2]?.storedArguments !== undefined && { hasLargeArguments: true }),
     };
     if (hasHeader && !isStored) this.#wholeCalls.set(letter, message);

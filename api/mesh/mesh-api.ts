@@ -252,6 +252,8 @@ export interface DeadLetter {
   readonly durable?: true;
   /** If a workflow failed: the id of its run, which a replay of this letter continues. */
   readonly run?: string;
+  /** For a signal that its run has not received: the id of that run, which alone a replay of this letter can reach. */
+  readonly signalRun?: string;
   /** Present when the call's arguments are in the store instead of `message`. A replay reads them from there. */
   readonly hasLargeArguments?: true;
 }

@@ -52,6 +52,10 @@ export interface RunEntry {
   /** The entry's result as text. `error` is a summary of its latest error. */
   readonly result?: string;
   readonly error?: string;
+  /** For a `signal`: what has become of it. */
+  readonly delivery?: "waiting" | "received" | "dead letter";
+  /** For a `receive` that is waiting with a timeout: when that passes, ms since the epoch. */
+  readonly timeoutAtMs?: number;
   /** Whether the run's next attempt reuses this outcome. If false, the entry runs again. */
   readonly isKept: boolean;
 }
@@ -93,6 +97,6 @@ export interface Runs {
    * that has caught an earlier cancellation is interrupted again. One that has failed since is deleted instead.
    */
   cancel(agent: string, id: string): Promise<void>;
-  /** Starts another attempt of a run that is not open, and resolves when the agent has been told. */
+  /** Starts another attempt of a run that is not open, and removes its dead letter. Resolves when the agent has been told. */
   replay(agent: string, id: string): Promise<void>;
 }

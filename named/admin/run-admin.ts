@@ -1,6 +1,7 @@
 import { printed } from "../../actors/inspection/printed.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { DeadLetters } from "../../api/mesh/mesh-api.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type { AgentDetails } from "../../api/named/named-agents.ts";
 import type { RunDetails, RunEntry, RunQuery, RunSummary, Runs } from "../../api/named/runs.ts";
@@ -12,6 +13,7 @@ import { anyValueOf, rangesOf } from "../queries/conditions.ts";
 import { RUNS_FIELD } from "../queries/fields.ts";
 import { CANCEL, type Entry, isReceipt, RESUME, type RunRecord } from "../runs/records.ts";
 import { RunRows } from "../runs/run-rows.ts";
+import { unreceivedIn } from "../runs/signals.ts";
 import { StoredErrors } from "../runs/stored-errors.ts";
 import { warnOfDamage } from "../stores/damage.ts";
 import { rangeAfter } from "../stores/ordered-keys.ts";
@@ -34,6 +36,8 @@ export interface RunAdminParts extends MainParts {
   sync(): Promise<void>;
   /** Asks the agent's worker for the agent's details, such as the progress of its run. */
   details(agent: string): Promise<AgentDetails>;
+  /** The dead letters of all nodes. */
+  deadLetters(): Pick<DeadLetters, "list" | "replay">;
 }
 
 /** Reads runs from the store, so that looking at them needs no turn of their agents, and sends those agents commands. */
@@ -118,9 +122,21 @@ export function runAdmin(parts: RunAdminParts): Runs {
   ): Promise<void> {
     const target = coordinatorOfName(main.thread.view.topology, agent);
     const call = callOf(agent, { run: id, failures, ...more }, action, []);
+    const letters = parts.deadLetters();
+    // List them first, because the attempt that the command starts may fail and get a new letter.
+    const listed = letters.list({ target: agent, limit: Number.MAX_SAFE_INTEGER });
     const sent = caller.oneWay(target, call, { priority: 2 });
     caller.expedite?.(target, call, 2);
     await sent;
+    // The run has had its command, so the replay of its letter only removes that from the list.
+    for (const letter of listed.filter(({ run }) => run === id))
+      await letters.replay(letter.id, letter.node).catch((error) => {
+        const fields = { actor: agent, run: id, error: String(error) };
+        main.thread.ports.log.warn(
+          fields,
+          "a run's outdated dead letter could not be removed; replay it",
+        );
+      });
   }
 
   return {
@@ -154,6 +170,7 @@ export function runAdmin(parts: RunAdminParts): Runs {
       const awaited = all.flatMap(({ awaits = [], endedMs }) =>
         endedMs === undefined ? awaits : [],
       );
+      const unreceived = new Set(unreceivedIn(all));
       const isWaiting = record.status === "open" && awaited.length > 0;
       const { address } = fieldsOf(call.header);
       const { progress }: AgentDetails = record.status === "open" ? await parts.details(agent) : {};
@@ -166,7 +183,10 @@ export function runAdmin(parts: RunAdminParts): Runs {
         ...(isWaiting && { awaitedSignals: [...new Set(awaited)] }),
         history: entries
           .slice(-MAX_SHOWN)
-          .map((entry) => entryOf(entry, depthOf(entry), receivedBy(entry))),
+          .map((entry) => ({
+            ...entryOf(entry, depthOf(entry), receivedBy(entry)),
+            ...signalFieldsOf(entry, unreceived),
+          })),
         shownMs: Math.round(wallNowMs(main.thread.ports.clock)),
         omitted: Math.max(0, entries.length - MAX_SHOWN),
       };
@@ -187,6 +207,17 @@ export function runAdmin(parts: RunAdminParts): Runs {
       await send(agent, record, RESUME);
     },
   };
+}
+
+function signalFieldsOf(
+  entry: Entry,
+  unreceived: ReadonlySet<Entry>,
+): Pick<RunEntry, "delivery" | "timeoutAtMs"> {
+  const { type, payload, dueMs = Number.POSITIVE_INFINITY } = entry;
+  if (type === "receive" && Number.isFinite(dueMs)) return { timeoutAtMs: dueMs };
+  if (type !== "signal") return {};
+  if (payload === undefined) return { delivery: "dead letter" };
+  return { delivery: unreceived.has(entry) ? "waiting" : "received" };
 }
 
 function notFound(agent: string, id: unknown): MeshError {

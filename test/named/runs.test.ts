@@ -371,7 +371,7 @@ describe("an operator", () => {
     });
   });
 
-  test("finds the failed run of an unloaded agent and replays it, which voids its dead letter", async () => {
+  test("finds the failed run of an unloaded agent and replays it, which removes its dead letter", async () => {
     let isDown = true;
     const ids = [];
     const { mesh, oneWay, log, runs } = await start(async (_, step) => {
@@ -383,9 +383,9 @@ describe("an operator", () => {
     await mesh.crash();
     isDown = false;
     const [{ agent, id }] = await mesh.named.runs.list({ agent: "job", status: "failed" });
+    expect(mesh.deadLetters.list()).toHaveLength(1);
     await mesh.named.runs.replay(agent, id);
-    await mesh.settle();
-    await mesh.deadLetters.replayAll();
+    expect(mesh.deadLetters.list()).toEqual([]);
     await mesh.settle();
     expect([log, new Set(ids).size, await runs()]).toEqual([["charge", "ship", "ship"], 1, []]);
   });
@@ -399,6 +399,7 @@ describe("an operator", () => {
       await mesh.named.runs.cancel(agent, id);
       await mesh.settle();
       expect(await runs()).toHaveLength(left);
+      expect(mesh.deadLetters.list()).toHaveLength(left);
     }
     expect(await storedRows(mesh, "job:a")).toBe(0);
   });

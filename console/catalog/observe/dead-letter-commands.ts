@@ -114,6 +114,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       TARGET: ({ target }) => target,
       FROM: ({ sender }) => sender ?? "outside",
       PRIORITY: { right: ({ priority }) => String(priority) },
+      RUN: letters.some((letter) => runOf(letter) !== "–") && runOf,
       MESSAGE: ({ message, hasLargeArguments }) => {
         const text = message === undefined ? "–" : escapeControls(briefly(message));
         return hasLargeArguments ? `${text} with large arguments` : text;
@@ -133,6 +134,11 @@ function renderOutcome(outcome: Outcome, style: Style): string {
   return outcome.accepted
     ? `dead letter ${outcome.replayed}: ${style.green("accepted")}`
     : `dead letter ${outcome.replayed}: ${style.red("refused again")}; it stays in the list`;
+}
+
+function runOf({ run, signalRun }: DeadLetter): string {
+  if (signalRun !== undefined) return `${escapeControls(signalRun)} did not receive this signal`;
+  return run === undefined ? "–" : `${escapeControls(run)} failed`;
 }
 
 function renderSummary(summary: ReturnType<DeadLetters["summary"]>, style: Style): string {

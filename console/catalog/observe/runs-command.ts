@@ -12,7 +12,7 @@ import {
 } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { usageError } from "../../terminal/exit.ts";
-import { formatCount, formatDuration, formatMoment } from "../../terminal/format.ts";
+import { formatCount, formatDay, formatDuration, formatMoment } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { table } from "../../terminal/table.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
@@ -65,11 +65,7 @@ export const runsCommand: MeshCommand = meshCommand({
     const name = agent as string;
     const id = await idOf(runs, name, given);
     if (action === "show") return { run: await runs.show(name, id) };
-    const letters = mesh.deadLetters.list({ target: name, limit: Number.MAX_SAFE_INTEGER });
     await runs[action](name, id);
-    // The run has had its command, so its dead letter only leaves the list.
-    for (const letter of letters)
-      if (letter.run === id) await mesh.deadLetters.replay(letter.id, letter.node);
     return { action, agent: name, id };
   },
   render: (outcome, style) => {
@@ -95,7 +91,8 @@ async function idOf(runs: Runs, agent: string, id: string | undefined): Promise<
   throw new MeshError("MESH_RUN_NOT_FOUND", `${agent} has no run${which}; it may have ended`);
 }
 
-function statusOf({ status, isCancelled, wakeMs }: RunSummary): string {
+function statusOf({ status, isCancelled, wakeMs }: RunSummary, awaitsSignal = false): string {
+  if (awaitsSignal && !isCancelled) return `${status}, waiting`;
   if (wakeMs !== undefined && !isCancelled) return `${status}, sleeping`;
   return isCancelled && status !== "cancelled" ? `${status}, cancelled` : status;
 }
@@ -114,7 +111,7 @@ function renderRun(run: RunDetails, style: Style): string {
   const caller = run.caller === undefined ? "" : `, called by ${run.caller}`;
   const lines = [
     `${run.agent} ${run.action} ${run.args}`,
-    `run ${run.id}: ${statusOf(run)}, started ${formatMoment(run.startedMs)}${caller}`,
+    `run ${run.id}: ${statusOf(run, run.awaitedSignals !== undefined)}, started ${formatMoment(run.startedMs)}${caller}`,
     ...(run.error ? [`${formatCount(run.failures, "failure")}; the last: ${run.error}`] : []),
     ...(run.awaitedSignals ? [`waits for the signal ${run.awaitedSignals.join(" or ")}`] : []),
     ...(run.progress === undefined ? [] : [`progress: ${run.progress.replaceAll(/\s+/g, " ")}`]),
@@ -126,11 +123,17 @@ function renderRun(run: RunDetails, style: Style): string {
     `${"  ".repeat(entry.depth)}${entry.type} ${entry.name}`,
     String(entry.attempts),
     entry.isKept ? "yes" : "no",
-    entry.error ?? entry.result ?? "–",
+    outcomeOf(entry),
   ];
   const columns = ["AT", "TOOK", "AWAITED", "ATTEMPTS", "KEPT", "OUTCOME"];
   const history = escapedTable(columns, run.history.map(cellsOf), "no history yet", style);
   return `${lines.map(escapeControls).join("\n")}\n\n${history}`;
+}
+
+function outcomeOf({ type, error, result, delivery, timeoutAtMs, isKept }: RunEntry): string {
+  if (delivery !== undefined) return result === undefined ? delivery : `${delivery}: ${result}`;
+  if (timeoutAtMs !== undefined) return `times out ${formatDay(timeoutAtMs)}`;
+  return error ?? result ?? (type === "receive" && isKept ? "timed out" : "–");
 }
 
 function escapedTable(headings: string[], rows: string[][], empty: string, style: Style): string {

@@ -55,13 +55,14 @@ export function distributedDeadLetters(
   return letters;
 }
 
-/** Lets `destroy` delete its agents' dead letters on every node. `letters` lists those of all nodes. */
+/** Lets `destroy` and `runs` remove their agents' dead letters on every node. `letters` lists those of all nodes. */
 export function shareLetterDeletion(
   named: NamedClient,
   nodes: NodeClient,
   letters: () => DeadLetters,
 ): void {
   nodes.handle({ "letters.delete": (owners) => named.deleteLetters(owners) });
+  named.deadLetters = letters;
   named.deleteLettersElsewhere = async (owners) => {
     let count = 0;
     for (const { node, value = 0, error } of await nodes.askOthers("letters.delete", [owners])) {
