@@ -54,6 +54,11 @@ export class RowReserve {
     return true;
   }
 
+  /** How many of its rows are lent. */
+  get lent(): number {
+    return this.#fullSize - this.#size;
+  }
+
   /** Whether {@link lend} may be called. */
   get canLend(): boolean {
     return this.#size > this.#leastSize && this.#rows.length === this.#size;

@@ -3,6 +3,7 @@ import { ACTIVE, DEGRADED, STOPPED } from "../../coordination/registry/agent-sta
 import { namedRowsOf, sectorOf } from "../../coordination/topology/topology.ts";
 import { shrinkHeap } from "../../platform/heap.ts";
 import type { Activation } from "../activation.ts";
+import { ReserveLoans } from "../admission/reserve-loans.ts";
 import type { SectorRows } from "../admission/sector-rows.ts";
 import { openRunOf } from "../runs/interrupts.ts";
 import type { Run } from "../runs/run.ts";
@@ -75,6 +76,7 @@ export interface UnloaderParts extends Pick<WorkerParts, "thread" | "catalog" | 
 export class Unloader implements TimerTarget {
   readonly #parts: UnloaderParts;
   readonly #thread: NamedThread;
+  readonly #loans: ReserveLoans;
   readonly #sweepMs: number;
   readonly #isScheduled = Object.values(Timer).map(() => false);
   /** The open runs that already have a listener which restarts the sweeps when the run ends. */
@@ -90,6 +92,7 @@ export class Unloader implements TimerTarget {
   constructor(parts: UnloaderParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
+    this.#loans = new ReserveLoans(parts.thread);
     const idleMs = Math.min(...parts.catalog.entries.map((kind) => kind.idleMs));
     this.#sweepMs = Math.min(HORIZON_MS / 2, Math.max(MIN_SWEEP_MS, idleMs / SWEEPS_PER_IDLE));
   }
@@ -133,7 +136,8 @@ export class Unloader implements TimerTarget {
     if (timer === Timer.SWEEP || timer === Timer.RARE_SWEEP) this.#sweep();
     else if (timer === Timer.DISMISS) this.#unloadDismissed();
     else if (timer !== Timer.EVICT) this.#shedNow();
-    for (const rows of directory.sectors) if (rows.isShort) this.#evict(rows, rows.waiting.size);
+    for (const rows of directory.sectors)
+      if (rows.isShort || rows.reserve.lent > 0) this.#evict(rows, rows.waiting.size);
     directory.admit();
     const isWaiting = [...directory.sectors].some(({ waiting }) => waiting.size > 0);
     if (directory.size === 0 && !isWaiting) return;
@@ -205,7 +209,8 @@ export class Unloader implements TimerTarget {
     this.#evict(rows, rows.waiting.size + 1);
   }
 
-  #evict({ sector, free, reserve }: SectorRows, needed: number): void {
+  #evict(rows: SectorRows, needed: number): void {
+    const { sector, free, reserve } = rows;
     const { directory, writeBehind } = this.#parts;
     const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
     const evictions = this.#evictionsOf(sector);
@@ -213,16 +218,18 @@ export class Unloader implements TimerTarget {
     for (const activation of leaving)
       if (!activation.isLeaving || directory.at(activation.row) !== activation)
         leaving.delete(activation);
-    let wanted = needed - free.length - leaving.size;
-    // A mostly idle sector is not about to run out of rows for awaited calls, so it keeps its agents if it can.
-    if (wanted > 0 && reserve.canLend && this.#isMostlyIdle(from, to)) {
-      for (; wanted > 0 && reserve.canLend; wanted--) free.push(reserve.lend());
-    }
+    const needsReserve = this.#loans.areRecalled(rows);
+    if (!needsReserve) this.#loans.borrow(rows, needed - leaving.size);
+    let wanted = needed + (needsReserve ? reserve.lent : 0) - free.length - leaving.size;
     if (wanted <= 0) return;
     wanted += Math.floor((to - from) * SPARE_SHARE);
     for (let isFresh = false; wanted > 0; ) {
       if (candidates.length === 0) {
-        if (isFresh) return;
+        if (isFresh) {
+          // No other agent can leave.
+          this.#loans.borrow(rows, needed - leaving.size);
+          return;
+        }
         this.#findCandidates(evictions, from, to);
         isFresh = true;
       }
@@ -255,15 +262,6 @@ export class Unloader implements TimerTarget {
     };
     // The write-behind logs a failure, and retries.
     writeBehind.flush(all.filter(({ usedMs }) => usedMs <= latestMs)).then(done, done);
-  }
-
-  /** Whether half of these rows have no turn and no call. That includes agents that must stay loaded, such as online devices. */
-  #isMostlyIdle(from: number, to: number): boolean {
-    const { mailboxes, turnRunner } = this.#thread;
-    let idle = 0;
-    for (let row = from; row < to; row++)
-      if (mailboxes.depth[row] === 0 && !turnRunner.isBusy(row)) idle++;
-    return 2 * idle >= to - from;
   }
 
   #evictionsOf(sector: number): Evictions {

@@ -1,5 +1,6 @@
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import { withSpareRows } from "../../coordination/topology/spare-rows.ts";
 import {
   createTopology,
   type TopologyOptions,
@@ -14,8 +15,6 @@ const MAX_ACTIVE = 1_000_000;
 const SECTORS = 100;
 const ACTIVE_PER_SECTOR = 8;
 const AGENTS_PER_CLUSTER = 30;
-/** Spare rows of a sector, in standard deviations of the number of names that fall to it. */
-const SPARE_DEVIATIONS = 5;
 
 /**
  * The options with rows for their `kinds` in the topology; unchanged without kinds, or if it has them already. Throws
@@ -75,7 +74,7 @@ export function namedTopology(
       ? Math.max(1, Math.min(SECTORS, Math.floor(maxActive / ACTIVE_PER_SECTOR)))
       : createTopology(fixed).sectors;
   const mean = maxActive / sectors;
-  const rows = sectors === 1 ? mean : Math.ceil(mean + SPARE_DEVIATIONS * Math.sqrt(mean));
+  const rows = sectors === 1 ? mean : withSpareRows(mean);
   const agentsPerCluster = Math.min(AGENTS_PER_CLUSTER, rows);
   const shape = fixed ?? { sectors, clustersPerSector: 0, agentsPerCluster, spawnCapacity: 0 };
   return { ...shape, named: rows * sectors };

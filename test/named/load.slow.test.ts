@@ -97,6 +97,15 @@ test.each([
   expect(await Promise.all(keys("", roots).map(count))).toEqual(Array(roots).fill(agents));
 });
 
+test("chains of eight calls end in a small mesh that was full of idle agents", async () => {
+  await using mesh = await start({ workers: 2, maxActive: 64 });
+  const count = (key, widths) => mesh.get("branch", key, { timeoutMs: 50_000 }).count(widths);
+  const roots = keys("", 200);
+  for (const key of roots) await count(key, []);
+  const chains = roots.reverse().map((key) => count(key, [1, 1, 1, 1, 1, 1, 1, 1]));
+  expect(await Promise.all(chains)).toEqual(Array(200).fill(9));
+});
+
 test("a user's find checks about as many agents as its limit needs", async () => {
   await using mesh = await start();
   const ownerOf = (i) => (i % 2 === 0 ? "ada" : "bob");
