@@ -181,12 +181,10 @@ export function runAdmin(parts: RunAdminParts): Runs {
         ...(address !== undefined && { caller: address }),
         ...(progress !== undefined && { progress }),
         ...(isWaiting && { awaitedSignals: [...new Set(awaited)] }),
-        history: entries
-          .slice(-MAX_SHOWN)
-          .map((entry) => ({
-            ...entryOf(entry, depthOf(entry), receivedBy(entry)),
-            ...signalFieldsOf(entry, unreceived),
-          })),
+        history: entries.slice(-MAX_SHOWN).map((entry) => ({
+          ...entryOf(entry, depthOf(entry), receivedBy(entry)),
+          ...signalFieldsOf(entry, unreceived),
+        })),
         shownMs: Math.round(wallNowMs(main.thread.ports.clock)),
         omitted: Math.max(0, entries.length - MAX_SHOWN),
       };
