@@ -328,7 +328,9 @@ export class RunHistory {
   settle(wait: Wait, isError: boolean, value: unknown): void {
     if (wait.deliver !== undefined || this.#isSuspended || this.#isCutOff) return;
     const { entry } = wait;
-    wait.deliver = () => (isError ? wait.reject(value) : wait.resolve(value));
+    // V8 puts a function that is assigned straight to a property into its old generation, and with it the whole run.
+    const deliver = (): void => (isError ? wait.reject(value) : wait.resolve(value));
+    wait.deliver = deliver;
     if (entry === undefined || this.#isClosed) wait.deliver();
     else if (this.#open.delete(wait)) {
       entry.order = ++this.#lastOrder;

@@ -14,6 +14,7 @@ import { digestOf, type Entry } from "./records.ts";
 import type { Run } from "./run.ts";
 import { idleUntil } from "./sleeps.ts";
 import { StepChanges } from "./step-changes.ts";
+import { AttemptContext } from "./step-context.ts";
 import { checkStep } from "./step-options.ts";
 import { StepTracer } from "./step-tracer.ts";
 
@@ -189,17 +190,13 @@ function attempt(
       return history;
     },
   };
-  const context: StepContext = {
-    id: wait.entry?.id as string,
-    attempt,
-    get signal(): AbortSignal {
-      if (end !== undefined && own === undefined) return AbortSignal.abort(end.reason);
-      // After an interruption the action's signal stays aborted. Ignore it then, so that later steps can compensate.
-      const action = transaction.signal ?? cell.signal;
-      own ??= linked([transaction.ended, action.aborted ? undefined : action]);
-      return own.signal;
-    },
-  };
+  const context = new AttemptContext(wait.entry?.id as string, attempt, () => {
+    if (end !== undefined && own === undefined) return AbortSignal.abort(end.reason);
+    // After an interruption the action's signal stays aborted. Ignore it then, so that later steps can compensate.
+    const action = transaction.signal ?? cell.signal;
+    own ??= linked([transaction.ended, action.aborted ? undefined : action]);
+    return own.signal;
+  });
   // The default deadline counts from the latest step, and does not overrule a step's own limit.
   transaction.waitsUntilMs = Math.max(
     transaction.waitsUntilMs,
