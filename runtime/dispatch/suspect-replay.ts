@@ -4,7 +4,7 @@ import type { Dispatcher } from "./dispatcher.ts";
 
 /** Other agents have the worker to themselves for this long, and up to the longer time while they have work, ms. */
 const OTHERS_MS = 100;
-const OTHERS_AT_MOST_MS = 400;
+const OTHERS_AT_MOST_MS = 1_000;
 /** A suspect runs alone for this long at most, ms. */
 const ALONE_MS = 1_000;
 /** All suspects together are held back for about this long at most, ms. */

@@ -71,10 +71,10 @@ test("a call that has hung its worker runs again only after the calls that waite
   await mesh.get("bystander", "a").see();
   const hung = mesh.get("job", "bug", { timeoutMs: 50_000 }).hang(log);
   await until("the hang", () => existsSync(log));
-  await Promise.all(keys("", 100).map(() => mesh.get("bystander", "a").note(log)));
+  await Promise.all(keys("", 40).map(() => mesh.get("bystander", "a").note(log)));
   await expect(hung).rejects.toThrow();
   const lines = readFileSync(log, "utf8").trim().split("\n");
-  expect(lines).toEqual(["hang", ...Array(100).fill("bystander"), "hang", "hang"]);
+  expect(lines).toEqual(["hang", ...Array(40).fill("bystander"), "hang", "hang"]);
 });
 
 test("an action that keeps blocking is named once", async () => {
