@@ -226,8 +226,8 @@ export class Unloader implements TimerTarget {
     for (let isFresh = false; wanted > 0; ) {
       if (candidates.length === 0) {
         if (isFresh) {
-          // No other agent can leave.
-          this.#loans.borrow(rows, needed - leaving.size);
+          // The idle agents have to stay, as online devices do.
+          if (leaving.size === 0) this.#loans.borrow(rows, needed);
           return;
         }
         this.#findCandidates(evictions, from, to);

@@ -1,6 +1,7 @@
 // biome-ignore-all lint/suspicious/noAssignInExpressions: one-line actions
 import { deepStrictEqual } from "node:assert";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { sectorOfName } from "../../actors/thread/names.ts";
 import { defineKind } from "../../dist/index.js";
 import { exactValues } from "../support/exact-values.ts";
 import { agentModule, call, createMesh, SMALL, settled, until } from "../support/mesh.ts";
@@ -303,11 +304,23 @@ test("callers that fill every row can also reach agents through one other agent"
   expect(await Promise.all(keys(150).map(call))).toEqual(keys(150).map(() => 1));
 });
 
-test("idle agents may use all rows of a small sector but one", async () => {
+test("maxActive idle agents stay in memory, even if all fall to one small sector", async () => {
   await using mesh = await startNamed({ maxActive: 16 });
-  for (const key of keys(100)) await mesh.get("counter", key).add();
+  const isInFirst = (key) => sectorOfName(`counter:${key}`, mesh.topology.sectors) === 0;
+  for (const key of keys(100).filter(isInFirst).slice(0, 16)) await mesh.get("counter", key).add();
+  expect((await mesh.named.counts()).counter.active).toBe(16);
+});
+
+test("an all at T loads its agents into all rows of a small sector but one", async () => {
+  await using mesh = await startNamed({ maxActive: 16 });
   const { named, sectors } = mesh.topology;
-  expect((await mesh.named.counts()).counter.active).toBe(named - sectors);
+  const isInFirst = (key) => sectorOfName(`counter:${key}`, sectors) === 0;
+  const crowd = keys(100)
+    .filter(isInFirst)
+    .slice(0, named / sectors - 1);
+  for (const key of crowd) await mesh.get("counter", key).add();
+  const { values } = await mesh.all("counter", { stored: true, at: "in 3s" }).add();
+  expect([...values.values()]).toEqual(crowd.map(() => 2));
 });
 
 test("kinds run alongside a fixed topology, whose selections exclude them", async () => {
