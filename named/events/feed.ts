@@ -20,6 +20,8 @@ export interface Member {
   state: "joining" | "live" | "behind" | "closing";
   /** The id that the hub had when the subscription last joined its agent. */
   hub: string;
+  /** True until the subscriber has its answer. A repair waits for that, because its error would fail the opening. */
+  isOpening: boolean;
 }
 
 /** The dependencies of a {@link Feed}. */
@@ -69,7 +71,10 @@ export class Feed {
     this.serial = notice.serial ?? this.serial;
     if (notice.type === "joined") this.#takeJoined(notice.id, notice.position, notice.hasGap);
     else if (notice.type !== "heartbeat") this.#takeEvent(notice);
-    else {
+    else if (notice.movedId !== undefined) {
+      const member = this.members.get(notice.movedId);
+      if (member !== undefined) this.markBehind(member);
+    } else {
       const live = [...this.members.values()].filter(
         ({ state, listener }) => state === "live" && listener,
       );

@@ -1,6 +1,8 @@
 import { expect, test, vi } from "vitest";
+import { MeshError } from "../../api/actor/errors.ts";
+import { turnOfEventLoop } from "../../platform/scheduler.ts";
 import { EventHub } from "./hub.ts";
-import type { JoinRequest } from "./notices.ts";
+import { type JoinRequest, MOVED, type Notice } from "./notices.ts";
 
 test("a hub that has rejoined resumes its subscriptions at once, and takes none from another hub", async () => {
   let id = "one-1";
@@ -26,4 +28,49 @@ test("a hub that has rejoined resumes its subscriptions at once, and takes none 
   expect(requests[1]).toMatchObject({ hub: "one-2", after: 7, isRepair: false });
   expect(new Set(requests[1].formerHubs)).toEqual(new Set(["one-1"]));
   expect(listener.onGap).not.toHaveBeenCalled();
+});
+
+const JOINED: Notice = { type: "joined", id: "s", position: 7, hasGap: false };
+const TAKEN: Notice = { type: "heartbeat", position: 7, subscribers: 0, movedId: "s" };
+
+/** A hub that is opening one subscription. The test answers its calls. */
+function opening() {
+  const node = { id: "one-1" };
+  const calls: { resolve(position: number): void; reject(error: Error): void }[] = [];
+  const hub = new EventHub({
+    later: () => () => {},
+    id: () => node.id,
+    keptSince: 0,
+    decode: (value) => value,
+    call: () => new Promise((resolve, reject) => calls.push({ resolve, reject })),
+  });
+  const listener = { onEvent: vi.fn(), onGap: vi.fn(), onError: vi.fn() };
+  const opened = hub.listen("room:lobby", { id: "s" }, listener);
+  const deliver = (notice: Notice) => hub.deliver([{ agent: "room:lobby", hub: node.id, notice }]);
+  return { node, calls, listener, opened, deliver };
+}
+
+test("a subscription that another hub takes while it opens is repaired after it has opened", async () => {
+  const { calls, opened, deliver } = opening();
+  deliver(JOINED);
+  deliver(TAKEN);
+  expect(calls).toHaveLength(1);
+  calls[0].resolve(7);
+  await opened;
+  expect(calls).toHaveLength(2);
+});
+
+test.each([
+  ["one-1", 1],
+  ["one-2", 0],
+])("a refused repair of the hub one-1, now %s, reports %i errors", async (id, errors) => {
+  const { node, calls, listener, opened, deliver } = opening();
+  deliver(JOINED);
+  calls[0].resolve(7);
+  await opened;
+  deliver(TAKEN);
+  node.id = id;
+  calls[1].reject(new MeshError(MOVED, "moved"));
+  await turnOfEventLoop();
+  expect(listener.onError).toHaveBeenCalledTimes(errors);
 });

@@ -14,6 +14,7 @@ import {
   isForWatches,
   isOutage,
   type JoinRequest,
+  MOVED,
   type Posted,
   SUBSCRIBE,
   SWEEP_MS,
@@ -88,6 +89,7 @@ export class EventHub {
       position: after,
       state: "joining",
       hub: "",
+      isOpening: true,
     };
     this.#feeds.set(agent, feed);
     feed.members.set(id, member);
@@ -103,10 +105,9 @@ export class EventHub {
       else this.#fail(feed, member, error as Error);
       throw error;
     }
-    if (member.state === "joining" || this.#hasFormerId(member)) {
-      member.state = "behind";
-      void this.#repair(feed, member, 0);
-    }
+    member.isOpening = false;
+    if (member.state === "joining" || this.#hasFormerId(member)) member.state = "behind";
+    void this.#repair(feed, member, 0);
     return {
       position,
       close: () => this.#leave(feed, member, 0),
@@ -181,7 +182,8 @@ export class EventHub {
         throw isMissing(feed, error) ? destroyed(feed.agent) : error;
       });
     member.hub = hub;
-    await feed.until(() => member.state === "live" || member.state === "closing" || this.#isClosed);
+    const waiting = isRepair ? "behind" : "joining";
+    await feed.until(() => member.state !== waiting || this.#isClosed);
     return position as number;
   }
 
@@ -213,12 +215,16 @@ export class EventHub {
   }
 
   async #repair(feed: Feed, member: Member, failures: number): Promise<void> {
-    if (this.#isClosed || !feed.has(member) || member.state !== "behind" || !member.listener)
-      return;
+    if (member.state !== "behind" || member.isOpening) return;
+    if (this.#isClosed || !feed.has(member) || !member.listener) return;
+    const hub = this.#ports.id();
     try {
       await this.#join(feed, member, true);
     } catch (error) {
-      if (!isTransient(error) && !this.#isClosed) this.#fail(feed, member, error as Error);
+      // After a rejoin, the hub that has taken the subscription may be this one, under its new id.
+      const isOutdated = Object(error).code === MOVED && hub !== this.#ports.id();
+      if (!isTransient(error) && !isOutdated && !this.#isClosed)
+        this.#fail(feed, member, error as Error);
     }
     if (this.#hasFormerId(member)) member.state = "behind";
     if (member.state === "behind")

@@ -17,6 +17,11 @@ export const SWEEP = "\0sweep";
  * so a hub that has missed it sees a gap and delivers no later event to those subscriptions.
  */
 export const REVOKED = "\0revoked";
+/**
+ * The error code for a hub whose subscription another hub has taken. Requests through different nodes arrive in any
+ * order, so only the client knows which hub is current. A client that gets this error resumes the subscription.
+ */
+export const MOVED = "MESH_SUBSCRIPTION_MOVED";
 /** The period of {@link SWEEP}, ms. */
 export const SWEEP_MS = 10_000;
 
@@ -84,6 +89,8 @@ export type Notice =
       readonly position: number;
       readonly subscribers: number;
       readonly serial?: number;
+      /** A subscription that another hub has just taken. A hub of version 0.4.0 would fail on a new type of notice. */
+      readonly movedId?: string;
     }
   | { readonly type: "destroyed" };
 

@@ -12,6 +12,7 @@ import { type EventHost, subscribersOf } from "./event-host.ts";
 import {
   firstPosition,
   type JoinRequest,
+  MOVED,
   SUBSCRIBE,
   SWEEP,
   SWEEP_MS,
@@ -96,17 +97,14 @@ export class SubscriptionActions {
   #join(transaction: Transaction, request: JoinRequest): number {
     const { activation, cell, header } = transaction;
     const { id, hub, after, isRepair, formerHubs } = request;
-    const { byId, position, revoked, serial } = subscribersOf(transaction);
+    const { byId, hubs, position, revoked, serial } = subscribersOf(transaction);
     const known = byId.get(id);
     // Refuse to resume a revoked subscription. Its user may be allowed again, but must not get the events from while
     // access was denied.
     if (revoked.has(id)) throw forbidden(activation.name);
     const isElsewhere = known !== undefined && known.hub !== hub;
     if (isElsewhere && (isRepair || formerHubs?.includes(known.hub) === false))
-      throw new MeshError(
-        "MESH_SUBSCRIPTION_MOVED",
-        "the subscription was resumed on another node",
-      );
+      throw new MeshError(MOVED, "the subscription was resumed on another node");
     const { codec } = this.#parts;
     const { user, isAnonymous } = fieldsOf(header);
     const bytes = codec.copyOf(user, "user");
@@ -117,6 +115,11 @@ export class SubscriptionActions {
     // A resumed subscription gets the user of the new login, whose rights may differ from the old one's.
     const subscriber = { id, hub, user: codec.decode(bytes), ...(isAnonymous && { isAnonymous }) };
     const { notices } = this.#events.changesOf(transaction);
+    if (isElsewhere) {
+      // This request may be a late one, from a connection that the client has left. The other hub then takes it back.
+      const subscribers = (hubs.get(known.hub) as number) - 1;
+      notices.push([known.hub, { type: "heartbeat", position, subscribers, serial, movedId: id }]);
+    }
     if (known !== undefined) {
       const seen = Math.max(after ?? 0, known.since);
       const missed = this.#events.recent.between(activation.name, seen, position);

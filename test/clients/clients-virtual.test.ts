@@ -1,6 +1,10 @@
 // Clients and devices of a test mesh: outages, crashes and timing, in virtual time.
 import { describe, expect, test, vi } from "vitest";
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
 import { testMesh } from "../../dist/testing/index.js";
+import { callOf } from "../../named/calls/call-header.ts";
+import { SUBSCRIBE } from "../../named/events/notices.ts";
 import * as kinds from "../agents/client-kinds.mjs";
 
 const numbers = (length) => Array.from({ length }, (_, i) => i + 1);
@@ -165,6 +169,33 @@ describe("a subscription", () => {
     await mesh.advance(100);
     expect([lines, (await inside.state()).online]).toEqual([[2000, "before"], []]);
   });
+
+  test.each(["told", "not told"])(
+    "outlasts a late request from a node that its client has left, if its own node is %s",
+    async (how) => {
+      const { mesh, client, inside } = await connected();
+      const { events } = mesh.named;
+      const opened = vi.spyOn(events.hub, "listen");
+      const { lines, onGap, onError } = await listen(client);
+      const [[, { id, user }]] = opened.mock.calls;
+      // The former node still runs, so the agent does not end its subscriptions.
+      const hubs = [events.relay.id, "former"];
+      events.relay.join({ hubs: () => hubs, send: async () => {} });
+      const deliver = vi.spyOn(events.hub, "deliver");
+      if (how === "not told") deliver.mockImplementation(() => {});
+      const late = { id, hub: "former", isRepair: false };
+      const coordinator = addressOf(mesh.topology, coordinatorOfName(mesh.topology, "room:a"));
+      await mesh.ask(coordinator, callOf("room:a", { user }, SUBSCRIBE, [late]));
+      await inside.say("meanwhile");
+      deliver.mockRestore();
+      await mesh.advance(how === "told" ? 2000 : 60_000);
+      await inside.say("later");
+      await mesh.advance(100);
+      expect([onError.mock.calls, onGap.mock.calls]).toEqual([[], []]);
+      expect(lines).toEqual(["meanwhile", "later"]);
+      expect(await inside.state()).toMatchObject({ online: ["ada"], joins: 1 });
+    },
+  );
 
   test("is refused by the agent, for an unknown event, and by allow when it resumes", async () => {
     const allow = vi.fn(() => true);
