@@ -99,7 +99,8 @@ export class MainOperations {
     } satisfies DelegationPorts;
     this.asks = new OutsideAsks(ports);
     this.delegations = new Delegations(ports);
-    const journal = outside.journal && new OperationJournal(thread, hooks, outside.journal);
+    const journal =
+      outside.journal && new OperationJournal(thread, hooks, outside.journal, gathers);
     this.orchestrator = new Orchestrator({
       ...ports,
       journal,

@@ -7,6 +7,7 @@ import type { Hooks, JournalHooks } from "../../hooks.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { OperationPlan } from "./operation-plan.ts";
 import { laterClasses } from "./operation-times.ts";
+import type { GatherRelay, UnconfirmedEnd } from "./scatter-gather.ts";
 
 /** The journal record of an operation: what is needed to resume it after a crash of the process. */
 export interface JournaledOperation extends Pick<CutGather, "windowMs" | "next"> {
@@ -64,8 +65,17 @@ export class OperationJournal {
   readonly #hooks: Pick<Hooks, "journal">;
   readonly #mesh: OperationRecovery;
   readonly #codec = PayloadCodec.forwarding();
+  readonly #relay: Pick<GatherRelay, "unconfirmedEndOf">;
+  /** The ended operations whose outcomes are still in the journal. */
+  readonly #retained = new Map<number, UnconfirmedEnd>();
 
-  constructor(thread: ThreadContext, hooks: Pick<Hooks, "journal">, mesh: OperationRecovery) {
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "journal">,
+    mesh: OperationRecovery,
+    relay: Pick<GatherRelay, "unconfirmedEndOf">,
+  ) {
+    this.#relay = relay;
     this.#thread = thread;
     this.#hooks = hooks;
     this.#mesh = mesh;
@@ -78,6 +88,8 @@ export class OperationJournal {
   open(operation: JournaledOperation): boolean {
     const { fault } = this.#journal;
     if (fault !== undefined) throw fault;
+    // A retry has the number of its first attempt, and must not inherit that attempt's outcomes.
+    if (this.#retained.has(operation.operation)) this.#remove(operation.operation);
     const { agents, ...rest } = shifted(operation, wallOffsetMs(this.#thread.ports.clock));
     const map = new Uint8Array(Math.ceil(this.#thread.view.topology.agents / 8));
     for (const agent of agents) map[agent >>> 3] |= 1 << (agent & 7);
@@ -97,6 +109,23 @@ export class OperationJournal {
 
   /** Closes an operation without a flush: it did not begin, or is no longer needed. */
   forget(operation: number): void {
+    // If this node were lost now, a node that has not heard of the end would resume the operation. Only the outcomes
+    // keep it from asking this node's agents again. They stay under a record from which a restart resumes nothing.
+    const end = this.#relay.unconfirmedEndOf(operation);
+    if (end === undefined) {
+      this.#remove(operation);
+      return;
+    }
+    this.#journal.opened(operation, recordOfPart(end.messageId));
+    this.#thread.nudge();
+    this.#retained.set(operation, end);
+    void end.confirmed.then(() => {
+      if (this.#retained.get(operation) === end) this.#remove(operation);
+    });
+  }
+
+  #remove(operation: number): void {
+    this.#retained.delete(operation);
     this.#journal.closed(operation);
     this.#thread.nudge();
   }

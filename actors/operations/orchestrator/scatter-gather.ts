@@ -67,6 +67,15 @@ export interface GatherRelay {
   /** The operation's T has moved. */
   timesMoved(gather: Gather): void;
   ended(gather: Gather, end: GatherEnd): void;
+  /** Undefined unless another node may still resume the ended operation whose first attempt has this number. */
+  unconfirmedEndOf(root: number): UnconfirmedEnd | undefined;
+}
+
+/** The end of a journaled operation, while other nodes may not know of it. */
+export interface UnconfirmedEnd {
+  readonly messageId: string;
+  /** Resolves when no node can send the operation to an agent any more. */
+  readonly confirmed: Promise<void>;
 }
 
 /** The settings by which an operation's result is judged. */
@@ -443,6 +452,11 @@ export class ScatterGather {
     entry.listener.onEnd(gather, end);
     view.gates.release(gather.gate);
     this.#thread.giveBack(gather.payload);
+  }
+
+  /** See {@link GatherRelay.unconfirmedEndOf}. */
+  unconfirmedEndOf(root: number): UnconfirmedEnd | undefined {
+    return this.#relay()?.unconfirmedEndOf(root);
   }
 
   /** Reads progress from custody for sectors that have not reported because their threads hang or are down. */

@@ -88,6 +88,22 @@ export class InboundOperations {
     }
   }
 
+  /**
+   * Called when this node was declared dead. The other nodes have stopped telling it which operations end, and agents
+   * would act twice if an ended one were resumed from its record here.
+   */
+  onDeclaredDead(): void {
+    const { wheel, nowMs } = this.#ports.thread;
+    for (const record of this.records.invalidateAll()) {
+      const onTimer = (): void => {
+        const isKept = this.records.find(record.node, record.operation) === record;
+        if (isKept && record.about === undefined) this.#onOver(record, false);
+      };
+      // The journal keeps the outcomes until then, because this node may get its sectors back, and their parts too.
+      wheel.schedule(Math.max(nowMs, record.plan.deadlineMs), { onTimer }, 0);
+    }
+  }
+
   /** Starts the parts of a remote operation in this node's sectors. */
   #take(
     node: string,
@@ -186,6 +202,7 @@ export class InboundOperations {
       else gathers.end(gather, "aborted");
     }
     if (record.journaledAs !== undefined) this.#ports.commits.journal()?.closed(record.journaledAs);
+    if (record.about) this.records.noteEnd(record.about.messageId, record.operation, { isAborted });
     this.records.over(record.node, record.operation);
   }
 

@@ -117,7 +117,7 @@ export class NodeEndpoint {
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
     this.rpc = new NodeRpc({ later: ports.later, send });
     this.barriers = moveBarriers(this.rpc, gateway, map, ports.later, thread);
-    this.operations = new RelayedOperations(thread, gathers, gateway, map, {
+    this.operations = new RelayedOperations(thread, gathers, gateway, map, this.rpc, {
       journal: () => hooks.journal,
       losses: () => this.losses,
       committed: async () => {

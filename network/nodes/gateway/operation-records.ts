@@ -1,11 +1,11 @@
 import type { Gather, SectorShare } from "../../../actors/operations/orchestrator/gather.ts";
 import { ProgressMap } from "../../../actors/operations/sector/sector-progress.ts";
 import type { CutGather } from "../../../api/mesh/cut.ts";
-import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
+import { evictOldest, setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { HELD } from "../../../mailbox/journal-entry.ts";
 import type { SentAbout, SentPlan, TargetTuple } from "../transport/node-message.ts";
 
-/** Maximum remembered ids of remote operations, and maximum outcome sets from lost nodes. */
+/** Maximum remembered ids of remote operations, ends of operations, and outcome sets from lost nodes. */
 const MAX_IDS = 4_096;
 
 /** The local record of an operation started by another node. Has enough for any node to resume it. */
@@ -17,7 +17,7 @@ export interface OperationRecord {
   /** The encoded payload for the agents. */
   readonly payload: Uint8Array;
   /** The operation's metadata and its `targets`. Both arrive in a separate message, right after the plan. */
-  about?: SentAbout;
+  about?: SentAbout | undefined;
   readonly targets: TargetTuple[];
   /** The operation's parts in this node's sectors. */
   readonly gathers: Gather[];
@@ -38,10 +38,17 @@ export interface KnownOperation {
   readonly parts: readonly (readonly [sector: number, maps: Uint8Array, final: boolean])[];
 }
 
+/** How an operation has ended. */
+export interface OperationEnd {
+  readonly isAborted: boolean;
+}
+
 /** The operations started by other nodes, kept until those nodes report their end. */
 export class OperationRecords {
   readonly #records = new Map<string, OperationRecord>();
   readonly #ids = new Set<string>();
+  /** By operation id and number, because an operation's attempts share its id. */
+  readonly #ends = new Map<string, OperationEnd>();
   /** By operation id: the outcomes of a lost node's agents, from its journal. */
   readonly #outcomes = new Map<string, ReadonlyMap<number, number>>();
 
@@ -79,6 +86,25 @@ export class OperationRecords {
 
   over(node: string, operation: number): void {
     this.#records.delete(keyOf(node, operation));
+  }
+
+  /** Remembers that an operation of any node has ended. `operation` is that node's number for it. */
+  noteEnd(messageId: string, operation: number, end: OperationEnd): void {
+    setNewest(this.#ends, keyOf(messageId, operation), end, MAX_IDS);
+  }
+
+  /** See {@link noteEnd}; undefined if this node knows of no end. */
+  endOf(messageId: string, operation: number): OperationEnd | undefined {
+    return this.#ends.get(keyOf(messageId, operation));
+  }
+
+  /** Returns all records. No operation is resumed from one of them until its node has described it again. */
+  invalidateAll(): readonly OperationRecord[] {
+    for (const record of this.#records.values()) {
+      record.about = undefined;
+      record.targets.length = 0;
+    }
+    return [...this.#records.values()];
   }
 
   /** Transfers an operation to another coordinating node, under that node's number. */
@@ -152,8 +178,8 @@ export class OperationRecords {
   }
 }
 
-function keyOf(node: string, operation: number): string {
-  return `${node} ${operation}`;
+function keyOf(scope: string, operation: number): string {
+  return `${scope} ${operation}`;
 }
 
 export function bytesOf(words: Int32Array): Uint8Array {

@@ -11,7 +11,7 @@ test("a node that was declared dead sends no more parts of an operation that ano
     wheel: { schedule: (_atMs, target) => timers.push(target) },
   };
   const map = { hostOf: () => ({ node: "b-1", epoch: 1 }), isStarting: () => false };
-  const relay = new RelayedOperations(thread, {}, { send() {} }, map, {});
+  const relay = new RelayedOperations(thread, {}, { send() {} }, map, {}, {});
   const shares = new Map([0, 1].map((sector) => [sector, new SectorShare(sector, 32)]));
   const begin = (operation) => {
     const gather = { operation, shares, plan: { threshold: 0, facts: { messageId: "m" } } };

@@ -7,6 +7,7 @@ import type {
   GatherAbout,
   GatherRelay,
   ScatterGather,
+  UnconfirmedEnd,
 } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { GateState } from "../../../actors/thread/wave-gate.ts";
@@ -28,6 +29,7 @@ import {
   type ShareTuple,
   type TargetTuple,
 } from "../transport/node-message.ts";
+import type { NodeRpc } from "../transport/node-rpc.ts";
 import { InboundOperations, type PartCommits } from "./inbound-operations.ts";
 import type { NodeGateway } from "./node-gateway.ts";
 import { bytesOf, wordsOf } from "./operation-records.ts";
@@ -41,6 +43,8 @@ const MAX_SHARE_BYTES = 256 * 1024;
 const AGAIN_MS = 50;
 /** Maximum lost nodes whose operations may still be resumed. */
 const MAX_LOST = 64;
+/** The longest delay that a timer accepts, ms. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
 /** Flags that apply only on the originating node. */
 const LOCAL_FLAGS = OperationFlag.JOURNALED | OperationFlag.CARRIED;
 /** The node key that stands for this node, used when it resumes an operation in which it has parts itself. */
@@ -58,6 +62,8 @@ interface Sent {
   readonly waiting: Map<string, SectorShare[]>;
   /** Nodes that have received a record of the operation, and could resume it if this node were lost. */
   readonly keepers: Set<string>;
+  /** The keepers that have been lost since. */
+  readonly lostKeepers: Set<string>;
   /** The last state of the operation's confirmation gate that was sent to the other nodes. */
   reportedGate: number;
   /** The operation's previous owner, until the takeover is announced. */
@@ -93,6 +99,9 @@ export class RelayedOperations implements GatherRelay {
   readonly #gathers: ScatterGather;
   readonly #gateway: NodeGateway;
   readonly #map: SectorMap;
+  readonly #rpc: Pick<NodeRpc, "ask">;
+  /** By the number of the operation's first attempt. */
+  readonly #unconfirmedEnds = new Map<number, UnconfirmedEnd>();
   readonly #wire = new PayloadCodec();
   readonly #sent = new Map<number, Sent>();
   /** Operations with something to send at the end of the cycle. */
@@ -110,8 +119,10 @@ export class RelayedOperations implements GatherRelay {
     gathers: ScatterGather,
     gateway: NodeGateway,
     map: SectorMap,
+    rpc: Pick<NodeRpc, "ask">,
     commits: PartCommits,
   ) {
+    this.#rpc = rpc;
     this.#thread = thread;
     this.#gathers = gathers;
     this.#gateway = gateway;
@@ -146,6 +157,7 @@ export class RelayedOperations implements GatherRelay {
       nodeOf: new Map(),
       waiting: new Map(),
       keepers: new Set(),
+      lostKeepers: new Set(),
       reportedGate: GateState.WAITING,
       adopted: undefined,
       isSuperseded: false,
@@ -186,6 +198,7 @@ export class RelayedOperations implements GatherRelay {
    */
   onDeclaredDead(): void {
     for (const sent of this.#sent.values()) sent.isSuperseded = sent.keepers.size > 0;
+    this.taken.onDeclaredDead();
   }
 
   #isSuperseded({ operation }: Gather): boolean {
@@ -350,11 +363,36 @@ export class RelayedOperations implements GatherRelay {
     this.#due.delete(sent);
     // The operation continues without this node, as if the node were lost.
     if (end === "mesh-stopped") return;
-    this.#tellAll(sent, [NodeKind.OVER, operation, this.#thread.view.gates.wasAborted(gather)]);
+    const isAborted = this.#thread.view.gates.wasAborted(gather);
+    this.#tellAll(sent, [NodeKind.OVER, operation, isAborted]);
+    this.taken.records.noteEnd(gather.plan.facts.messageId, operation, { isAborted });
+    if ((gather.plan.flags & OperationFlag.JOURNALED) !== 0) this.#confirmEnd(sent);
+  }
+
+  /** Finds out when the keepers have received the end. After the deadline, no resumed part reaches an agent anyway. */
+  #confirmEnd({ gather: { operation, plan }, keepers, lostKeepers }: Sent): void {
+    const nodes = [...keepers].filter((node) => !lostKeepers.has(node));
+    const leftMs = Math.min(plan.deadlineMs - this.#thread.nowMs, MAX_TIMER_MS);
+    if (nodes.length === 0 || leftMs <= 0) return;
+    const { messageId } = plan.facts;
+    const root = plan.root ?? operation;
+    // Any answer will do, because the request follows the end on the same link.
+    const answers = nodes.map((node) => this.#rpc.ask(node, "operations.had", [messageId], leftMs));
+    const confirmed: Promise<void> = Promise.allSettled(answers).then(() => {
+      if (this.#unconfirmedEnds.get(root)?.confirmed === confirmed)
+        this.#unconfirmedEnds.delete(root);
+    });
+    this.#unconfirmedEnds.set(root, { messageId, confirmed });
+  }
+
+  unconfirmedEndOf(root: number): UnconfirmedEnd | undefined {
+    return this.#unconfirmedEnds.get(root);
   }
 
   /** Records that a node, or only the link to it, is lost. The node with the orchestrator role finds out which. */
   onNodeGone(node: string): void {
+    for (const { keepers, lostKeepers } of this.#sent.values())
+      if (keepers.has(node)) lostKeepers.add(node);
     this.lost.add(node);
     evictOldest(this.lost, MAX_LOST);
   }

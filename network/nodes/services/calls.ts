@@ -22,7 +22,7 @@ import type {
 } from "../../../api/services/scale-api.ts";
 import type { Hop, RecordedOperation, Trace } from "../../../api/services/trace-api.ts";
 import type { Posted } from "../../../named/events/notices.ts";
-import type { KnownOperation } from "../gateway/operation-records.ts";
+import type { KnownOperation, OperationEnd } from "../gateway/operation-records.ts";
 import type { FromDevice, SessionFacts, ToDevice } from "../transport/device-relay.ts";
 
 /** How an inbox item was decided. */
@@ -129,6 +129,10 @@ export interface Calls {
   "operations.of"(key: string): readonly number[];
   "operations.known"(key: string, operation: number): KnownOperation | null;
   "operations.had"(messageId: string): boolean;
+  /** Null if the node knows of no end. A node of version 0.4.0 has neither this call nor the next. */
+  "operations.end-of"(messageId: string, operation: number): OperationEnd | null;
+  /** Passes on an end that the lost node with this link key has not sent to all. */
+  "operations.end"(key: string, operation: number, end: OperationEnd): void;
 
   "quarantine.list": Mesh["quarantine"]["list"];
   "quarantine.show": Mesh["quarantine"]["show"];

@@ -2,9 +2,10 @@ import { SectorShare } from "../../../actors/operations/orchestrator/gather.ts";
 import { sectorAddress } from "../../../coordination/topology/address.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
-import { type KnownOperation, wordsOf } from "../gateway/operation-records.ts";
+import { type KnownOperation, type OperationEnd, wordsOf } from "../gateway/operation-records.ts";
 import { HERE } from "../gateway/relayed-operations.ts";
 import type { NodeParts } from "../node-parts.ts";
+import { NodeKind } from "../transport/node-message.ts";
 import type { Args, Call, Result } from "./calls.ts";
 import type { LocalServices } from "./local-services.ts";
 import type { NodeClient } from "./node-client.ts";
@@ -18,7 +19,7 @@ interface NodeReport {
 
 /** Dependencies of {@link distributedOperations}. */
 export interface DistributedOperationPorts extends NodeParts<"endpoint" | "clock" | "log"> {
-  readonly local: Pick<LocalServices, "gathers" | "unfinished">;
+  readonly local: Pick<LocalServices, "gathers" | "unfinished" | "freezer">;
   readonly nodes: NodeClient;
 }
 
@@ -43,28 +44,51 @@ export interface DistributedOperations {
 export function distributedOperations(ports: DistributedOperationPorts): DistributedOperations {
   let isResuming = false;
   const { nodes, endpoint, clock, log } = ports;
-  const { gathers, unfinished } = ports.local;
+  const { gathers, unfinished, freezer } = ports.local;
   const { records } = endpoint.operations.taken;
   nodes.handle({
     "operations.of": (key) => records.of(key),
     "operations.known": (key, operation) => records.known(key, operation, clock.nowMs()) ?? null,
     "operations.had": (messageId) => records.wasReported(messageId),
+    "operations.end-of": (messageId, operation) => records.endOf(messageId, operation) ?? null,
+    "operations.end": (key, operation, { isAborted }) =>
+      void endpoint.operations.receive(key, [NodeKind.OVER, operation, isAborted], 0),
   });
 
   async function resumeAll(lost: string): Promise<void> {
     const reports = await askEvery("operations.of", [lost]);
     const operations = new Set(reports.flatMap(({ value }) => value));
-    await Promise.all([...operations].map((operation) => resume(lost, operation)));
+    await Promise.all([...operations].map((operation) => resumeUnlessEnded(lost, operation)));
+  }
+
+  async function reportsOf(lost: string, operation: number): Promise<NodeReport[]> {
+    const answers = await askEvery("operations.known", [lost, operation]);
+    return answers.flatMap(({ node, value }) => (value === null ? [] : [{ node, known: value }]));
+  }
+
+  /** The operation's end, if any node has heard of it. Rejects if a node does not answer. */
+  async function endOf(messageId: string, operation: number): Promise<OperationEnd | undefined> {
+    const replies = await nodes.askOthers("operations.end-of", [messageId, operation]);
+    for (const { error } of replies) if (error && error.code !== "MESH_QUESTION") throw error;
+    return replies.find(({ value }) => value)?.value ?? records.endOf(messageId, operation);
+  }
+
+  /** A node that has heard of the end has dropped its agents' outcomes, so they would act again. */
+  async function resumeUnlessEnded(lost: string, operation: number): Promise<void> {
+    const [first] = await reportsOf(lost, operation);
+    if (first === undefined) return;
+    const end = await endOf(first.known.about.messageId, operation);
+    if (end === undefined) await resume(lost, operation);
+    else await nodes.askAll("operations.end", [lost, operation, end]);
   }
 
   async function resume(lost: string, operation: number): Promise<void> {
-    const answers = await askEvery("operations.known", [lost, operation]);
-    const reports = answers.flatMap(({ node, value }) =>
-      value === null ? [] : [{ node, known: value }],
-    );
+    const reports = await reportsOf(lost, operation);
     // This node's own record comes first, and is preferred because it uses the local clock.
     const [first] = reports;
     if (first === undefined) return;
+    // A backup may have paused the mesh while the nodes answered. Failing here leaves the operation for a later tick.
+    freezer.assertNotFrozen("operation");
     const { shares, hosts } = sharesOf(reports);
     const number = gathers.nextOperation();
     const isOpen = reports.some(({ known }) => known.gather.threshold === 0);
@@ -149,7 +173,7 @@ export function distributedOperations(ports: DistributedOperationPorts): Distrib
       isResuming = true;
       resumeAll(node)
         .then(() => lost.delete(node))
-        // A node did not answer. Retry on the next tick.
+        // A node did not answer, or the mesh is paused. Retry on the next tick.
         .catch(logFailure(log, "warn", "could not resume a lost node's operations yet", { node }))
         .finally(() => {
           isResuming = false;
