@@ -15,8 +15,10 @@ import { ConsoleError, NoMeshError, RemoteError } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
 import { MAX_RESPONSE_BYTES, PROTOCOL, type Request, type Response } from "./protocol.ts";
 
-/** Timeout for the greeting. A mesh greets even while its shards hang, so silence means a blocked main thread. */
+/** Timeout for the first line. A mesh sends it even while its shards hang, so silence means a blocked main thread. */
 const HELLO_MS = 5_000;
+/** Timeout for the greeting of an app that has said that it is loading its console. */
+const LOADING_MS = 120_000;
 
 /** A call, or a watch, which stays pending and is resolved with every update. */
 interface Pending extends Waiter {
@@ -29,6 +31,7 @@ export class ControlClient implements MeshConnection {
   readonly #socket: Socket;
   readonly #gone = new AbortController();
   readonly #pending = new PendingRequests<Pending>();
+  readonly #loading = new Deferred<void>();
   readonly #greeted = new Deferred<void>();
   /** Set by the greeting, before `connect` hands the client out. */
   size!: Size;
@@ -112,7 +115,7 @@ export class ControlClient implements MeshConnection {
     this.#socket.unref();
   }
 
-  #greeting(data: string): Promise<void> {
+  async #greeting(data: string): Promise<void> {
     const tooLong = `the mesh sent a line longer than ${MAX_RESPONSE_BYTES} bytes`;
     const lines = new LineReader(
       MAX_RESPONSE_BYTES,
@@ -124,16 +127,21 @@ export class ControlClient implements MeshConnection {
     this.#socket.on("close", () =>
       this.#lose(new NoMeshError("the mesh has closed the connection: it has stopped or died")),
     );
-    return withDeadline(untilAborted(this.#greeted.promise, [this.gone]), HELLO_MS, () => {
+    const silent = (): Error => {
       this.#socket.destroy();
       const pid = attempt(() => readFileSync(pidPath(data), "utf8").trim(), "unknown");
       const message = `the mesh in ${data} (process ${pid}) holds its control socket but does not answer`;
       return new ConsoleError("CONSOLE_SILENT", message);
-    });
+    };
+    const greeted = untilAborted(this.#greeted.promise, [this.gone]);
+    await withDeadline(Promise.race([greeted, this.#loading.promise]), HELLO_MS, silent);
+    await withDeadline(greeted, LOADING_MS, silent);
   }
 
   #onResponse(response: Response): void {
-    if ("hello" in response) {
+    if ("loading" in response) {
+      this.#loading.resolve();
+    } else if ("hello" in response) {
       const { protocol, version, size, pid } = response.hello;
       this.size = size;
       this.pid = pid;

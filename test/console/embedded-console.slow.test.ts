@@ -59,7 +59,7 @@ test("a connected console does not keep the program alive after its mesh has sto
     import { createMesh } from "mesh-30k";
     const mesh = await createMesh(${JSON.stringify({ kinds, dataDir, workers: 1, log: "silent" })});
     const socket = connect({ path: ${JSON.stringify(join(dataDir, "mesh.sock"))}, allowHalfOpen: true });
-    await once(socket, "data");
+    while (!String(await once(socket, "data")).includes("hello"));
     socket.unref();
     await mesh.stop();`;
   const { status, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", program], {
