@@ -211,6 +211,7 @@ export class MainServices {
       taskQueue: this.operations.delegations.queue,
       state: () => this.#state,
       stats: () => this.stats(),
+      lacksDisk: () => journal?.status?.().state === "failing",
     });
   }
 

@@ -33,6 +33,7 @@ export interface StatusMonitorParts {
   readonly taskQueue: Pick<TaskQueue, "counts">;
   state(): MeshStatus["state"];
   stats(): GlobalStats;
+  readonly lacksDisk: () => boolean;
 }
 
 /** Reports this node's status, and samples it for the KPIs, the stall monitor and the safeguards. */
@@ -50,6 +51,7 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
     view: thread.view,
     incidents: main.incidents,
     lacksStore: () => nodes?.confirmsAnswers === true && !nodes.isCopied(),
+    lacksDisk: main.lacksDisk,
     waitsFor: (row) =>
       main.adminActions.requestReport(row).then(
         (reply) => reply?.waitsFor,

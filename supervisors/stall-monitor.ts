@@ -25,6 +25,8 @@ export interface StallMonitorPorts {
   readonly incidents: Incidents;
   /** Whether the journal waits for the shared store, and with it every commit. */
   readonly lacksStore?: () => boolean;
+  /** Whether the journal cannot be written, which also keeps commits waiting. */
+  readonly lacksDisk: () => boolean;
   /** The agent's own description of what it awaits, from its worker. Never rejects. */
   readonly waitsFor: (row: number) => Promise<string | undefined>;
 }
@@ -152,6 +154,7 @@ export class StallMonitor {
       return "a free row: all its active agents are busy (see maxActive)";
     if (state !== ACTIVE && state !== DEGRADED)
       return `its agent, which is ${operationalState(state)}`;
+    if (this.#ports.lacksDisk()) return "the journal, which cannot be written";
     if (this.#ports.lacksStore?.()) return "the shared store";
     return registry.currentSinceMs[row] > 0
       ? "a promise in its own code"

@@ -97,6 +97,7 @@ export interface JournalSettings extends Pick<MeshPlan, "predictor" | "maxPayloa
 export interface RunningJournal
   extends Pick<MeshJournal, "cut" | "flushed" | "acts" | "takeUnfinished" | "resumed"> {
   readonly population?: PopulationFile;
+  readonly status?: MeshJournal["status"];
 }
 
 /** Main's side of a mesh's journal: recovers it, starts its writer and stops it. */

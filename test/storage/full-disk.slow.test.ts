@@ -1,9 +1,10 @@
 // A mesh whose process can write no more. `prlimit` sets a file size limit of 0, which needs no privileges.
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { createMesh } from "mesh-30k";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { healthOf } from "../../console/reports/health.ts";
 import { metricsOf } from "../../console/reports/metrics.ts";
@@ -66,6 +67,26 @@ describe.runIf(hasPrlimit)("on a full disk", () => {
     await using mesh = await start();
     expect(await call(mesh, AGENT, {})).toBe(1001);
   });
+
+  test("an agent whose commit waits for the disk is not blamed for its stall", async () => {
+    const kinds = new URL("../agents/path-awaiting-kinds.mjs", import.meta.url);
+    await using mesh = await createMesh({
+      kinds,
+      dataDir: join(root, "data"),
+      workers: 1,
+      log: "silent",
+    });
+    const gate = join(root, "gate");
+    const counter = mesh.get("counter", "a", { oneWay: true });
+    await Promise.all([1, 2, 3].map(() => counter.countAfter(gate)));
+    await whileFull(async () => {
+      await expect(counter.countAfter(gate)).rejects.toMatchObject({ code: "MESH_JOURNAL_DISK" });
+      mkdirSync(gate);
+      const stalled = await until("the stall", () => mesh.status().stalled, 60_000);
+      expect(stalled.agents[0].waitsFor).toBe("the journal, which cannot be written");
+    });
+    await until("the journal", () => mesh.journal.status().state === "running");
+  }, 120_000);
 
   test("stop rejects when it cannot save, and the next start has what was saved before", async () => {
     const mesh = await start();
