@@ -109,6 +109,11 @@ export const SUMMARIES: Readonly<Record<string, Summary>> = {
     counted: ["attacks", "runs"],
     held: "every attack was found within 10 s after all had reported; no false alarm",
   },
+  "small-machine": {
+    done: "the systemd units on [an emulated Debian with 1 GB](simulator.md#a-small-machine): reboots, power cuts and a full disk",
+    counted: ["transfers"],
+    held: "none lost or applied twice; the fleet kept its routes, and named its dead service",
+  },
   containers: {
     done: "the Docker commands of [Deployment](deployment.md)",
     counted: ["lines"],
