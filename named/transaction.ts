@@ -206,6 +206,11 @@ export class Transaction {
     this.onCommit = both;
   }
 
+  /** Whether the action has ended; for a stream, its last step. */
+  get hasEnded(): boolean {
+    return this.#ending === null;
+  }
+
   /** Aborts when the action ends; for a stream, after its last step. Throws MESH_ACTION_ENDED if it has ended. */
   get ended(): AbortSignal {
     if (this.#ending === null) throw this.endedError();

@@ -122,6 +122,7 @@ export function rollBack(entries: readonly Entry[]): Entry[] {
   const later = entries.filter(({ order = 0 }) => order > actedOn);
   for (const entry of later) {
     entry.dateMs = undefined;
+    if (entry.jointChanges !== undefined) entry.jointChanges = undefined;
     if (!entry.isFinal) entry.order = undefined;
   }
   return later;
@@ -258,6 +259,7 @@ export class RunHistory {
       this.#depart().departAmbiguous(operation);
       return wait.promise;
     }
+    if (this.depth === 0 && operation.type === "step") this.#run.changeLog.overlaps.onAsked();
     if (this.#held.length === 0 || this.isReplaying) this.#place(wait);
     else this.#held.push(wait);
     if (this.#held.length + this.#asked.size > 0) this.#drain();
@@ -451,6 +453,7 @@ export class RunHistory {
     this.#run.changes?.onOutcome(this.#step);
     this.#run.noteResumed();
     deliver();
+    if (this.depth === 0 && entry.type === "step") this.#run.changeLog.onDelivered(entry);
     if (entry.type === "cancel") this.#abortSignal(entry);
   }
 

@@ -25,6 +25,8 @@ export const RUN_FORMAT = 1;
 /** Limits on the history of one run, which is read whole for a replay. */
 export const MAX_ENTRIES = 100_000;
 export const MAX_HISTORY_BYTES: number = 64 * 1024 * 1024;
+/** Limit on one outcome, which has to fit into a commit, bytes. */
+export const MAX_OUTCOME_BYTES: number = 15 * 1024 * 1024;
 /** The `parent` of a signal's entry, which is in no action's or step's order of outcomes. */
 export const SIGNALS = -2;
 /** Built-in scheduled action. It is due while a run is open, so that the agent wakes after a crash. */
@@ -180,8 +182,10 @@ export interface Entry extends Outcome {
    * replay.
    */
   isRepeated?: boolean | undefined;
-  /** What a failed step has changed: see `failed-changes.ts`. */
+  /** What a step has changed: see `stored-changes.ts`. */
   changes?: Uint8Array | undefined;
+  /** What this step and those that overlapped it have changed together: see `overlapping-steps.ts`. */
+  jointChanges?: Uint8Array | undefined;
   /** A signal's encoded value. Removed when the signal becomes a dead letter. */
   payload?: Uint8Array | undefined;
   /** The names of the signals that a `receive` takes. */

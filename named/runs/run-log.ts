@@ -206,6 +206,7 @@ export class RunLog {
       value: undefined,
       error: undefined,
       changes: undefined,
+      jointChanges: undefined,
     };
     for (const entry of left) {
       if (fitting.has(entry)) rows.writeEntry(record.id, entry);
@@ -231,8 +232,13 @@ function batchOf(changed: ReadonlySet<Entry>): Entry[] {
   return end < 0 ? entries : entries.slice(0, end);
 }
 
-function sizeOf({ name, changes, bytes = changes, error, value, selection = [] }: Entry): number {
+function sizeOf(entry: Entry): number {
+  const { name, changes, jointChanges, bytes, error, value, selection = [] } = entry;
   const text = typeof value === "string" ? Buffer.byteLength(value) : 0;
   const keys = selection.reduce((sum, key) => sum + Buffer.byteLength(key), 0);
-  return ENTRY_BYTES + name.length + text + keys + (bytes?.length ?? 0) + (error?.length ?? 0);
+  const encoded = [bytes, error, changes, jointChanges];
+  return encoded.reduce(
+    (sum, part) => sum + (part?.length ?? 0),
+    ENTRY_BYTES + name.length + text + keys,
+  );
 }

@@ -11,9 +11,9 @@ import { argumentsDigest } from "../idempotency/keyed-calls.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { isOneWay } from "../stores/store-outages.ts";
 import type { Transaction } from "../transaction.ts";
+import { ChangeLog } from "./change-log.ts";
 import { Children } from "./children.ts";
 import { Departures } from "./departures.ts";
-import { encodeChanges } from "./failed-changes.ts";
 import { type Operation, RunHistory, rollBack, type Wait } from "./history.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
 import {
@@ -24,19 +24,18 @@ import {
   keyedRunId,
   MAX_ENTRIES,
   MAX_HISTORY_BYTES,
+  MAX_OUTCOME_BYTES,
   RUN_FORMAT,
   type RunRecord,
   type StoredRun,
 } from "./records.ts";
 import { type LogParts, RunLog } from "./run-log.ts";
 import { RunSignals } from "./signals.ts";
-import type { StepChanges, StepWrites } from "./step-changes.ts";
+import type { StepChanges } from "./step-changes.ts";
 import type { StoredErrors } from "./stored-errors.ts";
 
 /** A wait of at least this long is written when it begins, so that a replay waits only for the rest, ms. */
 const LONG_WAIT_MS = 1000;
-/** Limit on one outcome, which has to fit into a commit, bytes. */
-const MAX_OUTCOME_BYTES = 15 * 1024 * 1024;
 
 /** The reason with which a suspended run's timers are rejected. The action never sees it. */
 const SUSPENDED = new Error("the run was suspended");
@@ -127,6 +126,7 @@ export class Run {
   #onDeparture: ((error: MeshError) => void) | undefined;
   #id: string | undefined;
   #log: RunLog | undefined;
+  #changeLog: ChangeLog | undefined;
   #children: Children | undefined;
   #onEnd: (() => void)[] | undefined;
   #signals: RunSignals | undefined;
@@ -145,7 +145,7 @@ export class Run {
     this.isRecorded = signal === undefined && !(activation.isPrepared && kind.phases.has(action));
     for (const entry of stored?.entries ?? []) {
       this.entriesIn(entry.parent).push(entry);
-      this.bytes += (entry.bytes ?? entry.payload ?? entry.changes)?.length ?? 0;
+      this.bytes += (entry.bytes ?? entry.payload ?? (entry.error && entry.changes))?.length ?? 0;
       // An effect's entry is written before the effect starts, so a stored entry counts as at least one attempt.
       if (entry.seen !== undefined) entry.attempts ||= 1;
       this.size = entry.position + 1;
@@ -193,6 +193,11 @@ export class Run {
   get children(): Children {
     this.#children ??= new Children(this.#parts, this);
     return this.#children;
+  }
+
+  get changeLog(): ChangeLog {
+    this.#changeLog ??= new ChangeLog(this);
+    return this.#changeLog;
   }
 
   get signals(): RunSignals {
@@ -622,7 +627,8 @@ export class Run {
       if (this.#log === undefined) wait.history.entries.length = 0;
       return;
     }
-    if (writes !== undefined || entry.changes !== undefined) this.#noteChanges(entry, writes);
+    if (writes !== undefined || entry.changes !== undefined)
+      this.changeLog.record(entry, writes, isError);
     this.note(entry, isError, value);
     entry.endedMs = this.wallMs();
     // These outcomes need no immediate write: a called agent stores its own answer, reads and sleeps are safe to
@@ -635,12 +641,6 @@ export class Run {
       wait.history.continue();
     };
     this.flush().then(written, written);
-  }
-
-  #noteChanges(entry: Entry, writes: StepWrites | undefined): void {
-    const changes = writes && encodeChanges(this, writes);
-    entry.changes = (changes?.length ?? 0) <= MAX_OUTCOME_BYTES ? changes : undefined;
-    this.bytes += entry.changes?.length ?? 0;
   }
 
   /** Puts a value or an error into an entry. */

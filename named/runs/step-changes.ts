@@ -93,6 +93,11 @@ export class StepChanges implements StepObserver {
     if (!this.#transaction.cell.alive) this.close();
   }
 
+  /** What the ended attempts of a step have written. */
+  writesOf(step: Entry): StepWrites | undefined {
+    return this.#writes?.get(step);
+  }
+
   /** Returns and forgets what a step has written. Call it when the step has its outcome. */
   takeWrites(step: Entry): StepWrites | undefined {
     if (this.#owners.some(({ entries }) => entries.includes(step))) this.#compare();

@@ -8,7 +8,6 @@ import type { RunningStep, StepContext, StepOptions } from "../../api/named/step
 import { backOffMs } from "../../platform/back-off.ts";
 import { inStepSpan } from "../call-spans.ts";
 import { type LinkedSignal, linked } from "../linked-signal.ts";
-import { repeatChanges } from "./failed-changes.ts";
 import type { Operation, RunHistory, Wait } from "./history.ts";
 import { digestOf, type Entry } from "./records.ts";
 import type { Run } from "./run.ts";
@@ -76,7 +75,7 @@ export function step(
     start: (wait) => attempts(run, ctx, wait, outer, work, options),
     repeat(changes) {
       run.changes?.onStateAccess(outer);
-      repeatChanges(run, ctx, changes);
+      run.changeLog.repeat(ctx, changes);
     },
   });
 }
@@ -117,8 +116,11 @@ async function attempts(
       let result: unknown;
       try {
         ctx.waitsFor(`step ${JSON.stringify(name)}`);
-        if (run.isRecorded && !(CHANGES_NOTHING in options))
-          changes.begin(entry, outer, wait.history.hasStepBesides(wait));
+        if (run.isRecorded && !(CHANGES_NOTHING in options)) {
+          const hasSiblings = wait.history.hasStepBesides(wait);
+          if (hasSiblings) run.changeLog.overlaps.onOverlap();
+          changes.begin(entry, outer, hasSiblings);
+        }
         const onEnd = (): void => {
           hasChanged = changes.end(entry) || hasChanged;
         };
@@ -131,6 +133,7 @@ async function attempts(
         const error = isOwnTimeout ? timeoutError(run, name, timeoutMs) : cause;
         if (wait.deliver !== undefined || transaction.isOver || !transaction.cell.alive)
           throw error;
+        if (isReplay && run.changeLog.complete(ctx, entry, outer)) return run.outcomeOf(entry);
         if (shown.attempt >= attempts || retryIf?.(error) === false) {
           // Cancel the calls that the step made. They were left running after each timeout, for the next attempt to
           // wait for.
@@ -145,9 +148,10 @@ async function attempts(
         continue;
       }
       const copy = run.copyOf(result, `the result of step ${name}`);
-      // It has succeeded, so a replay repeats its changes by running it.
-      changes.takeWrites(entry);
-      if (isReplay) return run.outcomeOf(entry);
+      if (isReplay) {
+        run.changeLog.onRepeated(changes.takeWrites(entry));
+        return run.outcomeOf(entry);
+      }
       // A crash loses the step's uncommitted changes to the transaction, so every replay must run the step again.
       if (hasChanged) entry.isRepeated = true;
       return copy;
@@ -192,6 +196,8 @@ function attempt(
   };
   const context = new AttemptContext(wait.entry?.id as string, attempt, () => {
     if (end !== undefined && own === undefined) return AbortSignal.abort(end.reason);
+    if (transaction.hasEnded && own === undefined)
+      return AbortSignal.abort(transaction.endedError());
     // After an interruption the action's signal stays aborted. Ignore it then, so that later steps can compensate.
     const action = transaction.signal ?? cell.signal;
     own ??= linked([transaction.ended, action.aborted ? undefined : action]);

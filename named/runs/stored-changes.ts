@@ -1,6 +1,7 @@
 /**
- * What a failed step has changed in its transaction. A replay cannot run such a step again to repeat its
- * changes, because it might then succeed after the action has compensated for it. So its entry stores them.
+ * What a step has changed in its transaction, as its entry stores it. A replay cannot run a failed step again to repeat
+ * its changes, because it might then succeed after the action has compensated for it. It does run a successful step
+ * again, but that may then fail.
  */
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { agentOf, type Call } from "../../api/named/call.ts";
@@ -14,10 +15,11 @@ import { diffTree } from "../state/state-diff.ts";
 import { isObject, NOT_A_TREE, type StateNode, treeOf } from "../state/state-tree.ts";
 import { encodeScalar } from "../stores/ordered-keys.ts";
 import type { Change, Transaction } from "../transaction.ts";
+import { digestOf } from "./records.ts";
 import type { StepWrites } from "./step-changes.ts";
 
 /** What this file needs of a `Run`. */
-interface ChangedRun {
+export interface ChangedRun {
   readonly codec: StateCodec;
   readonly transaction: Transaction;
   stateMark(): readonly unknown[];
@@ -32,25 +34,50 @@ type StoredChange =
 /** These rows have the position of the agent's events, which a repeated `emit` writes itself. */
 const SUBSCRIBER_ROWS = encodeScalar(SUBSCRIBER_TABLE);
 
-interface FailedChanges {
+/** The changes of all attempts of one step. */
+export interface StoredChanges {
   /** The `stateMark` of the committed state, for which alone the edits are valid. */
   readonly mark: readonly unknown[];
   readonly edits: readonly Edit[];
   readonly others: readonly StoredChange[];
 }
 
-/** Encodes a failed step's changes for its entry. */
-export function encodeChanges(
-  run: ChangedRun,
-  { states, changes: others }: StepWrites,
-): Uint8Array {
+/** A step's writes in the form that is stored. */
+export function changesOf(run: ChangedRun, { states, changes: others }: StepWrites): StoredChanges {
   const { codec, transaction } = run;
-  const changes: FailedChanges = {
+  return {
     mark: run.stateMark(),
     edits: states.flatMap(([before, after]) => editsOf(codec.decode(before), codec.decode(after))),
     others: others.flatMap((change) => stored(transaction, change)),
   };
-  return codec.copyOf(changes, "state");
+}
+
+/** Decodes the `changes` of an entry. */
+export function decodeChanges(codec: StateCodec, encoded: Uint8Array): StoredChanges {
+  return codec.decode(new Uint8Array(encoded)) as StoredChanges;
+}
+
+/** False if other calls or a migration have changed the agent since `mark` was taken. */
+export function isValidFor(run: ChangedRun, mark: StoredChanges["mark"]): boolean {
+  return run.stateMark().every((part, i) => part === mark[i]);
+}
+
+/** A text that is equal for two writes of one row, and for equal calls, events or scheduled calls. */
+export function fingerprintOf(codec: StateCodec, change: StoredChange): string {
+  const digest = (...parts: unknown[]): string =>
+    digestOf(codec.copyOf([change.type, ...parts], "change"));
+  switch (change.type) {
+    case "row":
+      return digest(change.key);
+    case "send":
+      return digest(change.large ?? change.send.message);
+    case "event":
+      return digest(change.name, change.value);
+    case "schedule":
+      return digest(...change.added.flatMap(({ action, args }) => [action, args]));
+    case "destroy":
+      return digest();
+  }
 }
 
 function stored({ largeArguments }: Transaction, change: Change): StoredChange | [] {
@@ -69,13 +96,38 @@ function stored({ largeArguments }: Transaction, change: Change): StoredChange |
   };
 }
 
-/** Makes those changes again, unless other calls or a migration have changed the agent since. */
-export function repeatChanges(run: ChangedRun, ctx: KindContext, encoded: Uint8Array): void {
+/** Makes those changes again. Check {@link isValidFor} first. */
+export function repeatChanges(run: ChangedRun, ctx: KindContext, changes: StoredChanges): void {
+  for (const change of changes.others) repeat(run, ctx, change);
+  editState(run.transaction, changes.edits);
+}
+
+/**
+ * Completes the `partial` writes of a step that has failed in a replay, to the `first` changes with which it succeeded.
+ * Returns false, and changes nothing, if they are not the beginning of those.
+ */
+export function completeChanges(
+  run: ChangedRun,
+  ctx: KindContext,
+  first: StoredChanges,
+  partial: StepWrites = { states: [], changes: [] },
+): boolean {
   const { codec, transaction } = run;
+  const made = partial.changes.flatMap((change) => stored(transaction, change));
+  const isAsFirst = (change: StoredChange, i: number): boolean =>
+    i < first.others.length &&
+    fingerprintOf(codec, change) === fingerprintOf(codec, first.others[i]);
+  if (!made.every(isAsFirst) || !isValidFor(run, first.mark)) return false;
+  const undo = partial.states
+    .toReversed()
+    .flatMap(([before, after]) => editsOf(codec.decode(after), codec.decode(before)));
+  const others = first.others.filter(({ type }, i) => i >= made.length || type === "row");
+  repeatChanges(run, ctx, { ...first, edits: [...undo, ...first.edits], others });
+  return true;
+}
+
+function editState(transaction: Transaction, edits: readonly Edit[]): void {
   const { activation } = transaction;
-  const { mark, edits, others } = codec.decode(new Uint8Array(encoded)) as FailedChanges;
-  if (run.stateMark().some((part, i) => part !== mark[i])) return;
-  for (const change of others) repeat(run, ctx, change);
   if (edits.length === 0) return;
   transaction.hasState = true;
   // Edit in place, because the action may refer to the state or its parts.

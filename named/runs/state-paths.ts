@@ -1,0 +1,58 @@
+/** Reads and restores single members of a live state. */
+import { isDeepStrictEqual } from "node:util";
+import { type Edit, EditType, memberOf } from "../../api/protocol/edits.ts";
+import { isObject } from "../state/state-tree.ts";
+
+/** The keys that lead from the state to one of its members. */
+export type StatePath = readonly unknown[];
+
+/** A member with its value; without a value if it does not exist. */
+export type StateMember = readonly [path: StatePath, value?: unknown];
+
+/** The member that an edit sets or deletes, or the array that it splices. */
+export function pathOf(edit: Edit): StatePath {
+  if (edit[0] === EditType.DELETE) return edit.slice(1);
+  return edit.slice(1, edit[0] === EditType.SPLICE ? -3 : -1);
+}
+
+/** The member at `path`, or the first one on the way that is missing or has no members. */
+export function memberAt(state: unknown, path: StatePath): StateMember {
+  let value = state;
+  for (const [depth, key] of path.entries()) {
+    if (!isObject(value)) return [path.slice(0, depth), value];
+    const exists = value instanceof Map ? value.has(key) : Object.hasOwn(value, key as string);
+    if (!exists) return [path.slice(0, depth + 1)];
+    value = memberOf(value, key);
+  }
+  return [path, value];
+}
+
+/** Makes a member other than the root as it was. Equal values, arrays and sets stay, because the action may refer to them. */
+export function restoreMember(state: unknown, member: StateMember): void {
+  const [path, value] = member;
+  const key = path.at(-1);
+  const [, parent] = memberAt(state, path.slice(0, -1));
+  if (!isObject(parent) || isDeepStrictEqual(memberAt(state, path), member)) return;
+  const present = memberOf(parent, key);
+  if (Array.isArray(present) && Array.isArray(value)) refill(present, value);
+  else if (present instanceof Set && value instanceof Set) {
+    present.clear();
+    for (const item of value) present.add(item);
+  } else if (member.length === 1) {
+    if (parent instanceof Map) parent.delete(key);
+    else Reflect.deleteProperty(parent, key as string);
+  } else if (parent instanceof Map) parent.set(key, value);
+  else Reflect.set(parent, key as string, value);
+}
+
+/** Gives `array` these items, and keeps those of its own that are equal to one of them. */
+function refill(array: unknown[], items: readonly unknown[]): void {
+  const stays = array.map((item, i) => i < items.length && isDeepStrictEqual(item, items[i]));
+  const displaced = array.filter((item, i) => !stays[i] && isObject(item));
+  for (const [i, item] of items.entries()) {
+    if (stays[i]) continue;
+    const at = displaced.findIndex((each) => isDeepStrictEqual(each, item));
+    array[i] = at < 0 ? item : displaced.splice(at, 1)[0];
+  }
+  array.length = items.length;
+}
