@@ -24,8 +24,8 @@ export async function serveControl(mesh: Mesh, warns: boolean): Promise<void> {
 
   function serve(socket: Socket): () => void {
     let close = (): void => void socket.destroy();
-    // On a small machine, the import takes longer than a client waits for a silent mesh.
-    if (opened === undefined) socket.write('{"loading":true}\n');
+    // On a small machine, the import takes longer than a client waits for a silent mesh. JSON ignores the space.
+    if (opened === undefined) socket.write(" ");
     loading ??= import("./embedded-console.ts");
     loading
       .then(({ openEmbeddedConsole }) => {

@@ -15,9 +15,9 @@ import { ConsoleError, NoMeshError, RemoteError } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
 import { MAX_RESPONSE_BYTES, PROTOCOL, type Request, type Response } from "./protocol.ts";
 
-/** Timeout for the first line. A mesh sends it even while its shards hang, so silence means a blocked main thread. */
+/** Timeout for the first byte. A mesh sends it even while its shards hang, so silence means a blocked main thread. */
 const HELLO_MS = 5_000;
-/** Timeout for the greeting of an app that has said that it is loading its console. */
+/** Timeout for the rest of the greeting, which an app sends once it has loaded its console. */
 const LOADING_MS = 120_000;
 
 /** A call, or a watch, which stays pending and is resolved with every update. */
@@ -31,7 +31,6 @@ export class ControlClient implements MeshConnection {
   readonly #socket: Socket;
   readonly #gone = new AbortController();
   readonly #pending = new PendingRequests<Pending>();
-  readonly #loading = new Deferred<void>();
   readonly #greeted = new Deferred<void>();
   /** Set by the greeting, before `connect` hands the client out. */
   size!: Size;
@@ -134,14 +133,13 @@ export class ControlClient implements MeshConnection {
       return new ConsoleError("CONSOLE_SILENT", message);
     };
     const greeted = untilAborted(this.#greeted.promise, [this.gone]);
-    await withDeadline(Promise.race([greeted, this.#loading.promise]), HELLO_MS, silent);
+    const begun = new Promise((resolve) => this.#socket.once("data", resolve));
+    await withDeadline(Promise.race([greeted, begun]), HELLO_MS, silent);
     await withDeadline(greeted, LOADING_MS, silent);
   }
 
   #onResponse(response: Response): void {
-    if ("loading" in response) {
-      this.#loading.resolve();
-    } else if ("hello" in response) {
+    if ("hello" in response) {
       const { protocol, version, size, pid } = response.hello;
       this.size = size;
       this.pid = pid;

@@ -1,7 +1,7 @@
 /**
- * The control socket protocol: one JSON document per line, in both directions.
+ * The control socket protocol: one JSON document per line, in both directions. An app that has yet to load its console
+ * sends a space at once, and the rest of its first line later.
  *
- *   server  {"loading":true}                             only from an app that has yet to load its console
  *   server  {"hello":{"protocol":3,"version":"0.1.0","pid":4711,"size":{…}}}
  *   client  {"id":1,"command":"status","arguments":{}}
  *   server  {"id":1,"data":{…}}                          or {"id":1,"error":{"code":"…","message":"…"}}
@@ -78,7 +78,6 @@ export interface AsRequest {
 
 /** A line from the server. */
 export type Response =
-  | { readonly loading: true }
   | { readonly hello: Hello }
   | { readonly id: number; readonly data: unknown; readonly more?: boolean }
   | { readonly id: number; readonly progress: string }
