@@ -92,6 +92,16 @@ test("a stored run keeps the changes of its failed step", async () => {
   expect(await mesh.get("job", "a").seen()).toEqual([1, [["attempt", 1]]]);
 });
 
+test("a stored run keeps what its overlapping steps changed together", async () => {
+  const fixture = (path) =>
+    fileURLToPath(new URL(`../fixtures/overlapping-steps/${path}`, import.meta.url));
+  const dataDir = temporaryDirectory();
+  cpSync(fixture("data"), dataDir, { recursive: true });
+  await using mesh = await startNamed({ kinds: fixture("kinds.mjs"), dataDir, workers: 1 });
+  await mesh.get("job", "a").go();
+  expect(await mesh.get("job", "a").seen()).toEqual({ count: 111, result: "reserved" });
+});
+
 test("an open and a failed run of format 1 continue", async () => {
   const fixture = (path) => fileURLToPath(new URL(`../fixtures/runs/${path}`, import.meta.url));
   const dataDir = temporaryDirectory();
