@@ -8,6 +8,7 @@ import { meets, parseWhere } from "../queries/conditions.ts";
 import { decodeFields } from "../queries/fields.ts";
 import type { ImportStage } from "../schedules/schedule-table.ts";
 import type { StoreAccess } from "../stores/store.ts";
+import { isOneWay } from "../stores/store-outages.ts";
 import type { SideCommitter, Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
@@ -31,7 +32,7 @@ export const IMPORT = "\0import";
 export const DESTROY = "\0destroy";
 
 /** What the actions need of a worker. */
-export interface TransferActionParts extends Parts {
+export interface TransferActionParts extends Parts, Pick<WorkerParts, "thread"> {
   readonly committer: SideCommitter;
   readonly writeBehind: WriteBehind;
 }
@@ -42,10 +43,16 @@ export function transferAction(
   name: unknown,
   transaction: Transaction,
 ): ActionFunction | undefined {
+  if (name !== IMPORT && name !== DESTROY) return undefined;
+  // Both are always awaited, so this is the replay of a dead letter. Its sender was told that it failed.
+  if (isOneWay(parts.thread, transaction.cell)) {
+    const command = name === IMPORT ? "import" : "destroy";
+    const text = `a failed ${command} of ${transaction.activation.name} is not replayed, because the agent may have changed since; run ${command} again if you still want it`;
+    throw new MeshError("MESH_TIMEOUT", text);
+  }
   if (name === IMPORT)
     return (ctx, mode, ...parcels) =>
       importAgent(parts, transaction, ctx, mode as ImportMode, parcels as Parcel[]);
-  if (name !== DESTROY) return undefined;
   return (ctx, where) => {
     // A call may have changed the agent since the query found it.
     const { fields } = transaction.kind;
