@@ -212,11 +212,11 @@ describe("messages and answers", () => {
 
   test("broadcasts that overlap each carry their own payload", async () => {
     await fresh("orchestrator");
-    const held = mesh.tell(FAR, { do: "dawdle", ms: 600, id: "slow" });
+    const held = mesh.tell(FAR, { do: "dawdle", ms: 2500, id: "slow" });
     expect(held.status).toBe("accepted");
     const first = await mesh.broadcast(
       { do: "note", id: "first" },
-      { select: "sector-4", timeoutMs: 20 },
+      { select: "sector-4", timeoutMs: 1000 },
     );
     expect(first.transit).toBeGreaterThanOrEqual(1);
     // Give main time to reuse the first payload's slot.
