@@ -206,7 +206,7 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
     const needed = new Int32Array(sectors);
     const count = (name: string): void => {
       if (++needed[sectorOfName(name, sectors)] <= named / sectors) return;
-      const text = `stored: the agents of ${kind} cannot all be active at once (at most ${named / sectors} in each sector); raise maxActive, or call them one by one`;
+      const text = `all: the selected agents of ${kind} cannot all be active at once (at most ${named / sectors} in each of ${sectors} sectors); raise maxActive, or call them one by one`;
       throw new MeshError("MESH_TOO_MANY_AGENTS", text);
     };
     for (const name of active) count(name);

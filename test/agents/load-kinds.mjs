@@ -76,6 +76,9 @@ export const branch = defineKind({
       const counts = await Promise.all(Array.from({ length: width }, child));
       return counts.reduce((sum, count) => sum + count, 1);
     },
+    /** Counts the agents of a chain with these keys. */
+    follow: async (ctx, [next, ...rest]) =>
+      1 + (next === undefined ? 0 : await ctx.get(branch, next).follow(rest)),
   },
 });
 

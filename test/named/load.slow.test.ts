@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { promisify } from "node:util";
 import { describe, expect, test, vi } from "vitest";
+import { sectorOfName } from "../../actors/thread/names.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { kindsModule, temporaryDirectory } from "../support/named.ts";
 
@@ -104,6 +105,17 @@ test("chains of eight calls end in a small mesh that was full of idle agents", a
   for (const key of roots) await count(key, []);
   const chains = roots.reverse().map((key) => count(key, [1, 1, 1, 1, 1, 1, 1, 1]));
   expect(await Promise.all(chains)).toEqual(Array(200).fill(9));
+});
+
+test("chains end in a full sector although they await an agent whose own call needs a row", async () => {
+  await using mesh = await start({ maxActive: 16 });
+  const isInFirst = (key) => sectorOfName(`branch:${key}`, mesh.topology.sectors) === 0;
+  const [shared, leaf, ...others] = keys("", 100).filter(isInFirst);
+  // Thirteen roots take all of the sector's rows outside its reserve.
+  const chains = others.slice(0, 12).map((root, i) => [root, others[12 + i], shared]);
+  chains.push([shared, leaf]);
+  const counts = chains.map(([root, ...rest]) => mesh.get("branch", root).follow(rest));
+  expect(await Promise.all(counts)).toEqual(chains.map(({ length }) => length));
 });
 
 test("a user's find checks about as many agents as its limit needs", async () => {
