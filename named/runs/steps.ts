@@ -6,6 +6,7 @@ import { CHANGES_NOTHING } from "../../api/named/ai-port.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { RunningStep, StepContext, StepOptions } from "../../api/named/steps.ts";
 import { backOffMs } from "../../platform/back-off.ts";
+import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { inStepSpan } from "../call-spans.ts";
 import { type LinkedSignal, linked } from "../linked-signal.ts";
 import type { Operation, RunHistory, Wait } from "./history.ts";
@@ -210,14 +211,27 @@ function attempt(
   );
   return new Promise((resolve, reject) => {
     let cancelTimer: (() => void) | undefined;
-    const finish = (isError: boolean, outcome: unknown): void => {
-      if (end !== undefined) return;
+    const stop = (isError: boolean, outcome: unknown): void => {
       end = { isError, reason: isError ? outcome : undefined };
-      onEnd?.();
       cancelTimer?.();
       own?.cancel(end.reason);
       history?.close(isError ? (outcome ?? null) : undefined);
+    };
+    const finish = (isError: boolean, outcome: unknown): void => {
+      if (end !== undefined) return;
+      onEnd?.();
+      stop(isError, outcome);
       (isError ? reject : resolve)(outcome);
+    };
+    const timeOut = (error: MeshError): void => {
+      if (end !== undefined) return;
+      stop(true, error);
+      // What the step changes at once, in a `catch` or `finally`, still counts as its own.
+      afterMicrotasks(() => {
+        onEnd?.();
+        reject(error);
+        run.nudge();
+      });
     };
     const fail = (error: unknown): void => finish(true, error);
     const leave = (isError: boolean, outcome: unknown): void => {
@@ -246,7 +260,7 @@ function attempt(
       signal.addEventListener("abort", () => fail(signal.reason), { once: true });
     }
     if (timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY) return;
-    cancelTimer = run.later(timeoutMs, () => fail(timeoutError(run, name, timeoutMs)));
+    cancelTimer = run.later(timeoutMs, () => timeOut(timeoutError(run, name, timeoutMs)));
   });
 }
 

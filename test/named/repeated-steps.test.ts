@@ -1,4 +1,5 @@
 // A replay ends as an undisturbed run does, although the steps that it runs again take other times, or fail.
+import { once } from "node:events";
 import { expect, test } from "vitest";
 import { table } from "../../dist/index.js";
 import { seededRandom } from "../../platform/clock.ts";
@@ -81,6 +82,21 @@ test("a step that fails only in the replay sends each of its calls once", async 
   );
   expect([seen[1], await balance()]).toEqual([seen[0], 89]);
 });
+
+test.each([0, 1])(
+  "a step's reaction to its timeout in attempt %d counts as in the first",
+  async (slowAttempt) => {
+    const { seen } = await replayed((ctx, step, attempt) => {
+      const book = async ({ signal }) => {
+        if (attempt === slowAttempt) await once(signal, "abort");
+        ctx.state.names.push(signal.aborted ? "given up" : "booked");
+      };
+      return step("book", book, { timeoutMs: 100 }).catch(({ code }) => code);
+    });
+    expect(seen[0][0].names).toEqual([slowAttempt === 0 ? "given up" : "booked"]);
+    expect(seen[1]).toEqual(seen[0]);
+  },
+);
 
 test("the action's own objects are reordered, and not overwritten", async () => {
   const { seen } = await replayed(async (ctx, step, attempt) => {
