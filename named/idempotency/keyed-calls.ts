@@ -16,6 +16,7 @@ import { ActionScope } from "../tables/action-scope.ts";
 import { AgentTable, type TableScope } from "../tables/agent-table.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
+import { startInRunQueue } from "./queued-start.ts";
 
 type Parts = Pick<WorkerParts, "thread" | "codec" | "store">;
 
@@ -156,7 +157,7 @@ export function onceByKey(
       const text = `limits.maxResultBytes: ${ctx.address} stores at most ${quota.maxBytes} bytes of results for one user's idempotency keys in a day; return less, or retry tomorrow (UTC)`;
       throw new MeshError("MESH_CLIENT_LIMIT", text);
     }
-    const result = await action(ctx, ...args);
+    const result = await startInRunQueue(thread, transaction, () => action(ctx, ...args));
     if (isRefusal(result) || isConflict(result)) return result;
     transaction.isUnchangedCall = isRunCall === true && transaction.hasOnlyRead(codec);
     if (transaction.isUnchangedCall) return result;

@@ -17,6 +17,7 @@ import { ActionScope } from "../tables/action-scope.ts";
 import { AgentTable } from "../tables/agent-table.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
+import { startInRunQueue } from "./queued-start.ts";
 import { MAX_PACKED_LENGTH, TicketBook, type TimedTicket } from "./ticket-book.ts";
 
 const TABLE = "#tickets";
@@ -144,6 +145,8 @@ export function onceByTicket(
   return (ctx, ...args) => {
     const known = bookInMemory(activation);
     if (known !== undefined) return once(known, ctx, args);
-    return readBook(table).then((book) => once(book, ctx, args));
+    return readBook(table).then((book) =>
+      startInRunQueue(parts.thread, transaction, () => once(book, ctx, args)),
+    );
   };
 }
