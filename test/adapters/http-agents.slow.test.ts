@@ -241,7 +241,8 @@ test("connections are reused and limited", async () => {
   await using other = await startOtherSide((_, response) =>
     setTimeout(() => say(response, 200), 2),
   );
-  await using mesh = await start(other.url, { connections: 3 });
+  // A request that takes a tenth of its time limit counts as hung, and makes room for another connection.
+  await using mesh = await start(other.url, { connections: 3, timeoutMs: 600_000 });
   for (let round = 0; round < 3; round++) {
     const { ready } = await mesh.broadcast("hello");
     assert.equal(ready, 40);
