@@ -518,6 +518,13 @@ export class DeviceTurns implements TimerTarget {
         "the operation had ended or been cancelled, so the device was not sent this call",
       );
     if (this.#isUnsentTask(wait)) return notBegun(`${activation.name} is offline`);
+    // The stop itself disconnects a service, and "offline" would suggest that its request has not arrived.
+    const wasSentToService =
+      activation.kind?.remote?.members !== undefined && wait.message.sends > 0;
+    if (wasSentToService && this.#isLeftBehind(wait)) {
+      const message = `the mesh has stopped before ${activation.name} answered, so the request may have run`;
+      return this.#failure(wait, { code: "MESH_STOPPED", message });
+    }
     const why = this.#isLeftBehind(wait)
       ? "is offline, and the mesh is stopping"
       : `has not answered for ${activation.kind?.idleMs} ms (idleMs)`;
