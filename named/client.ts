@@ -312,12 +312,13 @@ export class NamedClient implements NamedAgents {
     return request.type === "confirm" ? undefined : this.events.relay.serve(request);
   }
 
-  async #awaitDelivery({ targets, deadlineMs }: DeliveryRequest): Promise<void> {
+  async #awaitDelivery({ targets, deadlineMs }: DeliveryRequest): Promise<boolean> {
     // The request came through a message port, and may have overtaken the calls that it is about.
     drainPublished(this.#parts.main);
-    await Promise.all(
+    const outcomes = await Promise.all(
       targets.map((target) => this.#replication?.whenDelivered(target, deadlineMs)),
     );
+    return !outcomes.includes(false);
   }
 
   /**

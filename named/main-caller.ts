@@ -1,4 +1,5 @@
 /** The way into the mesh for the calls of `mesh.get` and of clients. */
+
 import type { AskOptions } from "../api/actor/context.ts";
 import type { Answer, Transit } from "../api/actor/result.ts";
 import { agentOf, type Call } from "../api/named/call.ts";
@@ -11,6 +12,7 @@ import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import { oneWaySender, type SendOneWay } from "./calls/one-way-calls.ts";
 import { askService } from "./calls/request-keys.ts";
 import type { Caller } from "./calls/stubs.ts";
+import { uncertainCall } from "./calls/uncertain-call.ts";
 import type { NamedMain } from "./main.ts";
 import { type AnswerParts, completeAnswer } from "./main-answers.ts";
 import { deliveryIdOf } from "./remote/deliveries.ts";
@@ -26,10 +28,10 @@ export interface Replication {
   /** Whether `confirm` would pass at once for work that began at `sinceMs`. */
   isConfirmed(sinceMs: number): boolean;
   /**
-   * Resolves when the node of `target` has this node's one-way calls so far, so that no later call overtakes them. If
-   * that node is silent, resolves before `deadlineMs`.
+   * Resolves with true when the node of `target` has this node's one-way calls so far, so that no later call overtakes
+   * them. Resolves with false if this node stops first, or some time after `deadlineMs`.
    */
-  whenDelivered(target: number, deadlineMs?: number): Promise<void> | undefined;
+  whenDelivered(target: number, deadlineMs?: number): Promise<boolean> | undefined;
 }
 
 /** The dependencies of {@link MainCaller}. */
@@ -148,8 +150,18 @@ export class MainCaller implements Caller {
     if (replication === undefined) return accepted;
     return replication
       .confirm(accepted, CALL_TIMEOUT_MS)
-      .then(() => replication.whenDelivered(target));
+      .then(() => this.#whenDelivered(replication, target));
   };
+
+  #whenDelivered(replication: Replication, target: number): Promise<void> | undefined {
+    const sinceMs = this.#parts.main.thread.ports.clock.nowMs();
+    return replication.whenDelivered(target)?.then((isDelivered) => {
+      if (!isDelivered)
+        throw uncertainCall("this node stopped before it had reached the agent's node");
+      // The wait also ends if this node loses its lease. Its successor may not have delivered the call yet.
+      return replication.confirm(Promise.resolve(), CALL_TIMEOUT_MS, sinceMs);
+    });
+  }
 
   expedite(target: number, call: Call, priority: number | undefined): void {
     const { main, largeArguments } = this.#parts;

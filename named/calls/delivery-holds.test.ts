@@ -5,7 +5,7 @@ import { DeliveryHolds, type DeliveryRequest } from "./delivery-holds.ts";
 
 const ROW = 1;
 
-test("an answer whose wait ends first takes the agent's earlier answers with it, in order", async () => {
+test("answers leave in order, except one whose caller has given up", async () => {
   const thread = {
     view: { placement: new Uint8Array(10) },
     freezeBarrier: { whenRunning: (send: () => void) => send() },
@@ -26,11 +26,11 @@ test("an answer whose wait ends first takes the agent's earlier answers with it,
   answer("last", 9, 30_000);
   expect(waits[1].request).toMatchObject({ targets: [7, 8], deadlineMs: 500 });
 
-  waits[1].end();
+  waits[1].end(false);
   await turnOfEventLoop();
-  expect(sent).toEqual(["patient", "hurried"]);
-  for (const { end } of waits) end();
+  expect(sent).toEqual(["hurried"]);
+  for (const { end } of waits.toReversed()) end(true);
   await turnOfEventLoop();
-  expect(sent).toEqual(["patient", "hurried", "last"]);
+  expect(sent).toEqual(["hurried", "patient", "last"]);
   expect(holds.has(ROW)).toBe(false);
 });

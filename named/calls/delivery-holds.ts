@@ -4,7 +4,7 @@ import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import type { NamedThread } from "../thread.ts";
 
-/** Asks main to answer when the nodes of these coordinators have this node's one-way calls so far. */
+/** Asks main to wait until the nodes of these coordinators have this node's one-way calls so far. It answers whether they do. */
 export interface DeliveryRequest {
   readonly type: "await delivery";
   readonly targets: readonly number[];
@@ -19,11 +19,11 @@ interface Sender {
   /** How many answers have got a hold, and how many of those have been sent. */
   held: number;
   sent: number;
-  /** The held answers that are on disk, oldest first. */
-  readonly waiting: (() => void)[];
+  /** By number: the held answers that are on disk, oldest first. */
+  readonly waiting: Map<number, () => void>;
 }
 
-const newSender = (): Sender => ({ targets: new Map(), held: 0, sent: 0, waiting: [] });
+const newSender = (): Sender => ({ targets: new Map(), held: 0, sent: 0, waiting: new Map() });
 
 /**
  * Holds an agent's answers, in order, until other nodes have its one-way calls. Otherwise a call that the caller makes
@@ -61,14 +61,18 @@ export class DeliveryHolds implements AnswerHolds {
     const sender = this.#senders.get(row);
     if (sender === undefined) return undefined;
     const number = ++sender.held;
-    // Includes the targets of earlier answers that are still held, so that a patient caller cannot delay this one.
+    // Includes the targets of earlier answers that are still held, or whose callers have given up.
     const targets = [...sender.targets.keys()];
     return (send) => {
-      sender.waiting.push(send);
+      sender.waiting.set(number, send);
       void this.#callMain({ type: "await delivery", targets, deadlineMs })
         // Main rejects only while it stops. The action has committed, so its answer is sent in any case.
-        .catch(() => {})
-        .then(() => this.#sendUpTo(number, row, sender));
+        .catch(() => true)
+        .then((isDelivered) => {
+          if (isDelivered) this.#sendUpTo(number, row, sender);
+          // Nobody awaits this answer any more. Sending it frees its memory.
+          else this.#send(number, sender);
+        });
     };
   }
 
@@ -80,13 +84,22 @@ export class DeliveryHolds implements AnswerHolds {
   }
 
   #sendUpTo(number: number, row: number, sender: Sender): void {
-    if (number <= sender.sent) return;
-    const sends = sender.waiting.splice(0, number - sender.sent);
-    sender.sent = number;
+    if (!sender.waiting.has(number)) return;
     for (const [target, before] of sender.targets)
       if (before <= number) sender.targets.delete(target);
-    if (sender.held === number && sender.targets.size === 0) this.#senders.delete(row);
-    for (const send of sends) this.#thread.freezeBarrier.whenRunning(send);
+    for (const each of sender.waiting.keys()) {
+      if (each > number) break;
+      this.#send(each, sender);
+    }
+    if (sender.held === sender.sent && sender.targets.size === 0) this.#senders.delete(row);
+  }
+
+  #send(number: number, sender: Sender): void {
+    const send = sender.waiting.get(number);
+    if (send === undefined) return;
+    sender.waiting.delete(number);
+    sender.sent++;
+    this.#thread.freezeBarrier.whenRunning(send);
     this.#thread.context.nudge();
   }
 }

@@ -225,7 +225,7 @@ export class NodeLayer implements Nodes {
     try {
       await node?.close();
     } finally {
-      this.#ports.endpoint.rpc.close();
+      this.#ports.endpoint.close();
     }
   }
 

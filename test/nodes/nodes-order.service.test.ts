@@ -109,6 +109,52 @@ test("a call through another node does not overtake the one-way call of an actio
   cable.delayMs = 0;
 }, 300_000);
 
+test("a one-way call is not accepted while its agent's node runs but cannot be reached", async () => {
+  const { nats, cable } = await natsWithCable();
+  const { start } = await newMesh();
+  const [cutOff, other] = await Promise.all([
+    start("cut-off", { nodes: { expected: 2, join: `nats://127.0.0.1:${cable.port}` } }),
+    start("other", { nodes: { expected: 2, join: nats.url } }),
+  ]);
+  const [poster] = keysOn(other, "cut-off", "sender");
+  const [first, second] = keysOn(other, "other", "counter");
+  const view = (key: string) => () => other.get("counter", key, PATIENT).view();
+  cable.stall("up");
+  const views = Promise.all([
+    cutOff.get("counter", first, { oneWay: true }).add().then(view(first)),
+    cutOff.get("sender", poster, PATIENT).post(second).then(view(second)),
+  ]);
+  // Time for the views to overtake. The test passes however long this takes.
+  await Promise.race([views, sleep(3_000)]);
+  cable.reconnect();
+  expect(await views).toMatchObject([{ count: 1 }, { count: 1 }]);
+}, 300_000);
+
+test("no call overtakes a moving backlog behind awaited calls that fill the leaving node's custody", async () => {
+  const { root, start } = await newMesh();
+  const [leaving, staying] = await Promise.all([
+    start("leaving", { custodyBytes: 2 * 1024 * 1024, nodes: { expected: 2 } }),
+    start("staying", { nodes: { expected: 2 } }),
+  ]);
+  const keys = keysOn(staying, "leaving", "counter").slice(0, 4);
+  const awaited = [];
+  for (const key of keys) {
+    const counter = leaving.get("counter", key, PATIENT);
+    const oneWay = leaving.get("counter", key, { oneWay: true });
+    await oneWay.awaitFile(join(root, "moved"));
+    for (let i = 0; i < 2 * ADDS; i++) awaited.push(counter.add(PADDING, i));
+    await oneWay.add("", 2 * ADDS);
+  }
+
+  const stopped = leaving.stop({ deadlineMs: 120_000 });
+  const moved = () => keysOn(staying, "staying", "counter");
+  await expect.poll(moved, { timeout: 120_000 }).toEqual(expect.arrayContaining(keys));
+  const views = Promise.all(keys.map((key) => staying.get("counter", key, PATIENT).view()));
+  writeFileSync(join(root, "moved"), "");
+  await Promise.all([...awaited, stopped]);
+  expect(await views).toMatchObject(keys.map(() => ({ count: 2 * ADDS + 1, early: 0 })));
+}, 300_000);
+
 test.each(["leaving", "staying"])(
   "no call overtakes a moving backlog that does not fit in the custody of the %s node",
   async (small) => {
@@ -155,7 +201,9 @@ test.each(["is heard again", "dies"])(
     ]);
     const keys = keysOn(next, "former", "counter");
     cable.stall("up");
-    await Promise.all(keys.map((key) => silent.get("counter", key, { oneWay: true }).add()));
+    // A sector without a node accepts calls at once, so the stop may end the wait of these.
+    void Promise.allSettled(keys.map((key) => silent.get("counter", key, { oneWay: true }).add()));
+    await silent.get("counter", keysOn(silent, "silent", "counter")[0], PATIENT).add();
     await former.stop({ deadlineMs: 0 });
 
     const moved = () => keysOn(next, "next", "counter").filter((key) => keys.includes(key));

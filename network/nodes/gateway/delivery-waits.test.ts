@@ -1,63 +1,40 @@
 import { expect, test } from "vitest";
 import { turnOfEventLoop } from "../../../platform/scheduler.ts";
-import { DeliveryWaits, MAX_SILENCE_MS } from "./delivery-waits.ts";
+import { DeliveryWaits } from "./delivery-waits.ts";
 
-/** Waits on a virtual clock, behind the messages 1 to 3 of sector 0. */
-function waiting(leftMs?: number) {
-  const nodes = new Map<number, string>([1, 2, 3].map((id) => [id, "two"]));
-  const timers: [delayMs: number, onTimer: () => void][] = [];
-  const later = (delayMs: number, onTimer: () => void) => {
-    timers.push([delayMs, onTimer]);
-    return () => {};
-  };
-  const waits = new DeliveryWaits(later, (id) => nodes.get(id));
-  for (const id of nodes.keys()) waits.add(0, id);
-  let isReleased = false;
-  void waits.wait(0, leftMs)?.then(() => {
-    isReleased = true;
-  });
-  async function isReleasedAfter(ms: number): Promise<boolean> {
-    for (let leftMs = ms; leftMs > 0 && timers.length > 0; ) {
-      const [delayMs, onTimer] = timers.shift();
-      leftMs -= delayMs;
-      onTimer();
-    }
-    await turnOfEventLoop();
-    return isReleased;
-  }
-  return { waits, nodes, timers, isReleasedAfter };
+const HOUR_MS = 3_600_000;
+const outcomeOf = (wait) => Promise.race([wait, turnOfEventLoop().then(() => "waits")]);
+
+/** Sector 0 has the unconfirmed messages 1 to 3. */
+function waiting() {
+  const unconfirmed = new Set([1, 2, 3]);
+  const waits = new DeliveryWaits((id) => unconfirmed.has(id));
+  for (const id of unconfirmed) waits.add(0, id);
+  return { waits, unconfirmed };
 }
 
-test("a caller waits for as long as the node confirms messages, in any order", async () => {
-  const { waits, nodes, isReleasedAfter } = waiting();
+test("a caller waits until all earlier messages are confirmed, however long that takes", async () => {
+  const { waits, unconfirmed } = waiting();
+  const wait = waits.wait(0, 0);
   for (const id of [3, 1, 2]) {
-    expect(await isReleasedAfter(MAX_SILENCE_MS * 0.75)).toBe(false);
-    nodes.delete(id);
-    waits.resetSilence("two");
+    waits.sweep(HOUR_MS);
+    expect(await outcomeOf(wait)).toBe("waits");
+    unconfirmed.delete(id);
     waits.advance(0);
   }
-  expect(await isReleasedAfter(0)).toBe(true);
+  expect([await wait, waits.wait(0, 0)]).toEqual([true, undefined]);
 });
 
-test("a silent node delays callers once, and leaves no timer", async () => {
-  const { waits, nodes, timers, isReleasedAfter } = waiting();
-  expect(await isReleasedAfter(MAX_SILENCE_MS * 1.25)).toBe(true);
-  nodes.set(4, "two");
-  waits.add(0, 4);
-  expect(waits.wait(0)).toBeUndefined();
-  expect(timers).toEqual([]);
+test("only the wait of a caller that has given up expires", async () => {
+  const { waits } = waiting();
+  const both = [waits.wait(0, HOUR_MS), waits.wait(0, 400)];
+  waits.sweep(HOUR_MS);
+  expect(await Promise.all(both.map(outcomeOf))).toEqual(["waits", false]);
 });
 
-test("a silent node takes at most half of a caller's remaining time", async () => {
-  const { waits, isReleasedAfter } = waiting(400);
-  expect(await isReleasedAfter(160)).toBe(false);
-  expect(await isReleasedAfter(40)).toBe(true);
-  expect(waits.wait(0, 400)).toBeUndefined();
-  expect(waits.wait(0)).toBeInstanceOf(Promise);
-});
-
-test("a caller does not wait for a sector that has lost its node", async () => {
-  const { nodes, isReleasedAfter } = waiting();
-  nodes.clear();
-  expect(await isReleasedAfter(1)).toBe(true);
+test("a stop ends present and later waits", async () => {
+  const { waits } = waiting();
+  const earlier = waits.wait(0, 0);
+  waits.close();
+  expect([await earlier, await waits.wait(0, 0)]).toEqual([false, false]);
 });

@@ -171,10 +171,15 @@ export class NodeEndpoint {
     this.operations.moved(sector);
   }
 
-  /** Like {@link NodeGateway.whenDelivered} for the sector of a row. A `deadlineMs` of 0 means none. */
-  whenDelivered(target: number, deadlineMs = 0): Promise<void> | undefined {
-    const leftMs = deadlineMs === 0 ? Number.POSITIVE_INFINITY : deadlineMs - this.#now();
-    return this.gateway.whenDelivered(sectorOf(this.topology, target), leftMs);
+  /** Like `DeliveryWaits.wait`, for the sector of a row. */
+  whenDelivered(target: number, deadlineMs = 0): Promise<boolean> | undefined {
+    return this.gateway.deliveries.wait(sectorOf(this.topology, target), deadlineMs);
+  }
+
+  /** Ends all waits for other nodes. Call it when this node has left. */
+  close(): void {
+    this.rpc.close();
+    this.gateway.deliveries.close();
   }
 
   /** Resolves when all journal writes so far are on disk; at once without a journal. */

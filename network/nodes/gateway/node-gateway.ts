@@ -23,6 +23,7 @@ import { NodeKind, type NodeMessage, nameOf, sizeOf } from "../transport/node-me
 import { AwaitingJournal } from "./awaiting-journal.ts";
 import { DeliveryWaits } from "./delivery-waits.ts";
 import type { WaitingMessage } from "./early-messages.ts";
+import { type Held, nothingHeld } from "./held-message.ts";
 import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durable.ts";
 import { InboundMessages } from "./inbound-messages.ts";
 import { LaneQueue } from "./lane-queue.ts";
@@ -34,55 +35,12 @@ import { PendingAcks } from "./pending-acks.ts";
 import { RemoteReplies, type RemoteRepliesParts } from "./remote-replies.ts";
 import type { RemoteRows } from "./remote-rows.ts";
 import type { SectorMap } from "./sector-map.ts";
+import { SpilledCalls } from "./spilled-calls.ts";
 
 /** Maximum id ranges in one DONE message. */
 const MAX_RUNS = 2_048;
 
-/** A message for a remote agent. It stays in main's custody until that node reports it finished. */
-interface Held {
-  id: number;
-  slot: number;
-  sector: number;
-  /** The destination node, if known. */
-  node: string | undefined;
-  /** The node in whose send queue the message waits. It may be queued twice if its sector moved away and back. */
-  unsentTo: string | undefined;
-  /** The registry row whose queue depth includes this message ({@link RemoteRows.rowOf}), while `counted` is true. */
-  row: number;
-  counted: boolean;
-  /** The origin and sequence number that identify a durable message in every journal; null for other messages. */
-  name: DurableName | null;
-  /** The message is durable and was delivered to its agent here, so another node may have released its own copy. */
-  isTaken: boolean;
-  /** The message may not be sent until the journal has been replicated: see {@link AwaitingJournal}. */
-  isUnwritten: boolean;
-  /**
-   * The message is a call of a named agent, or a task for a service, that `node` may have run. Sending it again could
-   * run it twice.
-   */
-  isSentCall: boolean;
-  /** `node` has returned the message undelivered, and the message waits to be sent again. */
-  isReturned: boolean;
-}
-
 const newQueue = (): Fifo<number> => new Fifo();
-
-function nothingHeld(): Held {
-  return {
-    id: 0,
-    slot: 0,
-    sector: 0,
-    node: undefined,
-    unsentTo: undefined,
-    row: 0,
-    counted: false,
-    name: null,
-    isTaken: false,
-    isUnwritten: false,
-    isSentCall: false,
-    isReturned: false,
-  };
-}
 
 /** Dependencies of {@link NodeGateway}, in addition to main's parts. */
 export interface GatewayPorts {
@@ -133,8 +91,9 @@ export class NodeGateway implements Gateway {
   /** By node: the other protocol messages to send, in order. */
   readonly #queued = new Map<string, NodeMessage[]>();
   readonly #pendingAcks: PendingAcks;
-  readonly #deliveries: DeliveryWaits;
+  readonly #spilled: SpilledCalls;
   readonly #lanes: LaneQueue;
+  readonly deliveries: DeliveryWaits = new DeliveryWaits((id) => this.#isUnconfirmed(id));
   readonly inbound: InboundMessages;
   readonly departures: OutboundOverflow;
   /** Accepts and deduplicates durable messages from other nodes; undefined without a journal. */
@@ -153,7 +112,7 @@ export class NodeGateway implements Gateway {
     this.#pendingAcks = new PendingAcks((node) =>
       (rows.leaving.size > 0 ? ports.wanted : ports.onAcksPending)(node),
     );
-    this.#deliveries = new DeliveryWaits(parts.later, (id) => this.#awaitedNode(id));
+    this.#spilled = new SpilledCalls(thread, (held) => this.#held.restore(held.id, held));
     this.#lanes = new LaneQueue(thread);
     this.departures = new OutboundOverflow(thread, rows);
     const { journal } = hooks;
@@ -187,7 +146,7 @@ export class NodeGateway implements Gateway {
 
   /** Number of outbound messages that other nodes have not finished. */
   get held(): number {
-    return this.#held.size + this.departures.length;
+    return this.#held.size + this.#spilled.calls.size + this.departures.length;
   }
 
   /** Number of inbound messages that are not finished here. */
@@ -222,7 +181,7 @@ export class NodeGateway implements Gateway {
     held.isTaken = isTaken;
     if (name !== null) {
       this.#named.set(...name, held);
-      this.#deliveries.add(sector, held.id);
+      this.deliveries.add(sector, held.id);
     }
     held.row = this.#rows.rowOf(view.custody, slot + SLOT_FRAME);
     held.counted = this.#rows.count(held.row, Frame.length(words, slot + SLOT_FRAME), 1);
@@ -375,21 +334,22 @@ export class NodeGateway implements Gateway {
     }
     // Not in the order of arrival: what was left in the mailboxes reaches main after the messages that came later.
     for (const { deliver } of waiting.sort((a, b) => a.createdMs - b.createdMs)) deliver();
+    this.deliveries.advance(sector);
   }
 
-  /**
-   * Resolves when the sector's node has the durable messages that were sent to it so far, or is silent. Undefined if
-   * there is nothing to wait for. `leftMs` is the time until the caller gives up.
-   */
-  whenDelivered(sector: number, leftMs: number): Promise<void> | undefined {
-    return this.#deliveries.wait(sector, leftMs);
-  }
-
-  /** There is none for a sector that is between nodes, because its next node collects the messages before it starts. */
-  #awaitedNode(id: number): string | undefined {
+  /** False for a sector that is between nodes, because its next node collects the messages before it starts. */
+  #isUnconfirmed(id: number): boolean {
     const held = this.#held.get(id);
-    const host = held && this.#map.hostOf(held.sector).node;
-    return host && (held?.node ?? host);
+    return held !== undefined && this.#map.hostOf(held.sector).node !== undefined;
+  }
+
+  /** Frees the custody of the calls that their nodes have received. See {@link SpilledCalls}. */
+  spillSentCalls(): void {
+    for (const [id, held] of this.#held) {
+      if (!held.isSentCall) continue;
+      this.#forget(id, held.slot);
+      this.#spilled.add(held);
+    }
   }
 
   /** Resolves when the messages that now wait for room on a lane are on their lanes. */
@@ -505,11 +465,13 @@ export class NodeGateway implements Gateway {
   idsOf(asks: readonly number[]): number[] {
     const { custody, topology } = this.#thread.view;
     const { words, doubles } = custody;
-    return [...this.#held].flatMap(([id, { slot }]) => {
-      const at = slot + SLOT_FRAME;
-      const isMains = Frame.source(words, at) === topology.orchestrator;
-      return isMains && asks.includes(Frame.operation(doubles, at)) ? [id] : [];
-    });
+    const isMeant = (source: number, ask: number): boolean =>
+      source === topology.orchestrator && asks.includes(ask);
+    const spilled = [...this.#spilled.calls].filter(([, { source, ask }]) => isMeant(source, ask));
+    const inCustody = [...this.#held].filter(([, { slot }]) =>
+      isMeant(Frame.source(words, slot + SLOT_FRAME), Frame.operation(doubles, slot + SLOT_FRAME)),
+    );
+    return [...spilled, ...inCustody].map(([id]) => id);
   }
 
   /** The inverse of `idsOf`: the local numbers of the asks that `node` sent with these ids. */
@@ -520,6 +482,7 @@ export class NodeGateway implements Gateway {
   /** Whether a held message waits for this node to answer, finish or return it. */
   awaits(node: string): boolean {
     for (const [, held] of this.#held) if (held.node === node && !held.isReturned) return true;
+    for (const { held } of this.#spilled.calls.values()) if (held.node === node) return true;
     return false;
   }
 
@@ -592,32 +555,40 @@ export class NodeGateway implements Gateway {
     this.#queued.delete(node);
     this.#pendingAcks.onNodeGone(node);
     this.#unsent.delete(node);
-    this.#deliveries.resetSilence(node);
     this.inbound.early.onNodeGone(node);
-    for (const [, held] of [...this.#held]) {
-      if (held.node !== node) continue;
-      if (held.isSentCall) {
-        this.#answers.lose(held.slot, nameOf(node));
-        this.#end(held.id, held.slot);
-        continue;
-      }
-      held.node = undefined;
-      // The sector had already moved, and the message was waiting for the lost node's report.
-      if (this.#map.hostOf(held.sector).node !== node) this.#route(held);
+    for (const id of [...this.#spilled.calls.keys(), ...Array.from(this.#held, ([id]) => id)])
+      this.#withHeld(node, id, this.#onLost);
+  }
+
+  readonly #onLost = (held: Held): void => {
+    const node = held.node as string;
+    if (held.isSentCall) {
+      this.#answers.lose(held.slot, nameOf(node));
+      this.#end(held.id, held.slot);
+      return;
     }
+    held.node = undefined;
+    // The sector had already moved, and the message was waiting for the lost node's report.
+    if (this.#map.hostOf(held.sector).node !== node) this.#route(held);
+  };
+
+  /**
+   * Calls `handle` with a message once it is in custody. Ignores a node that no longer has the message's sector, because
+   * the new host gets the message again.
+   */
+  #withHeld(node: string, id: number, handle: (held: Held) => void): void {
+    const held = this.#held.get(id);
+    if (held?.node === node) handle(held);
+    else if (this.#spilled.calls.get(id)?.held.node === node)
+      this.#spilled.restore(id, this.#withHeld.bind(this, node, id, handle));
   }
 
   /** Handles DONE from another node. `runs` holds the first and last id of each range. */
   done(node: string, runs: readonly number[]): void {
+    const end = ({ id, slot }: Held): void => this.#end(id, slot);
     for (let run = 0; run < runs.length; run += 2) {
       const last = Math.min(runs[run + 1], this.#held.next - 1);
-      for (let id = runs[run]; id <= last; id++) {
-        const held = this.#held.get(id);
-        // Ignore a node that no longer has the sector. The new host gets the message again.
-        if (held?.node !== node) continue;
-        if (held.name !== null) this.#deliveries.resetSilence(node);
-        this.#end(id, held.slot);
-      }
+      for (let id = runs[run]; id <= last; id++) this.#withHeld(node, id, end);
     }
   }
 
@@ -627,24 +598,26 @@ export class NodeGateway implements Gateway {
    */
   onReturned(node: string, ids: readonly number[]): void {
     const { wheel, nowMs } = this.#thread;
-    const again = ids.filter((id) => this.#held.get(id)?.node === node);
-    for (const id of again)
-      Object.assign(this.#held.get(id) as Held, { isSentCall: false, isReturned: true });
+    for (const id of ids)
+      this.#withHeld(node, id, (held) => {
+        held.isSentCall = false;
+        held.isReturned = true;
+      });
     const retry = (): void => {
-      for (const id of again) {
-        const held = this.#held.get(id);
-        if (held?.node === node && held.isReturned) this.#route(held);
-      }
+      for (const id of ids)
+        this.#withHeld(node, id, (held) => held.isReturned && this.#route(held));
     };
     wheel.schedule(nowMs + 50, { onTimer: retry }, 0);
   }
 
   /** Handles ANSWER from another node. */
   onAnswer(node: string, id: number, trinary: number, flags: number, bytes: Uint8Array): void {
-    const held = this.#held.get(id);
-    if (held === undefined || held.node !== node) return;
-    this.#answers.take(held.slot, trinary, flags, bytes);
-    this.#end(id, held.slot);
+    // A spilled call may have to wait, and the link reuses its buffers.
+    const value = this.#spilled.calls.has(id) ? new Uint8Array(bytes) : bytes;
+    this.#withHeld(node, id, ({ slot }) => {
+      this.#answers.take(slot, trinary, flags, value);
+      this.#end(id, slot);
+    });
   }
 
   answered(ring: FrameMemory, word: number): boolean {
@@ -658,6 +631,8 @@ export class NodeGateway implements Gateway {
   /** Dead-letters the asks whose deadline has passed. */
   sweep(nowMs: number): void {
     this.inbound.early.dropExpired(nowMs);
+    this.deliveries.sweep(nowMs);
+    this.#spilled.restoreExpired(nowMs);
     const { words, doubles } = this.#thread.view.custody;
     for (const [id, { slot }] of this.#held) {
       const at = slot + SLOT_FRAME;
@@ -692,7 +667,7 @@ export class NodeGateway implements Gateway {
     if (held === undefined) return;
     if (held.name !== null) {
       this.#named.take(...held.name);
-      this.#deliveries.advance(held.sector);
+      this.deliveries.advance(held.sector);
     }
     const { words } = this.#thread.view.custody;
     if (held.counted) this.#rows.count(held.row, Frame.length(words, slot + SLOT_FRAME), -1);

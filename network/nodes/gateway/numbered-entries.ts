@@ -61,6 +61,12 @@ export class NumberedEntries<T> {
     return entry;
   }
 
+  /** Puts an entry back under a number that was taken. It may then be iterated out of order. */
+  restore(number: number, entry: T): void {
+    this.#old.set(number, entry);
+    this.#size++;
+  }
+
   /** Iterates in number order, skipping entries removed in the meantime. */
   *[Symbol.iterator](): Generator<[number: number, entry: T]> {
     yield* this.#old;

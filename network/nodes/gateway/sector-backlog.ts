@@ -6,10 +6,10 @@ import type { NodeGateway } from "./node-gateway.ts";
 /** Interval at which {@link SectorBacklog.check} is called, ms. */
 export const CHECK_MS = 10;
 /**
- * How long messages may find no room in main's custody after their sector has started, ms. Custody is then full of
- * calls that await their answers, and those need the sector to run.
+ * After the sector has started, the backlog may stand still for this long before main's custody counts as full of calls
+ * that await their answers, ms.
  */
-const MAX_FULL_MS = 5_000;
+const SPILL_AFTER_MS = 50;
 /** How long the sector waits for messages that no caller counts as accepted, if none of them leaves, ms. */
 const MAX_STALLED_MS = 1_000;
 
@@ -45,17 +45,27 @@ export class SectorBacklog {
 
   /** `hasStarted` says whether the sector takes messages on its new node. */
   check(hasStarted: boolean): SendProgress {
+    const keepsOrder = this.#thread.view.topology.named > 0;
     if (this.#countUnsent === undefined) {
       const left = this.#countBeforeCustody();
       const isFull = this.#gateway.departures.length > 0;
       if (isFull && !hasStarted) this.#stalledMs = 0;
-      if (left > 0 && this.#stalledFor(left) < MAX_FULL_MS) return isFull ? "full" : "sending";
+      const stalledMs = this.#stalledFor(left);
+      if (left > 0 && (keepsOrder || stalledMs < MAX_STALLED_MS)) {
+        if (isFull && stalledMs >= SPILL_AFTER_MS) this.#makeRoom();
+        return isFull ? "full" : "sending";
+      }
       this.#countUnsent = this.#gateway.watchUnsent(this.#sector);
       this.#stalledMs = 0;
     }
     const { all, durable } = this.#countUnsent();
-    if (durable > 0 && this.#thread.view.topology.named > 0) return "sending";
+    if (durable > 0 && keepsOrder) return "sending";
     return all > 0 && this.#stalledFor(all) < MAX_STALLED_MS ? "sending" : "sent";
+  }
+
+  #makeRoom(): void {
+    this.#gateway.spillSentCalls();
+    this.#stalledMs = 0;
   }
 
   #countBeforeCustody(): number {

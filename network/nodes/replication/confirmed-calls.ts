@@ -1,5 +1,5 @@
-import { MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
+import { uncertainCall } from "../../../named/calls/uncertain-call.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
@@ -34,16 +34,9 @@ export function callConfirmer(
     while (endpoint.losing > 0 || !isVoid()) {
       if (isConfirmed(endpoint, sinceMs)) return value;
       if (clock.nowMs() >= endMs)
-        throw uncertain("the shared store has not confirmed this node's journal");
+        throw uncertainCall("the shared store has not confirmed this node's journal");
       await pauseOn(later, POLL_MS);
     }
-    throw uncertain("other nodes have taken over from this one");
+    throw uncertainCall("other nodes have taken over from this one");
   };
-}
-
-function uncertain(why: string): MeshError {
-  return new MeshError(
-    "MESH_CALL_UNCERTAIN",
-    `${why}; the call takes effect once or not at all. Retry it only if it is safe to repeat or has an idempotencyKey`,
-  );
 }
