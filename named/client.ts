@@ -301,6 +301,7 @@ export class NamedClient implements NamedAgents {
     if (request.type === "fetch result")
       return this.#parts.fetchResult(request.target, request.reply);
     if (request.type === "arguments") return this.#argumentStore.serve(request);
+    if (request.type === "raised tiers") return this.#replication?.sendRaisedTiers();
     if (request.type === "await delivery") return this.#awaitDelivery(request);
     if (request.type === "deliver") this.#readAnswers();
     // A takeover may have happened while the notices waited at their worker, so confirm from the time of the oldest

@@ -1,5 +1,4 @@
 import { confirmCycle, type Wait } from "../actors/messaging/ask-cycles.ts";
-import { remoteTierOf } from "../actors/messaging/caller-tier.ts";
 import { takesCalls } from "../actors/sending/call-targets.ts";
 import { DeadLetterCode } from "../actors/sending/dead-letter-code.ts";
 import { chargeProducer } from "../actors/sending/producer-pacing.ts";
@@ -27,8 +26,9 @@ import { isOverflowed, type MessageEntry } from "../mailbox/overflow-store.ts";
 import { FULL } from "../mailbox/ring.ts";
 import { WorkClass } from "../mailbox/run-queue.ts";
 import { Activation, type ActivationParts } from "./activation.ts";
+import type { CallTiers } from "./admission/call-tiers.ts";
 import type { RootQueue } from "./admission/root-queue.ts";
-import { MAX_TIER, REQUEST_TIER } from "./admission/row-reserve.ts";
+import { OUTSIDE_TIER, REQUEST_TIER } from "./admission/row-reserve.ts";
 import { type Admit, SectorRows } from "./admission/sector-rows.ts";
 import { ArrivalHolds } from "./arrival-holds.ts";
 import { errorReply, isNameAt, peekHash, peekName, quickHashOf } from "./calls/calls.ts";
@@ -46,6 +46,7 @@ export interface DirectoryParts extends ActivationParts {
   readonly table: NameTable;
   readonly profiles: Profiles;
   readonly roots: RootQueue;
+  readonly tiers: CallTiers;
   /**
    * Tries to handle a call without queueing it behind the agent's current turn. Returns true if the call needs no turn.
    */
@@ -383,6 +384,8 @@ export class Directory {
       this.#deliver(slot, this.#admitOne(rows, name, rows.free.pop() as number, 0));
     } else {
       this.#waitForRow(rows, name, slot);
+      // A chain that continues at once also frees its rows soonest.
+      if (rows.isAwaited) this.#handOut(rows);
     }
     return true;
   }
@@ -404,7 +407,7 @@ export class Directory {
     const source = Frame.source(words, slot + SLOT_FRAME);
     // Only an agent's ask has an edge in the wait graph, which has to follow it to its row.
     const isAwaited = Frame.hash(words, slot + SLOT_FRAME) > 0;
-    const callerTier = isAwaited ? this.#parts.table.tierOf(source) : remoteTierOf(view, slot);
+    const callerTier = this.#parts.tiers.ofCaller(slot);
     if (callerTier < 0 && view.custody.kindOf(slot) === FrameKind.ASK) rows.noteAsked(name);
     if (this.#isRequest(slot)) rows.noteRequested(name);
     const entry = isAwaited || inbox.overflow.mayStay(slot) ? slot : inbox.overflow.put(slot);
@@ -451,7 +454,7 @@ export class Directory {
     this.#rows.set(name, row);
     table.noteBound(row, boundMs);
     table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
-    table.setTier(row, tier);
+    this.#parts.tiers.set(row, tier);
     table.startCount(row, this.#thread.view.registry.handled[row]);
     profiles.clear(row);
     this.#thread.view.gauge.clearRow(row);
@@ -471,8 +474,9 @@ export class Directory {
     const sequence = Frame.sequence(doubles, at);
     view.traces.noteCall(Frame.source(words, at), sequence, hash);
     const asker = this.#retarget(slot, row);
-    const { table } = this.#parts;
-    table.raiseTier(row, asker >= 0 ? table.tierOf(asker) : remoteTierOf(view, slot));
+    const { tiers } = this.#parts;
+    if (tiers.of(row) > 0) this.#dropInheritedTier(activation);
+    tiers.inherit(row, tiers.ofCaller(slot));
     const { kind, awaiting } = activation;
     const mayPass = kind?.reads ?? kind?.interrupts ?? kind?.outline.events ?? awaiting;
     const mayActEarly = mayPass !== undefined || Frame.priority(words, at) >= REQUEST_PRIORITY;
@@ -483,6 +487,22 @@ export class Directory {
     if (!activation.isLoaded && workClassOf(view, slot) === WorkClass.FOREGROUND)
       this.#parts.onAwaitedLoad(row);
     inbox.deliver(slot);
+  }
+
+  /** Nobody awaits an idle agent. If it kept its tier, all agents that are often called would end up in the last one. */
+  #dropInheritedTier(activation: Activation): void {
+    const { row } = activation;
+    const { tiers } = this.#parts;
+    if (this.#thread.mailboxes.depth[row] > 0 || this.#thread.turnRunner.isBusy(row)) return;
+    tiers.set(row, Math.min(tiers.of(row), this.#rowsOf(activation).reserve.tier));
+  }
+
+  /** An agent of this tier on another node awaits the agent `name`. */
+  inheritTier(name: string, tier: number): void {
+    const rows = this.#sectors.get(sectorOfName(name, this.#thread.view.topology.sectors));
+    const activation = this.find(name);
+    if (activation !== undefined) this.#parts.tiers.inherit(activation.row, tier);
+    if (rows?.waiting.has(name)) rows.noteAwaited(name, tier);
   }
 
   #refuseCycle(slot: number, wait: Wait): void {
@@ -573,10 +593,16 @@ export class Directory {
         roots.remove(rows);
         continue;
       }
-      rows.handOut(this.#admitterOf(rows));
-      roots.update(rows);
+      this.#handOut(rows);
     }
     roots.admit((rows) => rows.handOutOldest(this.#admitterOf(rows)));
+  }
+
+  #handOut(rows: SectorRows): void {
+    const { roots, tiers } = this.#parts;
+    if (tiers.takeRaised(rows.sector)) rows.updateTiers((slot) => tiers.ofCaller(slot));
+    rows.handOut(this.#admitterOf(rows));
+    roots.update(rows);
   }
 
   /** Gives all of a sector's free rows to its waiting calls, so that a listing has their agents. */
@@ -610,12 +636,14 @@ export class Directory {
     // A requeued agent may still have its row.
     const present = this.find(name);
     if (present !== undefined) rows.giveBack(row);
-    const activation = present ?? this.#activate(name, row, Math.min(tier, MAX_TIER));
+    const activation = present ?? this.#activate(name, row, rows.reserve.tier);
     activation.isRequeued = rows.waiting.has(name);
     for (const entry of entries) {
       if (isOverflowed(entry)) this.#thread.inbox.deliverOverflowed(activation.row, entry);
       else this.#deliver(entry, activation);
     }
+    // A call from another node may be in the overflow, or have inherited its tier after it was sent.
+    if (tier > OUTSIDE_TIER + 1) this.#parts.tiers.inherit(activation.row, tier - 1);
     return activation;
   }
 }

@@ -280,6 +280,10 @@ export class NamedHost implements NamedRouter {
     this.#directory.releaseNewCalls(sector);
   }
 
+  inheritTier(name: string, tier: number): void {
+    this.#directory.inheritTier(name, tier);
+  }
+
   namesIn(from: number, to: number): NamedRow[] {
     return this.#directory.namesIn(from, to);
   }

@@ -6,6 +6,7 @@ import { agentOf, type Call } from "../api/named/call.ts";
 import type { OneWayOptions } from "../api/named/handle.ts";
 import { wallNowMs } from "../platform/clock.ts";
 import { type Telemetry, threadTelemetry } from "../platform/logging/telemetry.ts";
+import { rowTimeout } from "./admission/row-timeouts.ts";
 import type { ArgumentSender } from "./arguments/argument-sender.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
@@ -32,6 +33,8 @@ export interface Replication {
    * them. Resolves with false if this node stops first, or some time after `deadlineMs`.
    */
   whenDelivered(target: number, deadlineMs?: number): Promise<boolean> | undefined;
+  /** Tells other nodes of the calls whose tiers have risen. See `admission/call-tiers.ts`. */
+  sendRaisedTiers(): void;
 }
 
 /** The dependencies of {@link MainCaller}. */
@@ -137,7 +140,8 @@ export class MainCaller implements Caller {
   }
 
   explainTimeout(answer: Transit, call: Call): Error | undefined {
-    return downServiceTimeout(this.#parts.main.thread, call, answer);
+    const { thread } = this.#parts.main;
+    return downServiceTimeout(thread, call, answer) ?? rowTimeout(thread.view, call, answer);
   }
 
   oneWay(target: number, call: Call, options: Omit<OneWayOptions, "oneWay">): Promise<void> {

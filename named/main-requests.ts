@@ -1,4 +1,5 @@
 /** What a worker asks of the main thread. */
+import type { RaisedTiers } from "./admission/call-tiers.ts";
 import type { ArgumentRequest } from "./arguments/argument-store.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";
 import type { DeliveryRequest } from "./calls/delivery-holds.ts";
@@ -18,7 +19,8 @@ export type ClientRequest =
   | GroupRequest
   | EventRequest
   | FeatureRequest
-  | FetchRequest;
+  | FetchRequest
+  | RaisedTiers;
 
 /** Any request from a worker to main. */
 export type MainRequest =

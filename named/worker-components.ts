@@ -2,6 +2,7 @@ import { NameTable } from "../actors/thread/name-table.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { activeAgentBytes } from "../platform/heap.ts";
 import type { Activation } from "./activation.ts";
+import { CallTiers } from "./admission/call-tiers.ts";
 import { LoadQueue } from "./admission/load-queue.ts";
 import { RootQueue } from "./admission/root-queue.ts";
 import { RowStalls } from "./admission/row-stalls.ts";
@@ -115,6 +116,9 @@ export function buildComponents(
     profiles,
     memory,
     trees: new TreeCache(thread.context),
+    tiers: new CallTiers(view, table.tiers, () =>
+      callMain({ type: "raised tiers" }).catch(() => {}),
+    ),
     roots: new RootQueue({ thread: thread.context, table, memory, loads, awaitsFirstTurn }),
     onDemand(rows) {
       unloader.watch(rows !== undefined);

@@ -82,6 +82,7 @@ export async function openNamed(
         confirm: callConfirmer(nodes, systemClock, systemLater),
         isConfirmed: isConfirmed.bind(undefined, nodes),
         whenDelivered: nodes.whenDelivered.bind(nodes),
+        sendRaisedTiers: nodes.sendRaisedTiers,
       };
       const enrolments = devices?.directory;
       client = new NamedClient({

@@ -57,6 +57,8 @@ export interface NamedRouter {
   adopt(sector: number, hasStates: boolean, holdSinceMs: number | undefined): void;
   /** Main has delivered the calls that waited for a sector that has arrived. */
   releaseNewCalls(sector: number): void;
+  /** Handles an `inherit-tier` request. */
+  inheritTier(name: string, tier: number): void;
   /** The active agents in the rows [from, to). */
   namesIn(from: number, to: number): NamedRow[];
   /** Keeps these agents' rows for them when the rows [from, to) arrive. */

@@ -64,6 +64,13 @@ interface ReleaseCallsRequest {
   readonly verb: "release-calls";
 }
 
+/** An agent of this tier on another node awaits the agent `name`. See `named/admission/call-tiers.ts`. */
+interface InheritTierRequest {
+  readonly verb: "inherit-tier";
+  readonly name: string;
+  readonly tier: number;
+}
+
 /** Asks a worker for its `ForwardingProgress`. */
 export interface ForwardingRequest {
   readonly verb: "forwarding";
@@ -190,6 +197,7 @@ export type Request =
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
   | MoveRequest
   | ReleaseCallsRequest
+  | InheritTierRequest
   | ForwardingRequest
   | StatesRequest
   | (IndexRange & {

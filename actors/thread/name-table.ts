@@ -17,16 +17,15 @@ const KIND = 2;
 const HASH = 3;
 /** The row's `handled` in the registry when its agent came. */
 const HANDLED_BEFORE = 4;
-/** The tier at which the row's agent holds a reserved row, or is awaited by one that does: see `named/admission/row-reserve.ts`. */
-const TIER = 5;
+/** Even, so that the doubles after the entries are aligned. */
 const ENTRY_WORDS = 6;
 /** Reads of an entry that keeps changing, or whose writer died, before it counts as empty. */
 const READ_ATTEMPTS = 100;
 
 /** Bytes of the shared memory of a {@link NameTable}. */
-export function nameTableBytes({ named, sectors }: Topology): number {
+export function nameTableBytes({ named, sectors, orchestrator }: Topology): number {
   const entryBytes = ENTRY_WORDS * 4 + 8 + SHORT_BYTES + MAX_NAME_BYTES;
-  return 8 + named * entryBytes + OUTLINE_BYTES + FROZEN_NAMES_BYTES + sectors;
+  return 8 + named * entryBytes + OUTLINE_BYTES + FROZEN_NAMES_BYTES + sectors + orchestrator;
 }
 
 /**
@@ -35,6 +34,8 @@ export function nameTableBytes({ named, sectors }: Topology): number {
  */
 export class NameTable {
   readonly frozen: FrozenNames;
+  /** By row: its agent's tier, or for a coordinator whether a tier has risen. See `named/admission/call-tiers.ts`. */
+  readonly tiers: Uint8Array;
   readonly #topology: Topology;
   readonly #words: Int32Array;
   /** By entry: when its agent got the row, ms of the mesh clock. */
@@ -63,6 +64,11 @@ export class NameTable {
     const frozenAt = this.#outlineAt + OUTLINE_BYTES;
     this.frozen = new FrozenNames(memory, frozenAt);
     this.#admitting = new Uint8Array(memory, frozenAt + FROZEN_NAMES_BYTES, sectors);
+    this.tiers = new Uint8Array(
+      memory,
+      this.#admitting.byteOffset + sectors,
+      topology.orchestrator,
+    );
   }
 
   /** The kinds in the order of their indices; empty until a worker has loaded them. */
@@ -165,21 +171,6 @@ export class NameTable {
   ownCount(row: number, handled: number): number {
     if (!isNamedRow(this.#topology, row)) return handled;
     return (handled - this.#words[1 + this.#indexOf(row) * ENTRY_WORDS + HANDLED_BEFORE]) >>> 0;
-  }
-
-  /** The tier of a row's agent; 0 for a row of the fixed topology. */
-  tierOf(row: number): number {
-    if (!isNamedRow(this.#topology, row)) return 0;
-    return this.#words[1 + this.#indexOf(row) * ENTRY_WORDS + TIER];
-  }
-
-  setTier(row: number, tier: number): void {
-    this.#words[1 + this.#indexOf(row) * ENTRY_WORDS + TIER] = tier;
-  }
-
-  /** Raises the tier of a named row's agent to that of the agent which awaits it. */
-  raiseTier(row: number, tier: number): void {
-    if (tier > 0 && tier > this.tierOf(row)) this.setTier(row, tier);
   }
 
   /** Whether a sector has called agents that are not in this table yet, although it has free rows for them. */

@@ -16,10 +16,10 @@ export const REQUEST_TIER: number = MAX_TIER + 1;
  * Free rows of a sector that are kept for agents whose answer is awaited. Without them, calling agents could fill the
  * sector and all wait for agents that get no row.
  *
- * An agent in a reserved row may await another agent in turn. So calls have tiers: an agent that has taken a reserved
- * row at one tier makes its calls at the next, and each tier leaves a share of the rows for each tier after it. The
- * deepest waiting call therefore waits only for agents that wait for no row, however widely the calls fan out. This is
- * the structured buffer pool of packet networks.
+ * An agent in a reserved row may await another agent in turn. So the rows are divided into tiers. An agent has the tier
+ * of its row, or inherits a later one (`call-tiers.ts`), and its calls may take the rows of one tier more. The call of
+ * the latest tier therefore waits only for agents that wait for no row, however widely the calls fan out. This is the
+ * structured buffer pool of packet networks.
  */
 export class RowReserve {
   readonly #rows: number[];
@@ -39,11 +39,20 @@ export class RowReserve {
     this.#size = Math.max(this.#leastSize, this.#rows.length);
   }
 
+  /** The tier up to which its rows are taken; 0 if none is. */
+  get tier(): number {
+    return this.#tierOf(this.#size - this.#rows.length);
+  }
+
   /** A row for a call of this tier; undefined if the rest is kept for later tiers. */
   take(tier: number): number | undefined {
+    const isAllowed = this.#tierOf(this.#size - this.#rows.length + 1) <= tier;
+    return isAllowed ? this.#rows.pop() : undefined;
+  }
+
+  #tierOf(taken: number): number {
     const tiers = Math.min(REQUEST_TIER, Math.max(this.#size, OUTSIDE_TIER + 1));
-    const left = Math.ceil((this.#size * Math.max(0, tiers - tier)) / tiers);
-    return this.#rows.length > left ? this.#rows.pop() : undefined;
+    return Math.ceil((taken * tiers) / Math.max(1, this.#size));
   }
 
   /** Offers a row that has become free. Returns false if the reserve is full. */

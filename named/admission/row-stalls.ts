@@ -1,9 +1,6 @@
 import { takesCalls } from "../../actors/sending/call-targets.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
-import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts";
-import * as Frame from "../../mailbox/frame-fields.ts";
-import { SLOT_FRAME } from "../../mailbox/layout.ts";
-import { isOverflowed } from "../../mailbox/overflow-store.ts";
+import { namedRowsOf } from "../../coordination/topology/topology.ts";
 import type { Activation } from "../activation.ts";
 import { fieldsOf } from "../calls/call-header.ts";
 import { openRunOf } from "../runs/interrupts.ts";
@@ -53,30 +50,7 @@ export class RowStalls {
       if (!rows.isAwaited) continue;
       this.#admitted.set(rows, rows.admitted);
       if (before.get(rows) !== rows.admitted) continue;
-      this.#inheritTiers(rows);
       this.#suspendRunsIn(rows.sector);
-    }
-  }
-
-  /**
-   * An agent in a reserved row may await a busy agent, whose own call has been waiting at a lower tier for that very
-   * row. So agents and their waiting calls inherit the tiers of those that await them, as in priority inheritance.
-   */
-  #inheritTiers(rows: SectorRows): void {
-    const { table, thread } = this.#parts;
-    const { topology, waits, custody } = thread.view;
-    const { from, to } = namedRowsOf(topology, rows.sector);
-    for (let row = from; row < to; row++) {
-      if (table.tierOf(row) === 0) continue;
-      for (const awaited of waits.awaitedBy(row))
-        if (isNamedRow(topology, awaited)) table.raiseTier(awaited, table.tierOf(row));
-    }
-    for (const [name, entries] of rows.waiting) {
-      for (const slot of entries) {
-        // Only an agent's ask has an edge in the wait graph.
-        if (isOverflowed(slot) || Frame.hash(custody.words, slot + SLOT_FRAME) <= 0) continue;
-        rows.noteAwaited(name, table.tierOf(Frame.source(custody.words, slot + SLOT_FRAME)));
-      }
     }
   }
 

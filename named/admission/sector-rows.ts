@@ -1,9 +1,9 @@
-import type { MessageEntry } from "../../mailbox/overflow-store.ts";
+import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import { MAX_TIER, OUTSIDE_TIER, REQUEST_TIER, RowReserve } from "./row-reserve.ts";
 
 const NO_CALLS: readonly MessageEntry[] = [];
 
-/** Gives a waiting agent a row. `tier` is 0 unless the row is from the reserve. It must call {@link SectorRows.take}. */
+/** Gives a waiting agent a row. `tier` is that of its call, or 0. It must call {@link SectorRows.take}. */
 export type Admit = (name: string, row: number, tier: number) => void;
 
 /** The free rows of one sector, and the calls that wait for one or for their admission (`root-queue.ts`). */
@@ -59,6 +59,13 @@ export class SectorRows {
   /** Notes that an agent at `callerTier` awaits a waiting agent. */
   noteAwaited(name: string, callerTier: number): void {
     this.#noteTier(name, Math.min(MAX_TIER, Math.max(OUTSIDE_TIER, callerTier) + 1));
+  }
+
+  /** Reads the tiers of the awaited calls again. */
+  updateTiers(callerTierOf: (slot: number) => number): void {
+    for (const name of this.#awaited.flatMap((names) => [...(names ?? [])]))
+      for (const entry of this.waiting.get(name) ?? NO_CALLS)
+        if (!isOverflowed(entry)) this.noteAwaited(name, callerTierOf(entry));
   }
 
   /** Notes that a run's request about its child waits for this agent. */
@@ -135,7 +142,8 @@ export class SectorRows {
     const freeRow = this.free.pop();
     const row = freeRow ?? this.reserve.take(tier);
     if (row === undefined) return false;
-    admit(name, row, freeRow === undefined ? tier : 0);
+    // Only a reserved row is restricted to the request.
+    admit(name, row, freeRow !== undefined && tier === REQUEST_TIER ? 0 : tier);
     return true;
   }
 }

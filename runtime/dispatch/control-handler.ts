@@ -125,6 +125,9 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       case "release-calls":
         hooks.named?.releaseNewCalls(sectorOf(view.topology, target));
         return {};
+      case "inherit-tier":
+        hooks.named?.inheritTier(request.name, request.tier);
+        return {};
       case "move-out":
         sectorCoordinator.leave(sectorOf(view.topology, request.from));
         for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent, OFFLINE);

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { createMesh } from "../../dist/index.js";
+import { layeredChains } from "../support/layered-chains.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
@@ -9,7 +10,7 @@ import { testWith } from "../support/programs.ts";
 const CHAINS = 100;
 
 testWith("postgresql")(
-  "chains of eight calls all end on two full nodes",
+  "chains of eight calls all end on two full nodes, also if they share agents",
   async () => {
     const [postgres, root] = [await PostgresServer.start({ durable: false }), temporaryDirectory()];
     onTestFinished(() => postgres.stop());
@@ -33,6 +34,11 @@ testWith("postgresql")(
       mesh.get("branch", String(key), { timeoutMs: 120_000 }).count(Array(8).fill(1));
     const counts = await Promise.all(Array.from({ length: CHAINS }, count));
     expect(counts).toEqual(Array(CHAINS).fill(9));
+
+    const shared = layeredChains(3 * CHAINS, 40, 1);
+    const follow = ([root, ...rest]: string[]) =>
+      mesh.get("branch", root, { timeoutMs: 120_000 }).follow(rest);
+    expect(await Promise.all(shared.map(follow))).toEqual(shared.map(({ length }) => length));
   },
   180_000,
 );

@@ -23,6 +23,8 @@ export interface Held {
    * run it twice.
    */
   isSentCall: boolean;
+  /** The tier that `node` knows for that call: see `remote-tiers.ts`. */
+  sentTier: number;
   /** `node` has returned the message undelivered, and the message waits to be sent again. */
   isReturned: boolean;
 }
@@ -41,6 +43,7 @@ export function nothingHeld(): Held {
     isTaken: false,
     isUnwritten: false,
     isSentCall: false,
+    sentTier: 0,
     isReturned: false,
   };
 }

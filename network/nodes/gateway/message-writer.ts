@@ -1,4 +1,3 @@
-import { releaseWithTier } from "../../../actors/messaging/caller-tier.ts";
 import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
 import { DeadLetterCode } from "../../../actors/sending/dead-letter-code.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
@@ -14,6 +13,7 @@ import { SLOT_FRAME } from "../../../mailbox/layout.ts";
 import { bytesOfOwnName } from "../../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import { outboundTierOf } from "../../../named/admission/call-tiers.ts";
 import type { MessageBlock } from "../transport/message-block.ts";
 import { CARRIED, MAX_MESSAGE_BYTES } from "../transport/node-message.ts";
 
@@ -77,7 +77,11 @@ export function messageWriter(thread: ThreadContext, payloadReader: PayloadReade
     Frame.setSequence(block.doubles, word, Frame.sequence(doubles, at));
     Frame.setCreatedMs(block.doubles, word, Frame.createdMs(doubles, at));
     Frame.setDeadlineMs(block.doubles, word, deadlineMs);
-    Frame.setRelease(block.doubles, word, releaseWithTier(view, slot));
+    Frame.setRelease(
+      block.doubles,
+      word,
+      Frame.release(doubles, at) || outboundTierOf(view, slot) + 1,
+    );
     if (isKeyed) block.addBody(custody, Frame.data(at), payload, trail);
     else block.addBody(wire, 0, payload, trail);
     return undefined;

@@ -24,6 +24,7 @@ import { type MoveBarriers, moveBarriers } from "./move-barriers.ts";
 import { NodeGateway, type NodeGatewayParts } from "./node-gateway.ts";
 import { RelayedOperations } from "./relayed-operations.ts";
 import { RemoteRows, readRows, type SectorRows } from "./remote-rows.ts";
+import { remoteTiers } from "./remote-tiers.ts";
 import { type SectorHost, SectorMap } from "./sector-map.ts";
 import { SectorMigration } from "./sector-migration.ts";
 
@@ -73,6 +74,8 @@ export class NodeEndpoint {
   losing = 0;
   readonly rpc: NodeRpc;
   readonly barriers: MoveBarriers;
+  /** See {@link remoteTiers}. */
+  readonly sendRaisedTiers: () => void;
   /** Each other node's clock minus ours, in ms, by the key of that node's link. */
   readonly #offsets = new Map<string, number>();
   readonly topology: Topology;
@@ -117,6 +120,7 @@ export class NodeEndpoint {
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
     this.rpc = new NodeRpc({ later: ports.later, send });
     this.barriers = moveBarriers(this.rpc, gateway, map, ports.later, thread);
+    this.sendRaisedTiers = remoteTiers({ ...ports, view, rpc: this.rpc, gateway, map });
     this.operations = new RelayedOperations(thread, gathers, gateway, map, this.rpc, {
       journal: () => hooks.journal,
       losses: () => this.losses,

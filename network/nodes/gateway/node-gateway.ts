@@ -14,6 +14,7 @@ import { isOfMain } from "../../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../../mailbox/sent-digests.ts";
+import { outboundTierOf } from "../../../named/admission/call-tiers.ts";
 import { fieldsOf, headerOf } from "../../../named/calls/call-header.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { NameMap } from "../../../storage/journal/name-map.ts";
@@ -343,11 +344,15 @@ export class NodeGateway implements Gateway {
     return held !== undefined && this.#map.hostOf(held.sector).node !== undefined;
   }
 
-  /** Frees the custody of the calls that their nodes have received. See {@link SpilledCalls}. */
+  /** The calls in custody that have been sent, and await their answers. */
+  *sentCalls(): Iterable<Held> {
+    for (const [, held] of this.#held) if (held.isSentCall) yield held;
+  }
+
+  /** Frees the custody of those calls. See {@link SpilledCalls}. */
   spillSentCalls(): void {
-    for (const [id, held] of this.#held) {
-      if (!held.isSentCall) continue;
-      this.#forget(id, held.slot);
+    for (const held of this.sentCalls()) {
+      this.#forget(held.id, held.slot);
       this.#spilled.add(held);
     }
   }
@@ -455,6 +460,7 @@ export class NodeGateway implements Gateway {
       if (held?.node !== node || held.unsentTo !== node) continue;
       held.unsentTo = undefined;
       held.isSentCall = this.#isCall(held) || this.#isServiceTask(held);
+      if (held.isSentCall) held.sentTier = outboundTierOf(this.#thread.view, held.slot);
       if (this.#write(held)) written++;
     }
     if (written > 0) out.push([NodeKind.MESSAGES, block.content]);
