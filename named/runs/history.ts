@@ -63,6 +63,8 @@ export class Wait extends Deferred<unknown> {
    * run may be suspended.
    */
   idleUntilMs: number | undefined = undefined;
+  /** Set while a step's code runs. Aborts the step's signal and operations, but gives the step no outcome. */
+  stopWork: ((error: unknown) => void) | undefined = undefined;
   #onAbort: ((error: unknown) => void) | undefined = undefined;
 
   constructor(operation: Operation, history: RunHistory) {
@@ -560,6 +562,13 @@ export class RunHistory {
     this.#startProtected();
     if ([...this.#open].some(({ operation }) => operation.isUncancellable)) return;
     if (!supervision.mayInterrupt()) return;
+    const working = [...this.#open].filter(({ stopWork }) => stopWork !== undefined);
+    if (working.length > 0) {
+      // What a step changes at once, in a `catch` or `finally`, has to be stored with its outcome.
+      this.#drain();
+      for (const wait of working) wait.stopWork?.(error);
+      return;
+    }
     const waits = [...this.#open, ...this.#held.splice(0)];
     const name = supervision.onInterrupted(isFinal);
     this.#interruption = undefined;

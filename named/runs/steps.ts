@@ -213,6 +213,7 @@ function attempt(
     let cancelTimer: (() => void) | undefined;
     const stop = (isError: boolean, outcome: unknown): void => {
       end = { isError, reason: isError ? outcome : undefined };
+      wait.stopWork = undefined;
       cancelTimer?.();
       own?.cancel(end.reason);
       history?.close(isError ? (outcome ?? null) : undefined);
@@ -223,13 +224,20 @@ function attempt(
       stop(isError, outcome);
       (isError ? reject : resolve)(outcome);
     };
+    const abandon = (error: unknown): void => {
+      onEnd?.();
+      reject(error);
+    };
+    // What the step changes until `abandon`, in a listener, `catch` or `finally`, still counts as its own.
+    const stopWork = (error: unknown): void => {
+      wait.onAbort(abandon);
+      runIn(scope, () => stop(true, error), context);
+    };
     const timeOut = (error: MeshError): void => {
       if (end !== undefined) return;
-      stop(true, error);
-      // What the step changes at once, in a `catch` or `finally`, still counts as its own.
+      stopWork(error);
       afterMicrotasks(() => {
-        onEnd?.();
-        reject(error);
+        abandon(error);
         run.nudge();
       });
     };
@@ -243,6 +251,7 @@ function attempt(
     };
     entered++;
     wait.onAbort(fail);
+    if (wait.operation.type === "step") wait.stopWork = stopWork;
     try {
       const result = runIn(scope, work, context);
       if (!isThenable(result)) return leave(false, result);
