@@ -100,6 +100,8 @@ export interface Supervision {
    * Departures.isAmbiguous}.
    */
   departAmbiguous(step: Operation): void;
+  /** Fails the run because the changes of a successful step, which now fails with `error`, cannot be restored. */
+  departUnrepeatable(step: Entry, error: unknown): void;
   readonly departures: Departures;
   /** Called when an interruption is written to the history. Returns the name for the interruption's entry. */
   onInterrupted(isFinal: boolean): string;
@@ -388,6 +390,13 @@ export class RunHistory {
       this.#recorded.findLast((it) => isRequired(it) && !this.#asked.has(it)) ?? begun;
     if (missing !== undefined) this.#depart().depart(missing, undefined);
     return missing !== undefined;
+  }
+
+  /** See {@link Supervision.departUnrepeatable}. */
+  departUnrepeatable(step: Entry, error: unknown): void {
+    // No `catch` of the action or of an enclosing step may get the error.
+    this.#isSuspended = true;
+    this.#depart().departUnrepeatable(step, error);
   }
 
   /** From now on, a replay of the enclosing step fails the run if it skips an effect, as a replay of the action does. */

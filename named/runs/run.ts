@@ -3,6 +3,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { argumentsOf, type Call } from "../../api/named/call.ts";
 import type { RunEntryType } from "../../api/named/runs.ts";
 import type { RunningStep } from "../../api/named/steps.ts";
+import { errorText } from "../../coordination/primitives/values.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
@@ -158,6 +159,7 @@ export class Run {
         departures: new Departures(stored, this.#hasStateChanged()),
         depart: (missing, instead) => this.#departFrom(missing, instead),
         departAmbiguous: ({ name }) => this.#departAmbiguous(name),
+        departUnrepeatable: ({ name }, error) => this.#departUnrepeatable(name, error),
         mayInterrupt: () => this.uncancellableSteps === 0 && this.children.stopAll(),
         onInterrupted: (isFinal) => this.#onInterrupted(isFinal),
         onWaiting: () => this.hasLongWait && parts.suspensions.watch(this),
@@ -768,6 +770,14 @@ export class Run {
     this.#depart(
       `${action} of ${activation.name} has several steps named ${JSON.stringify(name)}, and the state has changed since it failed, ` +
         "so a retry could skip the wrong one; cancel the run, and put the id of each item into its step's name",
+    );
+  }
+
+  #departUnrepeatable(name: string, error: unknown): void {
+    const { action, activation } = this.transaction;
+    this.#depart(
+      `the step ${JSON.stringify(name)} in ${action} of ${activation.name} had succeeded, but failed in a replay, and its changes ` +
+        `cannot be restored; replay the run when the step can succeed: ${errorText(error)}`,
     );
   }
 

@@ -18,6 +18,9 @@ import { AttemptContext } from "./step-context.ts";
 import { checkStep } from "./step-options.ts";
 import { StepTracer } from "./step-tracer.ts";
 
+/** How long a replay waits for the code of a repeated step to end after its timeout, ms. */
+const MAX_OVERRUN_MS = 60_000;
+
 /** The attempt of a step or tool that the running code is inside of. */
 interface Scope {
   readonly run: Run;
@@ -97,6 +100,7 @@ async function attempts(
   // The step already has an outcome, and runs only to repeat its changes to the transaction. Its entry keeps the first
   // outcome.
   const isReplay = entry.order !== undefined;
+  const isResumed = isReplay && run.stored !== undefined;
   const shown = { action: transaction.action, name, attempt: (entry.failedAttempts ?? 0) + 1 };
   run.changes ??= new StepChanges(transaction, run.codec, tracer);
   const { changes } = run;
@@ -126,7 +130,7 @@ async function attempts(
           hasChanged = changes.end(entry) || hasChanged;
         };
         result = await inStepSpan(ctx.address, shown, () =>
-          attempt(run, wait, shown, { outer, timeoutMs, onEnd }, work),
+          attempt(run, wait, shown, { outer, timeoutMs, isResumed, onEnd }, work),
         );
       } catch (cause) {
         // A replay finishes the cancellation that the step's timeout began, and the call then fails with MESH_TIMEOUT.
@@ -136,9 +140,10 @@ async function attempts(
           throw error;
         if (isReplay && run.changeLog.complete(ctx, entry, outer)) return run.outcomeOf(entry);
         if (shown.attempt >= attempts || retryIf?.(error) === false) {
+          if (isResumed) wait.history.departUnrepeatable(entry, error);
           // Cancel the calls that the step made. They were left running after each timeout, for the next attempt to
           // wait for.
-          if (Object(error).code === "MESH_STEP_TIMEOUT") await run.stopChildrenIn(entry);
+          else if (Object(error).code === "MESH_STEP_TIMEOUT") await run.stopChildrenIn(entry);
           throw error;
         }
         dueMs = run.wallMs() + backOffMs({ firstMs, mostMs }, shown.attempt, ctx.random.next());
@@ -167,6 +172,8 @@ interface AttemptOptions {
   /** The entries of the enclosing steps. */
   readonly outer: readonly Entry[];
   readonly timeoutMs?: number | undefined;
+  /** Whether the step has already succeeded, and a resumed run repeats it. */
+  readonly isResumed?: boolean;
   readonly onEnd?: () => void;
 }
 
@@ -177,7 +184,7 @@ function attempt(
   run: Run,
   wait: Wait,
   { name, attempt }: RunningStep,
-  { outer, timeoutMs, onEnd }: AttemptOptions,
+  { outer, timeoutMs, isResumed, onEnd }: AttemptOptions,
   work: (step: StepContext) => unknown,
 ): Promise<unknown> {
   const { transaction } = run;
@@ -211,6 +218,7 @@ function attempt(
   );
   return new Promise((resolve, reject) => {
     let cancelTimer: (() => void) | undefined;
+    let onLateReturn: (() => void) | undefined;
     const stop = (isError: boolean, outcome: unknown): void => {
       end = { isError, reason: isError ? outcome : undefined };
       wait.stopWork = undefined;
@@ -225,6 +233,8 @@ function attempt(
       (isError ? reject : resolve)(outcome);
     };
     const abandon = (error: unknown): void => {
+      cancelTimer?.();
+      onLateReturn = undefined;
       onEnd?.();
       reject(error);
     };
@@ -236,15 +246,24 @@ function attempt(
     const timeOut = (error: MeshError): void => {
       if (end !== undefined) return;
       stopWork(error);
-      afterMicrotasks(() => {
-        abandon(error);
-        run.nudge();
-      });
+      const giveUp = (): void =>
+        afterMicrotasks(() => {
+          abandon(error);
+          run.nudge();
+        });
+      if (isResumed) {
+        // The replay will complete the step's changes, and code that still ran would then make them a second time.
+        onLateReturn = giveUp;
+        cancelTimer = run.later(MAX_OVERRUN_MS, () => {
+          if (!transaction.isOver) wait.history.departUnrepeatable(wait.entry as Entry, error);
+        });
+      } else giveUp();
     };
     const fail = (error: unknown): void => finish(true, error);
     const leave = (isError: boolean, outcome: unknown): void => {
       // After a departure the action must not continue with this outcome.
       if (end !== undefined || !history?.departIfSkipped(isError)) finish(isError, outcome);
+      onLateReturn?.();
       // Disable the AsyncLocalStorage when no step is running: before Node 24, it slows every promise of the thread
       // while enabled.
       if (--entered === 0) current.disable();

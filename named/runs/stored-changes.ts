@@ -104,7 +104,7 @@ export function repeatChanges(run: ChangedRun, ctx: KindContext, changes: Stored
 
 /**
  * Completes the `partial` writes of a step that has failed in a replay, to the `first` changes with which it succeeded.
- * Returns false, and changes nothing, if they are not the beginning of those.
+ * Returns false, and changes nothing, if they are not among those.
  */
 export function completeChanges(
   run: ChangedRun,
@@ -114,14 +114,20 @@ export function completeChanges(
 ): boolean {
   const { codec, transaction } = run;
   const made = partial.changes.flatMap((change) => stored(transaction, change));
-  const isAsFirst = (change: StoredChange, i: number): boolean =>
-    i < first.others.length &&
-    fingerprintOf(codec, change) === fingerprintOf(codec, first.others[i]);
+  const prints = first.others.map((change) => fingerprintOf(codec, change));
+  const done = new Set<number>();
+  const isAsFirst = (change: StoredChange): boolean => {
+    const print = fingerprintOf(codec, change);
+    const at = prints.findIndex((each, i) => each === print && !done.has(i));
+    // Rows are written again, because a fingerprint leaves out their values.
+    if (change.type !== "row") done.add(at);
+    return at >= 0;
+  };
   if (!made.every(isAsFirst) || !isValidFor(run, first.mark)) return false;
   const undo = partial.states
     .toReversed()
     .flatMap(([before, after]) => editsOf(codec.decode(after), codec.decode(before)));
-  const others = first.others.filter(({ type }, i) => i >= made.length || type === "row");
+  const others = first.others.filter((_, i) => !done.has(i));
   repeatChanges(run, ctx, { ...first, edits: [...undo, ...first.edits], others });
   return true;
 }
