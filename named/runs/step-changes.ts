@@ -59,9 +59,9 @@ export class StepChanges implements StepObserver {
   }
 
   /** Call it before an attempt of a step. `outer` are the steps that it is inside of. */
-  begin(step: Entry, outer: readonly Entry[], hasSiblings: boolean): void {
+  begin(step: Entry, outer: readonly Entry[], hasConcurrentCode: boolean): void {
     const runningOuter = outer.filter((each) => this.#running.has(each));
-    if (hasSiblings || this.#running.size > runningOuter.length) this.#trace();
+    if (hasConcurrentCode || this.#running.size > runningOuter.length) this.#trace();
     const attempt = { entries: [step, ...outer], hasChanged: false, comparedBytes: 0 };
     this.#running.set(step, attempt);
     this.#switchTo(attempt);

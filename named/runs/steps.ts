@@ -16,6 +16,7 @@ import { idleUntil } from "./sleeps.ts";
 import { StepChanges } from "./step-changes.ts";
 import { AttemptContext } from "./step-context.ts";
 import { checkStep } from "./step-options.ts";
+import { StepPromise } from "./step-promise.ts";
 import { StepTracer } from "./step-tracer.ts";
 
 /** How long a replay waits for the code of a repeated step to end after its timeout, ms. */
@@ -72,16 +73,20 @@ export function step(
     return Promise.reject(error);
   }
   const outer = enclosingSteps(run);
-  return perform(run, {
+  const operation: Operation = {
     type: "step",
     name,
     isUncancellable: options.cancellable === false,
-    start: (wait) => attempts(run, ctx, wait, outer, work, options),
+    start: (wait) => attempts(run, ctx, wait, outer, work, options, StepPromise.isAwaited(promise)),
     repeat(changes) {
       run.changes?.onStateAccess(outer);
       run.changeLog.repeat(ctx, changes);
     },
+  };
+  const promise = new StepPromise((resolve, reject) => {
+    perform(run, operation).then(resolve, reject);
   });
+  return promise;
 }
 
 async function attempts(
@@ -91,6 +96,7 @@ async function attempts(
   outer: readonly Entry[],
   work: (step: StepContext) => unknown,
   options: StepOptions,
+  isAwaited: boolean,
 ): Promise<unknown> {
   const { attempts = 1, backoffMs: firstMs = 200, timeoutMs, retryIf } = options;
   const { maxBackoffMs: mostMs = Math.max(firstMs, 30_000) } = options;
@@ -124,7 +130,9 @@ async function attempts(
         if (run.isRecorded && !(CHANGES_NOTHING in options)) {
           const hasSiblings = wait.history.hasStepBesides(wait);
           if (hasSiblings) run.changeLog.overlaps.onOverlap();
-          changes.begin(entry, outer, hasSiblings);
+          // The caller, or the code of an abandoned step, may change the state through an earlier reference.
+          const isShared = transaction.hasState && (!isAwaited || run.abandonedSteps > 0);
+          changes.begin(entry, outer, hasSiblings || isShared);
         }
         const onEnd = (): void => {
           hasChanged = changes.end(entry) || hasChanged;
@@ -219,8 +227,10 @@ function attempt(
   return new Promise((resolve, reject) => {
     let cancelTimer: (() => void) | undefined;
     let onLateReturn: (() => void) | undefined;
+    let hasReturned = false;
     const stop = (isError: boolean, outcome: unknown): void => {
       end = { isError, reason: isError ? outcome : undefined };
+      if (!hasReturned) run.abandonedSteps++;
       wait.stopWork = undefined;
       cancelTimer?.();
       own?.cancel(end.reason);
@@ -261,6 +271,8 @@ function attempt(
     };
     const fail = (error: unknown): void => finish(true, error);
     const leave = (isError: boolean, outcome: unknown): void => {
+      hasReturned = true;
+      if (end !== undefined) run.abandonedSteps--;
       // After a departure the action must not continue with this outcome.
       if (end !== undefined || !history?.departIfSkipped(isError)) finish(isError, outcome);
       onLateReturn?.();
