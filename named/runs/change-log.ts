@@ -1,8 +1,9 @@
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
-import { OverlappingSteps } from "./overlapping-steps.ts";
+import type { OverlappingSteps } from "./overlapping-steps.ts";
 import { type Entry, MAX_OUTCOME_BYTES } from "./records.ts";
-import type { StepChanges, StepWrites } from "./step-changes.ts";
+import { sizeOfEntry } from "./run-log.ts";
+import type { StepChanges } from "./step-changes.ts";
 import {
   type ChangedRun,
   changesOf,
@@ -10,6 +11,8 @@ import {
   decodeChanges,
   isValidFor,
   repeatChanges,
+  type StepWrites,
+  type StoredChanges,
 } from "./stored-changes.ts";
 
 /**
@@ -24,30 +27,32 @@ interface LoggedRun extends ChangedRun {
   readonly changes: StepChanges | undefined;
   readonly stored: { readonly entries: readonly Entry[] } | undefined;
   bytes: number;
-  touch(entry: Entry): void;
 }
 
 /** Stores what a run's steps change in its transaction, and restores it in a replay. */
 export class ChangeLog {
-  readonly overlaps: OverlappingSteps;
   readonly #run: LoggedRun;
   #correctionBytes = 0;
 
   constructor(run: LoggedRun) {
     this.#run = run;
-    this.overlaps = new OverlappingSteps(run);
     for (const { error, changes, jointChanges } of run.stored?.entries ?? [])
       this.#correctionBytes += (error ? 0 : (changes?.length ?? 0)) + (jointChanges?.length ?? 0);
   }
 
   /** Puts the writes of a step that has got its outcome into its entry. */
-  record(entry: Entry, writes: StepWrites | undefined, hasFailed: boolean): void {
+  record(
+    overlaps: OverlappingSteps,
+    entry: Entry,
+    writes: StepWrites | undefined,
+    hasFailed: boolean,
+  ): void {
     entry.changes = undefined;
     if (writes === undefined) return;
     const changes = changesOf(this.#run, writes);
-    this.overlaps.add(changes);
+    overlaps.add(entry, changes, hasFailed);
     if (!hasFailed) {
-      entry.changes = this.#encodeCorrection(changes);
+      entry.changes = this.#encodeCorrection(changes, MAX_CORRECTION_BYTES);
       return;
     }
     const encoded = this.#run.codec.copyOf(changes, "state");
@@ -56,45 +61,41 @@ export class ChangeLog {
     this.#run.bytes += encoded.length;
   }
 
-  /** Notes the writes of a step that a replay has run again. */
-  onRepeated(writes: StepWrites | undefined): void {
-    if (writes !== undefined) this.overlaps.add(changesOf(this.#run, writes));
+  /** Adds the joint result to a step's entry, which has its outcome. The code has got the outcomes up to `delivered`. */
+  recordJoint(overlaps: OverlappingSteps, entry: Entry, delivered: number): void {
+    // With a failed step, a replay has no other way to the result, so that gets all the room that the entry has left.
+    const joint = overlaps.record(entry.order as number, delivered, (stored, hasFailedStep) => {
+      const room = hasFailedStep ? MAX_OUTCOME_BYTES - sizeOfEntry(entry) : 0;
+      return this.#encodeCorrection(stored, Math.max(room, MAX_CORRECTION_BYTES));
+    });
+    if (joint !== entry.jointChanges) entry.jointChanges = joint;
   }
 
   /** Makes the changes of a failed step again, unless other calls or a migration have changed the agent since. */
-  repeat(ctx: KindContext, encoded: Uint8Array): void {
-    const changes = decodeChanges(this.#run.codec, encoded);
+  repeat(ctx: KindContext, overlaps: OverlappingSteps, entry: Entry): void {
+    const changes = decodeChanges(this.#run.codec, entry.changes as Uint8Array);
     if (!isValidFor(this.#run, changes.mark)) return;
-    this.overlaps.add(changes);
+    overlaps.add(entry, changes, true);
     repeatChanges(this.#run, ctx, changes);
   }
 
   /**
    * Makes the remaining changes of a successful step that has failed when a replay ran it again. `outer` are the steps
-   * that it is inside of. Returns false if that is not possible.
+   * that it is inside of. Returns all its changes, or undefined if that is not possible.
    */
-  complete(ctx: KindContext, entry: Entry, outer: readonly Entry[]): boolean {
-    if (entry.changes === undefined) return false;
+  complete(ctx: KindContext, entry: Entry, outer: readonly Entry[]): StoredChanges | undefined {
+    if (entry.changes === undefined) return undefined;
     const { codec, changes } = this.#run;
     const first = decodeChanges(codec, entry.changes);
     changes?.onStateAccess(outer);
-    if (!completeChanges(this.#run, ctx, first, changes?.writesOf(entry))) return false;
+    if (!completeChanges(this.#run, ctx, first, changes?.writesOf(entry))) return undefined;
     changes?.takeWrites(entry);
-    this.overlaps.add(first);
-    return true;
-  }
-
-  /** Call it just before the action continues with the outcome of one of its own steps. */
-  onDelivered(entry: Entry): void {
-    const joint = this.overlaps.onDelivered(entry);
-    if (joint === undefined) return;
-    entry.jointChanges = this.#encodeCorrection(joint);
-    this.#run.touch(entry);
+    return first;
   }
 
   /** Undefined beyond the limits, and for a value without an encoding, which a state may have until its commit. */
-  #encodeCorrection(correction: object): Uint8Array | undefined {
-    const room = Math.min(MAX_CORRECTION_BYTES, MAX_RUN_CORRECTION_BYTES - this.#correctionBytes);
+  #encodeCorrection(correction: object, maxBytes: number): Uint8Array | undefined {
+    const room = Math.min(maxBytes, MAX_RUN_CORRECTION_BYTES - this.#correctionBytes);
     const encoded = attempt(() => this.#run.codec.copyOf(correction, "state"));
     if (encoded === undefined || encoded.length > room) return undefined;
     this.#correctionBytes += encoded.length;

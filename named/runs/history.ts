@@ -4,6 +4,7 @@ import type { RunEntryType } from "../../api/named/runs.ts";
 import { Deferred } from "../../platform/promises.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { Departures } from "./departures.ts";
+import { OverlappingSteps } from "./overlapping-steps.ts";
 import { type Entry, isEffect, isReceipt } from "./records.ts";
 import type { Run } from "./run.ts";
 
@@ -39,8 +40,10 @@ export interface Operation {
   start(wait: Wait): unknown;
   /** Called instead of `start` if the action ends first. */
   startLate?(wait: Wait): unknown;
-  /** Called in a replay with the `changes` of a step that has failed. */
-  repeat?(changes: Uint8Array): void;
+  /** Called in a replay to restore the `changes` of a step that has failed. */
+  repeat?(wait: Wait): void;
+  /** Called in a replay to restore the `jointChanges` of a step, whose outcome has this `order`. */
+  restoreJoint?(wait: Wait, order: number): void;
 }
 
 /**
@@ -100,7 +103,7 @@ export interface Supervision {
    * Departures.isAmbiguous}.
    */
   departAmbiguous(step: Operation): void;
-  /** Fails the run because the changes of a successful step, which now fails with `error`, cannot be restored. */
+  /** Fails the run because `error` keeps the replay from making the changes of a finished step again. */
   departUnrepeatable(step: Entry, error: unknown): void;
   readonly departures: Departures;
   /** Called when an interruption is written to the history. Returns the name for the interruption's entry. */
@@ -124,9 +127,18 @@ export interface Supervision {
 export function rollBack(entries: readonly Entry[]): Entry[] {
   const actedOn = entries.reduce((most, { seen = 0 }) => Math.max(most, seen), 0);
   const later = entries.filter(({ order = 0 }) => order > actedOn);
+  // A joint result is needed for the changes of a failed step that stays, and is valid up to the first dropped outcome.
+  const isNeeded = entries.some(
+    ({ order, error, changes }) => order && order <= actedOn && error && changes,
+  );
+  const validBefore = later.reduce(
+    (least, { order = 0, isFinal }) => (isFinal ? least : Math.min(least, order)),
+    isNeeded ? Number.POSITIVE_INFINITY : 0,
+  );
   for (const entry of later) {
     entry.dateMs = undefined;
-    if (entry.jointChanges !== undefined) entry.jointChanges = undefined;
+    if (entry.jointChanges && (entry.order as number) >= validBefore)
+      entry.jointChanges = undefined;
     if (!entry.isFinal) entry.order = undefined;
   }
   return later;
@@ -164,6 +176,9 @@ export class RunHistory {
   #held: Wait[] = [];
   readonly #open = new Set<Wait>();
   readonly #settled: Wait[] = [];
+  #overlaps: OverlappingSteps | undefined;
+  /** The order of the last outcome whose changes the replay has made. */
+  #repeatedUpTo = 0;
   #lastOrder = 0;
   #delivered = 0;
   /** The entry of the outcome that the code got last, and whether that outcome is from an earlier attempt. */
@@ -181,13 +196,17 @@ export class RunHistory {
 
   constructor(
     run: Run,
-    scope: Pick<RunHistory, "entries" | "id" | "depth"> & { readonly step?: Entry },
+    scope: Pick<RunHistory, "entries" | "id" | "depth"> & {
+      readonly step?: Entry;
+      readonly overlaps?: OverlappingSteps;
+    },
     supervision?: Supervision,
   ) {
     this.#run = run;
     this.#supervision = supervision;
     this.#departures = supervision?.departures;
     ({ entries: this.entries, id: this.id, depth: this.depth, step: this.#step } = scope);
+    this.#overlaps = scope.overlaps;
     this.parent = scope.step?.position ?? -1;
     for (const entry of this.entries) {
       const key = keyOf(entry);
@@ -198,6 +217,16 @@ export class RunHistory {
       .filter(({ order }) => order !== undefined)
       .sort((a, b) => (b.order as number) - (a.order as number));
     if (this.isReplaying) this.#drain();
+  }
+
+  get overlaps(): OverlappingSteps {
+    this.#overlaps ??= new OverlappingSteps(this.#run, undefined, this.#recorded);
+    return this.#overlaps;
+  }
+
+  /** The order of the last outcome that the code has got. */
+  get delivered(): number {
+    return this.#delivered;
   }
 
   get isReplaying(): boolean {
@@ -263,7 +292,7 @@ export class RunHistory {
       this.#depart().departAmbiguous(operation);
       return wait.promise;
     }
-    if (this.depth === 0 && operation.type === "step") this.#run.changeLog.overlaps.onAsked();
+    if (operation.type === "step" || operation.type === "tool") this.overlaps.onAsked(wait);
     if (this.#held.length === 0 || this.isReplaying) this.#place(wait);
     else this.#held.push(wait);
     if (this.#held.length + this.#asked.size > 0) this.#drain();
@@ -451,11 +480,11 @@ export class RunHistory {
     else if (!this.#settled[0].isWriting) {
       const wait = this.#settled.shift() as Wait;
       this.#isLatestReplayed = false;
-      this.#handOver(wait.entry as Entry, wait.deliver as () => void);
+      this.#handOver(wait.entry as Entry, wait, wait.deliver as () => void);
     }
   }
 
-  #handOver(entry: Entry, deliver: () => void): void {
+  #handOver(entry: Entry, wait: Wait | undefined, deliver: () => void): void {
     this.#delivered = entry.order as number;
     this.#latest = entry;
     this.#cancelGrace?.();
@@ -464,7 +493,7 @@ export class RunHistory {
     this.#run.changes?.onOutcome(this.#step);
     this.#run.noteResumed();
     deliver();
-    if (this.depth === 0 && entry.type === "step") this.#run.changeLog.onDelivered(entry);
+    this.#overlaps?.onDelivered(wait);
     if (entry.type === "cancel") this.#abortSignal(entry);
   }
 
@@ -498,18 +527,66 @@ export class RunHistory {
       return;
     }
     if (entry.isRepeated && wait?.deliver === undefined) return;
+    if (!this.#restoreJoint()) return;
+    if (!this.#repeatChanges(entry)) return;
+    const conflict = this.#overlaps?.conflictAt(wait, this.#recorded.length === 1);
+    if (conflict !== undefined) {
+      this.departUnrepeatable(conflict.entry, conflict.error);
+      return;
+    }
     this.#recorded.pop();
     this.#asked.delete(entry);
     const replay = (): void => {
       try {
-        if (entry.changes !== undefined) wait?.operation.repeat?.(entry.changes);
         wait?.resolve(this.#run.outcomeOf(entry));
       } catch (error) {
         wait?.reject(error);
       }
     };
     this.#isLatestReplayed = true;
-    this.#handOver(entry, wait?.deliver ?? replay);
+    this.#handOver(entry, wait, wait?.deliver ?? replay);
+  }
+
+  /** Restores the joint result that was stored at this point, if any. Returns false until its steps have run again. */
+  #restoreJoint(): boolean {
+    const order = this.#overlaps?.dueAfter(this.#delivered);
+    if (order === undefined) return true;
+    const from = this.#recorded.findLastIndex((entry) => (entry.order as number) > order) + 1;
+    const steps = this.#recorded
+      .slice(from)
+      .filter((entry) => entry.isRepeated || entry.changes || entry.order === order)
+      .reverse();
+    const missing = steps.find((entry) => !this.#asked.has(entry));
+    if (missing !== undefined) {
+      this.#awaitGrace(missing);
+      return false;
+    }
+    if (steps.some((entry) => entry.isRepeated && !this.#asked.get(entry)?.deliver)) return false;
+    if (!steps.every((entry) => this.#repeatChanges(entry))) return false;
+    const last = this.#asked.get(steps.at(-1) as Entry);
+    if (last?.entry?.order !== order) return true;
+    return this.#tryRestoring(last, () => last.operation.restoreJoint?.(last, order));
+  }
+
+  /** Restores the changes of a failed step, at most once. Returns false if that has failed the run. */
+  #repeatChanges(entry: Entry): boolean {
+    const wait = this.#asked.get(entry);
+    const order = entry.order as number;
+    if (!wait || !entry.changes || entry.isRepeated || order <= this.#repeatedUpTo) return true;
+    this.#repeatedUpTo = order;
+    return this.#tryRestoring(wait, () => wait.operation.repeat?.(wait));
+  }
+
+  /** Restoring can exceed a limit of the transaction. */
+  #tryRestoring(wait: Wait, restore: () => void): boolean {
+    try {
+      restore();
+    } catch (error) {
+      // Without a stored run, this is the next attempt of an enclosing step, which gets the error.
+      if (this.#run.stored === undefined) wait.deliver = () => wait.reject(error);
+      else this.departUnrepeatable(wait.entry as Entry, error);
+    }
+    return !this.#isClosed;
   }
 
   #placeHeld(): void {
@@ -626,7 +703,7 @@ export class RunHistory {
       this.#depart().depart(missing, instead?.operation);
     } else {
       unasked.splice(unasked.indexOf(missing), 1);
-      this.#recorded.pop();
+      this.#recorded.splice(this.#recorded.lastIndexOf(missing), 1);
     }
   }
 

@@ -1,119 +1,184 @@
-import type { ByteString } from "../stores/ordered-keys.ts";
-import type { RowWrite } from "../stores/row-writes.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
+import { JointChanges, resultAt, type StoredJoint } from "./joint-changes.ts";
 import type { Entry } from "./records.ts";
-import {
-  memberAt,
-  pathOf,
-  restoreMember,
-  type StateMember,
-  type StatePath,
-} from "./state-paths.ts";
+import type { StepChanges } from "./step-changes.ts";
 import {
   type ChangedRun,
-  fingerprintOf,
-  isValidFor,
+  changesOf,
+  editsOf,
+  type StoredChange,
   type StoredChanges,
 } from "./stored-changes.ts";
 
-/** What overlapping steps had left in the places that they changed, when the action got the last of their outcomes. */
-interface JointChanges {
-  /** See {@link StoredChanges.mark}. */
-  readonly mark: readonly unknown[];
-  readonly members: readonly StateMember[];
-  readonly rows: readonly RowWrite[];
-  /** The fingerprints of their changes other than of the state. */
-  readonly others: readonly string[];
+/** What {@link OverlappingSteps} needs of a `Run`. */
+export interface OverlappingRun extends ChangedRun {
+  readonly changes: StepChanges | undefined;
+  hasChangedStepIn(step: Entry): boolean;
+}
+
+/** A step or tool whose outcome the code has not got. */
+interface OpenStep {
+  readonly entry: Entry | undefined;
+}
+
+/** A successful step that has failed in a replay, with the stored changes that have completed it. */
+interface Completion {
+  readonly entry: Entry;
+  readonly error: unknown;
+  readonly changes: StoredChanges;
 }
 
 /**
- * A replay makes the changes of overlapping steps in another order: it runs some steps again, and restores the changes
- * of the failed ones. So the outcome that ends an overlap stores the steps' joint result, and a replay restores that.
+ * The steps of one history that overlap each other, or their caller's code. A replay makes their changes in another
+ * order: it runs some steps again, and restores the changes of the failed ones. So the last outcome of an overlap stores
+ * the joint result, and a replay restores that. Once a step with changes has failed, every outcome stores the result,
+ * because a crash can make any outcome the last one.
  */
 export class OverlappingSteps {
-  readonly #run: ChangedRun;
-  /** The action's own steps whose outcomes it has not got. */
-  #open = 0;
-  /** The changes of each step, at any depth, since `#open` was 0. */
-  #changes: StoredChanges[] = [];
+  readonly #run: OverlappingRun;
+  /** Those of the enclosing history. */
+  readonly #outer: OverlappingSteps | undefined;
+  readonly #open = new Set<OpenStep>();
+  /** The results of earlier attempts, by the order of their outcomes. */
+  readonly #stored = new Map<number, StoredJoint>();
+  /** For each `delivered` of those results, the highest order. */
+  readonly #due = new Map<number, number>();
+  // The fields below are reset whenever no step is open.
   #hasOverlap = false;
+  #joint: JointChanges | undefined;
+  /** The last result that was stored, from which the next one stores its difference. */
+  #latest: { readonly order: number; readonly result: unknown } | undefined;
+  /** The completions since a result was last restored. */
+  #completions: Completion[] = [];
 
-  constructor(run: ChangedRun) {
+  /** `recorded` are the entries whose results a replay is to restore. */
+  constructor(
+    run: OverlappingRun,
+    outer: OverlappingSteps | undefined,
+    recorded: readonly Entry[],
+  ) {
     this.#run = run;
-  }
-
-  /** Call it when the action itself asks for a step. */
-  onAsked(): void {
-    if (++this.#open > 1) this.#hasOverlap = true;
-  }
-
-  /** Call it when a step at any depth begins while another is in progress. */
-  onOverlap(): void {
-    this.#hasOverlap = true;
-  }
-
-  /** Notes what a step has changed in this attempt of the run. */
-  add(changes: StoredChanges): void {
-    this.#changes.push(changes);
-  }
-
-  /** Call it just before the action continues with a step's outcome. Returns what `entry.jointChanges` has to store. */
-  onDelivered({ jointChanges }: Entry): JointChanges | undefined {
-    if (--this.#open > 0) return undefined;
-    const changes = this.#changes.splice(0);
-    const hasOverlap = this.#hasOverlap;
-    this.#hasOverlap = false;
-    if (changes.length === 0) return undefined;
-    if (jointChanges === undefined) return hasOverlap ? this.#resultOf(changes) : undefined;
-    this.#restore(this.#run.codec.decode(new Uint8Array(jointChanges)) as JointChanges, changes);
-    return undefined;
-  }
-
-  #resultOf(changes: readonly StoredChanges[]): JointChanges | undefined {
-    const { codec, transaction } = this.#run;
-    const members: StateMember[] = [];
-    const covered = new Set<string>();
-    for (const path of pathsOf(changes).sort((a, b) => a.length - b.length)) {
-      if (isCovered(path, covered)) continue;
-      const member = memberAt(transaction.activation.state, path);
-      // Replacing the whole state would detach the action's references to it.
-      if (member[0].length === 0) return undefined;
-      covered.add(textOf(member[0]));
-      members.push(member);
+    this.#outer = outer;
+    for (const { order, jointChanges } of recorded) {
+      if (order === undefined || jointChanges === undefined) continue;
+      const joint = run.codec.decode(new Uint8Array(jointChanges)) as StoredJoint;
+      const { delivered = order - 1 } = joint;
+      this.#stored.set(order, joint);
+      this.#due.set(delivered, Math.max(order, this.#due.get(delivered) ?? 0));
     }
-    const others = changes.flatMap((each) => each.others);
-    const keys = new Set<ByteString>(others.flatMap((it) => (it.type === "row" ? it.key : [])));
-    return {
-      mark: changes[0].mark,
-      members,
-      rows: Array.from(keys, (key) => [key, transaction.rowWrites?.get(key)]),
-      others: [...new Set(others.map((change) => fingerprintOf(codec, change)))],
-    };
   }
 
-  #restore(joint: JointChanges, changes: readonly StoredChanges[]): void {
-    const { codec, transaction } = this.#run;
-    const covered = new Set(joint.members.map(([path]) => textOf(path)));
-    const known = new Set(joint.others);
-    // Steps that now write elsewhere or send other values, such as new random ids, would contradict the stored result.
-    const isSame =
-      pathsOf(changes).every((path) => isCovered(path, covered)) &&
-      changes.every(({ others }) => others.every((it) => known.has(fingerprintOf(codec, it))));
-    if (!isSame || !isValidFor(this.#run, joint.mark)) return;
-    transaction.hasState ||= joint.members.length > 0;
-    for (const member of joint.members) restoreMember(transaction.activation.state, member);
-    for (const [key, value] of joint.rows) transaction.writeRow(key, value);
+  /** Call it when the code asks for a step or tool. */
+  onAsked(step: OpenStep): void {
+    if (this.#open.add(step).size > 1) this.#hasOverlap = true;
   }
-}
 
-function pathsOf(changes: readonly StoredChanges[]): StatePath[] {
-  return changes.flatMap(({ edits }) => edits.map(pathOf));
-}
+  /** Call it when the code gets an outcome of any type. */
+  onDelivered(wait: OpenStep | undefined): void {
+    if (wait !== undefined) this.#open.delete(wait);
+    this.#hasOverlap = this.#open.size > 0;
+    if (this.#hasOverlap) return;
+    this.#joint = undefined;
+    this.#latest = undefined;
+    this.#completions = [];
+  }
 
-/** Whether `covered` has the {@link textOf} this member or of one that contains it. */
-function isCovered(path: StatePath, covered: ReadonlySet<string>): boolean {
-  return path.some((_, depth) => covered.has(textOf(path.slice(0, depth + 1))));
-}
+  /** Notes what a finished step has changed in this attempt of the run. */
+  add({ position }: Entry, changes: StoredChanges, hasFailed: boolean): void {
+    this.#joint ??= new JointChanges(this.#run, changes.mark);
+    this.#joint.add(position, changes, hasFailed);
+  }
 
-function textOf(path: StatePath): string {
-  return JSON.stringify(path.map((key) => `${typeof key} ${String(key)}`));
+  onCompleted(completion: Completion): void {
+    this.add(completion.entry, completion.changes, false);
+    (this.#enclosingOverlap() ?? this).#completions.push(completion);
+  }
+
+  /** The outermost overlap that an enclosing step is part of. Its result then includes the changes of these steps. */
+  #enclosingOverlap(): OverlappingSteps | undefined {
+    const outer = this.#outer;
+    return outer && (outer.#enclosingOverlap() ?? (outer.#hasOverlap ? outer : undefined));
+  }
+
+  /** Call it when the outcome `order` of a step is recorded. Returns its `jointChanges`, if it needs any. */
+  record(
+    order: number,
+    delivered: number,
+    encode: (joint: StoredJoint, hasFailedStep: boolean) => Uint8Array | undefined,
+  ): Uint8Array | undefined {
+    const joint = this.#joint;
+    if (joint === undefined || !this.#hasOverlap || this.#enclosingOverlap()) return undefined;
+    const running: Entry[] = [];
+    for (const { entry } of this.#open) {
+      if (entry === undefined || entry.order !== undefined) continue;
+      if (!joint.hasFailedStep) return undefined;
+      running.push(entry);
+    }
+    if (!this.#includeRunning(joint, running)) return undefined;
+    // A state may have no encoding until its commit.
+    const result = attempt(() => this.#copyOf(joint.result()));
+    if (!result) return undefined;
+    const latest = this.#latest;
+    const stored = latest ? { base: latest.order, edits: editsOf(latest.result, result) } : result;
+    const encoded = encode({ ...stored, delivered }, joint.hasFailedStep);
+    if (encoded !== undefined) this.#latest = { order, result };
+    return encoded;
+  }
+
+  /**
+   * A running step's part of a shared value cannot be taken out. So the result includes all that such a step has changed,
+   * as if that attempt had failed. Returns false if a finished step inside it would then count twice.
+   */
+  #includeRunning(joint: JointChanges, running: readonly Entry[]): boolean {
+    const run = this.#run;
+    const left = new Map<Entry, StoredChanges>();
+    for (const entry of running) {
+      const writes = run.changes?.writesOf(entry);
+      if (writes === undefined) continue;
+      writes.stored ??= changesOf(run, writes);
+      left.set(entry, writes.stored);
+    }
+    for (let size = 0; size !== left.size; ) {
+      size = left.size;
+      for (const [entry, changes] of left) {
+        if (!joint.intersects(changes)) continue;
+        if (run.hasChangedStepIn(entry)) return false;
+        joint.addUnfinished(entry.position, changes);
+        left.delete(entry);
+      }
+    }
+    return true;
+  }
+
+  /** The order of the outcome whose result a replay has to restore after the code has got the outcome `delivered`. */
+  dueAfter(delivered: number): number | undefined {
+    const order = this.#due.get(delivered);
+    if (order === undefined || this.#enclosingOverlap()) return undefined;
+    // A step that was running then has finished since. The replay makes all its changes, so only a later result fits.
+    for (const { entry } of this.#open)
+      if ((entry?.order ?? 0) > order && (entry?.isRepeated || entry?.changes)) return undefined;
+    return order;
+  }
+
+  /** Call it when the steps up to the outcome `order` have made their changes again. */
+  restore(order: number, repeat: (change: StoredChange) => void): void {
+    const result = resultAt(this.#stored, order);
+    if (result === undefined) return;
+    if (this.#joint?.restore(this.#copyOf(result), repeat)) this.#completions = [];
+  }
+
+  /**
+   * Call it before a replay delivers an outcome. If that ends the overlap or the replay, returns a completion that may
+   * have overwritten another step's change.
+   */
+  conflictAt(wait: OpenStep | undefined, endsReplay: boolean): Completion | undefined {
+    const endsOverlap = wait !== undefined && this.#open.size === 1 && this.#open.has(wait);
+    if (!endsOverlap && !endsReplay) return undefined;
+    return this.#completions.find(({ changes }) => this.#joint?.isShared(changes));
+  }
+
+  #copyOf<T>(value: T): T {
+    const { codec } = this.#run;
+    return codec.decode(codec.copyOf(value, "state")) as T;
+  }
 }

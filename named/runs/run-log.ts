@@ -226,13 +226,14 @@ function batchOf(changed: ReadonlySet<Entry>): Entry[] {
   let bytes = 0;
   const end = entries.findIndex((entry) => {
     const isFull = bytes > BATCH_BYTES;
-    bytes += sizeOf(entry);
+    bytes += sizeOfEntry(entry);
     return isFull;
   });
   return end < 0 ? entries : entries.slice(0, end);
 }
 
-function sizeOf(entry: Entry): number {
+/** The approximate size of a stored entry, bytes. */
+export function sizeOfEntry(entry: Entry): number {
   const { name, changes, jointChanges, bytes, error, value, selection = [] } = entry;
   const text = typeof value === "string" ? Buffer.byteLength(value) : 0;
   const keys = selection.reduce((sum, key) => sum + Buffer.byteLength(key), 0);

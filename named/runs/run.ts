@@ -17,6 +17,7 @@ import { Children } from "./children.ts";
 import { Departures } from "./departures.ts";
 import { type Operation, RunHistory, rollBack, type Wait } from "./history.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
+import { OverlappingSteps } from "./overlapping-steps.ts";
 import {
   digestOf,
   type Entry,
@@ -127,6 +128,8 @@ export class Run {
   readonly #storedArguments: Uint8Array | undefined;
   /** Ends the attempt with its {@link departure}. */
   #onDeparture: ((error: MeshError) => void) | undefined;
+  /** In a resumed run, the steps that have had a history in this attempt. */
+  #entered: Set<Entry> | undefined;
   #id: string | undefined;
   #log: RunLog | undefined;
   #changeLog: ChangeLog | undefined;
@@ -383,6 +386,11 @@ export class Run {
     );
   }
 
+  /** Whether a finished step inside `step` has changed the transaction. */
+  hasChangedStepIn(step: Entry): boolean {
+    return [...this.#allIn(step)].some(({ isRepeated, changes }) => isRepeated || changes);
+  }
+
   /** The entries inside a step, at any depth. */
   #allIn({ position }: Entry): Set<Entry> {
     const inside = new Set(this.#inner.get(position));
@@ -457,7 +465,11 @@ export class Run {
     if (hasFailed) this.#rollBack(step);
     const entries = this.entriesIn(step.position);
     const depth = history.depth + 1;
-    return new RunHistory(this, { entries, id: () => step.id as string, depth, step });
+    // A joint result would undo what the step's earlier attempts have changed since.
+    const isFirst = this.stored !== undefined && !this.#entered?.has(step);
+    if (isFirst) this.#entered = (this.#entered ?? new Set()).add(step);
+    const overlaps = new OverlappingSteps(this, history.overlaps, isFirst ? entries : []);
+    return new RunHistory(this, { entries, id: () => step.id as string, depth, step, overlaps });
   }
 
   /** The entries inside the one at `parent`. */
@@ -632,8 +644,10 @@ export class Run {
       return;
     }
     if (writes !== undefined || entry.changes !== undefined)
-      this.changeLog.record(entry, writes, isError);
+      this.changeLog.record(wait.history.overlaps, entry, writes, isError);
     this.note(entry, isError, value);
+    if (type === "step")
+      this.changeLog.recordJoint(wait.history.overlaps, entry, wait.history.delivered);
     entry.endedMs = this.wallMs();
     // These outcomes need no immediate write: a called agent stores its own answer, reads and sleeps are safe to
     // repeat, and a signal is already stored.
@@ -778,8 +792,8 @@ export class Run {
   #departUnrepeatable(name: string, error: unknown): void {
     const { action, activation } = this.transaction;
     this.#depart(
-      `the step ${JSON.stringify(name)} in ${action} of ${activation.name} had succeeded, but failed in a replay, and its changes ` +
-        `cannot be restored; replay the run when the step can succeed: ${errorText(error)}`,
+      `a replay of ${action} of ${activation.name} cannot repeat the changes of the step ${JSON.stringify(name)}; ` +
+        `fix the cause and replay the run: ${errorText(error)}`,
     );
   }
 

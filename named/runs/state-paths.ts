@@ -1,6 +1,7 @@
 /** Reads and restores single members of a live state. */
 import { isDeepStrictEqual } from "node:util";
 import { type Edit, EditType, memberOf } from "../../api/protocol/edits.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { isObject } from "../state/state-tree.ts";
 
 /** The keys that lead from the state to one of its members. */
@@ -8,6 +9,51 @@ export type StatePath = readonly unknown[];
 
 /** A member with its value; without a value if it does not exist. */
 export type StateMember = readonly [path: StatePath, value?: unknown];
+
+/** A node of a {@link PathSet}. `path` is set if the set has the node's member. */
+interface PathNode {
+  path?: StatePath;
+  readonly children: Map<unknown, PathNode>;
+}
+
+/** A set of a state's members. */
+export class PathSet {
+  readonly #root: PathNode = { children: new Map() };
+  readonly #added = new Set<PathNode>();
+
+  add(path: StatePath): void {
+    const node = path.reduce<PathNode>(
+      (parent, key) => getOrCreate(parent.children, key, () => ({ children: new Map() })),
+      this.#root,
+    );
+    node.path = path;
+    this.#added.add(node);
+  }
+
+  /** Whether the set has this member, or one that contains it. */
+  covers(path: StatePath): boolean {
+    return this.#find(path)?.path !== undefined;
+  }
+
+  /** Whether the set covers this member, or has a part of it. */
+  intersects(path: StatePath): boolean {
+    return this.#added.size > 0 && this.#find(path) !== undefined;
+  }
+
+  /** The members that no other contains, in the order in which they were added. */
+  outermost(): StatePath[] {
+    return [...this.#added].flatMap((node) =>
+      node.path && this.#find(node.path) === node ? [node.path] : [],
+    );
+  }
+
+  /** The node of the first member on the way that the set has, or else the node of `path`. */
+  #find(path: StatePath): PathNode | undefined {
+    let node: PathNode | undefined = this.#root;
+    for (const key of path) if (node && !node.path) node = node.children.get(key);
+    return node;
+  }
+}
 
 /** The member that an edit sets or deletes, or the array that it splices. */
 export function pathOf(edit: Edit): StatePath {

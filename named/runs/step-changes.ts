@@ -4,6 +4,7 @@ import type { StateCodec } from "../state/state-codec.ts";
 import type { Change, Transaction } from "../transaction.ts";
 import type { Entry } from "./records.ts";
 import type { StepObserver, StepTracer } from "./step-tracer.ts";
+import type { StepWrites } from "./stored-changes.ts";
 
 /**
  * Limit on the state's size times the continuations of one attempt, bytes. Attempts beyond it share their periods.
@@ -20,13 +21,6 @@ interface Attempt {
 }
 
 const NONE: readonly never[] = [];
-
-/** What the attempts of a step have written. */
-export interface StepWrites {
-  /** The encoded state before and after each period in which the step changed it. */
-  readonly states: [before: Uint8Array, after: Uint8Array][];
-  readonly changes: Change[];
-}
 
 /**
  * Finds the steps that change their action's transaction, because those must run again in a replay. Any code may have a
@@ -93,15 +87,15 @@ export class StepChanges implements StepObserver {
     if (!this.#transaction.cell.alive) this.close();
   }
 
-  /** What the ended attempts of a step have written. */
+  /** What a step has written so far. */
   writesOf(step: Entry): StepWrites | undefined {
+    if (this.#owners.some(({ entries }) => entries.includes(step))) this.#compare();
     return this.#writes?.get(step);
   }
 
   /** Returns and forgets what a step has written. Call it when the step has its outcome. */
   takeWrites(step: Entry): StepWrites | undefined {
-    if (this.#owners.some(({ entries }) => entries.includes(step))) this.#compare();
-    const writes = this.#writes?.get(step);
+    const writes = this.writesOf(step);
     this.#writes?.delete(step);
     return writes;
   }
@@ -232,7 +226,9 @@ export class StepChanges implements StepObserver {
 
   #writesOf(step: Entry): StepWrites {
     this.#writes ??= new Map();
-    return getOrCreate(this.#writes, step, () => ({ states: [], changes: [] }));
+    const writes = getOrCreate(this.#writes, step, (): StepWrites => ({ states: [], changes: [] }));
+    writes.stored = undefined;
+    return writes;
   }
 
   /** Returns those of the steps that are running. */

@@ -18,6 +18,7 @@ import { AttemptContext } from "./step-context.ts";
 import { checkStep } from "./step-options.ts";
 import { StepPromise } from "./step-promise.ts";
 import { StepTracer } from "./step-tracer.ts";
+import { changesOf, repeatChange } from "./stored-changes.ts";
 
 /** How long a replay waits for the code of a repeated step to end after its timeout, ms. */
 const MAX_OVERRUN_MS = 60_000;
@@ -78,9 +79,13 @@ export function step(
     name,
     isUncancellable: options.cancellable === false,
     start: (wait) => attempts(run, ctx, wait, outer, work, options, StepPromise.isAwaited(promise)),
-    repeat(changes) {
+    repeat({ history, entry }) {
       run.changes?.onStateAccess(outer);
-      run.changeLog.repeat(ctx, changes);
+      run.changeLog.repeat(ctx, history.overlaps, entry as Entry);
+    },
+    restoreJoint({ history }, order) {
+      run.changes?.onStateAccess(outer);
+      history.overlaps.restore(order, (change) => repeatChange(run, ctx, change));
     },
   };
   const promise = new StepPromise((resolve, reject) => {
@@ -129,7 +134,6 @@ async function attempts(
         ctx.waitsFor(`step ${JSON.stringify(name)}`);
         if (run.isRecorded && !(CHANGES_NOTHING in options)) {
           const hasSiblings = wait.history.hasStepBesides(wait);
-          if (hasSiblings) run.changeLog.overlaps.onOverlap();
           // The caller, or the code of an abandoned step, may change the state through an earlier reference.
           const isShared = transaction.hasState && (!isAwaited || run.abandonedSteps > 0);
           changes.begin(entry, outer, hasSiblings || isShared);
@@ -146,7 +150,11 @@ async function attempts(
         const error = isOwnTimeout ? timeoutError(run, name, timeoutMs) : cause;
         if (wait.deliver !== undefined || transaction.isOver || !transaction.cell.alive)
           throw error;
-        if (isReplay && run.changeLog.complete(ctx, entry, outer)) return run.outcomeOf(entry);
+        const completed = isReplay && run.changeLog.complete(ctx, entry, outer);
+        if (completed) {
+          if (isResumed) wait.history.overlaps.onCompleted({ entry, error, changes: completed });
+          return run.outcomeOf(entry);
+        }
         if (shown.attempt >= attempts || retryIf?.(error) === false) {
           if (isResumed) wait.history.departUnrepeatable(entry, error);
           // Cancel the calls that the step made. They were left running after each timeout, for the next attempt to
@@ -163,7 +171,8 @@ async function attempts(
       }
       const copy = run.copyOf(result, `the result of step ${name}`);
       if (isReplay) {
-        run.changeLog.onRepeated(changes.takeWrites(entry));
+        const writes = changes.takeWrites(entry);
+        if (writes !== undefined) wait.history.overlaps.add(entry, changesOf(run, writes), false);
         return run.outcomeOf(entry);
       }
       // A crash loses the step's uncommitted changes to the transaction, so every replay must run the step again.

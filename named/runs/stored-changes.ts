@@ -16,7 +16,16 @@ import { isObject, NOT_A_TREE, type StateNode, treeOf } from "../state/state-tre
 import { encodeScalar } from "../stores/ordered-keys.ts";
 import type { Change, Transaction } from "../transaction.ts";
 import { digestOf } from "./records.ts";
-import type { StepWrites } from "./step-changes.ts";
+import { memberAt, pathOf } from "./state-paths.ts";
+
+/** What the attempts of a step have written. */
+export interface StepWrites {
+  /** The encoded state before and after each period in which the step changed it. */
+  readonly states: [before: Uint8Array, after: Uint8Array][];
+  readonly changes: Change[];
+  /** Caches {@link changesOf} until the step's next write. */
+  stored?: StoredChanges | undefined;
+}
 
 /** What this file needs of a `Run`. */
 export interface ChangedRun {
@@ -26,7 +35,7 @@ export interface ChangedRun {
 }
 
 /** A {@link Change} as it is stored. A send has its large arguments, and the schedule only its difference. */
-type StoredChange =
+export type StoredChange =
   | Exclude<Change, { type: "send" | "schedule" }>
   | (Extract<Change, { type: "send" }> & { readonly large: Uint8Array | undefined })
   | { readonly type: "schedule"; readonly added: ScheduleEntry[]; readonly cancelled: number[] };
@@ -98,7 +107,7 @@ function stored({ largeArguments }: Transaction, change: Change): StoredChange |
 
 /** Makes those changes again. Check {@link isValidFor} first. */
 export function repeatChanges(run: ChangedRun, ctx: KindContext, changes: StoredChanges): void {
-  for (const change of changes.others) repeat(run, ctx, change);
+  for (const change of changes.others) repeatChange(run, ctx, change);
   editState(run.transaction, changes.edits);
 }
 
@@ -139,10 +148,22 @@ function editState(transaction: Transaction, edits: readonly Edit[]): void {
   // Edit in place, because the action may refer to the state or its parts.
   const objects = new Set<object>();
   ifTree(() => treeOf(activation.state, objects));
-  activation.state = applyEdits(activation.state, edits, objects);
+  for (const edit of edits) {
+    const path = pathOf(edit);
+    // An overlapping step may have created the list, and not have run again yet.
+    const lacksList =
+      edit[0] === EditType.SPLICE && !Array.isArray(memberAt(activation.state, path)[1]);
+    const all = lacksList ? [[EditType.SET, ...path, []], edit] : [edit];
+    activation.state = applyEdits(activation.state, all, objects);
+  }
 }
 
-function repeat({ codec, transaction }: ChangedRun, ctx: KindContext, change: StoredChange): void {
+/** Makes a change other than of the state again. */
+export function repeatChange(
+  { codec, transaction }: ChangedRun,
+  ctx: KindContext,
+  change: StoredChange,
+): void {
   if (change.type === "row") transaction.writeRow(change.key, change.value);
   else if (change.type === "destroy") ctx.destroy();
   else if (change.type === "send") repeatSend(transaction, change);
@@ -175,7 +196,8 @@ function repeatSend(
   transaction.addSend({ ...send, target });
 }
 
-function editsOf(before: unknown, after: unknown): readonly Edit[] {
+/** The edits that turn one decoded value into another. */
+export function editsOf(before: unknown, after: unknown): readonly Edit[] {
   const compare = (): readonly Edit[] =>
     diffTree(treeOf(before, new Set()) as StateNode, after, [])?.edits ?? [];
   const edits = isObject(before) && isObject(after) ? ifTree(compare) : undefined;

@@ -1,0 +1,165 @@
+// After a crash among overlapping steps, each finished step counts once, and an interrupted one at most once per attempt.
+import { expect, test } from "vitest";
+import { table } from "../../dist/index.js";
+import { seededRandom } from "../../platform/clock.ts";
+import { account, down, start } from "../support/runs.ts";
+
+const definition = { state: () => ({ count: 0, names: [], own: {} }), tables: { log: table() } };
+
+async function play(work, crashesAfterMs, { agents = 1, onCrash = (_mesh) => {} } = {}) {
+  const started = await start(work, { definition });
+  const { mesh } = started;
+  const keys = Array.from({ length: agents }, (_, key) => `${key}`);
+  for (const key of keys) await mesh.get("job", key, { oneWay: true }).work();
+  for (const delayMs of crashesAfterMs) {
+    await mesh.advance(delayMs);
+    await onCrash(mesh);
+    await mesh.crash();
+  }
+  await mesh.advance(40_000);
+  return { ...started, results: await Promise.all(keys.map((it) => mesh.get("job", it).result())) };
+}
+
+test.each([[[1000]], [[3000]], [[5000]], [[1000, 2000]], [[3000, 2000, 6000]]])(
+  "generated steps that share a counter, with crashes after %j ms",
+  async (crashes) => {
+    const random = seededRandom(Number(process.env.SEED ?? 1));
+    const below = (limit) => Math.floor(random.next() * limit);
+    const plans = Array.from({ length: 30 }, () => ({
+      isNested: below(3) === 0,
+      steps: Array.from({ length: 2 + below(4) }, () => ({
+        startMs: below(4) === 0 ? 2000 : 0,
+        takesMs: 2000 * below(4),
+        fails: below(3) === 0,
+      })),
+    }));
+    const work = async (ctx, step) => {
+      const { isNested, steps } = plans[ctx.key];
+      const { names, own } = ctx.state;
+      const count = (name) => {
+        ctx.state.count++;
+        names.push(name);
+        own[name] = (own[name] ?? 0) + 1;
+        ctx.tables.log.set(name, own[name]);
+        ctx.get(account, ctx.key, { oneWay: true }).debit(1);
+      };
+      const run = async ({ startMs, takesMs, fails }, i) => {
+        if (startMs > 0) await ctx.sleep(startMs);
+        await step(`step ${i}`, async () => {
+          count(`begun ${i}`);
+          if (takesMs > 0) await ctx.sleep(takesMs);
+          count(`ended ${i}`);
+          if (fails) await down();
+        }).catch(() => {});
+        count(`after ${i}`);
+      };
+      const all = () => Promise.all(steps.map(run));
+      await (isNested ? step("outer", all) : all());
+      await ctx.sleep(15_000);
+      return structuredClone({ ...ctx.state, rows: await ctx.tables.log.list() });
+    };
+    const { mesh, results } = await play(work, crashes, { agents: plans.length });
+    for (const [key, { count, names, own, rows }] of results.entries()) {
+      const plan = JSON.stringify(plans[key]);
+      const tally = {};
+      for (const name of names) tally[name] = (tally[name] ?? 0) + 1;
+      const sends = 100 - (await mesh.get("account", `${key}`).balance());
+      expect([count, sends], plan).toEqual([names.length, names.length]);
+      expect([own, Object.fromEntries(rows)], plan).toEqual([tally, tally]);
+      for (const [i, { startMs, takesMs }] of plans[key].steps.entries()) {
+        expect([own[`ended ${i}`], own[`after ${i}`]], plan).toEqual([1, 1]);
+        const attempts = startMs + takesMs < crashes[0] ? 1 : 1 + crashes.length;
+        expect(own[`begun ${i}`], plan).toBeLessThanOrEqual(attempts);
+      }
+    }
+  },
+);
+
+test("the history of a fan-out grows in proportion to its steps", async () => {
+  const sizes = [];
+  const onCrash = async ({ named }) => {
+    await named.flush();
+    const rows = await named.store.rows("job:0", {
+      from: "",
+      to: "\xff",
+      reverse: false,
+      limit: 999,
+    });
+    sizes.push(rows.length);
+  };
+  for (const length of [50, 200]) {
+    const work = async (ctx, step) => {
+      const add = async (i) => {
+        await ctx.sleep(i);
+        ctx.state.names.push({ i, count: ctx.state.count++ });
+        ctx.tables.log.set(i, true);
+        if (i % 2 === 0) await down();
+      };
+      const steps = Array.from({ length }, (_, i) => step(`add ${i}`, () => add(i)));
+      await Promise.allSettled([...steps, step("slow", () => ctx.sleep(5000))]);
+      return [ctx.state.count, ctx.state.names.length];
+    };
+    expect((await play(work, [2000], { onCrash })).results).toEqual([[length, length]]);
+  }
+  expect(sizes[1]).toBeLessThan(5 * sizes[0]);
+});
+
+test("a shared counter is restored although a step writes another key in the replay", async () => {
+  let id = 0;
+  const work = async (ctx, step) => {
+    await Promise.allSettled([
+      step("fail", () => down(ctx.state.count++)),
+      step("add", () => Object.assign(ctx.state.own, { [`id ${++id}`]: ctx.state.count++ })),
+      step("slow", () => ctx.sleep(5000)),
+    ]);
+    return [ctx.state.count, Object.keys(ctx.state.own)];
+  };
+  expect((await play(work, [1000])).results).toEqual([[2, ["id 2"]]]);
+});
+
+test("a failed step may have added to a list that an interrupted step created", async () => {
+  const work = async (ctx, step) => {
+    const create = () => {
+      ctx.state.list ??= [];
+      return ctx.sleep(5000);
+    };
+    const [, { reason }] = await Promise.allSettled([
+      step("create", create),
+      step("fail", () => down(ctx.state.list.push("x"))),
+    ]);
+    return [reason.message, ...ctx.state.list];
+  };
+  expect((await play(work, [1000])).results).toEqual([["down", "x"]]);
+});
+
+test("a step that fails only in the replay does not overwrite its sibling's change", async () => {
+  let attempts = 0;
+  const work = async (ctx, step) => {
+    await Promise.all([
+      step("flaky", () => (++attempts === 2 ? down() : ctx.state.count++)),
+      step("add", () => ctx.state.count++),
+      step("slow", () => ctx.sleep(5000)),
+    ]);
+    return ctx.state.count;
+  };
+  const { mesh } = await play(work, [1000]);
+  await mesh.deadLetters.replayAll();
+  await mesh.advance(10_000);
+  expect(await mesh.get("job", "0").result()).toBe(2);
+});
+
+test("a retry counts the finished steps of an overlap that another step's error has ended", async () => {
+  let attempts = 0;
+  const work = async (ctx, step) => {
+    await Promise.all([
+      step("fail", () => down(ctx.state.count++)).catch(() => step("compensate")),
+      step("add", () => ctx.state.count++),
+      step("fatal", () => ++attempts > 1 || ctx.sleep(100).then(down)),
+    ]);
+    return ctx.state.count;
+  };
+  const { mesh } = await play(work, []);
+  await mesh.deadLetters.replayAll();
+  await mesh.advance(1000);
+  expect([await mesh.get("job", "0").result(), attempts]).toEqual([2, 2]);
+});
