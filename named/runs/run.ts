@@ -107,8 +107,8 @@ export class Run {
   changes: StepChanges | undefined = undefined;
   /** The number of running steps with `cancellable: false`, including nested ones. */
   uncancellableSteps = 0;
-  /** The number of ended attempts of steps whose code has not returned. */
-  abandonedSteps = 0;
+  /** For each ended attempt whose code has not returned: its step, followed by the enclosing steps. */
+  abandoned: Set<readonly Entry[]> | undefined = undefined;
   /**
    * Whether an operation of the run has failed because the mesh is stopping, and waits to be retried after the next
    * start.

@@ -135,7 +135,7 @@ async function attempts(
         if (run.isRecorded && !(CHANGES_NOTHING in options)) {
           const hasSiblings = wait.history.hasStepBesides(wait);
           // The caller, or the code of an abandoned step, may change the state through an earlier reference.
-          const isShared = transaction.hasState && (!isAwaited || run.abandonedSteps > 0);
+          const isShared = transaction.hasState && (!isAwaited || Boolean(run.abandoned?.size));
           changes.begin(entry, outer, hasSiblings || isShared);
         }
         const onEnd = (): void => {
@@ -150,6 +150,11 @@ async function attempts(
         const error = isOwnTimeout ? timeoutError(run, name, timeoutMs) : cause;
         if (wait.deliver !== undefined || transaction.isOver || !transaction.cell.alive)
           throw error;
+        // A step inside this one is still running, and would make its changes a second time.
+        if (isResumed && [...(run.abandoned ?? [])].some((steps) => steps.includes(entry))) {
+          wait.history.departUnrepeatable(entry, error);
+          throw error;
+        }
         const completed = isReplay && run.changeLog.complete(ctx, entry, outer);
         if (completed) {
           if (isResumed) wait.history.overlaps.onCompleted({ entry, error, changes: completed });
@@ -169,12 +174,12 @@ async function attempts(
         entry.failedAttempts = shown.attempt;
         continue;
       }
-      const copy = run.copyOf(result, `the result of step ${name}`);
       if (isReplay) {
         const writes = changes.takeWrites(entry);
         if (writes !== undefined) wait.history.overlaps.add(entry, changesOf(run, writes), false);
         return run.outcomeOf(entry);
       }
+      const copy = run.copyOf(result, `the result of step ${name}`);
       // A crash loses the step's uncommitted changes to the transaction, so every replay must run the step again.
       if (hasChanged) entry.isRepeated = true;
       return copy;
@@ -239,7 +244,7 @@ function attempt(
     let hasReturned = false;
     const stop = (isError: boolean, outcome: unknown): void => {
       end = { isError, reason: isError ? outcome : undefined };
-      if (!hasReturned) run.abandonedSteps++;
+      if (!hasReturned) run.abandoned = (run.abandoned ?? new Set()).add(scope.entries);
       wait.stopWork = undefined;
       cancelTimer?.();
       own?.cancel(end.reason);
@@ -281,7 +286,7 @@ function attempt(
     const fail = (error: unknown): void => finish(true, error);
     const leave = (isError: boolean, outcome: unknown): void => {
       hasReturned = true;
-      if (end !== undefined) run.abandonedSteps--;
+      run.abandoned?.delete(scope.entries);
       // After a departure the action must not continue with this outcome.
       if (end !== undefined || !history?.departIfSkipped(isError)) finish(isError, outcome);
       onLateReturn?.();

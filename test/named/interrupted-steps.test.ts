@@ -78,6 +78,22 @@ test("a step that continues past its timeout only in the replay counts once", as
   expect(await replay(late.resolve)).toBe(1);
 });
 
+test("a step that outlasts its enclosing step's timeout in the replay fails the run", async () => {
+  const late = new Deferred<void>();
+  let attempts = 0;
+  const { replay, runs } = await begin((_, step, state) => {
+    const book = async () => {
+      if (++attempts > 1) await late.promise;
+      state.count++;
+    };
+    return step("outer", () => step("book", book), { timeoutMs: 100 });
+  });
+  expect([await replay(late.resolve), await runs()]).toMatchObject([
+    undefined,
+    [{ status: "failed" }],
+  ]);
+});
+
 test.each([
   ["has large changes", down, (ctx) => Object.assign(ctx.state, { text: "x".repeat(200_000) })],
   ["sends other values", down, (ctx, runs) => ctx.get(account, "b", { oneWay: true }).debit(runs)],
