@@ -476,7 +476,7 @@ export class Directory {
     const asker = this.#retarget(slot, row);
     const { tiers } = this.#parts;
     if (tiers.of(row) > 0) this.#dropInheritedTier(activation);
-    tiers.inherit(row, tiers.ofCaller(slot));
+    if (asker >= 0 || this.#thread.plan.hasNodes) tiers.inherit(row, tiers.ofCaller(slot));
     const { kind, awaiting } = activation;
     const mayPass = kind?.reads ?? kind?.interrupts ?? kind?.outline.events ?? awaiting;
     const mayActEarly = mayPass !== undefined || Frame.priority(words, at) >= REQUEST_PRIORITY;

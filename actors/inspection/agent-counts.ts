@@ -64,10 +64,11 @@ export function countFailingSectors(view: ThreadView): number {
 
 /** Counts the rows that no named agent is using. */
 export function countFreeNamedRows({ registry, topology }: ThreadView): number {
+  const { state } = registry;
   let free = 0;
   for (let sector = 0; topology.named > 0 && sector < topology.sectors; sector++) {
     const { from, to } = namedRowsOf(topology, sector);
-    for (let row = from; row < to; row++) if (registry.state[row] === VACANT_SLOT) free++;
+    for (let row = from; row < to; row++) if (state[row] === VACANT_SLOT) free++;
   }
   return free;
 }
