@@ -215,7 +215,7 @@ export class NodePeers {
     const ack =
       packet.kind === "frame" && !isStreamed && frames === "jetstream" ? link.takeAck() : null;
     if (ack !== null) this.#send(peer, { kind: "ack", ack });
-    const offsetMs = link.clock?.offsetMs ?? 0;
+    const { offsetMs } = link;
     for (const payload of payloads) endpoint.receive(key, this.#read(payload), offsetMs);
     if (link.unacknowledged >= MAX_UNACKNOWLEDGED || (wasFull && link.hasRoom)) this.#want(key);
     else if (link.unacknowledged > 0) this.#scheduleAck(key);

@@ -75,3 +75,12 @@ test("two nodes receive every message once and in order despite dropped and dupl
     { seed, numRuns: 40, endOnFailure: true },
   );
 });
+
+test.each([
+  ["agree", 0, 0],
+  ["differ", 5_000, 5_070],
+])("a ping that was slow in one direction, between clocks that %s", (_, skewMs, offsetMs) => {
+  const link = new NodeLink();
+  link.take({ kind: "pong", t0Ms: 0, t1Ms: skewMs + 142, t2Ms: skewMs + 142 }, 144);
+  assert.equal(link.offsetMs, offsetMs);
+});

@@ -36,6 +36,15 @@ export class NodeLink<T> {
     return this.#clock.reading;
   }
 
+  /**
+   * The other node's clock minus ours, ms; 0 unless the pings prove that they differ. A moving sector's calls are sorted
+   * by time, and the pings of a busy node can be off by far more than synchronised clocks are.
+   */
+  get offsetMs(): number {
+    const { clock } = this;
+    return clock !== undefined && Math.abs(clock.offsetMs) > clock.boundMs ? clock.offsetMs : 0;
+  }
+
   /** Number of sent frames that are unacknowledged. */
   get waiting(): number {
     return this.#sender.waiting;
