@@ -38,12 +38,12 @@ const replaceEntries = (names: string, entries: string): string => `
       AND entry NOT IN (SELECT unnest(${entries}::bytea[]))),
   indexed AS (INSERT INTO ${AGENTS}.index_entries SELECT ${SPACE}, entry, name FROM entries ON CONFLICT DO NOTHING)`;
 
-const selectRows = (order: string): string => `
+const selectRows = (order: string, [name, from, to, limit] = ["$2", "$3", "$4", "$5"]): string => `
   SELECT key, value FROM (
     SELECT key, value, sum(length(value)) OVER (ORDER BY key ${order}) - length(value) AS preceding
     FROM (
-      SELECT key, value FROM ${AGENTS}.table_rows WHERE space = ${SPACE} AND name = $2 AND key >= $3 AND key < $4
-      ORDER BY key ${order} LIMIT $5) page) sized
+      SELECT key, value FROM ${AGENTS}.table_rows WHERE space = ${SPACE} AND name = ${name} AND key >= ${from} AND key < ${to}
+      ORDER BY key ${order} LIMIT ${limit}) page) sized
   WHERE preceding < ${PAGE_BYTES} ORDER BY key ${order}`;
 
 const ENTRIES = `${AGENTS}.index_entries e WHERE space = ${SPACE} AND entry >= $2 AND entry < $3`;
@@ -52,7 +52,8 @@ const selectEntries = (order: string): string => `
   FROM ${ENTRIES} ORDER BY entry ${order} LIMIT $4`;
 
 type Statement =
-  | ("rows" | "rowsReversed" | "scanIndex" | "scanIndexReversed" | "countIndex" | "reindex")
+  | ("rows" | "rowsReversed" | "rowRanges")
+  | ("scanIndex" | "scanIndexReversed" | "countIndex" | "reindex")
   | (
       | "load"
       | "loadFirst"
@@ -80,6 +81,11 @@ export const SQL: Readonly<Record<Statement, string>> = {
   loadBody: `SELECT body FROM ${AGENTS}.bodies WHERE space = ${SPACE} AND name = $2 AND revision = $3`,
   rows: selectRows("ASC"),
   rowsReversed: selectRows("DESC"),
+  rowRanges: `
+    SELECT place::int, key, value
+    FROM unnest($2::bytea[], $3::bytea[], $4::bytea[], $5::bigint[]) WITH ORDINALITY AS wanted (agent, low, high, most, place),
+      LATERAL (${selectRows("ASC", ["agent", "low", "high", "most"])}) found
+    ORDER BY place, key`,
   scanIndex: selectEntries("ASC"),
   scanIndexReversed: selectEntries("DESC"),
   countIndex: `SELECT count(*) AS n FROM (SELECT 1 FROM ${ENTRIES} ORDER BY entry LIMIT $4) found`,

@@ -23,6 +23,7 @@ import {
 import type { IndexHit } from "./index-entries.ts";
 import { blobOf, type KeyRange } from "./ordered-keys.ts";
 import { columnsOf, entryColumnsOf, SQL, saveColumnsOf } from "./postgres-queries.ts";
+import { RowReads } from "./postgres-row-reads.ts";
 import { AGENTS_SCHEMA } from "./postgres-schema.ts";
 import {
   agentOfRow,
@@ -90,6 +91,10 @@ export class PostgresStore implements AgentStore, SharedStore {
   readonly #writes = new SerialTasks();
   #hasWritten = false;
   readonly #acquire = batched((claims: readonly SectorClaim[]) => this.#acquireAll(claims));
+  readonly #rowReads = new RowReads(async (takeValues) => {
+    await this.#writes.idle;
+    return this.#session((query) => query(SQL.rowRanges, ...takeValues()));
+  });
 
   private constructor(options: PostgresStoreOptions) {
     const { plan, mesh } = options;
@@ -178,8 +183,8 @@ export class PostgresStore implements AgentStore, SharedStore {
   }
 
   async rows(name: string, range: KeyRange): Promise<Uint8Array> {
-    const text = range.reverse ? SQL.rowsReversed : SQL.rows;
-    return pageOfRows(await this.#read(text, Buffer.from(name), ...valuesOf(range)));
+    if (!range.reverse) return this.#rowReads.read(name, range);
+    return pageOfRows(await this.#read(SQL.rowsReversed, Buffer.from(name), ...valuesOf(range)));
   }
 
   async reindex(agents: readonly StoredAgent[]): Promise<void> {
@@ -349,6 +354,7 @@ export class PostgresStore implements AgentStore, SharedStore {
   }
 
   #inOrder<T>(work: (query: Query, client: PgClient) => Promise<T>): Promise<T> {
+    this.#rowReads.endBatch();
     return this.#writes.run(() => this.#session(work));
   }
 
