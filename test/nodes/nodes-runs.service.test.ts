@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh } from "../../dist/index.js";
@@ -35,6 +36,11 @@ export const inbox = defineKind({ state: () => ({ notes: [] }), signals: { note:
     while (ctx.state.notes.length < ${ROUNDS}) ctx.state.notes.push(await ctx.receive("note"));
   },
   notes: { read: (ctx) => ctx.state.notes },
+} });
+export const parent = defineKind({ state: () => ({}), actions: {
+  plan: (ctx) => void ctx.schedule.after(1000, "look"),
+  wait: (ctx) => ctx.get(sleeper, ctx.key, { timeoutMs: 3_600_000 }).sleep(),
+  look() {},
 } });
 const WAYS = {
   read: (ctx, key) => ctx.get(desk, key).look(),
@@ -146,3 +152,19 @@ test("aborting all aborts its calls on both nodes", async () => {
   await expect(sleeping).rejects.toMatchObject({ name: "AbortError" });
   await expect.poll(looks, PATIENT).toEqual(sleepers.map(() => "open"));
 }, 240_000);
+
+test("a stop does not wait for the children and overdue calls of runs that have moved", async () => {
+  const { mesh } = await twoNodes("moved");
+  const keys = Array.from({ length: 24 }, (_, i) => `k${i}`);
+  for (const key of keys) {
+    await mesh.get("sleeper", key).open();
+    const parent = mesh.get("parent", key, { oneWay: true });
+    await Promise.all([parent.plan(), parent.wait()]);
+  }
+  for (const key of keys)
+    await expect.poll(() => mesh.get("sleeper", key).look(), PATIENT).toBe("asleep");
+  // The scheduled calls come due behind their runs.
+  await sleep(1000);
+  // The children never end, so a stop that waited for them would exceed the test's time.
+  await expect(mesh.stop({ deadlineMs: 3_600_000 })).resolves.toBeUndefined();
+}, 180_000);

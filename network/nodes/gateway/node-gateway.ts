@@ -16,6 +16,7 @@ import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../../mailbox/sent-digests.ts";
 import { outboundTierOf } from "../../../named/admission/call-tiers.ts";
 import { fieldsOf, headerOf } from "../../../named/calls/call-header.ts";
+import { isWakeMessage } from "../../../named/schedules/wake-message.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { NameMap } from "../../../storage/journal/name-map.ts";
 import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journal.ts";
@@ -91,6 +92,8 @@ export class NodeGateway implements Gateway {
   readonly #unsent = new Map<string, Fifo<number>>();
   /** By node: the other protocol messages to send, in order. */
   readonly #queued = new Map<string, NodeMessage[]>();
+  /** By row: the latest turn that a move has interrupted. */
+  readonly #interrupted = new Map<number, { beganMs: number; endedMs: number }>();
   readonly #pendingAcks: PendingAcks;
   readonly #spilled: SpilledCalls;
   readonly #lanes: LaneQueue;
@@ -172,6 +175,10 @@ export class NodeGateway implements Gateway {
     const sector = sectorOf(view.topology, target);
     if (sector < 0) return false;
     if (this.#returnToSource(slot)) return true;
+    if (this.#isObsolete(slot)) {
+      this.#end(0, slot);
+      return true;
+    }
     const name = durableNameAt(view.custody, slot + SLOT_FRAME);
     const isTaken =
       name !== null &&
@@ -383,23 +390,29 @@ export class NodeGateway implements Gateway {
     };
   }
 
-  /**
-   * Drops the calls that interrupted turns have made and no agent has received. `turns` has each turn's start by agent,
-   * ms. The turns run again on another node and repeat these calls, which would otherwise take effect twice.
-   */
+  /** Drops the calls of turns that a move has interrupted, now or when they reach main. `turns` has each start by agent, ms. */
   withdrawCallsOf(turns: ReadonlyMap<number, number>): void {
     if (turns.size === 0) return;
-    const { words, doubles } = this.#thread.view.custody;
-    for (const [id, held] of [...this.#held]) {
-      const at = held.slot + SLOT_FRAME;
-      const beganMs = turns.get(Frame.source(words, at));
-      if (beganMs === undefined || held.isSentCall || !this.#isCall(held)) continue;
-      if (Frame.createdMs(doubles, at) >= beganMs) this.#end(id, held.slot);
-    }
+    const endedMs = this.#thread.refreshClock();
+    for (const [row, beganMs] of turns) this.#interrupted.set(row, { beganMs, endedMs });
+    for (const [id, { slot }] of [...this.#held]) if (this.#isObsolete(slot)) this.#end(id, slot);
+  }
+
+  /**
+   * Whether a sector's next node makes this message again: a wake, or the call of an interrupted turn. That call could
+   * take effect twice, and either would delay this node's stop for as long as its agent is busy.
+   */
+  #isObsolete(slot: number): boolean {
+    const { view } = this.#thread;
+    const at = slot + SLOT_FRAME;
+    const turn = this.#interrupted.get(Frame.source(view.custody.words, at));
+    if (turn === undefined) return isWakeMessage(view, slot);
+    const createdMs = Frame.createdMs(view.custody.doubles, at);
+    return createdMs >= turn.beganMs && createdMs <= turn.endedMs && this.#isCall({ slot });
   }
 
   /** Whether a message is a call of a named agent whose caller awaits the result. */
-  #isCall({ slot }: Held): boolean {
+  #isCall({ slot }: Pick<Held, "slot">): boolean {
     const { custody, topology } = this.#thread.view;
     const at = slot + SLOT_FRAME;
     return (
