@@ -20,6 +20,7 @@ import type { StateChange, TrackedState } from "./state/tracked-state.ts";
 import type { ByteString } from "./stores/ordered-keys.ts";
 import { sizeOfWrite } from "./stores/row-writes.ts";
 import type { RowWrites } from "./tables/pending-rows.ts";
+import type { TableReads } from "./tables/table-reads.ts";
 import { scheduleClock } from "./thread.ts";
 import type { TurnAnswer } from "./turns/turn-result.ts";
 import { digestOf } from "./users.ts";
@@ -99,6 +100,8 @@ export class Transaction {
   largeArguments: Map<string, Uint8Array | undefined> | undefined = undefined;
   rowWrites: RowWrites | undefined = undefined;
   rowWriteCount = 0;
+  /** Undefined until the action reads a table outside its steps. */
+  tableReads: TableReads | undefined = undefined;
   /** Undefined until the action awaits something through `ctx`. */
   run: RunHandle | undefined = undefined;
   /** The JSON of the index fields of the state that this transaction commits. */

@@ -3,6 +3,7 @@
 import type { RunEntryType } from "../../api/named/runs.ts";
 import { Deferred } from "../../platform/promises.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
+import type { TableReader } from "../tables/table-reads.ts";
 import type { Departures } from "./departures.ts";
 import { OverlappingSteps } from "./overlapping-steps.ts";
 import { type Entry, isEffect, isReceipt } from "./records.ts";
@@ -162,6 +163,7 @@ export class RunHistory {
   /** Set if skipping an effect fails the run. */
   #departures: Departures | undefined;
   readonly #run: Run;
+  readonly #reader: TableReader;
   /** The entry of the enclosing step or tool. */
   readonly #step: Entry | undefined;
   readonly #supervision: Supervision | undefined;
@@ -199,6 +201,7 @@ export class RunHistory {
     scope: Pick<RunHistory, "entries" | "id" | "depth"> & {
       readonly step?: Entry;
       readonly overlaps?: OverlappingSteps;
+      readonly reader?: TableReader;
     },
     supervision?: Supervision,
   ) {
@@ -207,6 +210,7 @@ export class RunHistory {
     this.#departures = supervision?.departures;
     ({ entries: this.entries, id: this.id, depth: this.depth, step: this.#step } = scope);
     this.#overlaps = scope.overlaps;
+    this.#reader = scope.reader ?? run.transaction;
     this.parent = scope.step?.position ?? -1;
     for (const entry of this.entries) {
       const key = keyOf(entry);
@@ -474,7 +478,7 @@ export class RunHistory {
 
   /** Delivers the next outcome or starts held operations, unless the code may still be reacting to the last outcome. */
   continue(): void {
-    if (this.#isDraining || this.#isClosed) return;
+    if (this.#isDraining || this.#isClosed || this.#awaitsReads()) return;
     if (this.isReplaying) this.#replay();
     else if (this.#settled.length === 0) this.#release();
     else if (!this.#settled[0].isWriting) {
@@ -482,6 +486,22 @@ export class RunHistory {
       this.#isLatestReplayed = false;
       this.#handOver(wait.entry as Entry, wait, wait.deliver as () => void);
     }
+  }
+
+  /** Whether the next outcome waits for reads of tables, which are part of the code's reaction to the previous one. */
+  #awaitsReads(): boolean {
+    const reads = this.#reader.tableReads;
+    if (!reads?.isOpen || !this.#run.isRun) return false;
+    // An interruption must also reach code that keeps reading.
+    const isInterrupted =
+      this.#interruption !== undefined ||
+      this.#settled.some(({ operation }) => operation.type === "cancel");
+    if (!this.isReplaying && (isInterrupted || this.#settled.length === 0)) return false;
+    reads.onIdle = () => {
+      this.#drain();
+      this.#run.nudge();
+    };
+    return true;
   }
 
   #handOver(entry: Entry, wait: Wait | undefined, deliver: () => void): void {

@@ -11,6 +11,7 @@ import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
 import { argumentsDigest } from "../idempotency/keyed-calls.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { isOneWay } from "../stores/store-outages.ts";
+import type { TableReader } from "../tables/table-reads.ts";
 import type { Transaction } from "../transaction.ts";
 import { ChangeLog } from "./change-log.ts";
 import { Children } from "./children.ts";
@@ -460,7 +461,7 @@ export class Run {
    * The history for a new attempt of a step or tool. If the previous attempt `hasFailed`, only its final outcomes are
    * replayed.
    */
-  historyIn({ entry, history }: Wait, hasFailed: boolean): RunHistory {
+  historyIn({ entry, history }: Wait, hasFailed: boolean, reader: TableReader): RunHistory {
     const step = entry as Entry;
     if (hasFailed) this.#rollBack(step);
     const entries = this.entriesIn(step.position);
@@ -469,7 +470,14 @@ export class Run {
     const isFirst = this.stored !== undefined && !this.#entered?.has(step);
     if (isFirst) this.#entered = (this.#entered ?? new Set()).add(step);
     const overlaps = new OverlappingSteps(this, history.overlaps, isFirst ? entries : []);
-    return new RunHistory(this, { entries, id: () => step.id as string, depth, step, overlaps });
+    return new RunHistory(this, {
+      entries,
+      id: () => step.id as string,
+      depth,
+      step,
+      overlaps,
+      reader,
+    });
   }
 
   /** The entries inside the one at `parent`. */

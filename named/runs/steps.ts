@@ -1,4 +1,5 @@
 /** Steps and tools: operations that run the program's own code, which may await more through `ctx`. */
+
 import { AsyncLocalStorage } from "node:async_hooks";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
@@ -9,6 +10,8 @@ import { backOffMs } from "../../platform/back-off.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { inStepSpan } from "../call-spans.ts";
 import { type LinkedSignal, linked } from "../linked-signal.ts";
+import { TableReads } from "../tables/table-reads.ts";
+import type { Transaction } from "../transaction.ts";
 import type { Operation, RunHistory, Wait } from "./history.ts";
 import { digestOf, type Entry } from "./records.ts";
 import type { Run } from "./run.ts";
@@ -33,6 +36,7 @@ interface Scope {
    * already failed.
    */
   history(): RunHistory;
+  tableReads?: TableReads;
 }
 
 const current = new AsyncLocalStorage<Scope>();
@@ -52,6 +56,14 @@ export function perform(run: Run, operation: Operation): Promise<unknown> {
 export function currentHistory(run: Run): RunHistory {
   const scope = entered === 0 ? undefined : current.getStore();
   return scope?.run === run ? scope.history() : run.history;
+}
+
+/** The reads of the step that the running code is inside of, or else the action's. */
+export function currentReads(transaction: Transaction): TableReads {
+  const scope = entered === 0 ? undefined : current.getStore();
+  const reader = scope?.run.transaction === transaction ? scope : transaction;
+  reader.tableReads ??= new TableReads();
+  return reader.tableReads;
 }
 
 function enclosingSteps(run: Run): readonly Entry[] {
@@ -220,7 +232,7 @@ function attempt(
     history() {
       if (end?.isError) throw end.reason;
       if (end !== undefined) return wait.history;
-      history ??= run.historyIn(wait, attempt > 1);
+      history ??= run.historyIn(wait, attempt > 1, scope);
       return history;
     },
   };

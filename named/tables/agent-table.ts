@@ -24,6 +24,8 @@ export interface TableScope {
   /** If set, the table shows this snapshot's commit instead of the latest one. */
   readonly snapshot?: RowSnapshot | undefined;
   writeRow?(key: ByteString, value: Uint8Array | undefined): void;
+  /** Whether a read has to wait for earlier ones, even if its row is in memory. */
+  readonly isReading?: boolean;
   /** Runs a read of the store, and decides whether to repeat one that fails. */
   readStore?<T>(read: () => Promise<T>): Promise<T>;
 }
@@ -74,6 +76,7 @@ export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
     if (snapshot !== undefined) value = await snapshot.get(from);
     else if (rows?.isComplete === false && !writes?.has(from))
       value = await this.#read(() => storedRow(this.#parts.store, name, from));
+    else if (this.#scope.isReading) await this.#read(async () => {});
     return value && (this.#parts.codec.decode(value) as Value);
   }
 

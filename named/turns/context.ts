@@ -31,13 +31,13 @@ import { calling, requesting } from "../runs/calls.ts";
 import { dateOf, delayStartOf } from "../runs/dates.ts";
 import type { Interrupts } from "../runs/interrupts.ts";
 import { keyOf } from "../runs/kept-runs.ts";
+import { OrderedScope } from "../runs/ordered-scope.ts";
 import { digestOf } from "../runs/records.ts";
 import { runOf } from "../runs/run.ts";
 import { cannotReceive, checkReceive } from "../runs/signals.ts";
 import { delayOf, sleepFor, sleeping } from "../runs/sleeps.ts";
 import { perform, step } from "../runs/steps.ts";
 import { Scheduler } from "../schedules/scheduler.ts";
-import { ActionScope } from "../tables/action-scope.ts";
 import { openTables } from "../tables/agent-table.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
@@ -102,7 +102,7 @@ export class ActionContext implements KindContext {
   }
 
   get tables(): object {
-    const scope = new ActionScope(this.#parts.thread, this.#transaction);
+    const scope = new OrderedScope(this.#parts.thread, this.#transaction);
     return openTables(this.#parts, scope, this.#transaction.kind.definition.tables);
   }
 

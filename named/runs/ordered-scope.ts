@@ -1,0 +1,22 @@
+import { ActionScope } from "../tables/action-scope.ts";
+import type { NamedThread } from "../thread.ts";
+import type { Transaction } from "../transaction.ts";
+import { currentReads } from "./steps.ts";
+
+/** The scope of `ctx.tables`, whose reads keep their order in a replay: see `TableReads`. */
+export class OrderedScope extends ActionScope {
+  readonly #transaction: Transaction;
+
+  constructor(thread: NamedThread, transaction: Transaction) {
+    super(thread, transaction);
+    this.#transaction = transaction;
+  }
+
+  get isReading(): boolean {
+    return currentReads(this.#transaction).isOpen;
+  }
+
+  override readStore<T>(read: () => Promise<T>): Promise<T> {
+    return currentReads(this.#transaction).add(super.readStore(read));
+  }
+}
