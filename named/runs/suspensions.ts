@@ -1,7 +1,9 @@
 import { deadlineOf } from "../../actors/current-message.ts";
+import { GATEWAY_IDS } from "../../actors/messaging/gateway.ts";
 import { actionOf, isWake } from "../../api/named/call.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
-import { CONTROL_COMMAND, Command } from "../../mailbox/layout.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { CONTROL_COMMAND, Command, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import type { Activation } from "../activation.ts";
 import { fieldsOf, headerOf } from "../calls/call-header.ts";
@@ -206,9 +208,22 @@ export class Suspensions {
   #callerUntilMs({ transaction: { cell, header } }: Run): number {
     const { view, sectorCoordinator } = this.#parts.thread;
     const kind = view.custody.kindOf(cell.slot);
-    if (kind === FrameKind.TELL || this.#isStopping) return 0;
+    if (kind === FrameKind.TELL || this.#isCallerStopping(cell.slot)) return 0;
     if (kind === FrameKind.OPERATION) return sectorCoordinator.partIn(cell.slot)?.closeMs ?? 0;
     return fieldsOf(header).parentRun === undefined ? deadlineOf(view, cell.slot) : 0;
+  }
+
+  /** With several nodes, only this process's own calls end with it. Other callers get their answer from the next node. */
+  #isCallerStopping(slot: number): boolean {
+    const { view, plan } = this.#parts.thread;
+    if (!this.#isStopping || !plan.hasNodes) return this.#isStopping;
+    const { words, doubles } = view.custody;
+    const at = slot + SLOT_FRAME;
+    return (
+      Frame.kind(words, at) === FrameKind.ASK &&
+      Frame.source(words, at) === view.topology.orchestrator &&
+      Frame.operation(doubles, at) < GATEWAY_IDS
+    );
   }
 
   /**

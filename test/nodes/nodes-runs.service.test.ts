@@ -42,6 +42,16 @@ export const parent = defineKind({ state: () => ({}), actions: {
   wait: (ctx) => ctx.get(sleeper, ctx.key, { timeoutMs: 3_600_000 }).sleep(),
   look() {},
 } });
+export const buyer = defineKind({ state: () => ({ orders: 0 }), signals: { paid: signal() }, actions: {
+  open: (ctx) => void (ctx.state.isOpen = true),
+  async order(ctx) {
+    await ctx.step("invoice", () => {});
+    ctx.progress = "waiting";
+    await ctx.receive("paid");
+    return ++ctx.state.orders;
+  },
+  look: { read: (ctx) => ctx.progress },
+} });
 const WAYS = {
   read: (ctx, key) => ctx.get(desk, key).look(),
   call: (ctx, key) => ctx.get(desk, key).add("call"),
@@ -167,4 +177,19 @@ test("a stop does not wait for the children and overdue calls of runs that have 
   await sleep(1000);
   // The children never end, so a stop that waited for them would exceed the test's time.
   await expect(mesh.stop({ deadlineMs: 3_600_000 })).resolves.toBeUndefined();
+}, 180_000);
+
+test("the caller of a waiting run gets its result although the run's node stops", async () => {
+  const { mesh, other } = await twoNodes("awaited");
+  const keys = Array.from({ length: 16 }, (_, i) => `k${i}`);
+  const buyer = (key, options = {}) => mesh.get("buyer", key, { timeoutMs: 120_000, ...options });
+  await Promise.all(keys.map((key) => buyer(key).open()));
+  const orders = Promise.allSettled(
+    keys.map((key, i) => buyer(key, i % 2 === 0 ? { idempotencyKey: "order" } : {}).order()),
+  );
+  for (const key of keys) await expect.poll(() => buyer(key).look(), PATIENT).toBe("waiting");
+  other.kill("SIGTERM");
+  await once(other, "exit");
+  await Promise.all(keys.map((key) => buyer(key).paid()));
+  expect(await orders).toEqual(keys.map(() => ({ status: "fulfilled", value: 1 })));
 }, 180_000);
