@@ -126,7 +126,8 @@ export class CommittedContext implements ReadContext {
   }
 }
 
-for (const member of "schedule emit step llm get all delegate ask tell sleep destroy".split(" "))
+const OF_ACTIONS = "schedule emit step llm get all delegate ask tell sleep receive now destroy";
+for (const member of OF_ACTIONS.split(" "))
   Object.defineProperty(CommittedContext.prototype, member, {
     get(this: CommittedContext): never {
       throw readOnly(this.address, `use ctx.${member}`);

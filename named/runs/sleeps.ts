@@ -10,7 +10,7 @@ import type { Run } from "./run.ts";
  * Throws InvalidOptionError.
  */
 export function delayOf(time: number | Date, nowMs: number): number {
-  if (time instanceof Date && Number.isNaN(time.getTime()))
+  if (time instanceof Date ? Number.isNaN(time.getTime()) : typeof time !== "number")
     throw new InvalidOptionError("sleep: time", String(time), "a valid Date, or a delay in ms");
   if (typeof time === "number" && Number.isFinite(time) && time > MAX_DELAY_MS)
     throw new InvalidOptionError(

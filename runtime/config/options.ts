@@ -94,7 +94,11 @@ export function readOptions(options: MeshOptions): Settings {
   }
   // Its fields are validated when the node joins. Report the type, not the value: a URL may contain a password.
   if (nodes !== undefined && (typeof nodes !== "object" || nodes === null))
-    throw new InvalidOptionError("nodes", typeof nodes, '{ join: "nats://host:4222" }');
+    throw new InvalidOptionError(
+      "nodes",
+      typeof nodes,
+      '{} with a PostgreSQL store, or { join: "nats://host:4222" }',
+    );
   const modules = readModules(options, topology, workers + 1);
   const usualPayloadBytes = defaultPayloadBytes(modules, nodes !== undefined);
   const maxPayloadBytes = whole("maxPayloadBytes", usualPayloadBytes, 1024, MAX_PAYLOAD_BYTES);

@@ -139,6 +139,7 @@ test("a read sees the last commit while an action waits, and cannot change anyth
     (ctx) => ctx.state.result++,
     (ctx) => ctx.tables.rows.delete(1),
     (ctx) => ctx.destroy(),
+    (ctx) => ctx.receive("paid"),
   ];
   const actions = {
     rows: { read: (ctx) => ctx.tables.rows.list() },

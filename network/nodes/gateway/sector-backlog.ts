@@ -6,7 +6,7 @@ import type { NodeGateway } from "./node-gateway.ts";
 /** Interval at which {@link SectorBacklog.check} is called, ms. */
 export const CHECK_MS = 10;
 /**
- * After the sector has started, the backlog may stand still for this long before main's custody counts as full of calls
+ * After the sector has started, the backlog may be stalled for this long before main's custody counts as full of calls
  * that await their answers, ms.
  */
 const SPILL_AFTER_MS = 50;
