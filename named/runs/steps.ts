@@ -135,6 +135,8 @@ async function attempts(
     for (; ; shown.attempt++) {
       if (dueMs !== undefined) {
         await idleUntil(run, wait, dueMs);
+        if (run.isRun && transaction.cell.host.thread.plan.hasNodes)
+          await confirmOwnership(run, wait);
         if (!isReplay) {
           entry.dueMs = undefined;
           entry.attempts++;
@@ -200,6 +202,18 @@ async function attempts(
     run.running.delete(shown);
     if (wait.operation.isUncancellable && --run.uncancellableSteps === 0) run.continueSoon();
   }
+}
+
+/**
+ * Precedes a retry with a write, as the first attempt is. A node that was paused or cut off during the back-off would
+ * otherwise repeat a step that its successor has finished. Rejects if `wait` is interrupted.
+ */
+function confirmOwnership(run: Run, wait: Wait): Promise<void> {
+  return new Promise((resolve, reject) => {
+    wait.onAbort(reject);
+    run.touch(wait.entry as Entry);
+    run.flush().then(resolve, reject);
+  });
 }
 
 interface AttemptOptions {

@@ -1,12 +1,13 @@
 // Runs on several nodes, while the node of the agents that they call stops or dies.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh } from "../../dist/index.js";
+import { Cable } from "../support/cable.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
@@ -17,7 +18,8 @@ const KEYS = ["a", "b", "c", "d", "e", "f"];
 const ROUNDS = 6;
 const PATIENT = { timeout: 120_000, interval: 200 };
 
-const KINDS = `import { defineKind, signal } from "${PACKAGE}";
+const KINDS = `import { appendFileSync } from "node:fs";
+import { defineKind, signal } from "${PACKAGE}";
 const busy = () => new Promise((resolve) => setTimeout(resolve, 100));
 export const desk = defineKind({ state: () => ({ all: 0, where: 0, active: 0, delegate: 0, call: 0 }), index: () => ({ isOpen: true }), actions: {
   add: async (ctx, way) => (await busy(), ++ctx.state[way]),
@@ -51,6 +53,12 @@ export const buyer = defineKind({ state: () => ({ orders: 0 }), signals: { paid:
     return ++ctx.state.orders;
   },
   look: { read: (ctx) => ctx.progress },
+} });
+export const charger = defineKind({ state: () => ({}), actions: {
+  charge: (ctx, path) => ctx.step("charge", () => {
+    appendFileSync(path, ".");
+    throw new Error("declined");
+  }, { attempts: Infinity, backoffMs: 20, maxBackoffMs: 20 }),
 } });
 const WAYS = {
   read: (ctx, key) => ctx.get(desk, key).look(),
@@ -192,4 +200,36 @@ test("the caller of a waiting run gets its result although the run's node stops"
   await once(other, "exit");
   await Promise.all(keys.map((key) => buyer(key).paid()));
   expect(await orders).toEqual(keys.map(() => ({ status: "fulfilled", value: 1 })));
+}, 180_000);
+
+test("a node that is cut off from the database retries no step, which a successor may have finished", async () => {
+  const [cable, root] = [await Cable.to(postgres.port), temporaryDirectory()];
+  onTestFinished(() => cable.close());
+  postgres.sql("CREATE DATABASE retries");
+  writeFileSync(join(root, "kinds.mjs"), KINDS);
+  const url = postgres.url("retries").replace(`:${postgres.port}`, `:${cable.port}`);
+  const mesh = await createMesh({
+    kinds: join(root, "kinds.mjs"),
+    dataDir: join(root, "data"),
+    log: "silent",
+    maxActive: 16,
+    workers: 1,
+    watchdogMs: 60_000,
+    store: { url, password: OWNER_PASSWORD },
+    nodes: { leaseMs: 10_000 },
+  });
+  onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
+  const path = join(root, "attempts");
+  const attempts = () => statSync(path).size;
+  await mesh.get("charger", "a", { oneWay: true }).charge(path);
+  await expect.poll(attempts, PATIENT).toBeGreaterThan(2);
+
+  cable.stall("up");
+  const before = attempts();
+  await sleep(1000);
+  const during = attempts() - before;
+  cable.reconnect();
+  // One retry may already have been confirmed.
+  expect(during).toBeLessThanOrEqual(1);
+  await expect.poll(attempts, PATIENT).toBeGreaterThan(before + 2);
 }, 180_000);
