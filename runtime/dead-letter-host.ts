@@ -12,6 +12,7 @@ import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import { kindOfName } from "../api/named/name.ts";
 import { frameOfLetter, markOfLetter } from "../storage/journal/letter-entries.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";
+import { withReplayKey } from "./replay-keys.ts";
 
 /** The dependencies of {@link deadLetterHost}. */
 export interface DeadLetterHostParts extends Pick<ActorAccess, "tell"> {
@@ -43,10 +44,13 @@ export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
       if (record === undefined || writeAhead === undefined)
         return (await main.tell(target, message)) === "accepted";
       const replaced = { origin: record.origin, sequence: record.sequence, isGone: false };
+      const keyed = isName(view, address)
+        ? withReplayKey(dispatcher.thread, record, message as unknown[])
+        : message;
       let receipt: Receipt;
       writeAhead.replacing = replaced;
       try {
-        receipt = main.tell(target, message, { durable: true, priority: priority as Priority });
+        receipt = main.tell(target, keyed, { durable: true, priority: priority as Priority });
       } finally {
         writeAhead.replacing = undefined;
       }

@@ -46,6 +46,10 @@ export const order = defineKind({
       while (!existsSync(`${file}.fail`)) await new Promise((resolve) => setTimeout(resolve, 20));
       throw new Bug("a bug");
     },
+    failUntilCalm(ctx) {
+      if (happens(1)) throw new Bug("a bug");
+      ctx.state.results.push("done");
+    },
     cancel: { interrupts: true, run: (ctx) => ctx.state.results.length },
     results: { read: (ctx) => ctx.state.results },
   },

@@ -11,19 +11,26 @@ const test = testWith("nats-server", "postgresql");
 const PROGRAM = new URL("../proofs/workflow-process.mjs", import.meta.url);
 const NAMES = Array.from({ length: 24 }, (_, i) => `order:o${i}`);
 
+const ask = (node, ...args) => node.process.ask(...args);
+
+async function threeNodes() {
+  const cleanUps = [];
+  onTestFinished(async () => {
+    for (const cleanUp of cleanUps.reverse()) await cleanUp();
+  }, 60_000);
+  const effects = join(temporaryDirectory(), "effects");
+  const processes = new Bank((end) => cleanUps.push(end));
+  const start = (options) => processes.start({ ...options, effects }, PROGRAM);
+  const { nodes, postgres } = await startNodes(cleanUps, start);
+  const letters = async () => (await Promise.all(nodes.map((node) => ask(node, "letters")))).flat();
+  return { nodes, postgres, effects, letters };
+}
+
 test.each(["postgres cut", "pause"])(
   "a call that fails on a node that has lost its agent by a %s has one dead letter",
   { timeout: 240_000 },
   async (fault) => {
-    const cleanUps = [];
-    onTestFinished(async () => {
-      for (const cleanUp of cleanUps.reverse()) await cleanUp();
-    }, 60_000);
-    const effects = join(temporaryDirectory(), "effects");
-    const processes = new Bank((end) => cleanUps.push(end));
-    const start = (options) => processes.start({ ...options, effects }, PROGRAM);
-    const { nodes, postgres } = await startNodes(cleanUps, start);
-    const ask = (node, ...args) => node.process.ask(...args);
+    const { nodes, postgres, effects, letters } = await threeNodes();
     const send = (name) => ask(nodes[0], "call", name, "failLater", [], { oneWay: true });
     await Promise.all(NAMES.map(send));
     await pause(500);
@@ -32,8 +39,6 @@ test.each(["postgres cut", "pause"])(
     writeFileSync(`${effects}.fail`, "");
     await injected;
     await until("the node has sectors again", () => ask(nodes[1], "sectors"), 120_000);
-    const letters = async () =>
-      (await Promise.all(nodes.map((node) => ask(node, "letters")))).flat();
     await until(
       "every call has failed",
       async () => new Set(await letters()).size === NAMES.length,
@@ -42,3 +47,21 @@ test.each(["postgres cut", "pause"])(
     expect((await letters()).sort()).toEqual(NAMES.toSorted());
   },
 );
+
+test("a letter that a cut-off node and its successor both replay takes effect once", async () => {
+  const { nodes, postgres, effects, letters } = await threeNodes();
+  const [healthy, cutOff] = nodes;
+  const callAll = (action, options = {}) =>
+    Promise.all(NAMES.map((name) => ask(healthy, "call", name, action, [], options)));
+  await callAll("failUntilCalm", { oneWay: true });
+  await expect.poll(letters, { timeout: 60_000 }).toHaveLength(NAMES.length);
+  writeFileSync(`${effects}.calm`, "");
+
+  // A replay may fail in the outage. The later ones then take its letters.
+  const replay = (node) => ask(node, "replay").catch(() => {});
+  await inject("postgres up", cutOff, postgres, async () => void replay(cutOff));
+  await until("the node has sectors again", () => ask(cutOff, "sectors"), 120_000);
+  await expect.poll(() => replay(healthy).then(letters), { timeout: 60_000 }).toEqual([]);
+  // Unlike a read, `cancel` waits for the calls before it. It returns the number of results.
+  await expect.poll(() => callAll("cancel"), { timeout: 30_000 }).toEqual(NAMES.map(() => 1));
+}, 240_000);
