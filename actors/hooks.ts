@@ -298,6 +298,8 @@ export interface JournalHooks {
   hasRoomFor(lengths: readonly number[]): boolean;
   /** True when `dead` would write a message with a payload of `length` bytes at once. */
   hasRoomForDead(length: number): boolean;
+  /** Ends a journaled message on this node only, because another node is responsible for it. */
+  handOver(name: MessageName): void;
   readonly origins: OriginWaits;
   /** Makes `onDisk` in the open cycle wait for the other threads too. False if there is no space. */
   includeOtherThreads(): boolean;

@@ -32,6 +32,8 @@ export const ENTRY_DETAIL = 3;
 export const ENTRY_ITEM_BYTES = 16;
 /** A DONE entry's `where`: finished only here, because another node took over. 0 means finished everywhere. */
 export const HANDED_OVER = 1;
+/** A DONE entry's `where`: a dead letter that the preceding ACCEPT entry replays. */
+export const REPLAYED = 2;
 /** Outcome of an agent that was READY and has not yet acted. The other outcomes are trinary states. */
 export const HELD = 2;
 /** Word offset of the plan in an OPENED entry. */

@@ -1,6 +1,7 @@
 import type { DeadLetterHost } from "../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../actors/inspection/incidents.ts";
 import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "../actors/inspection/stored-letters.ts";
+import type { ConfirmReplay } from "../actors/sending/write-ahead.ts";
 import { coordinatorOfName, isName } from "../actors/thread/addresses.ts";
 import { HEADER_VERB, MESSAGE_VERB } from "../actors/thread/names.ts";
 import type { Priority } from "../api/actor/context.ts";
@@ -12,7 +13,6 @@ import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import { kindOfName } from "../api/named/name.ts";
 import { frameOfLetter, markOfLetter } from "../storage/journal/letter-entries.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";
-import { withReplayKey } from "./replay-keys.ts";
 
 /** The dependencies of {@link deadLetterHost}. */
 export interface DeadLetterHostParts extends Pick<ActorAccess, "tell"> {
@@ -35,6 +35,7 @@ export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
       { target: address, message: dead, priority }: DeadLetter,
       record?: CutDeadLetter,
       childRef?: number,
+      confirm?: ConfirmReplay,
     ): Promise<boolean> {
       const target = isName(view, address)
         ? coordinatorOfName(view.topology, address)
@@ -43,14 +44,11 @@ export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
       const writeAhead = dispatcher.journal?.writeAhead;
       if (record === undefined || writeAhead === undefined)
         return (await main.tell(target, message)) === "accepted";
-      const replaced = { origin: record.origin, sequence: record.sequence, isGone: false };
-      const keyed = isName(view, address)
-        ? withReplayKey(dispatcher.thread, record, message as unknown[])
-        : message;
+      const replaced = { origin: record.origin, sequence: record.sequence, isGone: false, confirm };
       let receipt: Receipt;
       writeAhead.replacing = replaced;
       try {
-        receipt = main.tell(target, keyed, { durable: true, priority: priority as Priority });
+        receipt = main.tell(target, message, { durable: true, priority: priority as Priority });
       } finally {
         writeAhead.replacing = undefined;
       }

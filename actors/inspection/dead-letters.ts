@@ -7,6 +7,7 @@ import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
 import { childStampAt } from "../messaging/child-stamp.ts";
 import { STORED_LETTER } from "../sending/dead-letter-code.ts";
+import type { ConfirmReplay } from "../sending/write-ahead.ts";
 import {
   type AddressView,
   addressIn,
@@ -44,7 +45,12 @@ export function isOwner(owners: LetterOwners, target: string): boolean {
 export interface DeadLetterHost extends AddressView {
   nowMs(): number;
   /** Resends the message; true if it was accepted, which also deletes a stored letter's `record` from disk. */
-  resend(letter: DeadLetter, record?: CutDeadLetter, childRef?: number): Promise<boolean>;
+  resend(
+    letter: DeadLetter,
+    record?: CutDeadLetter,
+    childRef?: number,
+    confirm?: ConfirmReplay,
+  ): Promise<boolean>;
   /** The message of a stored letter; throws when it cannot be decoded. */
   decode(record: CutDeadLetter): unknown;
   /** `store` writes a letter to the journal, and `erase` deletes one. */
@@ -134,6 +140,7 @@ export class DeadLetterStore implements DeadLetters {
     for (const { letter, record } of this.#stored.all()) {
       if (!names.has(`${record.origin} ${record.sequence}`)) continue;
       this.#stored.delete(letter.id);
+      this.#replaying.delete(letter.id);
       this.#host.erase(record);
       this.#unlist(letter.id);
     }
@@ -247,7 +254,12 @@ export class DeadLetterStore implements DeadLetters {
     };
   }
 
-  async replay(id: number): Promise<boolean> {
+  replay(id: number): Promise<boolean> {
+    return this.replayIf(id, undefined);
+  }
+
+  /** Like `replay`, but a stored letter's message waits for `confirm`. False if the letter is dropped meanwhile. */
+  async replayIf(id: number, confirm: ConfirmReplay | undefined): Promise<boolean> {
     const stored = this.#stored.get(id);
     const letter = stored?.letter ?? this.#letters.find((each) => each.id === id);
     if (letter === undefined || this.#replaying.has(id)) return false;
@@ -261,8 +273,8 @@ export class DeadLetterStore implements DeadLetters {
         ? this.#host.decode(stored.record)
         : (this.#wholeCalls.get(letter) ?? letter.message);
       const childRef = this.#childRefs.get(letter);
-      if (!(await this.#host.resend({ ...letter, message }, stored?.record, childRef)))
-        return false;
+      const resent = this.#host.resend({ ...letter, message }, stored?.record, childRef, confirm);
+      if (!(await resent) || !this.#replaying.has(id)) return false;
     } finally {
       this.#replaying.delete(id);
     }

@@ -363,7 +363,7 @@ export class UnsentMessages implements TimerTarget {
 
   #retryOne(entry: WaitingSend): RetryOutcome {
     const { header, ahead, length } = entry;
-    if (ahead === "writing") return "waiting";
+    if (ahead === "writing" || ahead === "confirming") return "waiting";
     if (ahead === "rejected") return "done";
     this.#prepared.restore(entry);
     if (ahead === "written") {
@@ -431,7 +431,7 @@ export class UnsentMessages implements TimerTarget {
     this.#outgoing.abandon();
     this.#backlog.retry((entry) => {
       const { ahead, turn, replaces, length } = entry;
-      const isAhead = ahead === "writing" || ahead === "written";
+      const isAhead = ahead === "writing" || ahead === "confirming" || ahead === "written";
       const isRepeated = turn?.key !== undefined && !turn.isOver;
       this.#prepared.restore(entry);
       if (ahead !== "rejected" && replaces === undefined)

@@ -11,12 +11,20 @@ import type { WaitingSend } from "./send-backlog.ts";
 const MAX_UNDELIVERED_BYTES = 256 * 1024;
 
 /** How far a message has come on its way to the disk. */
-export type WriteAheadState = "unwritten" | "writing" | "written" | "rejected";
+export type WriteAheadState = "unwritten" | "writing" | "confirming" | "written" | "rejected";
+
+/**
+ * Calls `then` with true once no other node can replay the same dead letter as the journaled message `replay`, and with
+ * false if another node has taken the letter or the message.
+ */
+export type ConfirmReplay = (replay: MessageName, then: (isOwn: boolean) => void) => void;
 
 /** A stored dead letter that is being replayed. One journal transaction ends it and begins the new message. */
 export interface Replaced extends MessageName {
   /** Set once that transaction is on disk. */
   isGone: boolean;
+  /** On a mesh of several nodes, the message is not delivered before this has confirmed it. */
+  readonly confirm?: ConfirmReplay | undefined;
 }
 
 /**
@@ -60,6 +68,7 @@ export class WriteAhead {
       entry.ahead = "written";
       if (replaces !== undefined) replaces.isGone = true;
       if (entry.isLeft === true) entry.receipt?.settle("accepted");
+      else if (replaces?.confirm !== undefined) this.#confirm(entry, replaces.confirm);
       this.hasUpdates = true;
     };
     const rejected = (error: Error): void => {
@@ -75,6 +84,20 @@ export class WriteAhead {
     return true;
   }
 
+  #confirm(entry: WaitingSend, confirm: ConfirmReplay): void {
+    const name = { origin: entry.header.operation, sequence: entry.header.sequence };
+    entry.ahead = "confirming";
+    confirm(name, (isOwn) => {
+      if (entry.isLeft === true) return;
+      entry.ahead = isOwn ? "written" : "rejected";
+      this.hasUpdates = true;
+      this.#thread.nudge();
+      if (isOwn) return;
+      this.#journal.handOver(name);
+      entry.receipt?.settle("dropped");
+    });
+  }
+
   /** The entry leaves the backlog. */
   release(entry: WaitingSend): void {
     if (entry.ahead === "unwritten") this.#countUnwritten(entry, -1);
@@ -84,7 +107,7 @@ export class WriteAhead {
   /** The mesh stops with the entry in the journal: it is accepted when on disk, and delivered at the next start. */
   leaveToNextStart(entry: WaitingSend): void {
     entry.isLeft = true;
-    if (entry.ahead === "written") entry.receipt?.settle("accepted");
+    if (entry.ahead !== "writing") entry.receipt?.settle("accepted");
   }
 
   #countUnwritten({ queue }: WaitingSend, change: number): number {

@@ -275,6 +275,7 @@ export interface DeadLetters {
    * Resends a dead letter to its target. True if it was accepted, which removes it from the list. For another node's
    * letter pass that node's name; MESH_NODE_SILENT if it does not answer. A durable letter is sent durably and at most
    * once, even across a crash. If the journal cannot be written (MESH_JOURNAL_DISK), the letter stays.
+   * On several nodes, a replay that is not confirmed within a minute rejects with MESH_CALL_UNCERTAIN, and continues.
    *
    * A durable letter is sent from outside the mesh, with its priority and without a TTL. If it is refused at once, for
    * example by an open breaker, the result is false and the letter stays; if it dies later, it becomes a new letter. A

@@ -9,6 +9,7 @@ import {
   ENTRY_SUBJECT,
   EntryKind,
   HANDED_OVER,
+  REPLAYED,
 } from "../../mailbox/journal-entry.ts";
 import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
@@ -40,6 +41,8 @@ export interface LaterMessage extends CutMessage {
   readonly provisional: "turn" | "node" | undefined;
   /** True if its turn made a durable send after that point and had not ended by then. */
   readonly hasSent: boolean;
+  /** True if it replays a message that was a dead letter at that point. */
+  readonly isReplay: boolean;
 }
 
 /** A {@link LaterMessage}, the sends that its turn had made before it arrived here, and how it ended. */
@@ -179,6 +182,7 @@ export class OrphanedJournal {
     /** The number of sends recorded for each turn. A send record may precede its message in a batch. */
     const noted = new NameMap<number>();
     let shapes = "[]";
+    let lastAccepted: CutMessage | undefined;
     readJournal(files, (memory, word, ordinal) => {
       const { words, doubles } = memory;
       const kind = Frame.kind(words, word);
@@ -188,12 +192,13 @@ export class OrphanedJournal {
       else if (kind === EntryKind.SENT) noted.set(doubles[at], doubles[at + 1], subject + 1);
       else if (kind === EntryKind.ACCEPT) {
         const message = messageAt(memory, word);
+        lastAccepted = message;
         const origin = message.origin as number;
         const wasOpen = this.isOpen(origin, message.sequence);
         if (ordinal < read.ordinal && !wasOpen) return;
         const provisional = wasOpen ? undefined : provisionalOf(Frame.type(words, word));
         const entry: LaterEntry = {
-          message: Object.assign(message, { provisional, hasSent: false }),
+          message: Object.assign(message, { provisional, hasSent: false, isReplay: false }),
           sent: broughtSendsAt(memory, word),
           wasOpen,
           end: "open",
@@ -204,6 +209,9 @@ export class OrphanedJournal {
         open.set(origin, message.sequence, entry);
       } else if (kind === EntryKind.DONE) {
         const end = words[word + ENTRY_DETAIL] === HANDED_OVER ? "handed over" : "handled";
+        const isReplay =
+          words[word + ENTRY_DETAIL] === REPLAYED && this.isDead(doubles[at], doubles[at + 1]);
+        if (isReplay) Object.assign(lastAccepted as CutMessage, { isReplay });
         for (let i = 0; i < subject; i++) {
           const entry = open.take(doubles[at + i * 2], doubles[at + i * 2 + 1]);
           if (entry !== undefined) entry.end = end;

@@ -33,6 +33,7 @@ import {
   type MessageName,
   OPENED_DATA,
   originOf,
+  REPLAYED,
   SENT_BYTES,
   writeDead,
   writeEntry,
@@ -223,7 +224,14 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     const entries = [word];
     if (replaces !== undefined) {
       const done = this.#ring.tryClaim(ENTRY_BYTES + ENTRY_ITEM_BYTES);
-      writeEntry(this.#ring.words, done, ENTRY_BYTES + ENTRY_ITEM_BYTES, EntryKind.DONE, 1, 0);
+      writeEntry(
+        this.#ring.words,
+        done,
+        ENTRY_BYTES + ENTRY_ITEM_BYTES,
+        EntryKind.DONE,
+        1,
+        REPLAYED,
+      );
       this.#ring.doubles.set([replaces.origin, replaces.sequence], (done + ENTRY_DATA) >>> 1);
       entries.push(done);
     }
@@ -264,6 +272,12 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     const word = this.#ring.tryClaim(SENT_BYTES);
     if (word === FULL) throw new Error(`no room in the journal's ring: free=${this.#freeCells()}`);
     writeSent(this.#ring, word, key, place, digest);
+  }
+
+  /** Ends a journaled message on this node only, because another node is responsible for it. */
+  handOver({ origin, sequence }: MessageName): void {
+    this.#handedOver.push(origin, sequence);
+    this.#thread.touch();
   }
 
   /** Ends a journaled message or dead letter without handling it. */

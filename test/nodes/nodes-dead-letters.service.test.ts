@@ -48,20 +48,41 @@ test.each(["postgres cut", "pause"])(
   },
 );
 
-test("a letter that a cut-off node and its successor both replay takes effect once", async () => {
-  const { nodes, postgres, effects, letters } = await threeNodes();
-  const [healthy, cutOff] = nodes;
-  const callAll = (action, options = {}) =>
-    Promise.all(NAMES.map((name) => ask(healthy, "call", name, action, [], options)));
-  await callAll("failUntilCalm", { oneWay: true });
-  await expect.poll(letters, { timeout: 60_000 }).toHaveLength(NAMES.length);
-  writeFileSync(`${effects}.calm`, "");
+test.each([
+  ["postgres up", "reconnects"],
+  ["postgres down", "reconnects"],
+  ["postgres up", "restarts"],
+])(
+  "a letter that a node replays as %s stalls takes effect once if the node %s",
+  async (fault, end) => {
+    const { nodes, postgres, effects, letters } = await threeNodes();
+    const [healthy, cutOff] = nodes;
+    const callAll = (action, options = {}) =>
+      Promise.all(NAMES.map((name) => ask(healthy, "call", name, action, [], options)));
+    await callAll("failUntilCalm", { oneWay: true });
+    await expect.poll(letters, { timeout: 60_000 }).toHaveLength(NAMES.length);
+    // These answers show that the copy of each journal has its letters.
+    if (end === "restarts") await callAll("cancel");
+    writeFileSync(`${effects}.calm`, "");
 
-  // A replay may fail in the outage. The later ones then take its letters.
-  const replay = (node) => ask(node, "replay").catch(() => {});
-  await inject("postgres up", cutOff, postgres, async () => void replay(cutOff));
-  await until("the node has sectors again", () => ask(cutOff, "sectors"), 120_000);
-  await expect.poll(() => replay(healthy).then(letters), { timeout: 60_000 }).toEqual([]);
-  // Unlike a read, `cancel` waits for the calls before it. It returns the number of results.
-  await expect.poll(() => callAll("cancel"), { timeout: 30_000 }).toEqual(NAMES.map(() => 1));
-}, 240_000);
+    // A replay may fail in the outage. The later ones then take its letters.
+    const replay = (node) => ask(node, "replay").catch(() => {});
+    await inject(fault, cutOff, postgres, async () => {
+      void replay(cutOff);
+      if (end === "reconnects") return;
+      const others = () => Promise.all([healthy, nodes[2]].map((node) => ask(node, "letters")));
+      await until(
+        "the letters have moved",
+        async () => (await others()).flat().length === NAMES.length,
+        120_000,
+      );
+      await cutOff.process.kill();
+    });
+    if (end === "restarts") await cutOff.start();
+    await until("the node has sectors again", () => ask(cutOff, "sectors"), 120_000);
+    await expect.poll(() => replay(healthy).then(letters), { timeout: 60_000 }).toEqual([]);
+    // Unlike a read, `cancel` waits for the calls before it. It returns the number of results.
+    await expect.poll(() => callAll("cancel"), { timeout: 30_000 }).toEqual(NAMES.map(() => 1));
+  },
+  240_000,
+);

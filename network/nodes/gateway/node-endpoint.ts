@@ -2,6 +2,7 @@ import type { Hooks } from "../../../actors/hooks.ts";
 import type { ControlSender } from "../../../actors/messaging/control-sender.ts";
 import type { JournaledOperation } from "../../../actors/operations/orchestrator/operation-journal.ts";
 import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
+import type { ConfirmReplay } from "../../../actors/sending/write-ahead.ts";
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { SavedState } from "../../../actors/thread/control-requests.ts";
@@ -58,6 +59,8 @@ export class NodeEndpoint {
   dropLetters: (messages: readonly Pick<CutMessage, "origin" | "sequence">[]) => void = () => {};
   /** Lists and journals dead letters of another node. */
   addLetters: (letters: readonly CutDeadLetter[]) => void = () => {};
+  /** Returns the check for a dead letter's replay that begins now; undefined without a journal. */
+  beginReplay: () => ConfirmReplay | undefined = () => undefined;
   /** Whether named agents' answers to other nodes wait for {@link isCopied}. */
   confirmsAnswers = false;
   /** The status gossip. Set when the mesh is created. */

@@ -1,7 +1,7 @@
-import type { CutDeadLetter } from "../../../api/mesh/cut.ts";
 import { topologySize } from "../../../coordination/topology/topology.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
+import { NameMap } from "../../../storage/journal/name-map.ts";
 import {
   OrphanedJournal,
   type UnfinishedMessage,
@@ -16,6 +16,7 @@ import { localProgress, type ProgressOfSector } from "./local-progress.ts";
 import { movedLetters } from "./moved-letters.ts";
 import type { OrphanedJournals } from "./orphaned-journals.ts";
 import { readdressed } from "./other-shape.ts";
+import { SealedLetters } from "./sealed-letters.ts";
 import { SplitBrainRepair, type SplitBrainRepairPorts } from "./split-brain-repair.ts";
 
 /** Polling interval and timeout for a sector that waits for replication, ms. */
@@ -44,6 +45,7 @@ export class LocalJournal {
   readonly #ports: LocalJournalPorts;
   readonly #register: JournalRegister;
   readonly #fenced: FencedTurns;
+  readonly #sealedLetters: SealedLetters;
   /** Where the journal ended when this node started. */
   readonly #startedAt: JournalPlace;
   /** False until this process may have acknowledged a write. Until then, the whole journal is from before its start. */
@@ -65,8 +67,6 @@ export class LocalJournal {
   /** The copy has stopped to wait for the lease, and has to be restarted. */
   #isCopyPaused = false;
   #isClosed = false;
-  /** By sealed log of this journal: its dead letters, while a successor node may still take them. */
-  readonly #sealedLetters = new Map<string, readonly CutDeadLetter[]>();
 
   constructor(ports: LocalJournalPorts) {
     this.#ports = ports;
@@ -85,6 +85,8 @@ export class LocalJournal {
     endpoint.isCopied = () =>
       tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending && isLeased();
     endpoint.confirmsAnswers = needsLease;
+    this.#sealedLetters = new SealedLetters(ports);
+    endpoint.beginReplay = () => this.#sealedLetters.beginReplay();
     this.progressOf = localProgress(ports);
     this.#register = new JournalRegister({
       ...ports,
@@ -173,7 +175,7 @@ export class LocalJournal {
     const { leases, clock, endpoint, tail } = this.#ports;
     tail.retain(!this.isCopied);
     this.#fenced.poll(isSettled);
-    this.#dropMovedLetters();
+    this.#sealedLetters.dropMoved();
     // Release the journal's writer, which may be waiting for a copy that is itself waiting for the lease.
     if (this.#awaitsLease) tail.copied(false);
     if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
@@ -230,24 +232,13 @@ export class LocalJournal {
       return readdressed({ ...message, firstName }, message.value, from, endpoint.topology);
     });
     // First, because the log may be an earlier one of this journal.
-    this.#dropMovedLetters();
+    this.#sealedLetters.dropMoved();
     const isWritten =
       (await endpoint.inherit(moved, opened.offsetMs)) &&
       (await endpoint.inheritLetters(movedLetters(opened, endpoint.topology)));
     while (isWritten && !this.copy.isCaughtUp && !this.#isClosed)
       await pauseOn(this.#ports.later, POLL_MS);
     return isWritten && !this.#isClosed;
-  }
-
-  /** Deletes the dead letters that a successor node has, so that none can be replayed twice. */
-  #dropMovedLetters(): void {
-    const { config, endpoint } = this.#ports;
-    const { movedLetters: moved, journals, number } = config.current;
-    for (const [log, letters] of this.#sealedLetters) {
-      if (moved?.includes(log)) endpoint.dropLetters(letters);
-      else if (number === 0 || journals?.[log] !== undefined) continue;
-      this.#sealedLetters.delete(log);
-    }
   }
 
   /**
@@ -259,8 +250,7 @@ export class LocalJournal {
     this.#replaced = [];
     // The local journal still has what the server has deleted.
     const orphan = isGone ? new OrphanedJournal(tail.filesUpTo(at)) : copied;
-    this.#sealedLetters.set(log, orphan.letters);
-    this.#dropMovedLetters();
+    this.#sealedLetters.onSealed(log, orphan);
     // No lease record has named this log yet, so other nodes continue from the previous log's fence.
     if (this.#lastFence !== undefined) return this.#part(...this.#lastFence);
     const { wasEntered } = this.copy;
@@ -282,12 +272,17 @@ export class LocalJournal {
       return;
     }
     // The journal's last writes were never acknowledged, and the turns that made them are repeated on another node. So
-    // this node must not send their messages.
+    // this node must not send their messages. A replay is void only if its dead letter has moved.
+    const later = orphan.openSince(tail.files);
+    const replays = new NameMap<true>();
+    for (const { origin, sequence, isReplay } of later)
+      if (isReplay) replays.set(origin as number, sequence, true);
     const unpromised = new OrphanedJournal(tail.files).messages.filter(
-      ({ origin, sequence }) => !orphan.isOpen(origin as number, sequence),
+      ({ origin, sequence }) =>
+        !orphan.isOpen(origin as number, sequence) && !replays.get(origin as number, sequence),
     );
     endpoint.disown([...inherited(), ...unpromised]);
-    endpoint.dropLetters(handledAgain(orphan, orphan.openSince(tail.files), () => true, true));
+    endpoint.dropLetters(handledAgain(orphan, later, () => true, true));
   }
 
   /** The server has lost the log, and any seal on it. `at` is the position that it had reached, if known. */
@@ -349,6 +344,7 @@ export class LocalJournal {
   async close(hasJoined: boolean): Promise<boolean> {
     const { leases, endpoint } = this.#ports;
     this.#isClosed = true;
+    this.#sealedLetters.close();
     // A node that was refused holds no lease, but the sectors of its last run may still be in the log.
     const hasEarlierSectors = !hasJoined && this.#onDisk.length > 0;
     const isOver =

@@ -6,18 +6,14 @@ import type { NamedClient } from "../../../named/client.ts";
 import { type Gossip, sumCounts } from "../gateway/gossip.ts";
 import type { NodeClient } from "./node-client.ts";
 
-/**
- * The dead letters of all nodes, each labelled with its node. `isConfirmed` resolves with whether no takeover can undo
- * this node's turns so far.
- */
+/** The dead letters of all nodes, each labelled with its node. `replayOwn` replays one of this node's. */
 export function distributedDeadLetters(
   local: DeadLetterStore,
   nodes: NodeClient,
   gossip: Gossip,
-  isConfirmed: () => Promise<boolean>,
+  replayOwn: (id: number) => Promise<boolean>,
 ): DeadLetters {
-  // Replay only once the journal is confirmed. Until then, a node that takes over may still handle the same message.
-  nodes.handle({ replay: async (id) => (await isConfirmed()) && local.replay(id) });
+  nodes.handle({ replay: replayOwn });
 
   const letters: DeadLetters = {
     list(options = {}) {

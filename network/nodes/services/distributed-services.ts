@@ -1,5 +1,7 @@
 import type { CutDeadLetter } from "../../../api/mesh/cut.ts";
 import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
+import { uncertainCall } from "../../../named/calls/uncertain-call.ts";
+import { withDeadline } from "../../../platform/promises.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import { callConfirmer } from "../replication/confirmed-calls.ts";
 import { distributedActors, localRoles } from "./actors.ts";
@@ -30,6 +32,8 @@ import { distributedTraces } from "./traces.ts";
 
 /** How long a replay waits for the shared store to confirm this node's journal, ms. */
 const CONFIRM_MS = 2000;
+/** How long the caller of a replay waits for its result. The replay itself continues, ms. */
+const REPLAY_MS = 60_000;
 
 /** Dependencies of {@link distributedServices}. */
 export interface DistributedPorts
@@ -59,8 +63,15 @@ export function distributedServices(ports: DistributedPorts): DistributedService
   const events = new DistributedEvents(local.events);
   const gossip = openGossip({ ...ports, events, name: () => nodes.name });
   const confirm = callConfirmer(endpoint, ports.clock, later);
-  const isConfirmed = (): Promise<boolean> =>
-    confirm(Promise.resolve(true), CONFIRM_MS).catch(() => false);
+  const replayOwn = async (id: number): Promise<boolean> => {
+    // Until the journal's copy has the letter, a node that takes over may still handle the same message.
+    await endpoint.flushed();
+    const isCopied = await confirm(Promise.resolve(true), CONFIRM_MS).catch(() => false);
+    if (!isCopied) return false;
+    const late = (): Error => uncertainCall("the shared store has not confirmed the replay");
+    const replayed = local.deadLetters.replayIf(id, endpoint.beginReplay());
+    return withDeadline(replayed, REPLAY_MS, late, later);
+  };
   const publishHandover = openHandover(local, nodes, ports);
   endpoint.dropLetters = (messages) => local.deadLetters.drop(messages);
   endpoint.addLetters = (letters) => {
@@ -84,7 +95,7 @@ export function distributedServices(ports: DistributedPorts): DistributedService
       meshStatus: (status) =>
         nodes.member ? { ...gossip.status(status), nodes: nodes.member.status() } : status,
     },
-    deadLetters: distributedDeadLetters(local.deadLetters, nodes, gossip, isConfirmed),
+    deadLetters: distributedDeadLetters(local.deadLetters, nodes, gossip, replayOwn),
     conflicts: distributedConflicts(local.conflicts, nodes, local.hasSharedStore()),
     quarantine: distributedQuarantine(local.quarantine, nodes),
     inbox: distributedInbox(local.inbox, nodes, later),
