@@ -83,7 +83,7 @@ export class Directory {
    */
   readonly #byQuickHash = new Map<number, Activation>();
   readonly #sectors = new Map<number, SectorRows>();
-  /** Calls from other workers that overtook the command to open their sector. */
+  /** Messages that overtook the command to open their sector. */
   readonly #early: number[] = [];
   readonly #holds: ArrivalHolds;
   /** By row: the agents that were active on the node that is handing their sector over. */
@@ -314,7 +314,7 @@ export class Directory {
       known !== undefined && isNameAt(known.name, this.#bytes, at) ? known : undefined;
     if (activation === undefined) {
       const name = this.#nameIn(slot);
-      if (name === undefined) return false;
+      if (name?.includes(":") !== true) return this.#keepUntilOpen(slot);
       activation = this.find(name);
       if (activation === undefined) return this.#routeToNew(slot, name);
     }
@@ -323,6 +323,18 @@ export class Directory {
     if (activation.isRequeued) this.#waitForRow(this.#rowsOf(activation), activation.name, slot);
     else this.#deliver(slot, activation);
     return true;
+  }
+
+  /** A task or a plain message addresses a row, which gets its agent when the sector opens. False if that is open. */
+  #keepUntilOpen(slot: number): boolean {
+    const { view, lifecycle } = this.#thread;
+    const row = view.custody.targetOf(slot);
+    const isEarly =
+      isNamedRow(view.topology, row) &&
+      !this.isOpen(sectorOf(view.topology, row)) &&
+      lifecycle.stoppedCode !== DeadLetterCode.MESH_STOPPING;
+    if (isEarly) this.#early.push(slot);
+    return isEarly;
   }
 
   /**
@@ -370,8 +382,7 @@ export class Directory {
     const { view, lifecycle, deadLetterRouter } = this.#thread;
     const sector = sectorOfName(name, view.topology.sectors);
     const rows = this.#sectors.get(sector);
-    const isName =
-      name.includes(":") && name.isWellFormed() && Buffer.byteLength(name) <= MAX_NAME_BYTES;
+    const isName = name.isWellFormed() && Buffer.byteLength(name) <= MAX_NAME_BYTES;
     // On several nodes, another node may have a kind that this one lacks.
     const mayExist =
       this.#thread.plan.hasNodes || this.#parts.catalog.find(kindOfName(name)) !== undefined;

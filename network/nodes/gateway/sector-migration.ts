@@ -163,7 +163,7 @@ export class SectorMigration {
     thread.refreshClock();
     map.place(sector, true);
     map.setStarting(sector, thread.nowMs);
-    // The start command arrives before the held messages, because commands use the urgent lane, which is read first.
+    // Commands use the urgent lane. A held message that the worker still reads first waits there for its agent.
     const kind = typeof states === "string" ? states : states.length === 0 ? "none" : "given";
     const { barrier } = tenure;
     const sinceMs = barrier.isComplete ? thread.nowMs : HOLD_ALL_CALLS;
