@@ -1,4 +1,5 @@
 import { actionOf, agentOf, argumentsOf, type Call } from "../../api/named/call.ts";
+import { storedArgumentsOf } from "../arguments/worker-arguments.ts";
 import type { CallHeader } from "./call-header.ts";
 import { Verb } from "./protocol.ts";
 
@@ -12,6 +13,8 @@ export interface SharedCall {
   readonly call: Call;
   readonly action: string;
   readonly args: readonly unknown[];
+  /** Whether the arguments are too large for the payload, and have to be read from the store. */
+  readonly hasStoredArguments: boolean;
 }
 
 /** Takes a payload apart. The arrays are copied because the payload is frozen, and V8 reads frozen arrays slowly. */
@@ -22,7 +25,8 @@ export function sharedCall(payload: Call): SharedCall {
   const header =
     typeof listedMs?.at(-1) === "number" ? undefined : (listedMs?.pop() as unknown as CallHeader);
   const call: Call = [agentOf(payload), action, ...args];
+  const hasStoredArguments = storedArgumentsOf(payload) !== undefined;
   // `argumentsOf` slices, which gives V8 the same array type for any arguments, so code optimized during warm-up stays
   // valid.
-  return { payload, listedMs, header, call, action, args: argumentsOf(call) };
+  return { payload, listedMs, header, call, action, args: argumentsOf(call), hasStoredArguments };
 }

@@ -7,7 +7,6 @@ import { actionOf, agentOf, type Call } from "../../api/named/call.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
-import { storedArgumentsOf } from "../arguments/worker-arguments.ts";
 import { fieldsOf } from "../calls/call-header.ts";
 import { DESTROYED, UNLOADED } from "../calls/protocol.ts";
 import { type SharedCall, sharedCall } from "../calls/shared-call.ts";
@@ -75,7 +74,7 @@ export class OperationTurns {
     if (kind === undefined || agentOf(shared.call) !== kind.name || kind.phases.has(shared.action))
       return false;
     if (part.has(STANDS_IN) || isNewerThanList(activation, shared, part)) return false;
-    if (storedArgumentsOf(shared.payload) !== undefined) return false;
+    if (shared.hasStoredArguments) return false;
     activation.usedMs = this.#parts.thread.context.nowMs;
     activation.isLeaving = false;
     return true;
