@@ -14,6 +14,7 @@ import {
   type StepWrites,
   type StoredChanges,
 } from "./stored-changes.ts";
+import type { StoredJoint } from "./stored-joints.ts";
 
 /**
  * Limits on the stored changes that only correct a replay, for one entry and for the run, bytes. They do not count
@@ -55,28 +56,29 @@ export class ChangeLog {
       entry.changes = this.#encodeCorrection(changes, MAX_CORRECTION_BYTES);
       return;
     }
-    const encoded = this.#run.codec.copyOf(changes, "state");
-    if (encoded.length > MAX_OUTCOME_BYTES) return;
-    entry.changes = encoded;
-    this.#run.bytes += encoded.length;
+    const { codec } = this.#run;
+    const missing: StoredChanges = { mark: changes.mark, edits: [], others: [], isMissing: true };
+    const encoded = codec.copyOf(changes, "state");
+    entry.changes = encoded.length > MAX_OUTCOME_BYTES ? codec.copyOf(missing, "state") : encoded;
+    this.#run.bytes += entry.changes.length;
   }
 
-  /** Adds the joint result to a step's entry, which has its outcome. The code has got the outcomes up to `delivered`. */
-  recordJoint(overlaps: OverlappingSteps, entry: Entry, delivered: number): void {
+  /** Encodes a joint result for a step's entry; undefined beyond the limits. */
+  encodeJoint(entry: Entry, joint: StoredJoint, hasFailedStep: boolean): Uint8Array | undefined {
     // With a failed step, a replay has no other way to the result, so that gets all the room that the entry has left.
-    const joint = overlaps.record(entry.order as number, delivered, (stored, hasFailedStep) => {
-      const room = hasFailedStep ? MAX_OUTCOME_BYTES - sizeOfEntry(entry) : 0;
-      return this.#encodeCorrection(stored, Math.max(room, MAX_CORRECTION_BYTES));
-    });
-    if (joint !== entry.jointChanges) entry.jointChanges = joint;
+    const room = hasFailedStep ? MAX_OUTCOME_BYTES - sizeOfEntry(entry) : 0;
+    const encoded = this.#encodeCorrection(joint, Math.max(room, MAX_CORRECTION_BYTES));
+    // Interim results replace each other.
+    if (entry.order === undefined) this.#correctionBytes -= encoded?.length ?? 0;
+    return encoded;
   }
 
   /** Makes the changes of a failed step again, unless other calls or a migration have changed the agent since. */
   repeat(ctx: KindContext, overlaps: OverlappingSteps, entry: Entry): void {
     const changes = decodeChanges(this.#run.codec, entry.changes as Uint8Array);
     if (!isValidFor(this.#run, changes.mark)) return;
-    overlaps.add(entry, changes, true);
     repeatChanges(this.#run, ctx, changes);
+    overlaps.add(entry, changes, true);
   }
 
   /**

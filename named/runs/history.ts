@@ -8,6 +8,7 @@ import type { Departures } from "./departures.ts";
 import { OverlappingSteps } from "./overlapping-steps.ts";
 import { type Entry, isEffect, isReceipt } from "./records.ts";
 import type { Run } from "./run.ts";
+import { isKept, type JointRun, rollBackJoints } from "./stored-joints.ts";
 
 /**
  * How long a replay waits for the action to ask for the next recorded entry, ms. The action may be awaiting something
@@ -123,23 +124,20 @@ export interface Supervision {
 
 /**
  * Drops the outcomes of one history that are not final, so that the next attempt runs those operations again. Also
- * drops the dates that no effect has followed. Returns the entries that it has changed.
+ * drops the dates that no effect has followed. Returns the entries that it has changed. `rollBackInside` is called for
+ * each operation that will run again.
  */
-export function rollBack(entries: readonly Entry[]): Entry[] {
+export function rollBack(
+  run: JointRun,
+  entries: readonly Entry[],
+  rollBackInside: (entry: Entry) => void,
+): Entry[] {
   const actedOn = entries.reduce((most, { seen = 0 }) => Math.max(most, seen), 0);
   const later = entries.filter(({ order = 0 }) => order > actedOn);
-  // A joint result is needed for the changes of a failed step that stays, and is valid up to the first dropped outcome.
-  const isNeeded = entries.some(
-    ({ order, error, changes }) => order && order <= actedOn && error && changes,
-  );
-  const validBefore = later.reduce(
-    (least, { order = 0, isFinal }) => (isFinal ? least : Math.min(least, order)),
-    isNeeded ? Number.POSITIVE_INFINITY : 0,
-  );
+  for (const entry of entries) if (!isKept(entry, actedOn)) rollBackInside(entry);
+  rollBackJoints(run, entries, actedOn);
   for (const entry of later) {
     entry.dateMs = undefined;
-    if (entry.jointChanges && (entry.order as number) >= validBefore)
-      entry.jointChanges = undefined;
     if (!entry.isFinal) entry.order = undefined;
   }
   return later;
@@ -200,7 +198,9 @@ export class RunHistory {
     run: Run,
     scope: Pick<RunHistory, "entries" | "id" | "depth"> & {
       readonly step?: Entry;
-      readonly overlaps?: OverlappingSteps;
+      /** The steps among which `step` is, and whether it has had a history before in this attempt of the run. */
+      readonly outer?: OverlappingSteps;
+      readonly isRepeat?: boolean;
       readonly reader?: TableReader;
     },
     supervision?: Supervision,
@@ -209,7 +209,14 @@ export class RunHistory {
     this.#supervision = supervision;
     this.#departures = supervision?.departures;
     ({ entries: this.entries, id: this.id, depth: this.depth, step: this.#step } = scope);
-    this.#overlaps = scope.overlaps;
+    const { step, outer: overlaps, isRepeat } = scope;
+    if (step !== undefined && overlaps !== undefined)
+      this.#overlaps = new OverlappingSteps(
+        run,
+        this,
+        { step, overlaps },
+        isRepeat ? [] : this.entries,
+      );
     this.#reader = scope.reader ?? run.transaction;
     this.parent = scope.step?.position ?? -1;
     for (const entry of this.entries) {
@@ -224,7 +231,7 @@ export class RunHistory {
   }
 
   get overlaps(): OverlappingSteps {
-    this.#overlaps ??= new OverlappingSteps(this.#run, undefined, this.#recorded);
+    this.#overlaps ??= new OverlappingSteps(this.#run, this, undefined, this.entries);
     return this.#overlaps;
   }
 
@@ -233,13 +240,23 @@ export class RunHistory {
     return this.#delivered;
   }
 
+  /** The order of the last outcome that is recorded. */
+  get lastOrder(): number {
+    return this.#lastOrder;
+  }
+
+  /** The number of operations in progress. */
+  get waiting(): number {
+    return this.#open.size + this.#settled.length + this.#held.length;
+  }
+
   get isReplaying(): boolean {
     return this.#recorded.length > 0;
   }
 
   /** Whether an operation is in progress. */
   get isWaiting(): boolean {
-    return this.#open.size + this.#settled.length + this.#held.length > 0;
+    return this.waiting > 0;
   }
 
   /** Whether a step other than that of `wait` is in progress, or about to start. */
@@ -308,13 +325,19 @@ export class RunHistory {
     const { entry } = wait;
     if (entry?.order !== undefined) {
       this.#asked.set(entry, wait);
-      if (entry.isRepeated) this.#run.start(wait);
+      if (this.#runsAgain(entry)) this.#run.start(wait);
     } else if (!isPaired || this.#mustHold(wait)) this.#held.push(wait);
     else this.#start(wait);
   }
 
+  /** Whether a finished step or tool has to run again, to make its changes. */
+  #runsAgain(entry: Entry): boolean {
+    return entry.isRepeated === true && !this.#overlaps?.isRestored(entry);
+  }
+
   #mustHold({ entry, operation }: Wait): boolean {
     if (this.isReplaying || this.#interruption !== undefined || this.#pauses.size > 0) return true;
+    if (operation.restoreJoint !== undefined && this.overlaps.due !== undefined) return true;
     return entry === undefined && this.#departures?.replaces(operation) === true;
   }
 
@@ -480,6 +503,7 @@ export class RunHistory {
   continue(): void {
     if (this.#isDraining || this.#isClosed || this.#awaitsReads()) return;
     if (this.isReplaying) this.#replay();
+    else if (!this.#restoreJoint()) return;
     else if (this.#settled.length === 0) this.#release();
     else if (!this.#settled[0].isWriting) {
       const wait = this.#settled.shift() as Wait;
@@ -546,7 +570,7 @@ export class RunHistory {
       if (this.#held.length + this.#asked.size > 0 || this.#onReplayed) this.#awaitGrace(entry);
       return;
     }
-    if (entry.isRepeated && wait?.deliver === undefined) return;
+    if (this.#runsAgain(entry) && wait?.deliver === undefined) return;
     if (!this.#restoreJoint()) return;
     if (!this.#repeatChanges(entry)) return;
     const conflict = this.#overlaps?.conflictAt(wait, this.#recorded.length === 1);
@@ -569,7 +593,7 @@ export class RunHistory {
 
   /** Restores the joint result that was stored at this point, if any. Returns false until its steps have run again. */
   #restoreJoint(): boolean {
-    const order = this.#overlaps?.dueAfter(this.#delivered);
+    const order = this.#overlaps?.due;
     if (order === undefined) return true;
     const from = this.#recorded.findLastIndex((entry) => (entry.order as number) > order) + 1;
     const steps = this.#recorded
@@ -584,8 +608,13 @@ export class RunHistory {
     if (steps.some((entry) => entry.isRepeated && !this.#asked.get(entry)?.deliver)) return false;
     if (!steps.every((entry) => this.#repeatChanges(entry))) return false;
     const last = this.#asked.get(steps.at(-1) as Entry);
-    if (last?.entry?.order !== order) return true;
-    return this.#tryRestoring(last, () => last.operation.restoreJoint?.(last, order));
+    // An interim result has no outcome. Its step waits for its next attempt.
+    const step =
+      last?.entry?.order === order
+        ? last
+        : this.#held.find(({ operation }) => operation.restoreJoint);
+    if (step === undefined) return true;
+    return this.#tryRestoring(step, () => step.operation.restoreJoint?.(step, order));
   }
 
   /** Restores the changes of a failed step, at most once. Returns false if that has failed the run. */
@@ -594,6 +623,7 @@ export class RunHistory {
     const order = entry.order as number;
     if (!wait || !entry.changes || entry.isRepeated || order <= this.#repeatedUpTo) return true;
     this.#repeatedUpTo = order;
+    if (this.#overlaps?.isRestored(entry)) return true;
     return this.#tryRestoring(wait, () => wait.operation.repeat?.(wait));
   }
 
@@ -604,7 +634,7 @@ export class RunHistory {
     } catch (error) {
       // Without a stored run, this is the next attempt of an enclosing step, which gets the error.
       if (this.#run.stored === undefined) wait.deliver = () => wait.reject(error);
-      else this.departUnrepeatable(wait.entry as Entry, error);
+      else this.departUnrepeatable(this.#entryOf(wait), error);
     }
     return !this.#isClosed;
   }

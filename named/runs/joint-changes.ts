@@ -1,7 +1,8 @@
-/** What overlapping steps have changed together, and how an entry stores it. See `overlapping-steps.ts`. */
-import { applyEdits, type Edit, EditType } from "../../api/protocol/edits.ts";
+/** What overlapping steps have changed together. See `overlapping-steps.ts`. */
+import { EditType } from "../../api/protocol/edits.ts";
 import type { ByteString } from "../stores/ordered-keys.ts";
 import type { RowWrite } from "../stores/row-writes.ts";
+import type { Entry } from "./records.ts";
 import { memberAt, PathSet, pathOf, restoreMember, type StateMember } from "./state-paths.ts";
 import {
   type ChangedRun,
@@ -21,42 +22,32 @@ export interface JointResult {
   readonly others: readonly string[];
   /** By position: the sends, events and scheduled calls of the unfinished steps whose changes the values include. */
   readonly unfinished?: ReadonlyMap<number, readonly StoredChange[]>;
+  /** The positions of the finished steps inside those. The next attempts must not make their changes again. */
+  readonly included?: readonly number[];
+  /** The positions of the steps of which an attempt or an inner step has failed. */
+  readonly withFailedParts?: readonly number[];
+  /** Whether a retry has dropped outcomes before this result, so that it fits only where nothing else does. */
+  readonly hasDroppedOutcomes?: boolean;
 }
 
-/** An entry's `jointChanges`: a result, or its difference from that of the outcome whose order is `base`. */
-export type StoredJoint = (
-  | JointResult
-  | { readonly base: number; readonly edits: readonly Edit[] }
-) & {
-  /** The order of the last outcome that the code had got by then. By default, the one before the entry's. */
-  readonly delivered?: number;
-};
-
-/** The key in `unfinished` for the attempts that earlier crashes have interrupted. */
+/** The key in `unfinished` for the attempts that earlier crashes have interrupted, and for steps with failed parts. */
 const INTERRUPTED = -1;
-
-/** The result that was stored with the outcome `order`; undefined if one of its bases is missing. */
-export function resultAt(
-  joints: ReadonlyMap<number, StoredJoint>,
-  order: number,
-): JointResult | undefined {
-  const edits: (readonly Edit[])[] = [];
-  let joint = joints.get(order);
-  for (; joint !== undefined && "base" in joint; joint = joints.get(joint.base))
-    edits.push(joint.edits);
-  return joint && (applyEdits(joint, edits.reverse().flat()) as JointResult);
-}
 
 /** The places that the steps of one overlap have changed in this attempt of the run. */
 export class JointChanges {
   hasFailedStep = false;
+  /** The {@link JointResult.included} of the restored results. */
+  readonly restoredSteps: Set<number> = new Set();
+  readonly #included = new Set<number>();
+  readonly #withFailedParts = new Set<number>();
   readonly #run: ChangedRun;
   readonly #mark: StoredChanges["mark"];
   readonly #paths = new PathSet();
   /** The members that more than one step has changed. */
   readonly #shared = new PathSet();
-  /** The members that failed steps have set or deleted. */
+  /** The members and rows that failed steps have set or deleted. */
   readonly #overwritten = new PathSet();
+  readonly #overwrittenKeys = new Set<ByteString>();
   readonly #keys = new Set<ByteString>();
   readonly #changes: StoredChange[] = [];
   readonly #prints: string[] = [];
@@ -69,17 +60,46 @@ export class JointChanges {
     this.#unfinished.set(INTERRUPTED, this.#interrupted);
   }
 
+  /** Whether an attempt of one of the steps has failed, or a step inside one. */
+  get hasFailedParts(): boolean {
+    return this.#withFailedParts.size > 0;
+  }
+
+  /** Notes that for the step at `position`. */
+  addFailedPart(position: number): void {
+    this.hasFailedStep = true;
+    this.#withFailedParts.add(position);
+  }
+
   /** Notes the changes of the finished step at `position`. */
   add(position: number, changes: StoredChanges, hasFailed: boolean): void {
-    this.hasFailedStep ||= hasFailed;
+    if (hasFailed) this.addOverwritten(changes);
     this.#unfinished.delete(position);
-    for (const edit of changes.edits) {
-      const path = pathOf(edit);
+    for (const path of changes.edits.map(pathOf))
       if (this.#paths.intersects(path)) this.#shared.add(path);
-      if (hasFailed && edit[0] !== EditType.SPLICE) this.#overwritten.add(path);
-    }
     this.#addPlaces(changes);
-    for (const change of changes.others) this.#changes.push(change);
+    // A replay does not repeat failed attempts, so the result needs their sends, and not only the fingerprints.
+    const list = this.#withFailedParts.has(position) ? this.#interrupted : this.#changes;
+    for (const change of changes.others)
+      (change.type === "row" ? this.#changes : list).push(change);
+  }
+
+  /** Notes the places in which a replay restores the values of a failed step. */
+  addOverwritten({ edits, others }: StoredChanges): void {
+    this.hasFailedStep = true;
+    for (const edit of edits) if (edit[0] !== EditType.SPLICE) this.#overwritten.add(pathOf(edit));
+    for (const change of others) if (change.type === "row") this.#overwrittenKeys.add(change.key);
+  }
+
+  /** The finished step at `position` makes its changes again, in the next attempt of the step that it is inside of. */
+  exclude(position: number): void {
+    this.restoredSteps.delete(position);
+    this.#included.delete(position);
+  }
+
+  /** Whether a failed step has left a value that only a stored result can correct. */
+  get needsResult(): boolean {
+    return this.#overwritten.outermost().length + this.#overwrittenKeys.size > 0;
   }
 
   /** See {@link JointResult.others}. They are computed late, because a step that runs alone needs none. */
@@ -89,8 +109,9 @@ export class JointChanges {
     return this.#prints;
   }
 
-  /** Includes all changes so far of the running step at `position`. */
-  addUnfinished(position: number, changes: StoredChanges): void {
+  /** Includes all changes so far of the running step at `position`, with those of the `finished` steps inside it. */
+  addUnfinished(position: number, changes: StoredChanges, finished: readonly Entry[]): void {
+    for (const each of finished) this.#included.add(each.position);
     this.#addPlaces(changes);
     const others = changes.others.filter(({ type }) => type !== "row");
     if (others.length > 0) this.#unfinished.set(position, others);
@@ -101,9 +122,10 @@ export class JointChanges {
     for (const change of others) if (change.type === "row") this.#keys.add(change.key);
   }
 
-  /** Whether the result depends on these changes. */
-  intersects({ edits, others }: StoredChanges): boolean {
+  /** Whether the result depends on these changes of the running step at `position`. */
+  dependsOn(position: number, { edits, others }: StoredChanges): boolean {
     return (
+      this.#withFailedParts.has(position) ||
       edits.some((edit) => this.#paths.intersects(pathOf(edit))) ||
       others.some((change) => change.type === "row" && this.#keys.has(change.key))
     );
@@ -118,16 +140,25 @@ export class JointChanges {
   result(): JointResult | undefined {
     const { activation, rowWrites } = this.#run.transaction;
     const members = this.#paths.outermost().map((path) => memberAt(activation.state, path));
-    // Replacing the whole state would detach the action's references to it.
-    if (members.some(([path]) => path.length === 0)) return undefined;
+    // Replacing the whole state would detach the action's references to it. A failed step does that anyway.
+    if (!this.hasFailedStep && members.some(([path]) => path.length === 0)) return undefined;
     const rows = Array.from(this.#keys, (key): RowWrite => [key, rowWrites?.get(key)]);
-    return { mark: this.#mark, members, rows, others: this.#others, unfinished: this.#unfinished };
+    return {
+      mark: this.#mark,
+      members,
+      rows,
+      others: this.#others,
+      unfinished: this.#unfinished,
+      included: [...this.#included],
+      withFailedParts: [...this.#withFailedParts],
+    };
   }
 
   /** Restores a stored result, and returns whether all of it applied. `repeat` makes a send or the like again. */
   restore(joint: JointResult, repeat: (change: StoredChange) => void): boolean {
     const { codec, transaction } = this.#run;
     if (!isValidFor(this.#run, joint.mark)) return false;
+    for (const position of joint.withFailedParts ?? []) this.addFailedPart(position);
     const print = (change: StoredChange): string => fingerprintOf(codec, change);
     const unfinished = [...(joint.unfinished?.values() ?? [])].flat();
     const rows = joint.rows.map(([key, value]): StoredChange => ({ type: "row", key, value }));
@@ -137,18 +168,27 @@ export class JointChanges {
     // Steps that now write elsewhere or send other values, such as new random ids, would contradict the stored result.
     // Then only the members that failed steps have overwritten are restored, which have old values in any case.
     const isSame =
+      !joint.hasDroppedOutcomes &&
       this.#paths.outermost().every((path) => covered.covers(path)) &&
-      this.#others.every((each) => known.has(each));
+      [...this.#others, ...this.#interrupted.map(print)].every((each) => known.has(each));
     for (const member of joint.members) {
       if (!isSame && !this.#overwritten.covers(member[0])) continue;
       transaction.hasState = true;
-      restoreMember(transaction.activation.state, member);
-      this.#paths.add(member[0]);
+      const [path, ...value] = member;
+      const holder = { state: transaction.activation.state };
+      restoreMember(holder, [["state", ...path], ...value]);
+      transaction.activation.state = holder.state;
+      this.#paths.add(path);
     }
-    if (!isSame) return false;
     for (const [key, value] of joint.rows) {
+      if (!isSame && !this.#overwrittenKeys.has(key)) continue;
       transaction.writeRow(key, value);
       this.#keys.add(key);
+    }
+    if (!isSame) return false;
+    for (const position of joint.included ?? []) {
+      this.restoredSteps.add(position);
+      this.#included.add(position);
     }
     // This replay may already have made some of the unfinished steps' changes.
     const surplus = new Map<string, number>();

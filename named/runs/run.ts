@@ -18,7 +18,6 @@ import { Children } from "./children.ts";
 import { Departures } from "./departures.ts";
 import { type Operation, RunHistory, rollBack, type Wait } from "./history.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
-import { OverlappingSteps } from "./overlapping-steps.ts";
 import {
   digestOf,
   type Entry,
@@ -375,25 +374,20 @@ export class Run {
 
   /** Cancels the calls of other agents that were made inside a step, and resolves when they have ended. */
   async stopChildrenIn(step: Entry): Promise<void> {
-    const inside = this.#allIn(step);
+    const inside = this.allIn(step);
     await this.#children?.stopWhere((entry) => inside.has(entry));
   }
 
   /** Whether an earlier attempt was cut off while it cancelled a call inside a step, before that call's own timeout. */
   wasStoppingChildIn(step: Entry): boolean {
     if (this.stored === undefined) return false;
-    return [...this.#allIn(step)].some(
+    return [...this.allIn(step)].some(
       ({ isStopping, dueMs = Number.POSITIVE_INFINITY }) => isStopping && dueMs > this.wallMs(),
     );
   }
 
-  /** Whether a finished step inside `step` has changed the transaction. */
-  hasChangedStepIn(step: Entry): boolean {
-    return [...this.#allIn(step)].some(({ isRepeated, changes }) => isRepeated || changes);
-  }
-
   /** The entries inside a step, at any depth. */
-  #allIn({ position }: Entry): Set<Entry> {
+  allIn({ position }: Entry): Set<Entry> {
     const inside = new Set(this.#inner.get(position));
     for (const entry of inside)
       for (const each of this.#inner.get(entry.position) ?? []) inside.add(each);
@@ -469,13 +463,13 @@ export class Run {
     // A joint result would undo what the step's earlier attempts have changed since.
     const isFirst = this.stored !== undefined && !this.#entered?.has(step);
     if (isFirst) this.#entered = (this.#entered ?? new Set()).add(step);
-    const overlaps = new OverlappingSteps(this, history.overlaps, isFirst ? entries : []);
     return new RunHistory(this, {
       entries,
       id: () => step.id as string,
       depth,
       step,
-      overlaps,
+      outer: history.overlaps,
+      isRepeat: !isFirst,
       reader,
     });
   }
@@ -492,7 +486,8 @@ export class Run {
   /** Drops the outcomes and dates that are not final, inside `step` or else in the whole action. */
   #rollBack(step?: Entry): void {
     const entries = this.#inner.get(step?.position ?? -1) ?? [];
-    for (const entry of rollBack(entries)) this.touch(entry);
+    for (const entry of rollBack(this, entries, (dropped) => this.#rollBack(dropped)))
+      this.touch(entry);
     if (entries.every(({ seen }) => seen === undefined)) {
       if (step === undefined) this.amend({ dateMs: undefined });
       else if (step.innerDateMs !== undefined) step.innerDateMs = undefined;
@@ -503,7 +498,6 @@ export class Run {
       if (isTimer(entry.type)) entry.endedMs ??= this.wallMs();
       forgetTimers(entry);
       this.touch(entry);
-      this.#rollBack(entry);
     }
   }
 
@@ -654,8 +648,7 @@ export class Run {
     if (writes !== undefined || entry.changes !== undefined)
       this.changeLog.record(wait.history.overlaps, entry, writes, isError);
     this.note(entry, isError, value);
-    if (type === "step")
-      this.changeLog.recordJoint(wait.history.overlaps, entry, wait.history.delivered);
+    if (type === "step") wait.history.overlaps.record(entry);
     entry.endedMs = this.wallMs();
     // These outcomes need no immediate write: a called agent stores its own answer, reads and sleeps are safe to
     // repeat, and a signal is already stored.

@@ -186,6 +186,7 @@ async function attempts(
         run.note(entry, true, error);
         entry.dueMs = dueMs;
         entry.failedAttempts = shown.attempt;
+        if (hasChanged) wait.history.overlaps.onFailedAttempt(entry);
         continue;
       }
       if (isReplay) {

@@ -4,6 +4,7 @@
  * again, but that may then fail.
  */
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import { agentOf, type Call } from "../../api/named/call.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { applyEdits, type Edit, EditType } from "../../api/protocol/edits.ts";
@@ -49,6 +50,16 @@ export interface StoredChanges {
   readonly mark: readonly unknown[];
   readonly edits: readonly Edit[];
   readonly others: readonly StoredChange[];
+  /** Set instead of changes that exceed their limit. */
+  readonly isMissing?: boolean;
+}
+
+/** The error of a replay that needs changes which could not be stored. */
+export function notStoredError(): MeshError {
+  return new MeshError(
+    "MESH_STEP_LIMIT",
+    "the changes of a failed step were too large to store, or had no encoding; cancel the run, and make such changes after the step",
+  );
 }
 
 /** A step's writes in the form that is stored. */
@@ -105,8 +116,9 @@ function stored({ largeArguments }: Transaction, change: Change): StoredChange |
   };
 }
 
-/** Makes those changes again. Check {@link isValidFor} first. */
+/** Makes those changes again. Check {@link isValidFor} first. Throws MESH_STEP_LIMIT. */
 export function repeatChanges(run: ChangedRun, ctx: KindContext, changes: StoredChanges): void {
+  if (changes.isMissing) throw notStoredError();
   for (const change of changes.others) repeatChange(run, ctx, change);
   editState(run.transaction, changes.edits);
 }

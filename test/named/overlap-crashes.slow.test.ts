@@ -31,6 +31,7 @@ test.each([[[1000]], [[3000]], [[5000]], [[1000, 2000]], [[3000, 2000, 6000]]])(
         startMs: below(4) === 0 ? 2000 : 0,
         takesMs: 2000 * below(4),
         fails: below(3) === 0,
+        inner: ["none", "succeeds", "fails"][below(3)],
       })),
     }));
     const work = async (ctx, step) => {
@@ -43,10 +44,15 @@ test.each([[[1000]], [[3000]], [[5000]], [[1000, 2000]], [[3000, 2000, 6000]]])(
         ctx.tables.log.set(name, own[name]);
         ctx.get(account, ctx.key, { oneWay: true }).debit(1);
       };
-      const run = async ({ startMs, takesMs, fails }, i) => {
+      const run = async ({ startMs, takesMs, fails, inner }, i) => {
         if (startMs > 0) await ctx.sleep(startMs);
         await step(`step ${i}`, async () => {
           count(`begun ${i}`);
+          if (inner !== "none")
+            await step(`inner ${i}`, () => {
+              count(`inner ${i}`);
+              return inner === "fails" && down();
+            }).catch(() => {});
           if (takesMs > 0) await ctx.sleep(takesMs);
           count(`ended ${i}`);
           if (fails) await down();
@@ -66,7 +72,8 @@ test.each([[[1000]], [[3000]], [[5000]], [[1000, 2000]], [[3000, 2000, 6000]]])(
       const sends = 100 - (await mesh.get("account", `${key}`).balance());
       expect([count, sends], plan).toEqual([names.length, names.length]);
       expect([own, Object.fromEntries(rows)], plan).toEqual([tally, tally]);
-      for (const [i, { startMs, takesMs }] of plans[key].steps.entries()) {
+      for (const [i, { startMs, takesMs, inner }] of plans[key].steps.entries()) {
+        expect(own[`inner ${i}`], plan).toBe(inner === "none" ? undefined : 1);
         expect([own[`ended ${i}`], own[`after ${i}`]], plan).toEqual([1, 1]);
         const attempts = startMs + takesMs < crashes[0] ? 1 : 1 + crashes.length;
         expect(own[`begun ${i}`], plan).toBeLessThanOrEqual(attempts);
@@ -163,3 +170,117 @@ test("a retry counts the finished steps of an overlap that another step's error 
   await mesh.advance(1000);
   expect([await mesh.get("job", "0").result(), attempts]).toEqual([2, 2]);
 });
+
+test("generated retries that keep one failed step and run others again count each finished step once", async () => {
+  const random = seededRandom(Number(process.env.SEED ?? 1));
+  const below = (limit) => Math.floor(random.next() * limit);
+  const plans = Array.from({ length: 60 }, () =>
+    ["compensated", "retried", "succeeds", "succeeds", "retried"].map((kind) => ({
+      kind,
+      takesMs: kind === "compensated" ? 0 : 200 + 200 * below(4),
+      isEarly: below(2) === 0,
+      isInner: below(4) === 0,
+    })),
+  );
+  let isRetry = false;
+  const work = async (ctx, step) => {
+    const run = ({ kind, takesMs, isEarly, isInner }, i) =>
+      step(`step ${i}`, async () => {
+        // Each step has one decimal digit of the counter.
+        const add = () => {
+          ctx.state.count += 10 ** i;
+        };
+        const count = () =>
+          isInner ? step(`inner ${i}`, () => down(add())).catch(() => step(`undo ${i}`)) : add();
+        if (isEarly) await count();
+        await ctx.sleep(takesMs);
+        if (!isEarly) await count();
+        if (kind === "compensated" || (kind === "retried" && !isRetry)) await down();
+      }).catch((error) => (kind === "compensated" ? step("compensate") : Promise.reject(error)));
+    const outcomes = await Promise.allSettled(plans[ctx.key].map(run));
+    if (outcomes.some(({ reason }) => reason)) await down();
+    await ctx.sleep(15_000);
+    return ctx.state.count;
+  };
+  const { mesh } = await play(work, [], { agents: plans.length });
+  isRetry = true;
+  await mesh.deadLetters.replayAll();
+  await mesh.advance(5000);
+  await mesh.crash();
+  await mesh.advance(40_000);
+  for (const [key, plan] of plans.entries()) {
+    const digits = String(await mesh.get("job", `${key}`).result());
+    expect(digits, JSON.stringify(plan)).toMatch(/^[12]11[12]1$/);
+  }
+});
+
+test("overlapping steps may replace the whole state", async () => {
+  const work = async (ctx, step) => {
+    ctx.state = 0;
+    await Promise.allSettled([
+      step("fail", () => down(ctx.state++)),
+      step("add", () => ctx.state++),
+    ]);
+    await ctx.sleep(5000);
+    ctx.state = { result: ctx.state };
+  };
+  expect((await play(work, [1000])).results).toEqual([2]);
+});
+
+test("a replay that lacks the joint result of a failed step fails instead of miscounting", async () => {
+  const work = async (ctx, step) => {
+    const add = (key) => {
+      ctx.state.count++;
+      for (let i = 0; i < 6; i++) ctx.tables.log.set(i, `${key}`.repeat(900_000));
+    };
+    for (let round = 0; round < 4; round++)
+      await Promise.allSettled([
+        step(`fail ${round}`, () => down(ctx.state.count++)),
+        step(`add ${round}`, () => add(round)),
+      ]);
+    await ctx.sleep(5000);
+    return ctx.state.count;
+  };
+  const { mesh } = await play(work, [2000]);
+  const runs = await mesh.named.runs.list();
+  expect(runs).toMatchObject([
+    { status: "failed", error: expect.stringContaining("cannot repeat") },
+  ]);
+});
+
+test.each([[[500]], [[8000]], [[500, 1200, 8000]]])(
+  "each failed attempt of a step counts once, with crashes after %j ms",
+  async (crashes) => {
+    // The bits of an agent's key choose the variant.
+    const work = async (ctx) => {
+      const [isParallel, isNested, hasInner, failsAlways] = [1, 2, 4, 8].map(
+        (bit) => ctx.key & bit,
+      );
+      const count = () => {
+        ctx.tables.log.set("count", ++ctx.state.count);
+        ctx.get(account, ctx.key, { oneWay: true }).debit(1);
+      };
+      const tryOnce = async ({ id }) => {
+        count();
+        if (hasInner)
+          await ctx.step("inner", () => down(count())).catch(() => ctx.step("undo", count));
+        tries.set(id, (tries.get(id) ?? 0) + 1);
+        if (failsAlways || tries.get(id) < 3) await down();
+      };
+      const options = { attempts: 3, backoffMs: 2500, maxBackoffMs: 2500 };
+      const run = (name) => ctx.step(name, tryOnce, options);
+      const all = async () =>
+        void (await Promise.allSettled((isParallel ? ["a", "b"] : ["a"]).map(run)));
+      await (isNested ? ctx.step("outer", all) : all());
+      await ctx.sleep(15_000);
+      return [ctx.state.count, await ctx.tables.log.get("count")];
+    };
+    const tries = new Map();
+    const { mesh, results } = await play(work, crashes, { agents: 16 });
+    for (const [key, result] of results.entries()) {
+      const expected = (key & 1 ? 2 : 1) * (key & 4 ? 7 : 3);
+      const sends = 100 - (await mesh.get("account", `${key}`).balance());
+      expect.soft([...result, sends], `variant ${key}`).toEqual([expected, expected, expected]);
+    }
+  },
+);
