@@ -102,13 +102,16 @@ test("a stored run keeps what its overlapping steps changed together", async () 
   expect(await mesh.get("job", "a").seen()).toEqual({ count: 111, result: "reserved" });
 });
 
-test("a stored run keeps what its steps had changed when a kill interrupted one of them", async () => {
-  const fixture = (path) =>
-    fileURLToPath(new URL(`../fixtures/interrupted-overlap/${path}`, import.meta.url));
+test.each([
+  ["interrupted-overlap", { count: 211, notes: 2 }],
+  ["failed-attempts", { tries: 3, notes: 3 }],
+])("the stored run %s keeps what its steps had changed before a kill", async (name, state) => {
+  const fixture = (path) => fileURLToPath(new URL(`../fixtures/${name}/${path}`, import.meta.url));
   const dataDir = temporaryDirectory();
   cpSync(fixture("data"), dataDir, { recursive: true });
   await using mesh = await startNamed({ kinds: fixture("kinds.mjs"), dataDir, workers: 1 });
-  await expect.poll(() => mesh.get("job", "a").seen()).toEqual({ count: 211, notes: 2 });
+  await expect.poll(() => mesh.get("job", "a").seen()).toEqual(state);
+  expect(mesh.deadLetters.list()).toEqual([]);
 });
 
 test("an open and a failed run of format 1 continue", async () => {

@@ -67,22 +67,30 @@ test.each([
 
     // A replay may fail in the outage. The later ones then take its letters.
     const replay = (node) => ask(node, "replay").catch(() => {});
+    const [ownLetter] = await ask(cutOff, "letters");
     await inject(fault, cutOff, postgres, async () => {
       void replay(cutOff);
       if (end === "reconnects") return;
       const others = () => Promise.all([healthy, nodes[2]].map((node) => ask(node, "letters")));
       await until(
         "the letters have moved",
-        async () => (await others()).flat().length === NAMES.length,
+        async () => (await others()).flat().includes(ownLetter),
         120_000,
       );
       await cutOff.process.kill();
     });
     if (end === "restarts") await cutOff.start();
     await until("the node has sectors again", () => ask(cutOff, "sectors"), 120_000);
-    await expect.poll(() => replay(healthy).then(letters), { timeout: 60_000 }).toEqual([]);
-    // Unlike a read, `cancel` waits for the calls before it. It returns the number of results.
-    await expect.poll(() => callAll("cancel"), { timeout: 30_000 }).toEqual(NAMES.map(() => 1));
+    const replayAndCount = async () => {
+      await replay(healthy);
+      // Unlike a read, `cancel` waits for the calls before it. It returns the number of results.
+      return { letters: await letters(), results: await callAll("cancel") };
+    };
+    const once = { letters: [], results: NAMES.map(() => 1) };
+    await expect.poll(replayAndCount, { timeout: 60_000 }).toEqual(once);
+    // A second delivery would follow the repair of the node's journal.
+    await pause(2000);
+    await expect.poll(replayAndCount, { timeout: 30_000 }).toEqual(once);
   },
   240_000,
 );
