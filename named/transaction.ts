@@ -22,6 +22,7 @@ import { sizeOfWrite } from "./stores/row-writes.ts";
 import type { RowWrites } from "./tables/pending-rows.ts";
 import type { TableReads } from "./tables/table-reads.ts";
 import { scheduleClock } from "./thread.ts";
+import { ActionWaits } from "./turns/action-waits.ts";
 import type { TurnAnswer } from "./turns/turn-result.ts";
 import { digestOf } from "./users.ts";
 
@@ -110,14 +111,6 @@ export class Transaction {
   operation: Call | undefined = undefined;
   /** The caller is a run, and the reply must tell that run that this call changed nothing. */
   isUnchangedCall = false;
-  /** The action's deadline, which can end its turn. Set only while the action is awaiting. */
-  deadline: { endTurn(reason: unknown): void } | undefined = undefined;
-  /** When the action's time is up, ms since the epoch. Set only for a kind that declares `deadlineMs`. */
-  deadlineAtMs: number | undefined = undefined;
-  /** Its kind's deadline has passed. */
-  isPastDeadline = false;
-  /** The latest of the commits made while the action is awaiting, such as a step's result. They run one at a time. */
-  sideCommits: Promise<unknown> | undefined = undefined;
   events: EventChanges | undefined = undefined;
   /**
    * The volatile events emitted so far. They do not count as a change, so a call that has only read needs no commit for
@@ -144,11 +137,7 @@ export class Transaction {
   onCommit: (() => void) | undefined = undefined;
   /** The turn has ended while the action still runs, and may still refer to the live state. */
   isAbandoned = false;
-  /**
-   * The number of calls and model requests in progress, and when the latest wait ends or ended, ms of the mesh clock.
-   */
-  openWaits = 0;
-  waitsUntilMs = 0;
+  #waits: ActionWaits | undefined = undefined;
   #isCounted = false;
   #endSample: (() => void) | undefined = undefined;
   #sendBytes = 0;
@@ -160,6 +149,11 @@ export class Transaction {
     this.activation = activation;
     this.kind = kind;
     this.cell = cell;
+  }
+
+  get waits(): ActionWaits {
+    this.#waits ??= new ActionWaits();
+    return this.#waits;
   }
 
   /** The schedule as this transaction sees it, with delays converted to dates by the current wall clock. */
@@ -194,7 +188,9 @@ export class Transaction {
     const signal = this.signal ?? this.cell.extras?.controller?.signal;
     if (signal?.aborted !== true) return false;
     return (
-      this.signal !== undefined || this.isPastDeadline || signal.reason?.code !== "MESH_DEADLINE"
+      this.signal !== undefined ||
+      this.#waits?.isPastDeadline ||
+      signal.reason?.code !== "MESH_DEADLINE"
     );
   }
 
@@ -270,10 +266,10 @@ export class Transaction {
     this.#rowBytes = 0;
   }
 
-  /** Notes the end of a wait that was counted in `openWaits`. */
+  /** Notes the end of a wait that was counted in `waits.open`. */
   endWait(): void {
-    this.openWaits--;
-    this.waitsUntilMs = Math.max(this.waitsUntilMs, this.cell.host.thread.nowMs);
+    this.waits.open--;
+    this.waits.extendTo(this.cell.host.thread.nowMs);
   }
 
   /** Whether the action has changed, sent and emitted nothing so far. */
@@ -288,7 +284,7 @@ export class Transaction {
    */
   hasOnlyRead(codec: StateCodec): boolean {
     if (this.kind.interrupts?.has(this.action)) return false;
-    return this.openWaits === 0 && this.run?.hasEffects !== true && this.isUnchanged(codec);
+    return !this.#waits?.open && this.run?.hasEffects !== true && this.isUnchanged(codec);
   }
 
   /** Whether the live state differs from the committed one. */

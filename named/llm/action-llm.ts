@@ -44,7 +44,7 @@ export function actionLlm(
       },
       ...(sleep && { sleep }),
     };
-    transaction.openWaits++;
+    transaction.waits.open++;
     try {
       return yield* runToolLoop({ ctx, client, call, run: steps, isStreamed }, request);
     } finally {

@@ -45,7 +45,7 @@ async function send<T>(
   const key = run.isRun && wait.entry !== undefined ? run.children.keyOf(wait.entry) : undefined;
   // A step's timeout does not abort the request, because the step's next attempt waits for the same request.
   wait.onAbort((error) => Object(error).code !== "MESH_STEP_TIMEOUT" && own?.cancel(error));
-  transaction.openWaits++;
+  transaction.waits.open++;
   try {
     return await how(own?.signal ?? given, key, wait);
   } finally {

@@ -237,7 +237,7 @@ export class Children {
   async ask(message: Call, options: AskOptions): Promise<unknown> {
     const { transaction } = this.#run;
     const target = coordinatorOfName(this.#parts.thread.view.topology, message[0]);
-    transaction.openWaits++;
+    transaction.waits.open++;
     this.openAsks++;
     try {
       let answer = await this.#parts.largeArguments.ask(transaction.cell, target, message, options);

@@ -376,7 +376,8 @@ function cancelChild(during: Transaction): void {
 /** Suspends a run at once, whatever it awaits, so that the next message gets the turn. */
 async function giveUpTurn(run: Run): Promise<void> {
   await run.flushSoon();
-  if (run.log !== undefined) run.transaction.deadline?.endTurn(new RunSuspension(run.wallMs()));
+  if (run.log !== undefined)
+    run.transaction.waits.deadline?.endTurn(new RunSuspension(run.wallMs()));
 }
 
 function isEarly({ kind }: Activation, message: Call): boolean {

@@ -242,7 +242,9 @@ export class Run {
 
   /** If the run only waits for a time: when it must continue, ms since the epoch. Otherwise undefined. */
   get idleUntilMs(): number | undefined {
-    return this.transaction.openWaits > 0 ? undefined : this.#wakeMsFor(this.history.idleUntilMs());
+    return this.transaction.waits.open > 0
+      ? undefined
+      : this.#wakeMsFor(this.history.idleUntilMs());
   }
 
   /**
@@ -251,7 +253,7 @@ export class Run {
    */
   blockedUntilMs(retryMs: number, blocks: (agent: string) => boolean): number | undefined {
     const children = this.#children;
-    if (children?.openAsks !== this.transaction.openWaits) return undefined;
+    if (children?.openAsks !== this.transaction.waits.open) return undefined;
     let isBlocked = false;
     const untilMs = this.history.idleUntilMs(({ entry }) => {
       if (entry?.type !== "call" || entry.child === undefined) return undefined;
@@ -262,7 +264,7 @@ export class Run {
   }
 
   #wakeMsFor(untilMs: number | undefined): number | undefined {
-    const { isPastDeadline, deadlineAtMs = Number.POSITIVE_INFINITY } = this.transaction;
+    const { isPastDeadline, deadlineAtMs = Number.POSITIVE_INFINITY } = this.transaction.waits;
     if (untilMs === undefined || isPastDeadline) return undefined;
     return Math.min(untilMs, deadlineAtMs, this.interruptDueMs);
   }
@@ -742,7 +744,7 @@ export class Run {
       isOneWay: isOneWay(this.#parts.thread, cell),
       keySuffix: scheduled?.call.failures ?? 0,
       scheduleId: scheduled?.call.id,
-      deadlineAtMs: transaction.deadlineAtMs,
+      deadlineAtMs: transaction.waits.deadlineAtMs,
       dateMs: firstDates.get(transaction),
       isFirst: !transaction.activation.exists,
       request:

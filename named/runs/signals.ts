@@ -161,7 +161,7 @@ export class RunSignals {
     this.#receivers.delete(wait);
     wait.idleUntilMs = undefined;
     // The default deadline counts from the end of the wait.
-    transaction.waitsUntilMs = Math.max(transaction.waitsUntilMs, transaction.cell.clock.nowMs());
+    transaction.waits.extendTo(transaction.cell.clock.nowMs());
   }
 }
 

@@ -68,16 +68,17 @@ function idleFor(run: Run, wait: Wait, delayMs: number): Promise<void> {
  * Resolves after `delayMs`. Rejects if `wait` is interrupted. Outside a run, it also rejects at the caller's deadline.
  */
 export function sleepFor(transaction: Transaction, delayMs: number, wait?: Wait): Promise<void> {
-  const { cell, signal, isCleaningUp, waitsUntilMs } = transaction;
+  const { cell, signal, isCleaningUp, waits } = transaction;
+  const earlierUntilMs = waits.untilMs;
   const sleep = cell.timers.sleep(delayMs);
-  transaction.waitsUntilMs = Math.max(waitsUntilMs, cell.host.thread.nowMs + delayMs);
+  waits.extendTo(cell.host.thread.nowMs + delayMs);
   // A cancelled stream must not keep its agent waiting.
   if (signal !== undefined && !isCleaningUp) return untilAborted(sleep, [signal]);
   if (wait === undefined) return sleep;
   return new Promise((resolve, reject) => {
     sleep.then(resolve, reject);
     wait.onAbort((error) => {
-      transaction.waitsUntilMs = waitsUntilMs;
+      waits.untilMs = earlierUntilMs;
       reject(error);
     });
   });

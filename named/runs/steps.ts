@@ -261,10 +261,7 @@ function attempt(
     return own.signal;
   });
   // The default deadline counts from the latest step, and does not overrule a step's own limit.
-  transaction.waitsUntilMs = Math.max(
-    transaction.waitsUntilMs,
-    cell.host.thread.nowMs + (timeoutMs ?? 0),
-  );
+  transaction.waits.extendTo(cell.host.thread.nowMs + (timeoutMs ?? 0));
   return new Promise((resolve, reject) => {
     let cancelTimer: (() => void) | undefined;
     let onLateReturn: (() => void) | undefined;

@@ -129,7 +129,8 @@ export class Suspensions {
    * wait for a row too, because they would replay it at once. Returns false if the run has to stay.
    */
   suspendBlocked(run: Run): boolean {
-    const { activation, deadline } = run.transaction;
+    const { activation } = run.transaction;
+    const { deadline } = run.transaction.waits;
     const wakeMs = this.#retryMsOf(run, () => true);
     if (wakeMs === undefined || !this.#parts.directory.requeue(activation)) return false;
     deadline?.endTurn(new RunSuspension(wakeMs));
@@ -197,7 +198,7 @@ export class Suspensions {
     const neededMs = Math.max(this.#callerUntilMs(run), this.#mailboxUntilMs(run)) - nowMs;
     if (neededMs > 0) {
       if (neededMs < leftMs) this.#tryAfter(run, neededMs + 1);
-    } else if (log.isNearlyWritten) transaction.deadline?.endTurn(new RunSuspension(wakeMs));
+    } else if (log.isNearlyWritten) transaction.waits.deadline?.endTurn(new RunSuspension(wakeMs));
     else void run.flushSoon().then(() => transaction.isOver || this.#trySoon(run));
   }
 

@@ -31,7 +31,7 @@ export class ActionScope implements TableScope {
 
   async readStore<T>(read: () => Promise<T>): Promise<T> {
     const transaction = this.#transaction;
-    transaction.openWaits++;
+    transaction.waits.open++;
     try {
       return await fromStore(this.#thread, transaction.cell, () => {
         transaction.checkOpen();

@@ -40,7 +40,7 @@ export class ActionDeadline implements TimerTarget {
     this.#transaction = transaction;
     this.#abandon = abandon;
     this.#sinceMs = thread.context.nowMs;
-    transaction.deadline = this;
+    transaction.waits.deadline = this;
     const { kind } = transaction;
     const run = transaction.run as Run | undefined;
     const dueMs = Math.max(leastMs, this.#sinceMs + kind.deadlineMs);
@@ -59,7 +59,7 @@ export class ActionDeadline implements TimerTarget {
     const offsetMs = wallOffsetMs(this.#thread.ports.clock);
     const storedMs = run?.log?.record.deadlineAtMs;
     const deadlineAtMs = storedMs ?? dueMs + offsetMs;
-    this.#transaction.deadlineAtMs = deadlineAtMs;
+    this.#transaction.waits.deadlineAtMs = deadlineAtMs;
     if (storedMs === undefined) run?.amend({ deadlineAtMs });
     if (deadlineAtMs - offsetMs <= this.#sinceMs) this.#abort(this.#sinceMs);
     else this.#wakeAt(storedMs === undefined ? dueMs : storedMs - offsetMs);
@@ -110,10 +110,10 @@ export class ActionDeadline implements TimerTarget {
    * Returns whether it did. A kind's explicit `deadlineMs` is never postponed.
    */
   #isPostponed(nowMs: number): boolean {
-    const { kind, waitsUntilMs, openWaits } = this.#transaction;
+    const { kind, waits } = this.#transaction;
     const run = this.#transaction.run as Run | undefined;
-    const isWaiting = openWaits > 0 || Boolean(run?.awaitedSignals.length);
-    const dueMs = (isWaiting ? Math.max(nowMs, waitsUntilMs) : waitsUntilMs) + kind.deadlineMs;
+    const isWaiting = waits.open > 0 || Boolean(run?.awaitedSignals.length);
+    const dueMs = (isWaiting ? Math.max(nowMs, waits.untilMs) : waits.untilMs) + kind.deadlineMs;
     if (kind.definition.deadlineMs !== undefined || dueMs <= nowMs) return false;
     const isQueued = this.#thread.view.registry.isQueued[this.#transaction.activation.row] === 1;
     if (!this.#isReported && !isQueued) {
@@ -142,7 +142,7 @@ export class ActionDeadline implements TimerTarget {
   #awaitEnd(error: MeshError, nowMs: number): void {
     this.#error = error;
     this.#abortedMs = nowMs;
-    this.#transaction.isPastDeadline = true;
+    this.#transaction.waits.isPastDeadline = true;
     this.#wakeAt(nowMs + GRACE_MS);
   }
 

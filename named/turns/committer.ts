@@ -308,8 +308,8 @@ export class Committer implements SnapshotListener {
    */
   commitDuring(during: Transaction, change: (side: Transaction) => void): Promise<void> {
     const commit = (): Promise<void> => this.#commitSide(during, change);
-    const done = (during.sideCommits ?? Promise.resolve()).then(commit, commit);
-    during.sideCommits = done;
+    const done = (during.waits.sideCommits ?? Promise.resolve()).then(commit, commit);
+    during.waits.sideCommits = done;
     return done;
   }
 

@@ -383,7 +383,7 @@ class ActionCaller implements Caller {
    */
   async #pull(target: number, call: Call, options: AskOptions): Promise<Answer> {
     const transaction = this.#transaction;
-    transaction.openWaits++;
+    transaction.waits.open++;
     try {
       const answer = await this.#parts.largeArguments.ask(transaction.cell, target, call, options);
       const large = largeReplyOf(answer);

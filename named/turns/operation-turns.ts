@@ -198,7 +198,7 @@ export class OperationTurns {
     const ctx = new ActionContext(this.#parts, transaction);
     if (batch.part === undefined || transaction.activation.record === undefined)
       return steps.runStep(transaction, call, stepOf(action, ctx, args));
-    const end = new DeferredCommit(steps, transaction, call);
+    const end = new DeferredCommit(steps, transaction);
     transaction.action = actionOf(call) as string;
     transaction.count();
     try {
@@ -237,13 +237,11 @@ class DeferredCommit extends DeferredEnd {
   hasThrown = false;
   readonly #steps: TurnSteps;
   readonly #transaction: Transaction;
-  readonly #call: Call;
 
-  constructor(steps: TurnSteps, transaction: Transaction, call: Call) {
+  constructor(steps: TurnSteps, transaction: Transaction) {
     super();
     this.#steps = steps;
     this.#transaction = transaction;
-    this.#call = call;
   }
 
   get cell(): AgentCell {
@@ -251,7 +249,7 @@ class DeferredCommit extends DeferredEnd {
   }
 
   finish(): TurnResult {
-    return this.#steps.runStep(this.#transaction, this.#call, () => {
+    return this.#steps.runStep(this.#transaction, this.#transaction.operation as Call, () => {
       if (this.hasThrown) throw this.result;
       return this.result;
     });

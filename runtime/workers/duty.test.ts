@@ -38,11 +38,11 @@ test("a minor GC runs once before many releases or acts, but not before a few", 
       if ((detail.flags & constants.NODE_PERFORMANCE_GC_FLAGS_FORCED) !== 0) forced++;
   });
   observer.observe({ entryTypes: ["gc"] });
-  const collected = async (size: number, pendingActs = 0): Promise<number> => {
+  const collected = async (size: number, pendingActs = 0, dueMs = 20): Promise<number> => {
     forced = 0;
     let turns = 0;
     // Repeatedly due after the next wake-up, so that the thread is idle each time.
-    const releases = { nextDueMs: () => 20, size };
+    const releases = { nextDueMs: () => dueMs, size };
     const dispatcher = dispatcherWith({ sectorCoordinator: { pendingActs } }, releases);
     await runDuty(dispatcher, () => ++turns > 8);
     await new Promise((resolve) => setTimeout(resolve, 50));
@@ -51,5 +51,6 @@ test("a minor GC runs once before many releases or acts, but not before a few", 
   expect(await collected(999)).toBe(0);
   expect(await collected(1_000)).toBe(1);
   expect([await collected(50, 999), await collected(50, 1_000)]).toEqual([0, 1]);
+  expect(await collected(50, 1_000, 30)).toBe(2);
   observer.disconnect();
 });

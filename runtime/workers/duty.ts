@@ -44,6 +44,8 @@ class Housekeeping {
     this.#isDoneForReleases = releases >= BURST;
     this.#actsDone = acts;
     emptyNursery();
+    // The states that were decoded for the acts leave the young generation only at their second collection.
+    if (acts >= BURST && nextMs >= 2 * COLLECTION_MS) emptyNursery();
     return true;
   }
 }
