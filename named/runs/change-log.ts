@@ -82,14 +82,13 @@ export class ChangeLog {
   }
 
   /**
-   * Makes the remaining changes of a successful step that has failed when a replay ran it again. `outer` are the steps
-   * that it is inside of. Returns all its changes, or undefined if that is not possible.
+   * Makes the remaining changes of a successful step that has failed when a replay ran it again. Returns
+   * all its changes, or undefined if that is not possible.
    */
-  complete(ctx: KindContext, entry: Entry, outer: readonly Entry[]): StoredChanges | undefined {
+  complete(ctx: KindContext, entry: Entry): StoredChanges | undefined {
     if (entry.changes === undefined) return undefined;
     const { codec, changes } = this.#run;
     const first = decodeChanges(codec, entry.changes);
-    changes?.onStateAccess(outer);
     if (!completeChanges(this.#run, ctx, first, changes?.writesOf(entry))) return undefined;
     changes?.takeWrites(entry);
     return first;

@@ -26,6 +26,7 @@ export interface JointResult {
   readonly included?: readonly number[];
   /** The positions of the steps of which an attempt or an inner step has failed. */
   readonly withFailedParts?: readonly number[];
+  readonly hasFailedStep?: boolean;
   /** Whether a retry has dropped outcomes before this result, so that it fits only where nothing else does. */
   readonly hasDroppedOutcomes?: boolean;
 }
@@ -67,7 +68,6 @@ export class JointChanges {
 
   /** Notes that for the step at `position`. */
   addFailedPart(position: number): void {
-    this.hasFailedStep = true;
     this.#withFailedParts.add(position);
   }
 
@@ -151,6 +151,7 @@ export class JointChanges {
       unfinished: this.#unfinished,
       included: [...this.#included],
       withFailedParts: [...this.#withFailedParts],
+      hasFailedStep: this.hasFailedStep,
     };
   }
 
@@ -159,6 +160,7 @@ export class JointChanges {
     const { codec, transaction } = this.#run;
     if (!isValidFor(this.#run, joint.mark)) return false;
     for (const position of joint.withFailedParts ?? []) this.addFailedPart(position);
+    this.hasFailedStep ||= joint.hasFailedStep === true;
     const print = (change: StoredChange): string => fingerprintOf(codec, change);
     const unfinished = [...(joint.unfinished?.values() ?? [])].flat();
     const rows = joint.rows.map(([key, value]): StoredChange => ({ type: "row", key, value }));

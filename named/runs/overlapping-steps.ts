@@ -193,10 +193,10 @@ export class OverlappingSteps {
     const running: Entry[] = [];
     for (const { entry } of this.#open) {
       if (entry === undefined || entry.order !== undefined) continue;
-      if (!joint.hasFailedStep) return undefined;
+      if (!joint.hasFailedStep && !joint.hasFailedParts) return undefined;
       running.push(entry);
     }
-    this.#includeRunning(joint, running);
+    if (!this.#includeRunning(joint, running)) return undefined;
     const { codec, changeLog } = this.#run;
     const { order } = step;
     const { delivered, lastOrder } = this.#history;
@@ -216,9 +216,10 @@ export class OverlappingSteps {
 
   /**
    * A running step's part of a shared value cannot be taken out. So the result includes all that such a step has changed,
-   * as if that attempt had failed.
+   * as if that attempt had failed. Only to keep another step's failed attempts, that is not worth repeating the changes
+   * of a step in its first attempt: it then returns false.
    */
-  #includeRunning(joint: JointChanges, running: readonly Entry[]): void {
+  #includeRunning(joint: JointChanges, running: readonly Entry[]): boolean {
     const run = this.#run;
     const left = new Map<Entry, StoredChanges>();
     for (const entry of running) {
@@ -231,11 +232,13 @@ export class OverlappingSteps {
       size = left.size;
       for (const [entry, changes] of left) {
         if (!joint.dependsOn(entry.position, changes)) continue;
+        if (!joint.hasFailedStep && entry.failedAttempts === undefined) return false;
         const finished = [...run.allIn(entry)].filter((each) => this.#finishedInside?.has(each));
         joint.addUnfinished(entry.position, changes, finished);
         left.delete(entry);
       }
     }
+    return true;
   }
 
   /** The order of the result that a replay has to restore before the code gets its next outcome. */

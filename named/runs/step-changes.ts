@@ -45,6 +45,8 @@ export class StepChanges implements StepObserver {
   #early: readonly Attempt[] = NONE;
   /** Whether the microtasks in progress may include other unannounced code, such as the receiver of an outcome. */
   #isGuarded = false;
+  /** The steps that stored changes are being made in. */
+  #restoringIn: readonly Entry[] | undefined;
 
   constructor(transaction: Transaction, codec: StateCodec, tracer: StepTracer) {
     this.#transaction = transaction;
@@ -118,6 +120,17 @@ export class StepChanges implements StepObserver {
     this.#guard();
   }
 
+  /** Makes stored changes as the steps `entries`, because the history may have been continued by any step's code. */
+  restoreIn<T>(entries: readonly Entry[], restore: () => T): T {
+    this.onStateAccess(entries);
+    this.#restoringIn = entries;
+    try {
+      return restore();
+    } finally {
+      this.#restoringIn = undefined;
+    }
+  }
+
   /** Call it before the code of `step`, or else the action's own code, gets an outcome. */
   onOutcome(step: Entry | undefined): void {
     if (this.#running.size === 0) return;
@@ -176,6 +189,7 @@ export class StepChanges implements StepObserver {
   }
 
   #enclosing(): readonly Entry[] {
+    if (this.#restoringIn !== undefined) return this.#restoringIn;
     const scope = this.#tracer.scopeNow();
     return scope?.run.changes === this ? scope.entries : NONE;
   }

@@ -92,18 +92,25 @@ export function step(
     isUncancellable: options.cancellable === false,
     start: (wait) => attempts(run, ctx, wait, outer, work, options, StepPromise.isAwaited(promise)),
     repeat({ history, entry }) {
-      run.changes?.onStateAccess(outer);
-      run.changeLog.repeat(ctx, history.overlaps, entry as Entry);
+      changesIn(run).restoreIn(outer, () =>
+        run.changeLog.repeat(ctx, history.overlaps, entry as Entry),
+      );
     },
     restoreJoint({ history }, order) {
-      run.changes?.onStateAccess(outer);
-      history.overlaps.restore(order, (change) => repeatChange(run, ctx, change));
+      changesIn(run).restoreIn(outer, () =>
+        history.overlaps.restore(order, (change) => repeatChange(run, ctx, change)),
+      );
     },
   };
   const promise = new StepPromise((resolve, reject) => {
     perform(run, operation).then(resolve, reject);
   });
   return promise;
+}
+
+function changesIn(run: Run): StepChanges {
+  run.changes ??= new StepChanges(run.transaction, run.codec, tracer);
+  return run.changes;
 }
 
 async function attempts(
@@ -125,8 +132,7 @@ async function attempts(
   const isReplay = entry.order !== undefined;
   const isResumed = isReplay && run.stored !== undefined;
   const shown = { action: transaction.action, name, attempt: (entry.failedAttempts ?? 0) + 1 };
-  run.changes ??= new StepChanges(transaction, run.codec, tracer);
-  const { changes } = run;
+  const changes = changesIn(run);
   let dueMs = entry.dueMs;
   let hasChanged = false;
   run.running.add(shown);
@@ -169,7 +175,12 @@ async function attempts(
           wait.history.departUnrepeatable(entry, error);
           throw error;
         }
-        const completed = isReplay && run.changeLog.complete(ctx, entry, outer);
+        // In a later attempt of an enclosing step, the stored values would undo the changes of that step's earlier ones.
+        const isOutdated = outer.some(({ failedAttempts }) => failedAttempts !== undefined);
+        const completed =
+          isReplay &&
+          !isOutdated &&
+          changes.restoreIn(outer, () => run.changeLog.complete(ctx, entry));
         if (completed) {
           if (isResumed) wait.history.overlaps.onCompleted({ entry, error, changes: completed });
           return run.outcomeOf(entry);

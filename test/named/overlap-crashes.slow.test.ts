@@ -284,3 +284,55 @@ test.each([[[500]], [[8000]], [[500, 1200, 8000]]])(
     }
   },
 );
+
+const pay = (ctx) => {
+  ctx.state.count++;
+  ctx.get(account, ctx.key, { oneWay: true }).debit(1);
+};
+/** A step that runs `work` in each of two attempts, of which the first fails. */
+const twice = (ctx, name, work) =>
+  ctx.step(
+    name,
+    async ({ attempt }) => {
+      await work();
+      if (attempt === 1) await down();
+    },
+    { attempts: 2 },
+  );
+
+test.each([
+  ["nested retries", 4, (ctx) => twice(ctx, "outer", () => twice(ctx, "inner", () => pay(ctx)))],
+  [
+    "retries inside a parallel step",
+    4,
+    (ctx) =>
+      Promise.all([
+        twice(ctx, "first", () => pay(ctx)),
+        ctx.step("outer", () => twice(ctx, "inner", () => pay(ctx))),
+      ]),
+  ],
+  [
+    "a long step that shares a list with a retried one",
+    1,
+    (ctx) =>
+      Promise.all([
+        ctx.step("long", () => {
+          ctx.state.names.push("long");
+          pay(ctx);
+          return ctx.sleep(5000);
+        }),
+        twice(ctx, "retried", () => ctx.state.names.push("retried")),
+      ]),
+  ],
+])("a crash does not change the payments of %s", async (_, payments, flow) => {
+  const work = async (ctx) => {
+    await flow(ctx);
+    await ctx.sleep(15_000);
+    return ctx.state.count;
+  };
+  for (const crashes of [[], [3000]]) {
+    const { mesh, results } = await play(work, crashes);
+    const sends = 100 - (await mesh.get("account", "0").balance());
+    expect([results[0], sends]).toEqual([payments, payments]);
+  }
+});
