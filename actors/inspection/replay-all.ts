@@ -1,6 +1,6 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
-import type { DeadLetters } from "../../api/mesh/mesh-api.ts";
+import type { DeadLetter, DeadLetters } from "../../api/mesh/mesh-api.ts";
 
 /** Letters that are resent together, so that they share a write of the journal. */
 const BATCH = 256;
@@ -9,18 +9,30 @@ const FIELDS: readonly string[] = ["reason", "target", "node", "limit"];
 /** The filter of `list`, whose `limit` here keeps the oldest letters. */
 export type ReplayFilter = NonNullable<Parameters<DeadLetters["replayAll"]>[0]>;
 
+/** The part of that filter that a node applies to its own letters. */
+export type LetterFilter = Pick<ReplayFilter, "reason" | "target">;
+
+/** What {@link replayAll} needs to know of a letter. */
+export type LetterRef = Pick<DeadLetter, "id" | "atMs" | "node">;
+
+/** The letters that {@link replayAll} works on. */
+export interface ReplaySource extends Pick<DeadLetters, "replay"> {
+  list(filter: LetterFilter & { limit: number }): readonly LetterRef[] | Promise<LetterRef[]>;
+}
+
 /**
  * Replays the letters that match now, oldest first, so one that dies again is not resent twice. Rejects as `replay`
  * does; the letters that were accepted until then stay replayed.
  */
 export async function replayAll(
-  letters: Pick<DeadLetters, "list" | "replay">,
+  letters: ReplaySource,
   given: ReplayFilter,
 ): ReturnType<DeadLetters["replayAll"]> {
   checkFilter(given);
   const { limit, node, ...filter } = given;
-  const matching = letters
-    .list({ ...filter, limit: Number.MAX_SAFE_INTEGER })
+  const listed = letters.list({ ...filter, limit: Number.MAX_SAFE_INTEGER });
+  // A single node resends its first letters at once, ahead of its caller's next messages.
+  const matching = (listed instanceof Promise ? await listed : listed)
     .filter((letter) => node === undefined || letter.node === node)
     .sort((one, other) => one.atMs - other.atMs || one.id - other.id);
   const chosen = matching.slice(0, limit);

@@ -3,8 +3,14 @@ import { distributedDeadLetters } from "./dead-letters.ts";
 import { NodeClient } from "./node-client.ts";
 
 test("replayAll leaves a lost node's letters, and rejects only if that node is asked for", async () => {
-  const nodes = new NodeClient({ handlers: {}, ask: async () => true } as never);
-  nodes.connect({ status: () => ({ name: "here" }), others: new Map([["live", "key"]]) } as never);
+  const nodes = new NodeClient({
+    handlers: {},
+    ask: async (_, call) => call === "replay" || Promise.reject(new Error("unknown call")),
+  } as never);
+  nodes.connect({
+    status: () => ({ name: "here", nodes: [] }),
+    others: new Map([["live", "key"]]),
+  } as never);
   const local = { list: () => [{ id: 1, atMs: 3 }], replay: async () => true };
   const remote = ["lost", "live"].map((node, atMs) => ({ id: 1, atMs, node }));
   const gossip = { letters: () => remote };
@@ -13,4 +19,26 @@ test("replayAll leaves a lost node's letters, and rejects only if that node is a
   await expect(letters.replayAll({ node: "lost" })).rejects.toMatchObject({
     code: "MESH_NODE_SILENT",
   });
+});
+
+test("replayAll takes all letters of another node in order, although gossip has none yet", async () => {
+  const handlers = {};
+  const ids = Array.from({ length: 25_000 }, (_, i) => i + 1);
+  const replayed = [];
+  const theirs = { list: () => ids.map((id) => ({ id, atMs: id })).reverse() };
+  const gossip = { letters: () => [] };
+  const replay = async (id) => replayed.push(id) > 0;
+  distributedDeadLetters(theirs, new NodeClient({ handlers }), gossip, replay);
+
+  const nodes = new NodeClient({
+    handlers: {},
+    ask: async (_, call, args) => handlers[call](...args),
+  });
+  nodes.connect({
+    status: () => ({ name: "here", nodes: [] }),
+    others: new Map([["live", "key"]]),
+  });
+  const letters = distributedDeadLetters({ list: () => [] }, nodes, gossip, replay);
+  expect(await letters.replayAll({ limit: 24_000 })).toEqual({ replayed: 24_000, remaining: 1000 });
+  expect(replayed).toEqual(ids.slice(0, 24_000));
 });

@@ -1,10 +1,17 @@
 import { type DeadLetterStore, isOwner } from "../../../actors/inspection/dead-letters.ts";
-import { replayAll } from "../../../actors/inspection/replay-all.ts";
+import {
+  type LetterFilter,
+  type LetterRef,
+  replayAll,
+} from "../../../actors/inspection/replay-all.ts";
 import { isSelected } from "../../../actors/thread/addresses.ts";
 import type { DeadLetters } from "../../../api/mesh/mesh-api.ts";
 import type { NamedClient } from "../../../named/client.ts";
 import { type Gossip, sumCounts } from "../gateway/gossip.ts";
 import type { NodeClient } from "./node-client.ts";
+
+/** Letters in one answer to `letters.match`. */
+const PAGE = 10_000;
 
 /** The dead letters of all nodes, each labelled with its node. `replayOwn` replays one of this node's. */
 export function distributedDeadLetters(
@@ -13,7 +20,37 @@ export function distributedDeadLetters(
   gossip: Gossip,
   replayOwn: (id: number) => Promise<boolean>,
 ): DeadLetters {
-  nodes.handle({ replay: replayOwn });
+  nodes.handle({
+    replay: replayOwn,
+    "letters.match": (filter, afterId) =>
+      local
+        .list({ ...filter, limit: Number.MAX_SAFE_INTEGER })
+        .filter(({ id }) => id > afterId)
+        .slice(-PAGE)
+        .reverse()
+        .map(({ id, atMs }): [number, number] => [id, atMs]),
+  });
+
+  async function matchOn(node: string, filter: LetterFilter): Promise<LetterRef[]> {
+    const { clockOffsetMs } = nodes.joined.status().nodes.find(({ name }) => name === node) ?? {};
+    const found: LetterRef[] = [];
+    for (;;) {
+      const page = await nodes.ask(node, "letters.match", [filter, found.at(-1)?.id ?? 0]);
+      for (const [id, atMs] of page) found.push({ id, node, atMs: atMs - (clockOffsetMs ?? 0) });
+      if (page.length < PAGE) return found;
+    }
+  }
+
+  /** Gossip is late and has only the newest letters. It stands in for a node that is silent or runs release 0.4.0. */
+  async function matchAll(filter: LetterFilter, only: string | undefined): Promise<LetterRef[]> {
+    let found: LetterRef[] = [...letters.list({ ...filter, limit: Number.MAX_SAFE_INTEGER })];
+    const update = async (node: string): Promise<void> => {
+      const exact = await matchOn(node, filter);
+      found = found.filter((letter) => letter.node !== node).concat(exact);
+    };
+    await Promise.allSettled(nodes.others.filter((node) => (only ?? node) === node).map(update));
+    return found;
+  }
 
   const letters: DeadLetters = {
     list(options = {}) {
@@ -45,7 +82,7 @@ export function distributedDeadLetters(
         node !== filter.node && node !== nodes.name && !nodes.joined.others.has(node as string);
       const replay: DeadLetters["replay"] = async (id, node) =>
         !isLost(node) && letters.replay(id, node);
-      return replayAll({ list: letters.list, replay }, filter);
+      return replayAll({ list: (wanted) => matchAll(wanted, filter.node), replay }, filter);
     },
   };
   return letters;
