@@ -10,6 +10,7 @@ import {
   completeChanges,
   decodeChanges,
   isValidFor,
+  omittedChanges,
   repeatChanges,
   type StepWrites,
   type StoredChanges,
@@ -92,6 +93,26 @@ export class ChangeLog {
     if (!completeChanges(this.#run, ctx, first, changes?.writesOf(entry))) return undefined;
     changes?.takeWrites(entry);
     return first;
+  }
+
+  /**
+   * Notes the changes of a step that has succeeded again. If it `mayComplete`, it makes those that the step has left out
+   * this time, for example because a check found its outside effect done.
+   */
+  onRepeated(
+    ctx: KindContext,
+    overlaps: OverlappingSteps,
+    entry: Entry,
+    mayComplete: boolean,
+  ): void {
+    const run = this.#run;
+    const made = changesOf(run, run.changes?.takeWrites(entry) ?? { states: [], changes: [] });
+    const first = mayComplete && entry.changes && decodeChanges(run.codec, entry.changes);
+    const omitted = first && omittedChanges(run, first, made);
+    // In an overlap, another step may have set the same value first. The joint result has the state.
+    const isCompleted = omitted && (omitted.others.length > 0 || !overlaps.hasOverlap);
+    if (isCompleted) repeatChanges(run, ctx, omitted);
+    overlaps.add(entry, isCompleted ? first : made, false);
   }
 
   /** Undefined beyond the limits, and for a value without an encoding, which a state may have until its commit. */

@@ -37,7 +37,7 @@ const INTERRUPTED = -1;
 /** The places that the steps of one overlap have changed in this attempt of the run. */
 export class JointChanges {
   hasFailedStep = false;
-  /** The {@link JointResult.included} of the restored results. */
+  /** The {@link JointResult.included} of the result that was restored last. */
   readonly restoredSteps: Set<number> = new Set();
   readonly #included = new Set<number>();
   readonly #withFailedParts = new Set<number>();
@@ -165,8 +165,7 @@ export class JointChanges {
     const unfinished = [...(joint.unfinished?.values() ?? [])].flat();
     const rows = joint.rows.map(([key, value]): StoredChange => ({ type: "row", key, value }));
     const known = new Set([...joint.others, ...unfinished.map(print), ...rows.map(print)]);
-    const covered = new PathSet();
-    for (const [path] of joint.members) covered.add(path);
+    const covered = new PathSet(joint.members.map(([path]) => path));
     // Steps that now write elsewhere or send other values, such as new random ids, would contradict the stored result.
     // Then only the members that failed steps have overwritten are restored, which have old values in any case.
     const isSame =
@@ -188,6 +187,8 @@ export class JointChanges {
       this.#keys.add(key);
     }
     if (!isSame) return false;
+    this.restoredSteps.clear();
+    this.#included.clear();
     for (const position of joint.included ?? []) {
       this.restoredSteps.add(position);
       this.#included.add(position);

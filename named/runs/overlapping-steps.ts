@@ -96,6 +96,11 @@ export class OverlappingSteps {
       this.#due.set(delivered, Math.max(order, this.#due.get(delivered) ?? 0));
   }
 
+  /** Whether the open steps overlap other code, here or around an enclosing step. */
+  get hasOverlap(): boolean {
+    return this.#hasOverlap || this.#enclosing.some(({ overlaps }) => overlaps.#hasOverlap);
+  }
+
   /** Call it when the code asks for a step or tool. */
   onAsked(step: OpenStep): void {
     if (this.#open.add(step).size > 1) this.#hasOverlap = true;

@@ -21,6 +21,10 @@ export class PathSet {
   readonly #root: PathNode = { children: new Map() };
   readonly #added = new Set<PathNode>();
 
+  constructor(paths: readonly StatePath[] = []) {
+    for (const path of paths) this.add(path);
+  }
+
   add(path: StatePath): void {
     const node = path.reduce<PathNode>(
       (parent, key) => getOrCreate(parent.children, key, () => ({ children: new Map() })),

@@ -21,7 +21,7 @@ import { AttemptContext } from "./step-context.ts";
 import { checkStep } from "./step-options.ts";
 import { StepPromise } from "./step-promise.ts";
 import { StepTracer } from "./step-tracer.ts";
-import { changesOf, repeatChange } from "./stored-changes.ts";
+import { repeatChange } from "./stored-changes.ts";
 
 /** How long a replay waits for the code of a repeated step to end after its timeout, ms. */
 const MAX_OVERRUN_MS = 60_000;
@@ -131,6 +131,8 @@ async function attempts(
   // outcome.
   const isReplay = entry.order !== undefined;
   const isResumed = isReplay && run.stored !== undefined;
+  // In a later attempt of an enclosing step, the stored values would undo the changes of that step's earlier ones.
+  const isOutdated = outer.some(({ failedAttempts }) => failedAttempts !== undefined);
   const shown = { action: transaction.action, name, attempt: (entry.failedAttempts ?? 0) + 1 };
   const changes = changesIn(run);
   let dueMs = entry.dueMs;
@@ -175,8 +177,6 @@ async function attempts(
           wait.history.departUnrepeatable(entry, error);
           throw error;
         }
-        // In a later attempt of an enclosing step, the stored values would undo the changes of that step's earlier ones.
-        const isOutdated = outer.some(({ failedAttempts }) => failedAttempts !== undefined);
         const completed =
           isReplay &&
           !isOutdated &&
@@ -201,8 +201,9 @@ async function attempts(
         continue;
       }
       if (isReplay) {
-        const writes = changes.takeWrites(entry);
-        if (writes !== undefined) wait.history.overlaps.add(entry, changesOf(run, writes), false);
+        changes.restoreIn(outer, () =>
+          run.changeLog.onRepeated(ctx, wait.history.overlaps, entry, !isOutdated),
+        );
         return run.outcomeOf(entry);
       }
       const copy = run.copyOf(result, `the result of step ${name}`);

@@ -8,6 +8,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { agentOf, type Call } from "../../api/named/call.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { applyEdits, type Edit, EditType } from "../../api/protocol/edits.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { storedArgumentsOf } from "../arguments/worker-arguments.ts";
 import { SUBSCRIBER_TABLE } from "../events/subscribers.ts";
 import { type ScheduleEntry, withCall } from "../schedules/schedule-table.ts";
@@ -17,7 +18,7 @@ import { isObject, NOT_A_TREE, type StateNode, treeOf } from "../state/state-tre
 import { encodeScalar } from "../stores/ordered-keys.ts";
 import type { Change, Transaction } from "../transaction.ts";
 import { digestOf } from "./records.ts";
-import { memberAt, pathOf } from "./state-paths.ts";
+import { memberAt, PathSet, pathOf } from "./state-paths.ts";
 
 /** What the attempts of a step have written. */
 export interface StepWrites {
@@ -135,22 +136,47 @@ export function completeChanges(
 ): boolean {
   const { codec, transaction } = run;
   const made = partial.changes.flatMap((change) => stored(transaction, change));
-  const prints = first.others.map((change) => fingerprintOf(codec, change));
-  const done = new Set<number>();
-  const isAsFirst = (change: StoredChange): boolean => {
-    const print = fingerprintOf(codec, change);
-    const at = prints.findIndex((each, i) => each === print && !done.has(i));
-    // Rows are written again, because a fingerprint leaves out their values.
-    if (change.type !== "row") done.add(at);
-    return at >= 0;
-  };
-  if (!made.every(isAsFirst) || !isValidFor(run, first.mark)) return false;
+  const others = othersLeft(codec, first, made);
+  if (others === undefined || !isValidFor(run, first.mark)) return false;
   const undo = partial.states
     .toReversed()
     .flatMap(([before, after]) => editsOf(codec.decode(after), codec.decode(before)));
-  const others = first.others.filter((_, i) => !done.has(i));
-  repeatChanges(run, ctx, { ...first, edits: [...undo, ...first.edits], others });
+  // Rows are written again, because a fingerprint leaves out their values.
+  const withRows = first.others.filter((change) => change.type === "row" || others.has(change));
+  repeatChanges(run, ctx, { ...first, edits: [...undo, ...first.edits], others: withRows });
   return true;
+}
+
+/** The `first` changes of a step that its repeat has left out. Undefined if it has `made` any other change. */
+export function omittedChanges(
+  run: ChangedRun,
+  first: StoredChanges,
+  made: StoredChanges,
+): StoredChanges | undefined {
+  const pathsOf = ({ edits }: StoredChanges): PathSet => new PathSet(edits.map(pathOf));
+  const [firstPaths, madePaths] = [pathsOf(first), pathsOf(made)];
+  const others = othersLeft(run.codec, first, made.others);
+  if (others === undefined || first.mark.some((part, i) => part !== made.mark[i])) return undefined;
+  if (!made.edits.every((edit) => firstPaths.intersects(pathOf(edit)))) return undefined;
+  const edits = first.edits.filter((edit) => !madePaths.intersects(pathOf(edit)));
+  return { ...first, edits, others: [...others] };
+}
+
+/** The changes other than of the state that `made` lacks, in order. Undefined if it has one that `first` lacks. */
+function othersLeft(
+  codec: StateCodec,
+  first: StoredChanges,
+  made: readonly StoredChange[],
+): Set<StoredChange> | undefined {
+  const left = new Set(first.others);
+  const byPrint = new Map<string, StoredChange[]>();
+  for (const change of left) getOrCreate(byPrint, fingerprintOf(codec, change), Array).push(change);
+  for (const change of made) {
+    const equal = byPrint.get(fingerprintOf(codec, change));
+    if (!equal?.length) return undefined;
+    for (const each of change.type === "row" ? equal : equal.splice(0, 1)) left.delete(each);
+  }
+  return left;
 }
 
 function editState(transaction: Transaction, edits: readonly Edit[]): void {

@@ -312,6 +312,21 @@ test.each([
       ]),
   ],
   [
+    "a retry that follows the failure of a parallel step",
+    3,
+    (ctx) => {
+      const outer = async ({ attempt }) => {
+        await ctx.step("inner", () => pay(ctx));
+        await ctx.sleep(attempt === 1 ? 1000 : 5000);
+        if (attempt === 1) await down();
+      };
+      return Promise.allSettled([
+        ctx.step("outer", outer, { attempts: 2 }),
+        ctx.step("fail", () => ctx.sleep(500).then(() => down(pay(ctx)))),
+      ]);
+    },
+  ],
+  [
     "a long step that shares a list with a retried one",
     1,
     (ctx) =>
@@ -335,4 +350,25 @@ test.each([
     const sends = 100 - (await mesh.get("account", "0").balance());
     expect([results[0], sends]).toEqual([payments, payments]);
   }
+});
+
+test("a step that skips its changes in the replay keeps the first ones", async () => {
+  const paid = new Set();
+  // The bits of an agent's key choose the variant.
+  const work = async (ctx, step) => {
+    const payOnce = () => {
+      if (ctx.key & 1) ctx.state.names.push("checked");
+      if (!paid.has(ctx.key)) pay(ctx);
+      paid.add(ctx.key);
+    };
+    await Promise.all([step("pay", payOnce), ctx.key & 2 && step("other", () => pay(ctx))]);
+    await ctx.sleep(5000);
+    return ctx.state.count;
+  };
+  const { mesh, results } = await play(work, [1000], { agents: 4 });
+  const balances = await Promise.all(results.map((_, i) => mesh.get("account", `${i}`).balance()));
+  expect([results, balances]).toEqual([
+    [1, 1, 2, 2],
+    [99, 99, 98, 98],
+  ]);
 });
