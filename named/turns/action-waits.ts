@@ -1,6 +1,6 @@
 /**
- * The part of a transaction that only an awaiting action needs. Keeping it apart lets the open transactions of 15,000
- * agents that act at T fit into a worker's young generation.
+ * The part of a transaction that only an awaiting action needs. It is apart because thousands of transactions are open
+ * at T, and a garbage collection then copies each of them.
  */
 export class ActionWaits {
   /** The number of calls and model requests in progress. */

@@ -31,26 +31,23 @@ test("the event loop keeps running while a lane has a frame that there is no cap
   assert.isTrue(cameIn);
 });
 
-test("a minor GC runs once before many releases or acts, but not before a few", async () => {
+test("a minor GC runs once before many releases, but not before a few", async () => {
   let forced = 0;
   const observer = new PerformanceObserver((list) => {
     for (const { detail } of list.getEntries() as unknown as { detail: { flags: number } }[])
       if ((detail.flags & constants.NODE_PERFORMANCE_GC_FLAGS_FORCED) !== 0) forced++;
   });
   observer.observe({ entryTypes: ["gc"] });
-  const collected = async (size: number, pendingActs = 0, dueMs = 20): Promise<number> => {
+  const collected = async (size: number): Promise<number> => {
     forced = 0;
     let turns = 0;
     // Repeatedly due after the next wake-up, so that the thread is idle each time.
-    const releases = { nextDueMs: () => dueMs, size };
-    const dispatcher = dispatcherWith({ sectorCoordinator: { pendingActs } }, releases);
-    await runDuty(dispatcher, () => ++turns > 8);
+    const releases = { nextDueMs: () => 20, size };
+    await runDuty(dispatcherWith({}, releases), () => ++turns > 8);
     await new Promise((resolve) => setTimeout(resolve, 50));
     return forced;
   };
   expect(await collected(999)).toBe(0);
   expect(await collected(1_000)).toBe(1);
-  expect([await collected(50, 999), await collected(50, 1_000)]).toEqual([0, 1]);
-  expect(await collected(50, 1_000, 30)).toBe(2);
   observer.disconnect();
 });

@@ -20,32 +20,25 @@ const POLLS = 16;
  */
 const NAP_MS = 2;
 
-/** Minimum number of pending releases or acts that counts as a burst. */
+/** Minimum number of pending releases that counts as a burst. */
 const BURST = 1_000;
 /** Time to allow for a minor garbage collection, ms. */
 const COLLECTION_MS = 12;
 
 /**
- * Runs a minor garbage collection while the thread is idle before a burst of releases, or of named agents' acts. During
- * the burst, a collection would copy thousands of open turns and delay the rest. Idle-time scheduling, after Degenbaev
- * et al., "Idle time garbage collection scheduling", PLDI 2016.
+ * Runs a minor garbage collection while the thread is idle before a burst of releases. During the burst, a collection
+ * would copy thousands of open turns and delay the releases due then. Idle-time scheduling, after Degenbaev et al.,
+ * "Idle time garbage collection scheduling", PLDI 2016.
  */
 class Housekeeping {
-  #isDoneForReleases = false;
-  /** The pending acts at the latest collection, or fewer if some have ended since. */
-  #actsDone = 0;
+  #isDone = false;
 
   /** Collects if a burst is pending and `nextMs`, the time to the next release, allows it. True if it collected. */
-  idle(releases: number, acts: number, nextMs: number): boolean {
-    if (releases < BURST) this.#isDoneForReleases = false;
-    this.#actsDone = Math.min(this.#actsDone, acts);
-    const isDue = (releases >= BURST && !this.#isDoneForReleases) || acts - this.#actsDone >= BURST;
-    if (!isDue || nextMs < COLLECTION_MS) return false;
-    this.#isDoneForReleases = releases >= BURST;
-    this.#actsDone = acts;
+  idle(releases: number, nextMs: number): boolean {
+    if (releases < BURST) this.#isDone = false;
+    if (releases < BURST || this.#isDone || nextMs < COLLECTION_MS) return false;
+    this.#isDone = true;
     emptyNursery();
-    // The states that were decoded for the acts leave the young generation only at their second collection.
-    if (acts >= BURST && nextMs >= 2 * COLLECTION_MS) emptyNursery();
     return true;
   }
 }
@@ -133,8 +126,7 @@ export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Prom
         await share();
         continue;
       }
-      const acts = releases.size === 0 ? 0 : dispatcher.sectorCoordinator.pendingActs;
-      if (housekeeping.idle(releases.size, acts, releaseMs)) {
+      if (housekeeping.idle(releases.size, releaseMs)) {
         standUp(control);
         continue;
       }

@@ -138,13 +138,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return this.#parts.size;
   }
 
-  /** How many named agents are READY, and wait for a T. */
-  get pendingActs(): number {
-    let acts = 0;
-    for (const part of this.#parts.values()) if (part.action && !part.arrived) acts += part.holding;
-    return acts;
-  }
-
   begin(slot: number): void {
     const part = new SectorOperation(this.#thread.view, slot);
     const times = this.#gates.movedTimes(part);
