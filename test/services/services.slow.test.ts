@@ -1,6 +1,7 @@
 // Ordinary HTTP services as the members of a remote kind.
 import { gzipSync } from "node:zlib";
 import { afterAll, assert, beforeAll, beforeEach, expect, test } from "vitest";
+import { serveMesh } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 import type { MeshWithKinds } from "../../index.ts";
 import * as kinds from "../agents/twin-kinds.mjs";
@@ -58,6 +59,16 @@ beforeEach(async () => {
     Object.assign(each, { onProbe, onPost }).posts.length = 0;
   }
   await Promise.all(["auth", "vision", "left", "right"].map(untilUp));
+});
+
+test("an ask that times out does not take a service for a device without a key", async () => {
+  await using server = await serveMesh(mesh, { tokenRole: "operate" });
+  const response = await fetch(`${server.origin}/v1/commands/ask`, {
+    method: "POST",
+    headers: { authorization: `Bearer ${server.token}`, "content-type": "application/json" },
+    body: JSON.stringify({ address: "service:late", message: "reload", timeout: "200ms" }),
+  });
+  expect(await response.json()).toMatchObject({ state: 0, device: "offline" });
 });
 
 test("a call is a POST of its argument, with a key of its own", async () => {
