@@ -5,11 +5,11 @@ import type { Stream } from "openai/streaming";
 import { MeshError } from "../../api/actor/errors.ts";
 import { parseJson } from "../../coordination/primitives/values.ts";
 import { HttpPool } from "../http/http-pool.ts";
+import { LoopBatches } from "../loop-batches.ts";
 import { turnOfEventLoop } from "../scheduler.ts";
 import { EndpointError } from "./endpoint-error.ts";
 import { type Fields, fieldsOf } from "./json-fields.ts";
 import { CALLS } from "./llm-budget.ts";
-import { LoopBatches } from "./loop-batches.ts";
 import { responsesBody, responsesReader } from "./responses-api.ts";
 
 /** The limits and callbacks of one request. */

@@ -5,6 +5,7 @@ import type { RemoteKind } from "../../../api/named/devices.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import type { Enrolment } from "../../../named/groups/kind-selections.ts";
 import { HttpPool } from "../../../platform/http/http-pool.ts";
+import { LoopBatches } from "../../../platform/loop-batches.ts";
 import { Deferred, withinMs } from "../../../platform/promises.ts";
 import type { LocalDevices } from "../hub/hub.ts";
 import type { TagRegistry } from "../tags.ts";
@@ -17,6 +18,8 @@ import { ServiceSession, type SessionPorts } from "./session.ts";
 const TICK_MS = 1000;
 /** The time between the first probes of two members, ms. A probe that waits for this thread overstates the latency. */
 const FIRST_PROBE_MS = 3;
+/** Probes that are all due at once begin in at most this many turns of the event loop. */
+const TURNS_PER_ROUND = 200;
 /** How long the start of a mesh waits for the first probes, ms. */
 const START_MS = 2000;
 /** How long the stop of a mesh waits for the records of sent requests, ms. */
@@ -71,7 +74,15 @@ export class ServiceBridge {
     };
     const members = readMembers(kind.name, kind);
     const spreadMs = Math.min(heartbeatMs, members.length * FIRST_PROBE_MS);
-    const shared = { ...ports, ...this.#pools, heartbeatMs, spreadMs, idleMs: kind.idleMs };
+    const batches = new LoopBatches(Math.ceil(members.length / TURNS_PER_ROUND));
+    const shared = {
+      ...ports,
+      ...this.#pools,
+      batches,
+      heartbeatMs,
+      spreadMs,
+      idleMs: kind.idleMs,
+    };
     this.#services = members.map((member) => this.#serviceOf(member, shared));
     const valid = new Set(this.#services.map(({ name }) => name));
     const removed = { has: (name: string) => !valid.has(name), size: Number.POSITIVE_INFINITY };

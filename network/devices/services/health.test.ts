@@ -12,7 +12,10 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /** Probes a service that answers as `server` says, and returns just after a regular probe has been answered. */
-async function probed(server = { status: 200, delayMs: 10, probes: 0 }) {
+async function probed(
+  server = { status: 200, delayMs: 10, probes: 0 },
+  batches = { join: async () => {} },
+) {
   const pool = {
     async status({ onSend }, signal: AbortSignal) {
       onSend();
@@ -22,7 +25,14 @@ async function probed(server = { status: 200, delayMs: 10, probes: 0 }) {
     },
   };
   const clock = { nowMs: () => Date.now() };
-  const ports = { pool, clock, later: systemLater, heartbeatMs: HEARTBEAT_MS, spreadMs: 3 };
+  const ports = {
+    pool,
+    batches,
+    clock,
+    later: systemLater,
+    heartbeatMs: HEARTBEAT_MS,
+    spreadMs: 3,
+  };
   const health = new ServiceHealth(member, ports, 0.5, () => {});
   health.start();
   while (server.probes < 6) await vi.advanceTimersToNextTimerAsync();
@@ -66,4 +76,12 @@ test("the latency ignores three outliers, and follows a change", async () => {
   expect(health.latencyMs).toBe(150);
   health.noteRoundTrip(20);
   expect(health.latencyMs).toBe(10);
+});
+
+test("a probe waits for a busy thread, and that wait does not count against its service", async () => {
+  const batches = { join: async () => {} };
+  const { health, server } = await probed(undefined, batches);
+  batches.join = () => new Promise((resolve) => setTimeout(resolve, 3.5 * HEARTBEAT_MS));
+  await heartbeats(10);
+  expect([health.state, health.failure, server.probes]).toEqual(["up", undefined, 8]);
 });

@@ -6,6 +6,7 @@ import {
   PROBES_UNTIL_DOWN,
   wasConnectionClosed,
 } from "../../../platform/http/http-retry.ts";
+import type { LoopBatches } from "../../../platform/loop-batches.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { Member } from "./options.ts";
 import { urlUnder } from "./urls.ts";
@@ -26,6 +27,8 @@ const [STEPS_PER_HEARTBEAT, TIMEOUT_STEPS] = [10, 8];
 /** What the services of a kind share. */
 export interface ServicePorts {
   readonly pool: Pick<HttpPool, "status">;
+  /** Keeps probes from delaying calls on a thread that cannot keep up with them. */
+  readonly batches: Pick<LoopBatches, "join">;
   readonly clock: Clock;
   readonly later: Scheduler;
   readonly heartbeatMs: number;
@@ -113,6 +116,8 @@ export class ServiceHealth {
   async #probe(): Promise<void> {
     const running = new AbortController();
     this.#running = running;
+    await this.#ports.batches.join();
+    if (running.signal.aborted) return;
     const cancelTimeout = this.#abortWhenLate(running);
     const outcome = await this.#request(running.signal)
       // A healthy server may close a kept connection just as it is used again.

@@ -1,4 +1,4 @@
-import { turnOfEventLoop } from "../scheduler.ts";
+import { turnOfEventLoop } from "./scheduler.ts";
 
 /** Lets callers continue in their order, a fixed number in each turn of the event loop, so that I/O is handled in between. */
 export class LoopBatches {
