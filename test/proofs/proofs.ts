@@ -23,7 +23,7 @@ import { releaseUpgrade } from "./release-upgrade.ts";
 import { type HeardAfter, RevokedNodes } from "./revoked-nodes.ts";
 import { serverKills } from "./server-proof.ts";
 import { simulatedHour } from "./simulated-hour.ts";
-import { smallMachine } from "./small-machine.ts";
+import { smallFleet, smallMachine } from "./small-machine.ts";
 import { sweepSeeds } from "./swept-seeds.ts";
 import { attackTiming, honestHalfHour, MAX_LOCK_MS, type TimingTrial } from "./timing-trials.ts";
 import { forgeries, hostileMemory, malformedInput, renewals } from "./trust-proofs.ts";
@@ -498,5 +498,6 @@ export const proofs: readonly Proof[] = [
   operatorDays,
   timingAttacks,
   smallMachine,
+  smallFleet,
   containers,
 ];

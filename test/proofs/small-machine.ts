@@ -33,26 +33,34 @@ async function runSteps(
   return rows;
 }
 
+async function onNewMachine(
+  stepsOf: (machine: VirtualMachine) => MachineStep[],
+  tell: Trial["tell"],
+): Promise<Row[]> {
+  const why = whyNoDebian();
+  if (why !== undefined)
+    return [{ fault: "Debian in QEMU", count: "0 boots", outcome: `not run: ${why}`, holds: true }];
+  const directory = machineDirectory();
+  try {
+    tell("builds the disk");
+    await installProjects(directory);
+    await buildImage(directory);
+    return await runSteps(directory, stepsOf, tell);
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
 export const smallMachine: Proof = {
   name: "small-machine",
-  question: "Do the systemd units survive reboots, power cuts and a full disk with 1 GB of memory?",
-  run: async ({ full, tell }) => {
-    const why = whyNoDebian();
-    if (why !== undefined)
-      return [
-        { fault: "Debian in QEMU", count: "0 boots", outcome: `not run: ${why}`, holds: true },
-      ];
-    const directory = machineDirectory();
-    try {
-      tell("builds the disk");
-      await installProjects(directory);
-      await buildImage(directory);
-      return [
-        ...(await runSteps(directory, (machine) => starterSteps(machine, full ? 10 : 1), tell)),
-        ...(await runSteps(directory, fleetSteps, tell)),
-      ];
-    } finally {
-      rmSync(directory, { recursive: true, force: true });
-    }
-  },
+  question:
+    "Does the starter's systemd unit survive reboots, power cuts and a full disk with 1 GB of memory?",
+  run: ({ full, tell }) => onNewMachine((machine) => starterSteps(machine, full ? 10 : 1), tell),
+};
+
+export const smallFleet: Proof = {
+  name: "small-fleet",
+  question:
+    "Does a fleet's systemd unit survive reboots, power cuts and a full disk with 1 GB of memory?",
+  run: ({ tell }) => onNewMachine(fleetSteps, tell),
 };

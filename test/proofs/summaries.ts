@@ -110,9 +110,14 @@ export const SUMMARIES: Readonly<Record<string, Summary>> = {
     held: "every attack was found within 10 s after all had reported; no false alarm",
   },
   "small-machine": {
-    done: "the systemd units on [an emulated Debian with 1 GB](simulator.md#a-small-machine): reboots, power cuts and a full disk",
+    done: "the starter's systemd unit on [an emulated Debian with 1 GB](simulator.md#a-small-machine): reboots, power cuts and a full disk",
     counted: ["transfers"],
-    held: "none lost or applied twice; the fleet kept its routes, and named its dead service",
+    held: "none lost or applied twice",
+  },
+  "small-fleet": {
+    done: "the same for the unit of a fleet with 136 services",
+    counted: ["reboot", "cut"],
+    held: "it kept its routes, named its dead service and answered calls",
   },
   containers: {
     done: "the Docker commands of [Deployment](deployment.md)",
