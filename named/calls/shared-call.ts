@@ -1,6 +1,5 @@
 import { actionOf, agentOf, argumentsOf, type Call } from "../../api/named/call.ts";
-import { storedArgumentsOf } from "../arguments/worker-arguments.ts";
-import type { CallHeader } from "./call-header.ts";
+import { type CallHeader, fieldsOf } from "./call-header.ts";
 import { Verb } from "./protocol.ts";
 
 /** An operation's payload, taken apart once for all agents of the thread. */
@@ -25,7 +24,7 @@ export function sharedCall(payload: Call): SharedCall {
   const header =
     typeof listedMs?.at(-1) === "number" ? undefined : (listedMs?.pop() as unknown as CallHeader);
   const call: Call = [agentOf(payload), action, ...args];
-  const hasStoredArguments = storedArgumentsOf(payload) !== undefined;
+  const hasStoredArguments = fieldsOf(header).storedArguments !== undefined;
   // `argumentsOf` slices, which gives V8 the same array type for any arguments, so code optimized during warm-up stays
   // valid.
   return { payload, listedMs, header, call, action, args: argumentsOf(call), hasStoredArguments };
