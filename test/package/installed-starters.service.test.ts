@@ -20,7 +20,7 @@ import { ROOT } from "../support/project.ts";
 import { IS_RELEASE_CHECK } from "../support/release-check.ts";
 
 const base = mkdtempSync(join(realpathSync(tmpdir()), "mesh-30k-starters-"));
-afterAll(() => rmSync(base, { recursive: true, force: true }), 120_000);
+afterAll(() => rmSync(base, { recursive: true, force: true }), 600_000);
 
 const env = {
   ...process.env,
