@@ -4,6 +4,9 @@ import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { testMesh } from "../../testing/index.ts";
 import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 
+// The first mesh also compiles the sources that it imports lazily.
+vi.setConfig({ testTimeout: 180_000 });
+
 /** Enough agents that some share a thread with their caller, and some do not. */
 const KEYS = ["a", "b", "c", "d", "e", "f"];
 
