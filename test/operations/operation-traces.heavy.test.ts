@@ -4,6 +4,7 @@ import { COMMANDS } from "../../console/cli/commands.ts";
 import { meshCommandNamed, runOnMesh } from "../../console/command/line.ts";
 import { createStyle } from "../../console/terminal/style.ts";
 import type { Mesh, OperationTrace } from "../../index.ts";
+import { systemClock, wallOffsetMs } from "../../platform/clock.ts";
 import { until } from "../support/mesh.ts";
 import { AGENTS, onlyFast, start } from "../support/punctual.ts";
 
@@ -67,7 +68,8 @@ describe("an operation with a T", () => {
     });
     expect(slowest.readyMs).toBeGreaterThan(Number(next.readyMs));
     const { arrivalMs = 0, gateMs = 0 } = trace;
-    expect(arrivalMs).toBe(result.arrivalMs);
+    // A trace has times of the mesh clock, and a result has a date. The offsets of two threads agree within 3 ms.
+    expect(Math.abs(arrivalMs + wallOffsetMs(systemClock) - result.arrivalMs)).toBeLessThan(3);
     expect(gateMs).toBeGreaterThanOrEqual(trace.createdMs);
     expect(gateMs).toBeLessThanOrEqual(Number(slowest.sector.plannedMs) + 1);
     for (const path of trace.paths) {
