@@ -18,6 +18,7 @@ import { stateAt } from "./state/record.ts";
 import type { StateCodec } from "./state/state-codec.ts";
 import type { StateChange, TrackedState } from "./state/tracked-state.ts";
 import type { ByteString } from "./stores/ordered-keys.ts";
+import type { RowWrite } from "./stores/row-writes.ts";
 import { sizeOfWrite } from "./stores/row-writes.ts";
 import type { RowWrites } from "./tables/pending-rows.ts";
 import type { TableReads } from "./tables/table-reads.ts";
@@ -62,7 +63,14 @@ export interface RunHandle {
   readonly hasEffects: boolean;
   readonly isCancellationDelivered: boolean;
   /** Callbacks for the action's changes, which detect changes that are made inside a step. */
-  readonly changes: { onChange(change: Change): void; onStateAccess(): void } | undefined;
+  readonly changes:
+    | {
+        onChange(change: Change): void;
+        onStateAccess(): void;
+        onRowWrite(write: RowWrite, earlier: RowWrite | undefined): void;
+        onRowRead(key: ByteString, value: Uint8Array | undefined): void;
+      }
+    | undefined;
   /** The run had failed, and its caller has sent the call again. */
   readonly isRepeat: boolean;
   readonly stored: { readonly call: { readonly originId: string } } | undefined;
@@ -339,10 +347,13 @@ export class Transaction {
       const text = `an action of ${this.activation.name} exceeded its limit of ${MAX_ROW_BYTES} bytes written to its tables; continue in a scheduled call`;
       throw new MeshError("MESH_TABLE_LIMIT", text);
     }
-    this.run?.changes?.onChange({ type: "row", key, value });
+    const changes = this.run?.changes;
+    const earlier: RowWrite | undefined =
+      changes && writes.has(key) ? [key, writes.get(key)] : undefined;
     this.#rowBytes = bytes;
     this.rowWriteCount++;
     this.rowWrites = writes.set(key, value);
+    changes?.onRowWrite([key, value], earlier);
   }
 
   /** Throws MESH_ACTION_ENDED once the action has ended: a later change would belong to no transaction. */

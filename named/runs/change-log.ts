@@ -1,7 +1,7 @@
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import type { OverlappingSteps } from "./overlapping-steps.ts";
-import { type Entry, MAX_OUTCOME_BYTES } from "./records.ts";
+import { type Entry, type Failures, MAX_OUTCOME_BYTES } from "./records.ts";
 import { sizeOfEntry } from "./run-log.ts";
 import type { StepChanges } from "./step-changes.ts";
 import {
@@ -10,7 +10,9 @@ import {
   completeChanges,
   decodeChanges,
   isValidFor,
+  noWrites,
   omittedChanges,
+  patchesIn,
   repeatChanges,
   type StepWrites,
   type StoredChanges,
@@ -29,6 +31,8 @@ interface LoggedRun extends ChangedRun {
   readonly changes: StepChanges | undefined;
   readonly stored: { readonly entries: readonly Entry[] } | undefined;
   bytes: number;
+  allIn(step: Entry): Set<Entry>;
+  touch(entry: Entry): void;
 }
 
 /** Stores what a run's steps change in its transaction, and restores it in a replay. */
@@ -50,69 +54,131 @@ export class ChangeLog {
     hasFailed: boolean,
   ): void {
     entry.changes = undefined;
+    if (hasFailed || writes === undefined) this.setFailures(entry, undefined);
     if (writes === undefined) return;
-    const changes = changesOf(this.#run, writes);
-    overlaps.add(entry, changes, hasFailed);
-    if (!hasFailed) {
-      entry.changes = this.#encodeCorrection(changes, MAX_CORRECTION_BYTES);
+    const run = this.#run;
+    const changes = changesOf(run, writes);
+    overlaps.add(changes, hasFailed);
+    if (hasFailed) {
+      entry.changes = this.#encodeFailed(changes, writes);
+      run.bytes += entry.changes.length;
       return;
     }
+    if (entry.failures?.changes && sizeOfEntry(entry) > MAX_OUTCOME_BYTES)
+      this.setFailures(entry, { ...entry.failures, changes: this.#encodeMissing(changes) });
+    // An interrupted step repeats the steps inside it while its siblings continue, so no joint result corrects those.
+    if (entry.parent >= 0 && overlaps.hasOverlap) {
+      const patches = patchesIn(run.codec, writes);
+      entry.changes = this.#encodeCorrection({ ...changes, patches }, MAX_CORRECTION_BYTES);
+    }
+    entry.changes ??= this.#encodeCorrection(changes, MAX_CORRECTION_BYTES);
+  }
+
+  /** Stores the writes of a step's attempts so far, which have all failed. Call it if another attempt will follow. */
+  recordFailures(
+    overlaps: OverlappingSteps,
+    entry: Entry,
+    failures: Omit<Failures, "changes">,
+  ): void {
+    const run = this.#run;
+    const writes = run.changes?.markFailed(entry);
+    const changes = writes && changesOf(run, writes);
+    this.setFailures(entry, {
+      ...failures,
+      changes: changes && this.#encodeFailed(changes, writes),
+    });
+    if (changes === undefined) return;
+    overlaps.onFailure(changes);
+    // These include the changes of the steps inside it. Those that run again store new ones.
+    for (const inner of run.allIn(entry)) {
+      run.changes?.takeWrites(inner);
+      if ((inner.changes ?? inner.jointChanges ?? inner.failures) === undefined) continue;
+      inner.changes = undefined;
+      inner.jointChanges = undefined;
+      this.setFailures(inner, undefined);
+      run.touch(inner);
+    }
+  }
+
+  /** Replaces the `failures` of an entry, which count toward the history's limit. */
+  setFailures(entry: Entry, failures: Failures | undefined): void {
+    if (failures === entry.failures) return;
+    this.#run.bytes += (failures?.changes?.length ?? 0) - (entry.failures?.changes?.length ?? 0);
+    entry.failures = failures;
+    this.#run.touch(entry);
+  }
+
+  #encodeFailed(changes: StoredChanges, writes: StepWrites): Uint8Array {
     const { codec } = this.#run;
-    const missing: StoredChanges = { mark: changes.mark, edits: [], others: [], isMissing: true };
-    const encoded = codec.copyOf(changes, "state");
-    entry.changes = encoded.length > MAX_OUTCOME_BYTES ? codec.copyOf(missing, "state") : encoded;
-    this.#run.bytes += entry.changes.length;
+    const patches = patchesIn(codec, writes);
+    const encoded = attempt(() => codec.copyOf({ ...changes, patches }, "state"));
+    return encoded && encoded.length <= MAX_OUTCOME_BYTES ? encoded : this.#encodeMissing(changes);
+  }
+
+  #encodeMissing({ mark }: StoredChanges): Uint8Array {
+    const missing: StoredChanges = { mark, edits: [], others: [], isMissing: true };
+    return this.#run.codec.copyOf(missing, "state");
   }
 
   /** Encodes a joint result for a step's entry; undefined beyond the limits. */
   encodeJoint(entry: Entry, joint: StoredJoint, hasFailedStep: boolean): Uint8Array | undefined {
     // With a failed step, a replay has no other way to the result, so that gets all the room that the entry has left.
     const room = hasFailedStep ? MAX_OUTCOME_BYTES - sizeOfEntry(entry) : 0;
-    const encoded = this.#encodeCorrection(joint, Math.max(room, MAX_CORRECTION_BYTES));
-    // Interim results replace each other.
-    if (entry.order === undefined) this.#correctionBytes -= encoded?.length ?? 0;
-    return encoded;
+    return this.#encodeCorrection(joint, Math.max(room, MAX_CORRECTION_BYTES));
   }
 
   /** Makes the changes of a failed step again, unless other calls or a migration have changed the agent since. */
   repeat(ctx: KindContext, overlaps: OverlappingSteps, entry: Entry): void {
-    const changes = decodeChanges(this.#run.codec, entry.changes as Uint8Array);
+    const changes = this.#decode(overlaps, entry.changes as Uint8Array);
     if (!isValidFor(this.#run, changes.mark)) return;
     repeatChanges(this.#run, ctx, changes);
-    overlaps.add(entry, changes, true);
+    overlaps.add(changes, true);
+  }
+
+  /** The same for the changes of a step's failed attempts. */
+  repeatFailures(ctx: KindContext, overlaps: OverlappingSteps, entry: Entry): void {
+    const changes = this.#decode(overlaps, entry.failures?.changes as Uint8Array);
+    if (!isValidFor(this.#run, changes.mark)) return;
+    repeatChanges(this.#run, ctx, changes);
+    this.#run.changes?.markFailed(entry);
+    overlaps.onFailure(changes);
+  }
+
+  /** A step that runs alone needs no merge, and gets exactly its first values. */
+  #decode(overlaps: OverlappingSteps, encoded: Uint8Array): StoredChanges {
+    const changes = decodeChanges(this.#run.codec, encoded);
+    if (overlaps.hasOverlap) return changes;
+    // An overlap may begin later, and then has to undo these writes.
+    for (const { row } of changes.patches ?? []) if (row) this.#run.changes?.rows.setBase(row);
+    return { ...changes, patches: undefined };
   }
 
   /**
    * Makes the remaining changes of a successful step that has failed when a replay ran it again. Returns
    * all its changes, or undefined if that is not possible.
    */
-  complete(ctx: KindContext, entry: Entry): StoredChanges | undefined {
+  complete(ctx: KindContext, overlaps: OverlappingSteps, entry: Entry): StoredChanges | undefined {
     if (entry.changes === undefined) return undefined;
-    const { codec, changes } = this.#run;
-    const first = decodeChanges(codec, entry.changes);
+    const { changes } = this.#run;
+    const first = this.#decode(overlaps, entry.changes);
     if (!completeChanges(this.#run, ctx, first, changes?.writesOf(entry))) return undefined;
     changes?.takeWrites(entry);
     return first;
   }
 
   /**
-   * Notes the changes of a step that has succeeded again. If it `mayComplete`, it makes those that the step has left out
+   * Notes the changes of a step that has succeeded again, and makes those that the step has left out
    * this time, for example because a check found its outside effect done.
    */
-  onRepeated(
-    ctx: KindContext,
-    overlaps: OverlappingSteps,
-    entry: Entry,
-    mayComplete: boolean,
-  ): void {
+  onRepeated(ctx: KindContext, overlaps: OverlappingSteps, entry: Entry): void {
     const run = this.#run;
-    const made = changesOf(run, run.changes?.takeWrites(entry) ?? { states: [], changes: [] });
-    const first = mayComplete && entry.changes && decodeChanges(run.codec, entry.changes);
+    const made = changesOf(run, run.changes?.takeWrites(entry) ?? noWrites());
+    const first = entry.changes && this.#decode(overlaps, entry.changes);
     const omitted = first && omittedChanges(run, first, made);
     // In an overlap, another step may have set the same value first. The joint result has the state.
     const isCompleted = omitted && (omitted.others.length > 0 || !overlaps.hasOverlap);
     if (isCompleted) repeatChanges(run, ctx, omitted);
-    overlaps.add(entry, isCompleted ? first : made, false);
+    overlaps.add(isCompleted ? first : made, false);
   }
 
   /** Undefined beyond the limits, and for a value without an encoding, which a state may have until its commit. */

@@ -44,6 +44,8 @@ export interface Operation {
   startLate?(wait: Wait): unknown;
   /** Called in a replay to restore the `changes` of a step that has failed. */
   repeat?(wait: Wait): void;
+  /** Called in a replay to restore the changes of a step's `failures`. */
+  repeatFailures?(wait: Wait): void;
   /** Called in a replay to restore the `jointChanges` of a step, whose outcome has this `order`. */
   restoreJoint?(wait: Wait, order: number): void;
 }
@@ -70,6 +72,8 @@ export class Wait extends Deferred<unknown> {
   idleUntilMs: number | undefined = undefined;
   /** Set while a step's code runs. Aborts the step's signal and operations, but gives the step no outcome. */
   stopWork: ((error: unknown) => void) | undefined = undefined;
+  /** Whether the transaction has the changes of the entry's `failures`. */
+  hasRepeatedFailures = false;
   #onAbort: ((error: unknown) => void) | undefined = undefined;
 
   constructor(operation: Operation, history: RunHistory) {
@@ -245,18 +249,13 @@ export class RunHistory {
     return this.#lastOrder;
   }
 
-  /** The number of operations in progress. */
-  get waiting(): number {
-    return this.#open.size + this.#settled.length + this.#held.length;
-  }
-
   get isReplaying(): boolean {
     return this.#recorded.length > 0;
   }
 
   /** Whether an operation is in progress. */
   get isWaiting(): boolean {
-    return this.waiting > 0;
+    return this.#open.size + this.#settled.length + this.#held.length > 0;
   }
 
   /** Whether a step other than that of `wait` is in progress, or about to start. */
@@ -325,19 +324,13 @@ export class RunHistory {
     const { entry } = wait;
     if (entry?.order !== undefined) {
       this.#asked.set(entry, wait);
-      if (this.#runsAgain(entry)) this.#run.start(wait);
+      if (entry.isRepeated) this.#run.start(wait);
     } else if (!isPaired || this.#mustHold(wait)) this.#held.push(wait);
     else this.#start(wait);
   }
 
-  /** Whether a finished step or tool has to run again, to make its changes. */
-  #runsAgain(entry: Entry): boolean {
-    return entry.isRepeated === true && !this.#overlaps?.isRestored(entry);
-  }
-
   #mustHold({ entry, operation }: Wait): boolean {
     if (this.isReplaying || this.#interruption !== undefined || this.#pauses.size > 0) return true;
-    if (operation.restoreJoint !== undefined && this.overlaps.due !== undefined) return true;
     return entry === undefined && this.#departures?.replaces(operation) === true;
   }
 
@@ -502,8 +495,11 @@ export class RunHistory {
   /** Delivers the next outcome or starts held operations, unless the code may still be reacting to the last outcome. */
   continue(): void {
     if (this.#isDraining || this.#isClosed || this.#awaitsReads()) return;
+    // The code that got the next outcome saw the changes of these attempts.
+    for (const wait of this.#held)
+      if ((wait.entry?.failures?.after ?? 0) <= this.#delivered && !this.repeatFailures(wait))
+        return;
     if (this.isReplaying) this.#replay();
-    else if (!this.#restoreJoint()) return;
     else if (this.#settled.length === 0) this.#release();
     else if (!this.#settled[0].isWriting) {
       const wait = this.#settled.shift() as Wait;
@@ -570,7 +566,7 @@ export class RunHistory {
       if (this.#held.length + this.#asked.size > 0 || this.#onReplayed) this.#awaitGrace(entry);
       return;
     }
-    if (this.#runsAgain(entry) && wait?.deliver === undefined) return;
+    if (entry.isRepeated && wait?.deliver === undefined) return;
     if (!this.#restoreJoint()) return;
     if (!this.#repeatChanges(entry)) return;
     const conflict = this.#overlaps?.conflictAt(wait, this.#recorded.length === 1);
@@ -607,12 +603,7 @@ export class RunHistory {
     }
     if (steps.some((entry) => entry.isRepeated && !this.#asked.get(entry)?.deliver)) return false;
     if (!steps.every((entry) => this.#repeatChanges(entry))) return false;
-    const last = this.#asked.get(steps.at(-1) as Entry);
-    // An interim result has no outcome. Its step waits for its next attempt.
-    const step =
-      last?.entry?.order === order
-        ? last
-        : this.#held.find(({ operation }) => operation.restoreJoint);
+    const step = this.#asked.get(steps.at(-1) as Entry);
     if (step === undefined) return true;
     return this.#tryRestoring(step, () => step.operation.restoreJoint?.(step, order));
   }
@@ -623,8 +614,14 @@ export class RunHistory {
     const order = entry.order as number;
     if (!wait || !entry.changes || entry.isRepeated || order <= this.#repeatedUpTo) return true;
     this.#repeatedUpTo = order;
-    if (this.#overlaps?.isRestored(entry)) return true;
     return this.#tryRestoring(wait, () => wait.operation.repeat?.(wait));
+  }
+
+  /** Restores the changes of a step's failed attempts, at most once. Returns false if that has failed the run. */
+  repeatFailures(wait: Wait): boolean {
+    if (wait.entry?.failures?.changes === undefined || wait.hasRepeatedFailures) return true;
+    wait.hasRepeatedFailures = true;
+    return this.#tryRestoring(wait, () => wait.operation.repeatFailures?.(wait));
   }
 
   /** Restoring can exceed a limit of the transaction. */
@@ -705,6 +702,8 @@ export class RunHistory {
       for (const wait of working) wait.stopWork?.(error);
       return;
     }
+    for (const wait of this.#held) if (wait.entry === undefined) this.#pair(wait);
+    if (!this.#held.every((wait) => this.repeatFailures(wait))) return;
     const waits = [...this.#open, ...this.#held.splice(0)];
     const name = supervision.onInterrupted(isFinal);
     this.#interruption = undefined;
@@ -712,7 +711,6 @@ export class RunHistory {
     // Hold back delivery until all the rejections below are recorded.
     this.#drain();
     for (const wait of [mark, ...waits]) {
-      if (wait.entry === undefined && wait !== mark) this.#pair(wait);
       const entry = this.#entryOf(wait);
       wait.promise.catch(() => {});
       this.#open.add(wait);

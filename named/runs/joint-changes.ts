@@ -2,8 +2,17 @@
 import { EditType } from "../../api/protocol/edits.ts";
 import type { ByteString } from "../stores/ordered-keys.ts";
 import type { RowWrite } from "../stores/row-writes.ts";
-import type { Entry } from "./records.ts";
-import { memberAt, PathSet, pathOf, restoreMember, type StateMember } from "./state-paths.ts";
+import { pathsOf } from "./deltas.ts";
+import { Extremes, type Subtraction } from "./extremes.ts";
+import { applyPatch, type Patch } from "./patches.ts";
+import {
+  memberAt,
+  PathSet,
+  pathOf,
+  type StateMember,
+  type StatePath,
+  withMember,
+} from "./state-paths.ts";
 import {
   type ChangedRun,
   fingerprintOf,
@@ -11,6 +20,12 @@ import {
   type StoredChange,
   type StoredChanges,
 } from "./stored-changes.ts";
+
+/** A change by the step at `position`, which has no outcome. */
+export interface OpenPatch extends Patch {
+  readonly position: number;
+  readonly isOfFailedAttempt?: boolean;
+}
 
 /** The values in the places that overlapping steps had changed, when one of those steps ended. */
 export interface JointResult {
@@ -20,27 +35,23 @@ export interface JointResult {
   readonly rows: readonly RowWrite[];
   /** The fingerprints of the finished steps' changes other than of the state. */
   readonly others: readonly string[];
-  /** By position: the sends, events and scheduled calls of the unfinished steps whose changes the values include. */
-  readonly unfinished?: ReadonlyMap<number, readonly StoredChange[]>;
-  /** The positions of the finished steps inside those. The next attempts must not make their changes again. */
-  readonly included?: readonly number[];
-  /** The positions of the steps of which an attempt or an inner step has failed. */
-  readonly withFailedParts?: readonly number[];
+  /**
+   * What open steps had contributed to those values, by `sequence`. A replay undoes it, because it attempts them again.
+   * With keys, the difference between two results stays small.
+   */
+  readonly undo?: Readonly<Record<number, OpenPatch>>;
+  readonly subtractions?: readonly Subtraction[] | undefined;
   readonly hasFailedStep?: boolean;
   /** Whether a retry has dropped outcomes before this result, so that it fits only where nothing else does. */
   readonly hasDroppedOutcomes?: boolean;
 }
 
-/** The key in `unfinished` for the attempts that earlier crashes have interrupted, and for steps with failed parts. */
-const INTERRUPTED = -1;
-
 /** The places that the steps of one overlap have changed in this attempt of the run. */
 export class JointChanges {
+  /** Whether code with changes has failed: a step, an attempt, or a step inside one. */
   hasFailedStep = false;
-  /** The {@link JointResult.included} of the result that was restored last. */
-  readonly restoredSteps: Set<number> = new Set();
-  readonly #included = new Set<number>();
-  readonly #withFailedParts = new Set<number>();
+  /** Set when a result is restored. */
+  extremes: Extremes | undefined;
   readonly #run: ChangedRun;
   readonly #mark: StoredChanges["mark"];
   readonly #paths = new PathSet();
@@ -52,36 +63,21 @@ export class JointChanges {
   readonly #keys = new Set<ByteString>();
   readonly #changes: StoredChange[] = [];
   readonly #prints: string[] = [];
-  readonly #interrupted: StoredChange[] = [];
-  readonly #unfinished = new Map<number, readonly StoredChange[]>();
 
   constructor(run: ChangedRun, mark: StoredChanges["mark"]) {
     this.#run = run;
     this.#mark = mark;
-    this.#unfinished.set(INTERRUPTED, this.#interrupted);
   }
 
-  /** Whether an attempt of one of the steps has failed, or a step inside one. */
-  get hasFailedParts(): boolean {
-    return this.#withFailedParts.size > 0;
-  }
-
-  /** Notes that for the step at `position`. */
-  addFailedPart(position: number): void {
-    this.#withFailedParts.add(position);
-  }
-
-  /** Notes the changes of the finished step at `position`. */
-  add(position: number, changes: StoredChanges, hasFailed: boolean): void {
-    if (hasFailed) this.addOverwritten(changes);
-    this.#unfinished.delete(position);
-    for (const path of changes.edits.map(pathOf))
-      if (this.#paths.intersects(path)) this.#shared.add(path);
-    this.#addPlaces(changes);
-    // A replay does not repeat failed attempts, so the result needs their sends, and not only the fingerprints.
-    const list = this.#withFailedParts.has(position) ? this.#interrupted : this.#changes;
-    for (const change of changes.others)
-      (change.type === "row" ? this.#changes : list).push(change);
+  /** Notes the changes of a finished step. */
+  add({ edits, others }: StoredChanges): void {
+    const paths = edits.map(pathOf);
+    for (const path of paths) if (this.#paths.intersects(path)) this.#shared.add(path);
+    for (const path of paths) this.#paths.add(path);
+    for (const change of others) {
+      if (change.type === "row") this.#keys.add(change.key);
+      this.#changes.push(change);
+    }
   }
 
   /** Notes the places in which a replay restores the values of a failed step. */
@@ -89,12 +85,6 @@ export class JointChanges {
     this.hasFailedStep = true;
     for (const edit of edits) if (edit[0] !== EditType.SPLICE) this.#overwritten.add(pathOf(edit));
     for (const change of others) if (change.type === "row") this.#overwrittenKeys.add(change.key);
-  }
-
-  /** The finished step at `position` makes its changes again, in the next attempt of the step that it is inside of. */
-  exclude(position: number): void {
-    this.restoredSteps.delete(position);
-    this.#included.delete(position);
   }
 
   /** Whether a failed step has left a value that only a stored result can correct. */
@@ -109,26 +99,21 @@ export class JointChanges {
     return this.#prints;
   }
 
-  /** Includes all changes so far of the running step at `position`, with those of the `finished` steps inside it. */
-  addUnfinished(position: number, changes: StoredChanges, finished: readonly Entry[]): void {
-    for (const each of finished) this.#included.add(each.position);
-    this.#addPlaces(changes);
-    const others = changes.others.filter(({ type }) => type !== "row");
-    if (others.length > 0) this.#unfinished.set(position, others);
-  }
-
-  #addPlaces({ edits, others }: StoredChanges): void {
-    for (const edit of edits) this.#paths.add(pathOf(edit));
-    for (const change of others) if (change.type === "row") this.#keys.add(change.key);
-  }
-
-  /** Whether the result depends on these changes of the running step at `position`. */
-  dependsOn(position: number, { edits, others }: StoredChanges): boolean {
-    return (
-      this.#withFailedParts.has(position) ||
-      edits.some((edit) => this.#paths.intersects(pathOf(edit))) ||
-      others.some((change) => change.type === "row" && this.#keys.has(change.key))
-    );
+  /** Returns the patches that the result depends on, and extends it to all members that those change. */
+  #include(patches: Readonly<Record<number, OpenPatch>>): Record<number, OpenPatch> {
+    const left = new Set(Object.values(patches).filter(({ row }) => row === undefined));
+    for (let size = 0; size !== left.size; ) {
+      size = left.size;
+      for (const patch of left) {
+        const paths = pathsOf(patch.delta);
+        if (!paths.some((path) => this.#paths.intersects(path))) continue;
+        for (const path of paths) this.#paths.add(path);
+        left.delete(patch);
+      }
+    }
+    const isIncluded = (patch: OpenPatch): boolean =>
+      patch.row ? this.#keys.has(patch.row.key) : !left.has(patch);
+    return Object.fromEntries(Object.entries(patches).filter(([, patch]) => isIncluded(patch)));
   }
 
   /** Whether several steps have changed one of the members that these changes edit. */
@@ -137,7 +122,8 @@ export class JointChanges {
   }
 
   /** It refers to the live state, so encode it at once. */
-  result(): JointResult | undefined {
+  result(open: Readonly<Record<number, OpenPatch>>): JointResult | undefined {
+    const undo = this.#include(open);
     const { activation, rowWrites } = this.#run.transaction;
     const members = this.#paths.outermost().map((path) => memberAt(activation.state, path));
     // Replacing the whole state would detach the action's references to it. A failed step does that anyway.
@@ -148,61 +134,62 @@ export class JointChanges {
       members,
       rows,
       others: this.#others,
-      unfinished: this.#unfinished,
-      included: [...this.#included],
-      withFailedParts: [...this.#withFailedParts],
+      undo,
+      subtractions: this.extremes?.candidates,
       hasFailedStep: this.hasFailedStep,
     };
   }
 
-  /** Restores a stored result, and returns whether all of it applied. `repeat` makes a send or the like again. */
-  restore(joint: JointResult, repeat: (change: StoredChange) => void): boolean {
+  /**
+   * Restores a stored result, and returns whether all of it applied. It keeps the changes of the failed attempts of the
+   * steps at the positions `repeated`, which this replay has already made.
+   */
+  restore(joint: JointResult, repeated: ReadonlySet<number>): boolean {
     const { codec, transaction } = this.#run;
     if (!isValidFor(this.#run, joint.mark)) return false;
-    for (const position of joint.withFailedParts ?? []) this.addFailedPart(position);
     this.hasFailedStep ||= joint.hasFailedStep === true;
-    const print = (change: StoredChange): string => fingerprintOf(codec, change);
-    const unfinished = [...(joint.unfinished?.values() ?? [])].flat();
-    const rows = joint.rows.map(([key, value]): StoredChange => ({ type: "row", key, value }));
-    const known = new Set([...joint.others, ...unfinished.map(print), ...rows.map(print)]);
+    const prints = joint.rows.map(([key, value]) =>
+      fingerprintOf(codec, { type: "row", key, value }),
+    );
+    const known = new Set([...joint.others, ...prints]);
     const covered = new PathSet(joint.members.map(([path]) => path));
     // Steps that now write elsewhere or send other values, such as new random ids, would contradict the stored result.
     // Then only the members that failed steps have overwritten are restored, which have old values in any case.
     const isSame =
       !joint.hasDroppedOutcomes &&
       this.#paths.outermost().every((path) => covered.covers(path)) &&
-      [...this.#others, ...this.#interrupted.map(print)].every((each) => known.has(each));
-    for (const member of joint.members) {
-      if (!isSame && !this.#overwritten.covers(member[0])) continue;
+      this.#others.every((each) => known.has(each));
+    const members = joint.members.filter(([path]) => isSame || this.#overwritten.covers(path));
+    const rows = joint.rows.filter(([key]) => isSame || this.#overwrittenKeys.has(key));
+    for (const member of members) {
       transaction.hasState = true;
-      const [path, ...value] = member;
-      const holder = { state: transaction.activation.state };
-      restoreMember(holder, [["state", ...path], ...value]);
-      transaction.activation.state = holder.state;
-      this.#paths.add(path);
+      transaction.activation.state = withMember(transaction.activation.state, member);
+      this.#paths.add(member[0]);
     }
-    for (const [key, value] of joint.rows) {
-      if (!isSame && !this.#overwrittenKeys.has(key)) continue;
+    for (const [key, value] of rows) {
       transaction.writeRow(key, value);
       this.#keys.add(key);
     }
-    if (!isSame) return false;
-    this.restoredSteps.clear();
-    this.#included.clear();
-    for (const position of joint.included ?? []) {
-      this.restoredSteps.add(position);
-      this.#included.add(position);
+    const undo = Object.values(joint.undo ?? {}).filter(
+      (it) => !(it.isOfFailedAttempt && repeated.has(it.position)),
+    );
+    this.#undo({ ...joint, members, rows }, undo);
+    return isSame;
+  }
+
+  #undo({ members, rows, subtractions }: JointResult, undo: readonly OpenPatch[]): void {
+    const paths = new PathSet(members.map(([path]) => path));
+    const keys = new Set(rows.map(([key]) => key));
+    const extremes = new Extremes(this.#run, subtractions);
+    for (const patch of undo.toReversed()) {
+      const { row, position } = patch;
+      if (row !== undefined && !keys.has(row.key)) continue;
+      applyPatch(this.#run, patch, {
+        isUndo: true,
+        includes: (path: StatePath) => row !== undefined || paths.covers(path),
+        onSum: (path, sum) => extremes.onUndone(position, row, path, sum),
+      });
     }
-    // This replay may already have made some of the unfinished steps' changes.
-    const surplus = new Map<string, number>();
-    const count = (each: string, by: number): number =>
-      surplus.set(each, (surplus.get(each) ?? 0) + by).get(each) as number;
-    for (const each of [...this.#others, ...this.#interrupted.map(print)]) count(each, 1);
-    for (const each of joint.others) count(each, -1);
-    for (const change of unfinished.filter((each) => count(print(each), -1) < 0)) {
-      repeat(change);
-      this.#interrupted.push(change);
-    }
-    return true;
+    this.extremes = extremes;
   }
 }

@@ -1,3 +1,4 @@
+import type { ByteString } from "../stores/ordered-keys.ts";
 import { ActionScope } from "../tables/action-scope.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
@@ -14,6 +15,10 @@ export class OrderedScope extends ActionScope {
 
   get isReading(): boolean {
     return currentReads(this.#transaction).isOpen;
+  }
+
+  onRead(key: ByteString, value: Uint8Array | undefined): void {
+    this.#transaction.run?.changes?.onRowRead(key, value);
   }
 
   override readStore<T>(read: () => Promise<T>): Promise<T> {

@@ -184,6 +184,8 @@ export interface Entry extends Outcome {
   isRepeated?: boolean | undefined;
   /** What a step has changed: see `stored-changes.ts`. */
   changes?: Uint8Array | undefined;
+  /** Kept until the step fails, or succeeds without a change. */
+  failures?: Failures | undefined;
   /** What this step and those that overlapped it have changed together: see `overlapping-steps.ts`. */
   jointChanges?: Uint8Array | undefined;
   /** A signal's encoded value. Removed when the signal becomes a dead letter. */
@@ -213,6 +215,14 @@ export interface Entry extends Outcome {
   isStopping?: boolean | undefined;
   /** How many children of this entry have been cancelled. Each new child gets a different idempotency key. */
   stops?: number | undefined;
+}
+
+/** The failed attempts of a step. A replay restores their changes, and continues with the next attempt. */
+export interface Failures {
+  readonly attempts: number;
+  /** The `order` of the last outcome before the latest of them ended. */
+  readonly after: number;
+  readonly changes: Uint8Array | undefined;
 }
 
 /** A run as read from its table rows. */

@@ -206,6 +206,7 @@ export class RunLog {
       value: undefined,
       error: undefined,
       changes: undefined,
+      failures: undefined,
       jointChanges: undefined,
     };
     for (const entry of left) {
@@ -237,7 +238,7 @@ export function sizeOfEntry(entry: Entry): number {
   const { name, changes, jointChanges, bytes, error, value, selection = [] } = entry;
   const text = typeof value === "string" ? Buffer.byteLength(value) : 0;
   const keys = selection.reduce((sum, key) => sum + Buffer.byteLength(key), 0);
-  const encoded = [bytes, error, changes, jointChanges];
+  const encoded = [bytes, error, changes, jointChanges, entry.failures?.changes];
   return encoded.reduce(
     (sum, part) => sum + (part?.length ?? 0),
     ENTRY_BYTES + name.length + text + keys,

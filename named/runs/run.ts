@@ -152,6 +152,7 @@ export class Run {
     for (const entry of stored?.entries ?? []) {
       this.entriesIn(entry.parent).push(entry);
       this.bytes += (entry.bytes ?? entry.payload ?? (entry.error && entry.changes))?.length ?? 0;
+      this.bytes += entry.failures?.changes?.length ?? 0;
       // An effect's entry is written before the effect starts, so a stored entry counts as at least one attempt.
       if (entry.seen !== undefined) entry.attempts ||= 1;
       this.size = entry.position + 1;
@@ -499,6 +500,7 @@ export class Run {
       // Mark the wait as ended, so that it restarts from zero. It may be the timeout of a step that restarts too.
       if (isTimer(entry.type)) entry.endedMs ??= this.wallMs();
       forgetTimers(entry);
+      if (entry.failures !== undefined) this.changeLog.setFailures(entry, undefined);
       this.touch(entry);
     }
   }
@@ -647,9 +649,9 @@ export class Run {
       if (this.#log === undefined) wait.history.entries.length = 0;
       return;
     }
-    if (writes !== undefined || entry.changes !== undefined)
-      this.changeLog.record(wait.history.overlaps, entry, writes, isError);
     this.note(entry, isError, value);
+    if ((writes ?? entry.changes ?? entry.failures) !== undefined)
+      this.changeLog.record(wait.history.overlaps, entry, writes, isError);
     if (type === "step") wait.history.overlaps.record(entry);
     entry.endedMs = this.wallMs();
     // These outcomes need no immediate write: a called agent stores its own answer, reads and sleeps are safe to

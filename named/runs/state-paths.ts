@@ -77,8 +77,14 @@ export function memberAt(state: unknown, path: StatePath): StateMember {
   return [path, value];
 }
 
-/** Makes a member other than the root as it was. Equal values, arrays and sets stay, because the action may refer to them. */
-export function restoreMember(state: unknown, member: StateMember): void {
+/** Returns the state with this member. Equal values, arrays and sets stay, because the action may refer to them. */
+export function withMember(state: unknown, [path, ...value]: StateMember): unknown {
+  const holder = { state };
+  restoreMember(holder, [["state", ...path], ...value]);
+  return holder.state;
+}
+
+function restoreMember(state: unknown, member: StateMember): void {
   const [path, value] = member;
   const key = path.at(-1);
   const [, parent] = memberAt(state, path.slice(0, -1));

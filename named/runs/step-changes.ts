@@ -1,10 +1,13 @@
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { StateCodec } from "../state/state-codec.ts";
+import type { ByteString } from "../stores/ordered-keys.ts";
+import type { RowWrite } from "../stores/row-writes.ts";
 import type { Change, Transaction } from "../transaction.ts";
 import type { Entry } from "./records.ts";
+import { RowBases } from "./row-bases.ts";
 import type { StepObserver, StepTracer } from "./step-tracer.ts";
-import type { StepWrites } from "./stored-changes.ts";
+import { noWrites, type StepWrites } from "./stored-changes.ts";
 
 /**
  * Limit on the state's size times the continuations of one attempt, bytes. Attempts beyond it share their periods.
@@ -29,11 +32,16 @@ const NONE: readonly never[] = [];
  * between periods. A step that runs alone has one period. Concurrent steps need the {@link StepTracer}.
  */
 export class StepChanges implements StepObserver {
+  readonly rows: RowBases = new RowBases();
+  /** Called after these steps have changed the state or a row. While it is set, even a step that runs alone is traced. */
+  onProgress: ((steps: readonly Entry[], isRestored: boolean) => void) | undefined;
   readonly #transaction: Transaction;
   readonly #codec: StateCodec;
   readonly #tracer: StepTracer;
   readonly #running = new Map<Entry, Attempt>();
   #writes: Map<Entry, StepWrites> | undefined;
+  /** The `sequence` of the latest write. */
+  #sequence = 0;
   /** The owners of the current period; none while the action's own code may run. */
   #owners: readonly Attempt[] = NONE;
   /** The encoded state when the period began; undefined if that was the committed state, null if it has no encoding. */
@@ -57,7 +65,8 @@ export class StepChanges implements StepObserver {
   /** Call it before an attempt of a step. `outer` are the steps that it is inside of. */
   begin(step: Entry, outer: readonly Entry[], hasConcurrentCode: boolean): void {
     const runningOuter = outer.filter((each) => this.#running.has(each));
-    if (hasConcurrentCode || this.#running.size > runningOuter.length) this.#trace();
+    if (hasConcurrentCode || this.onProgress || this.#running.size > runningOuter.length)
+      this.#trace();
     const attempt = { entries: [step, ...outer], hasChanged: false, comparedBytes: 0 };
     this.#running.set(step, attempt);
     this.#switchTo(attempt);
@@ -78,6 +87,7 @@ export class StepChanges implements StepObserver {
   /** Ends the trace. Call it when the run's attempt ends. */
   close(): void {
     this.#running.clear();
+    this.rows.forgetReads();
     this.#endTrace?.();
     this.#endTrace = undefined;
     this.#before = undefined;
@@ -95,6 +105,13 @@ export class StepChanges implements StepObserver {
     return this.#writes?.get(step);
   }
 
+  /** Marks what a step has written so far as the writes of its failed attempts, and returns it. */
+  markFailed(step: Entry): StepWrites | undefined {
+    const writes = this.writesOf(step);
+    if (writes !== undefined) writes.failedUpTo = this.#sequence;
+    return writes;
+  }
+
   /** Returns and forgets what a step has written. Call it when the step has its outcome. */
   takeWrites(step: Entry): StepWrites | undefined {
     const writes = this.writesOf(step);
@@ -102,10 +119,27 @@ export class StepChanges implements StepObserver {
     return writes;
   }
 
-  /** Call it for a change other than of the state: a send, a row, an event or the schedule. */
+  /** Call it for a change other than of the state or a row: a send, an event or the schedule. */
   onChange(change: Change): void {
     if (this.#running.size === 0) return;
     for (const step of this.#blame(this.#enclosing())) this.#writesOf(step).changes.push(change);
+  }
+
+  /** Call it after a row is written. `earlier` has the row's previous value in this transaction, if any. */
+  onRowWrite([key, value]: RowWrite, earlier: RowWrite | undefined): void {
+    if (this.#running.size === 0) return;
+    this.onChange({ type: "row", key, value });
+    const row = this.rows.onWrite(key);
+    if (row === undefined) return;
+    const before = earlier === undefined ? row.base : earlier[1];
+    const write = { row, before, after: value, sequence: ++this.#sequence };
+    const steps = this.#blame(this.#enclosing());
+    for (const step of steps) this.#writesOf(step).rows.push(write);
+    this.onProgress?.(steps, this.#restoringIn !== undefined);
+  }
+
+  onRowRead(key: ByteString, base: Uint8Array | undefined): void {
+    if (this.#running.size > 0) this.rows.onRead({ key, base });
   }
 
   /** Call it before code inside the steps `entries` gets or replaces the state. */
@@ -123,10 +157,12 @@ export class StepChanges implements StepObserver {
   /** Makes stored changes as the steps `entries`, because the history may have been continued by any step's code. */
   restoreIn<T>(entries: readonly Entry[], restore: () => T): T {
     this.onStateAccess(entries);
+    if (this.onProgress && this.#running.size > 0) this.#compare();
     this.#restoringIn = entries;
     try {
       return restore();
     } finally {
+      if (this.onProgress && this.#running.size > 0) this.#compare();
       this.#restoringIn = undefined;
     }
   }
@@ -225,24 +261,29 @@ export class StepChanges implements StepObserver {
     const after = this.#encode();
     this.#before = after;
     if (isIntact || after === before) return;
-    for (const step of this.#blame(new Set(this.#owners.flatMap(({ entries }) => entries))))
+    this.#sequence++;
+    const steps = this.#blame(new Set(this.#owners.flatMap(({ entries }) => entries)));
+    for (const step of steps)
       if (before !== null && after !== null) this.#addStates(step, before, after);
+    this.onProgress?.(steps, this.#restoringIn !== undefined);
   }
 
   #addStates(step: Entry, before: Uint8Array | undefined, after: Uint8Array): void {
-    const { states } = this.#writesOf(step);
+    const { states, failedUpTo } = this.#writesOf(step);
     const latest = states.at(-1);
     const from =
       before ?? this.#codec.copyOf(this.#transaction.activation.committedState(), "state");
-    if (latest !== undefined && Buffer.compare(latest[1], from) === 0) latest[1] = after;
-    else states.push([from, after]);
+    const continues =
+      latest !== undefined &&
+      latest.sequence > failedUpTo &&
+      Buffer.compare(latest.after, from) === 0;
+    if (continues) states.pop();
+    states.push({ before: continues ? latest.before : from, after, sequence: this.#sequence });
   }
 
   #writesOf(step: Entry): StepWrites {
     this.#writes ??= new Map();
-    const writes = getOrCreate(this.#writes, step, (): StepWrites => ({ states: [], changes: [] }));
-    writes.stored = undefined;
-    return writes;
+    return getOrCreate(this.#writes, step, noWrites);
   }
 
   /** Returns those of the steps that are running. */

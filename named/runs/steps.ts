@@ -21,7 +21,6 @@ import { AttemptContext } from "./step-context.ts";
 import { checkStep } from "./step-options.ts";
 import { StepPromise } from "./step-promise.ts";
 import { StepTracer } from "./step-tracer.ts";
-import { repeatChange } from "./stored-changes.ts";
 
 /** How long a replay waits for the code of a repeated step to end after its timeout, ms. */
 const MAX_OVERRUN_MS = 60_000;
@@ -96,10 +95,9 @@ export function step(
         run.changeLog.repeat(ctx, history.overlaps, entry as Entry),
       );
     },
+    repeatFailures: (wait) => repeatFailures(run, ctx, wait, outer),
     restoreJoint({ history }, order) {
-      changesIn(run).restoreIn(outer, () =>
-        history.overlaps.restore(order, (change) => repeatChange(run, ctx, change)),
-      );
+      changesIn(run).restoreIn(outer, () => history.overlaps.restore(order));
     },
   };
   const promise = new StepPromise((resolve, reject) => {
@@ -111,6 +109,19 @@ export function step(
 function changesIn(run: Run): StepChanges {
   run.changes ??= new StepChanges(run.transaction, run.codec, tracer);
   return run.changes;
+}
+
+function repeatFailures(run: Run, ctx: KindContext, wait: Wait, outer: readonly Entry[]): void {
+  const entry = wait.entry as Entry;
+  const changes = changesIn(run);
+  changes.begin(entry, outer, false);
+  try {
+    changes.restoreIn([entry, ...outer], () =>
+      run.changeLog.repeatFailures(ctx, wait.history.overlaps, entry),
+    );
+  } finally {
+    changes.end(entry);
+  }
 }
 
 async function attempts(
@@ -131,12 +142,19 @@ async function attempts(
   // outcome.
   const isReplay = entry.order !== undefined;
   const isResumed = isReplay && run.stored !== undefined;
-  // In a later attempt of an enclosing step, the stored values would undo the changes of that step's earlier ones.
-  const isOutdated = outer.some(({ failedAttempts }) => failedAttempts !== undefined);
-  const shown = { action: transaction.action, name, attempt: (entry.failedAttempts ?? 0) + 1 };
+  // An enclosing step has failed since, and has taken over this one's stored changes.
+  const isOutdated = isReplay && !entry.changes && outer.some((each) => each.failedAttempts);
+  const firstAttempt = ((isReplay ? entry.failures?.attempts : entry.failedAttempts) ?? 0) + 1;
+  const shown = { action: transaction.action, name, attempt: firstAttempt };
   const changes = changesIn(run);
+  const { overlaps } = wait.history;
+  const recordAgain = (): void => {
+    run.changeLog.record(overlaps, entry, changes.takeWrites(entry), false);
+    run.touch(entry);
+  };
+  if (!wait.history.repeatFailures(wait)) return;
   let dueMs = entry.dueMs;
-  let hasChanged = false;
+  let hasChanged = entry.failures?.changes !== undefined;
   run.running.add(shown);
   if (wait.operation.isUncancellable) run.uncancellableSteps++;
   try {
@@ -163,8 +181,9 @@ async function attempts(
         const onEnd = (): void => {
           hasChanged = changes.end(entry) || hasChanged;
         };
+        const isRetry = shown.attempt > (isReplay ? firstAttempt : 1);
         result = await inStepSpan(ctx.address, shown, () =>
-          attempt(run, wait, shown, { outer, timeoutMs, isResumed, onEnd }, work),
+          attempt(run, wait, shown, { outer, timeoutMs, isResumed, isRetry, onEnd }, work),
         );
       } catch (cause) {
         // A replay finishes the cancellation that the step's timeout began, and the call then fails with MESH_TIMEOUT.
@@ -178,14 +197,13 @@ async function attempts(
           throw error;
         }
         const completed =
-          isReplay &&
-          !isOutdated &&
-          changes.restoreIn(outer, () => run.changeLog.complete(ctx, entry));
+          isReplay && changes.restoreIn(outer, () => run.changeLog.complete(ctx, overlaps, entry));
         if (completed) {
-          if (isResumed) wait.history.overlaps.onCompleted({ entry, error, changes: completed });
+          if (isResumed) overlaps.onCompleted({ entry, error, changes: completed });
           return run.outcomeOf(entry);
         }
         if (shown.attempt >= attempts || retryIf?.(error) === false) {
+          if (isOutdated) recordAgain();
           if (isResumed) wait.history.departUnrepeatable(entry, error);
           // Cancel the calls that the step made. They were left running after each timeout, for the next attempt to
           // wait for.
@@ -193,17 +211,17 @@ async function attempts(
           throw error;
         }
         dueMs = run.wallMs() + backOffMs({ firstMs, mostMs }, shown.attempt, ctx.random.next());
+        const failures = { attempts: shown.attempt, after: wait.history.lastOrder };
+        if (!isReplay || isOutdated) run.changeLog.recordFailures(overlaps, entry, failures);
         if (isReplay) continue;
         run.note(entry, true, error);
         entry.dueMs = dueMs;
         entry.failedAttempts = shown.attempt;
-        if (hasChanged) wait.history.overlaps.onFailedAttempt(entry);
         continue;
       }
       if (isReplay) {
-        changes.restoreIn(outer, () =>
-          run.changeLog.onRepeated(ctx, wait.history.overlaps, entry, !isOutdated),
-        );
+        if (isOutdated) recordAgain();
+        else changes.restoreIn(outer, () => run.changeLog.onRepeated(ctx, overlaps, entry));
         return run.outcomeOf(entry);
       }
       const copy = run.copyOf(result, `the result of step ${name}`);
@@ -235,6 +253,8 @@ interface AttemptOptions {
   readonly timeoutMs?: number | undefined;
   /** Whether the step has already succeeded, and a resumed run repeats it. */
   readonly isResumed?: boolean;
+  /** Whether the history inside the step may be that of a failed attempt. */
+  readonly isRetry?: boolean;
   readonly onEnd?: () => void;
 }
 
@@ -245,7 +265,7 @@ function attempt(
   run: Run,
   wait: Wait,
   { name, attempt }: RunningStep,
-  { outer, timeoutMs, isResumed, onEnd }: AttemptOptions,
+  { outer, timeoutMs, isResumed, isRetry = false, onEnd }: AttemptOptions,
   work: (step: StepContext) => unknown,
 ): Promise<unknown> {
   const { transaction } = run;
@@ -259,7 +279,7 @@ function attempt(
     history() {
       if (end?.isError) throw end.reason;
       if (end !== undefined) return wait.history;
-      history ??= run.historyIn(wait, attempt > 1, scope);
+      history ??= run.historyIn(wait, isRetry, scope);
       return history;
     },
   };

@@ -17,22 +17,33 @@ import { diffTree } from "../state/state-diff.ts";
 import { isObject, NOT_A_TREE, type StateNode, treeOf } from "../state/state-tree.ts";
 import { encodeScalar } from "../stores/ordered-keys.ts";
 import type { Change, Transaction } from "../transaction.ts";
+import { applyPatch, type Patch, type PatchedRun, patchesOf, type Write } from "./patches.ts";
 import { digestOf } from "./records.ts";
 import { memberAt, PathSet, pathOf } from "./state-paths.ts";
 
 /** What the attempts of a step have written. */
 export interface StepWrites {
-  /** The encoded state before and after each period in which the step changed it. */
-  readonly states: [before: Uint8Array, after: Uint8Array][];
+  /** One for each period in which the step changed the state. */
+  readonly states: Write<Uint8Array>[];
+  /** Those of `changes` that write a row which a step has read. */
+  readonly rows: Write[];
   readonly changes: Change[];
-  /** Caches {@link changesOf} until the step's next write. */
-  stored?: StoredChanges | undefined;
+  /** The writes up to this `sequence` are those of failed attempts. */
+  failedUpTo: number;
+}
+
+/** The writes of a step that has changed nothing yet. */
+export function noWrites(): StepWrites {
+  return { states: [], rows: [], changes: [], failedUpTo: 0 };
+}
+
+/** A step's writes as patches. Those of the state, and of each row, are in order. */
+export function patchesIn(codec: StateCodec, { states, rows }: StepWrites): Patch[] {
+  return [...states, ...rows].flatMap((write) => patchesOf(codec, write));
 }
 
 /** What this file needs of a `Run`. */
-export interface ChangedRun {
-  readonly codec: StateCodec;
-  readonly transaction: Transaction;
+export interface ChangedRun extends PatchedRun {
   stateMark(): readonly unknown[];
 }
 
@@ -51,6 +62,8 @@ export interface StoredChanges {
   readonly mark: readonly unknown[];
   readonly edits: readonly Edit[];
   readonly others: readonly StoredChange[];
+  /** The same edits and rows, for a replay in which other steps overlap this one. */
+  readonly patches?: readonly Patch[] | undefined;
   /** Set instead of changes that exceed their limit. */
   readonly isMissing?: boolean;
 }
@@ -68,7 +81,9 @@ export function changesOf(run: ChangedRun, { states, changes: others }: StepWrit
   const { codec, transaction } = run;
   return {
     mark: run.stateMark(),
-    edits: states.flatMap(([before, after]) => editsOf(codec.decode(before), codec.decode(after))),
+    edits: states.flatMap(({ before, after }) =>
+      editsOf(codec.decode(before), codec.decode(after)),
+    ),
     others: others.flatMap((change) => stored(transaction, change)),
   };
 }
@@ -120,8 +135,12 @@ function stored({ largeArguments }: Transaction, change: Change): StoredChange |
 /** Makes those changes again. Check {@link isValidFor} first. Throws MESH_STEP_LIMIT. */
 export function repeatChanges(run: ChangedRun, ctx: KindContext, changes: StoredChanges): void {
   if (changes.isMissing) throw notStoredError();
-  for (const change of changes.others) repeatChange(run, ctx, change);
-  editState(run.transaction, changes.edits);
+  const { edits, others, patches } = changes;
+  const patched = new Set(patches?.map(({ row }) => row?.key));
+  for (const change of others)
+    if (change.type !== "row" || !patched.has(change.key)) repeatChange(run, ctx, change);
+  if (patches === undefined) editState(run.transaction, edits);
+  else for (const patch of patches) applyPatch(run, patch);
 }
 
 /**
@@ -132,19 +151,28 @@ export function completeChanges(
   run: ChangedRun,
   ctx: KindContext,
   first: StoredChanges,
-  partial: StepWrites = { states: [], changes: [] },
+  partial: StepWrites = noWrites(),
 ): boolean {
   const { codec, transaction } = run;
   const made = partial.changes.flatMap((change) => stored(transaction, change));
   const others = othersLeft(codec, first, made);
   if (others === undefined || !isValidFor(run, first.mark)) return false;
-  const undo = partial.states
-    .toReversed()
-    .flatMap(([before, after]) => editsOf(codec.decode(after), codec.decode(before)));
+  undo(run, partial, first.patches !== undefined);
   // Rows are written again, because a fingerprint leaves out their values.
   const withRows = first.others.filter((change) => change.type === "row" || others.has(change));
-  repeatChanges(run, ctx, { ...first, edits: [...undo, ...first.edits], others: withRows });
+  repeatChanges(run, ctx, { ...first, others: withRows });
   return true;
+}
+
+function undo(run: ChangedRun, writes: StepWrites, isMerged: boolean): void {
+  const { codec, transaction } = run;
+  if (isMerged) {
+    // The cached patches must not share objects with the live state.
+    const patches = codec.decode(codec.copyOf(patchesIn(codec, writes), "state")) as Patch[];
+    for (const patch of patches.reverse()) applyPatch(run, patch, { isUndo: true });
+  } else
+    for (const { before, after } of writes.states.toReversed())
+      editState(transaction, editsOf(codec.decode(after), codec.decode(before)));
 }
 
 /** The `first` changes of a step that its repeat has left out. Undefined if it has `made` any other change. */
@@ -159,7 +187,8 @@ export function omittedChanges(
   if (others === undefined || first.mark.some((part, i) => part !== made.mark[i])) return undefined;
   if (!made.edits.every((edit) => firstPaths.intersects(pathOf(edit)))) return undefined;
   const edits = first.edits.filter((edit) => !madePaths.intersects(pathOf(edit)));
-  return { ...first, edits, others: [...others] };
+  const isAllOmitted = made.edits.length + made.others.length === 0;
+  return isAllOmitted ? first : { mark: first.mark, edits, others: [...others] };
 }
 
 /** The changes other than of the state that `made` lacks, in order. Undefined if it has one that `first` lacks. */
@@ -197,7 +226,7 @@ function editState(transaction: Transaction, edits: readonly Edit[]): void {
 }
 
 /** Makes a change other than of the state again. */
-export function repeatChange(
+function repeatChange(
   { codec, transaction }: ChangedRun,
   ctx: KindContext,
   change: StoredChange,

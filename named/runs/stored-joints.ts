@@ -3,6 +3,7 @@ import { applyEdits, type Edit } from "../../api/protocol/edits.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { JointResult } from "./joint-changes.ts";
 import type { Entry } from "./records.ts";
+import { decodeChanges } from "./stored-changes.ts";
 
 /**
  * An entry's `jointChanges`: a result, its difference from that of the outcome whose order is `base`, or the note that
@@ -15,12 +16,7 @@ export type StoredJoint = (
 ) & {
   /** The order of the last outcome that the code had got by then. By default, the one before the entry's. */
   readonly delivered?: number;
-  /** Only in the interim result of an open step: the order of the last outcome by then, plus {@link INTERIM}. */
-  readonly order?: number;
 };
-
-/** Sorts an interim result between two outcomes. */
-export const INTERIM = 0.5;
 
 /** What {@link rollBackJoints} needs of a `Run`. */
 export interface JointRun {
@@ -31,12 +27,10 @@ export interface JointRun {
 /** The `jointChanges` of these entries, by the order of their outcomes. */
 export function jointsOf(codec: StateCodec, entries: readonly Entry[]): Map<number, StoredJoint> {
   const joints = new Map<number, StoredJoint>();
-  for (const { order, jointChanges } of entries) {
-    const joint = jointChanges && (codec.decode(new Uint8Array(jointChanges)) as StoredJoint);
-    // An earlier release may keep the field when it finishes or retries a step, and the result is then outdated.
-    if (joint !== undefined && (order === undefined) !== (joint.order === undefined))
-      joints.set(order ?? (joint.order as number), joint);
-  }
+  // An earlier release may keep the field when it retries a step, and the result is then outdated.
+  for (const { order, jointChanges } of entries)
+    if (order !== undefined && jointChanges !== undefined)
+      joints.set(order, codec.decode(new Uint8Array(jointChanges)) as StoredJoint);
   return joints;
 }
 
@@ -72,29 +66,23 @@ export function rollBackJoints(run: JointRun, entries: readonly Entry[], actedOn
   const joints = jointsOf(run.codec, entries);
   for (const entry of invalid) entry.jointChanges = undefined;
 
-  const keep = (
-    order: number,
-    step: Entry,
-    more: Partial<JointResult> & { order?: number },
-  ): void => {
-    const { delivered: seen = order - 1 } = joints.get(order) ?? {};
-    const delivered = kept.findLast((entry) => orderOf(entry) <= seen)?.order ?? 0;
-    const result = resultAt(joints, order) ?? { isMissing: true };
-    step.jointChanges = run.codec.copyOf({ ...result, ...more, delivered }, "state");
-  };
-  // No valid result has the changes of this step, which a failed step's stored values would overwrite.
+  // No valid result has the changes of this step together with the failed ones. It keeps its own, less the dropped steps.
   const last = invalid.findLast((entry) => isKept(entry, actedOn) && entry.isRepeated);
-  if (isNeeded && last !== undefined) keep(orderOf(last), last, { hasDroppedOutcomes: true });
-  // The same goes for a failed step inside a dropped one. The retry then continues from the newest result.
-  const retried = dropped.find(hasFailureInside);
-  if (retried === undefined || joints.size === 0) return;
-  const newest = [...joints.keys()].reduce((a, b) => Math.max(a, b));
-  const inside = dropped.flatMap((entry) => (entry.order ? [...run.allIn(entry)] : []));
-  const included = [
-    ...(resultAt(joints, newest)?.included ?? []),
-    ...inside.filter(({ order }) => order).map(({ position }) => position),
-  ];
-  keep(newest, retried, { included, order: (kept.at(-1)?.order ?? 0) + INTERIM });
+  if (!isNeeded || last === undefined) return;
+  const order = orderOf(last);
+  const { delivered: seen = order - 1 } = joints.get(order) ?? {};
+  const delivered = kept.findLast((entry) => orderOf(entry) <= seen)?.order ?? 0;
+  const result = resultAt(joints, order);
+  const undo = dropped
+    .filter((entry) => orderOf(entry) < order)
+    .flatMap(({ position, changes }) => {
+      const patches = changes && decodeChanges(run.codec, changes).patches;
+      return patches?.map((patch) => ({ ...patch, position })) ?? [];
+    });
+  const stored: StoredJoint = result
+    ? { ...result, undo: [...undo, ...Object.values(result.undo ?? {})], hasDroppedOutcomes: true }
+    : { isMissing: true };
+  last.jointChanges = run.codec.copyOf({ ...stored, delivered }, "state");
 }
 
 /** Whether a retry gets this outcome again, if an effect has followed the outcomes up to `actedOn`. */
@@ -102,6 +90,6 @@ export function isKept({ order, isFinal }: Entry, actedOn: number): boolean {
   return order !== undefined && (order <= actedOn || isFinal === true);
 }
 
-function isFailedChange({ order, error, changes }: Entry): boolean {
-  return order !== undefined && error !== undefined && changes !== undefined;
+function isFailedChange({ order, error, changes, failures }: Entry): boolean {
+  return order !== undefined && (error === undefined ? failures?.changes : changes) !== undefined;
 }

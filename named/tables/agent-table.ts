@@ -24,6 +24,8 @@ export interface TableScope {
   /** If set, the table shows this snapshot's commit instead of the latest one. */
   readonly snapshot?: RowSnapshot | undefined;
   writeRow?(key: ByteString, value: Uint8Array | undefined): void;
+  /** Called for each row that a read returns, or does not find. */
+  onRead?(key: ByteString, value: Uint8Array | undefined): void;
   /** Whether a read has to wait for earlier ones, even if its row is in memory. */
   readonly isReading?: boolean;
   /** Runs a read of the store, and decides whether to repeat one that fails. */
@@ -77,6 +79,7 @@ export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
     else if (rows?.isComplete === false && !writes?.has(from))
       value = await this.#read(() => storedRow(this.#parts.store, name, from));
     else if (this.#scope.isReading) await this.#read(async () => {});
+    this.#scope.onRead?.(from, value);
     return value && (this.#parts.codec.decode(value) as Value);
   }
 
@@ -100,6 +103,7 @@ export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
     const { activation, rowWrites, snapshot } = this.#scope;
     const rows = await (snapshot?.list(range) ??
       this.#read(() => readRows(store, activation, range, rowWrites)));
+    for (const [key, value] of rows) this.#scope.onRead?.(key, value);
     return rows.map(([key, value]) => [
       decodeKey(key.slice(this.#prefix.length)) as Key,
       codec.decode(value) as Value,

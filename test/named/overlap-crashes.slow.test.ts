@@ -1,4 +1,4 @@
-// After a crash among overlapping steps, each finished step counts once, and an interrupted one at most once per attempt.
+// After a crash among overlapping steps, the changes of each step count once.
 import { expect, test } from "vitest";
 import { table } from "../../dist/index.js";
 import { seededRandom } from "../../platform/clock.ts";
@@ -72,11 +72,9 @@ test.each([[[1000]], [[3000]], [[5000]], [[1000, 2000]], [[3000, 2000, 6000]]])(
       const sends = 100 - (await mesh.get("account", `${key}`).balance());
       expect([count, sends], plan).toEqual([names.length, names.length]);
       expect([own, Object.fromEntries(rows)], plan).toEqual([tally, tally]);
-      for (const [i, { startMs, takesMs, inner }] of plans[key].steps.entries()) {
+      for (const [i, { inner }] of plans[key].steps.entries()) {
         expect(own[`inner ${i}`], plan).toBe(inner === "none" ? undefined : 1);
-        expect([own[`ended ${i}`], own[`after ${i}`]], plan).toEqual([1, 1]);
-        const attempts = startMs + takesMs < crashes[0] ? 1 : 1 + crashes.length;
-        expect(own[`begun ${i}`], plan).toBeLessThanOrEqual(attempts);
+        expect([own[`begun ${i}`], own[`ended ${i}`], own[`after ${i}`]], plan).toEqual([1, 1, 1]);
       }
     }
   },
@@ -171,7 +169,7 @@ test("a retry counts the finished steps of an overlap that another step's error 
   expect([await mesh.get("job", "0").result(), attempts]).toEqual([2, 2]);
 });
 
-test("generated retries that keep one failed step and run others again count each finished step once", async () => {
+test("generated retries that keep one failed step and run others again count each step once", async () => {
   const random = seededRandom(Number(process.env.SEED ?? 1));
   const below = (limit) => Math.floor(random.next() * limit);
   const plans = Array.from({ length: 60 }, () =>
@@ -210,7 +208,7 @@ test("generated retries that keep one failed step and run others again count eac
   await mesh.advance(40_000);
   for (const [key, plan] of plans.entries()) {
     const digits = String(await mesh.get("job", `${key}`).result());
-    expect(digits, JSON.stringify(plan)).toMatch(/^[12]11[12]1$/);
+    expect(digits, JSON.stringify(plan)).toBe("11111");
   }
 });
 
