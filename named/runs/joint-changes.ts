@@ -3,7 +3,7 @@ import { EditType } from "../../api/protocol/edits.ts";
 import type { ByteString } from "../stores/ordered-keys.ts";
 import type { RowWrite } from "../stores/row-writes.ts";
 import { pathsOf } from "./deltas.ts";
-import { Extremes, type Subtraction } from "./extremes.ts";
+import { ExtremeValues, type Subtraction } from "./extreme-values.ts";
 import { applyPatch, type Patch } from "./patches.ts";
 import {
   memberAt,
@@ -51,7 +51,7 @@ export class JointChanges {
   /** Whether code with changes has failed: a step, an attempt, or a step inside one. */
   hasFailedStep = false;
   /** Set when a result is restored. */
-  extremes: Extremes | undefined;
+  extremes: ExtremeValues | undefined;
   readonly #run: ChangedRun;
   readonly #mark: StoredChanges["mark"];
   readonly #paths = new PathSet();
@@ -180,7 +180,7 @@ export class JointChanges {
   #undo({ members, rows, subtractions }: JointResult, undo: readonly OpenPatch[]): void {
     const paths = new PathSet(members.map(([path]) => path));
     const keys = new Set(rows.map(([key]) => key));
-    const extremes = new Extremes(this.#run, subtractions);
+    const extremes = new ExtremeValues(this.#run, subtractions);
     for (const patch of undo.toReversed()) {
       const { row, position } = patch;
       if (row !== undefined && !keys.has(row.key)) continue;

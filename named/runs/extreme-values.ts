@@ -24,7 +24,7 @@ export interface Subtraction {
  * Corrects subtractions from a maximum or minimum. Only the steps' next attempts tell it from a sum: they bring a sum back
  * to its original value, but leave an extreme as it is, or write their earlier values again.
  */
-export class Extremes {
+export class ExtremeValues {
   /** The numbers that may still be extremes. */
   candidates: Subtraction[];
   readonly #run: PatchedRun;
