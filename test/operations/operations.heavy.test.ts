@@ -2,6 +2,7 @@
 // reported.
 import { describe, expect, test } from "vitest";
 import type { GatherResult, Operation } from "../../index.ts";
+import { systemClock, wallOffsetMs } from "../../platform/clock.ts";
 import { call, pause, settled, startMesh } from "../support/mesh.ts";
 import {
   AGENTS,
@@ -285,7 +286,7 @@ describe("remote clocks", () => {
     const result = await mesh.scatterGather({ payload: "when", at: "in 400ms" }, { answers: true });
     for (const { value } of result.outcomes()) {
       const { local, arrival } = value as { local: number; arrival: number };
-      expect(arrival).toBe(result.arrivalMs);
+      expect(Math.abs(arrival + wallOffsetMs(systemClock) - result.arrivalMs)).toBeLessThan(3);
       // The agent's clock is an hour ahead; its best probe was 2 ms away, and nothing more precise is known.
       expect(Math.abs(local - arrival - 3_600_000)).toBeLessThan(5);
     }
