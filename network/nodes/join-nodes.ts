@@ -8,12 +8,14 @@ import {
   type NodeOptions,
   SHARED_STORES,
 } from "../../api/mesh/node-api.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { systemSeed } from "../../platform/clock.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import type { NodeTrust } from "../../platform/trust/authority/node-trust.ts";
 import type { StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
 import { type MembershipPorts, membership } from "./membership.ts";
 import { openBus, openPostgresBus } from "./open-bus.ts";
+import { previousDigestIn } from "./replication/journal-replicator.ts";
 import type { NodeBus } from "./transport/node-bus.ts";
 import { rejectionLog } from "./transport/rejection-log.ts";
 import { signedBus } from "./transport/signed-bus.ts";
@@ -131,7 +133,14 @@ export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Jo
 function signed(bus: NodeBus, { trust, clock, onLoss }: JoinPorts): NodeBus {
   if (trust === undefined) return bus;
   const onRefused = rejectionLog(clock, (text) => onLoss("nodes", text));
-  return signedBus({ bus, trust, clock, onRefused });
+  const codec = new PayloadCodec();
+  return signedBus({
+    bus,
+    trust,
+    clock,
+    onRefused,
+    previousDigestIn: (entry) => previousDigestIn(codec, entry),
+  });
 }
 
 /** Ends in random digits, because containers may share their host name and their process id. */

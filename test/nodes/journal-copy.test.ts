@@ -1,4 +1,4 @@
-import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
@@ -11,10 +11,12 @@ import {
   decodeRecord,
   encodeRecord,
   JournalReplicator,
+  previousDigestIn,
 } from "../../network/nodes/replication/journal-replicator.ts";
 import { OrphanedJournals } from "../../network/nodes/replication/orphaned-journals.ts";
 import { SectorStates } from "../../network/nodes/replication/sector-states.ts";
 import { SharedConfigStore } from "../../network/nodes/replication/shared-config-store.ts";
+import { entryDigest } from "../../network/nodes/transport/signed-bus.ts";
 import { openJournalFiles } from "../../storage/journal/journal-files.ts";
 import { segmentName } from "../../storage/journal/journal-segments.ts";
 import { isCopied, JournalTail } from "../../storage/journal/journal-tail.ts";
@@ -135,6 +137,17 @@ describe("the copy of a journal", () => {
     write(2, "three");
     await pass(10);
     assert.deepEqual([textOf("j"), copied()], ["one two three", 3]);
+  });
+
+  test("has the digest of each entry in the next, as a stored copy has", async () => {
+    for (const text of ["one ", "two"]) {
+      write(1, text);
+      await pass(10);
+    }
+    const fixture = readFileSync(new URL("../fixtures/chained-copy.json", import.meta.url), "utf8");
+    const stored = JSON.parse(fixture).map((hex) => ({ bytes: Buffer.from(hex, "hex") }));
+    for (const [{ bytes }, next] of [server.logs.get("j"), stored])
+      assert.deepEqual([...previousDigestIn(codec, next)], [...entryDigest({ number: 0, bytes })]);
   });
 
   test("is recreated when the server has lost it", async () => {

@@ -4,11 +4,18 @@ import type { JournalPart } from "../../../storage/journal/journal-tail.ts";
 import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
 import type { NodeParts } from "../node-parts.ts";
 import type { LogEntry } from "../transport/node-bus.ts";
+import { entryDigest } from "../transport/signed-bus.ts";
 import type { JournalRegister } from "./journal-register.ts";
 
 /** An entry in a journal's server-side log. `madeMs` is its creation time by the writer's clock. */
 export type LogRecord =
-  | { readonly kind: "part"; readonly madeMs: number; readonly part: JournalPart }
+  | {
+      readonly kind: "part";
+      readonly madeMs: number;
+      readonly part: JournalPart;
+      /** The `entryDigest` of the entry before it, if the writer knows that. Releases up to 0.4.0 ignore it. */
+      readonly previous?: Uint8Array;
+    }
   /**
    * A seal: an end marker after which the journal's owner can append nothing. `at` is the journal position where the
    * log ended, and is set when the earlier entries are deleted.
@@ -78,6 +85,8 @@ export class JournalReplicator {
   /** Where copying last restarted because the journal had already deleted the next segment. */
   #restartPosition: JournalPlace | undefined;
   #last = 0;
+  /** The digest of that entry, if this replicator has appended it. */
+  #lastDigest: Uint8Array | undefined;
   /** The last position known to be in this log; undefined if the log has nothing. */
   #reached: JournalPlace | undefined;
   /** By journal segment: the number of the segment's first entry in the log. */
@@ -157,6 +166,7 @@ export class JournalReplicator {
     if (isShorter || this.#hasLostData) this.#ports.vanished(reached);
     this.#hasLostData = false;
     this.#last = entry?.number ?? 0;
+    this.#lastDigest = undefined;
     // The server reuses the sequence numbers of lost entries.
     for (const [segment, first] of this.#firsts)
       if (first > this.#last) this.#firsts.delete(segment);
@@ -245,7 +255,12 @@ export class JournalReplicator {
 
   async #append(part: JournalPart): Promise<boolean> {
     const { bus, tail, clock } = this.#ports;
-    const record = encodeRecord(this.#codec, { kind: "part", madeMs: clock.nowMs(), part });
+    const record = encodeRecord(this.#codec, {
+      kind: "part",
+      madeMs: clock.nowMs(),
+      part,
+      ...(this.#lastDigest && { previous: this.#lastDigest }),
+    });
     this.#isUnverified = false;
     const written = await bus.append(this.name, record, this.#last);
     if (!written.ok) {
@@ -254,6 +269,7 @@ export class JournalReplicator {
       if (written.why === "unknown") this.#fail("no answer");
       return written.why === "conflict";
     }
+    this.#lastDigest = entryDigest({ number: this.#last, bytes: record });
     this.#last = written.revision;
     this.#at = behind(part);
     this.#reached = this.#at;
@@ -352,6 +368,12 @@ export function behind({ segment, offset, bytes }: JournalPart): JournalPlace {
 
 export function encodeRecord(codec: PayloadCodec, record: LogRecord): Uint8Array {
   return codec.encodeBytes(record);
+}
+
+/** See `SignedBusPorts.previousDigestIn`. */
+export function previousDigestIn(codec: PayloadCodec, entry: LogEntry): Uint8Array | undefined {
+  const record = decodeRecord(codec, entry);
+  return record.kind === "part" ? record.previous : undefined;
 }
 
 export function decodeRecord(codec: PayloadCodec, { bytes }: LogEntry): LogRecord {

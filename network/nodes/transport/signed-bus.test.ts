@@ -13,7 +13,7 @@ import { readWord, signWord } from "../../../platform/trust/crypto/signed-messag
 import { TrustMemory } from "../../../platform/trust/lanes/trust-plan.ts";
 import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
-import { signedBus } from "./signed-bus.ts";
+import { entryDigest, signedBus } from "./signed-bus.ts";
 
 const START_MS = 1_800_000_000_000;
 const HOUR_MS = 3_600_000;
@@ -112,6 +112,7 @@ class Node {
       bus: server.connect(),
       trust: this.trust,
       clock: { nowMs: () => this.nowMs },
+      previousDigestIn: ({ bytes }) => bytes.subarray(1),
       onRefused: (refusal, about) => this.refused.push(`${refusal}: ${about}`),
     });
     this.bus.subscribe("link", (bytes) => this.heard.push(Buffer.from(bytes).toString()));
@@ -313,6 +314,39 @@ test("a log yields the entries that nodes wrote, in position, whatever outsiders
   // Entries that are no longer needed are trimmed from the start.
   await a.bus.forget("j", two.number);
   assert.deepEqual(await textsAt(b), ["two", "three", "end"]);
+});
+
+describe("a log whose entries have the digests of their predecessors", () => {
+  const [NUMBER, SIGNATURE, CONTENT] = [15, 20, -33];
+  async function write(length: number): Promise<Node> {
+    const node = new Node();
+    let digest = Buffer.alloc(32);
+    for (let number = 0; number < length; number++) {
+      const bytes = Buffer.concat([Uint8Array.of(number), digest]);
+      await node.bus.append("j", bytes, number);
+      digest = entryDigest({ number, bytes });
+    }
+    return node;
+  }
+
+  test.each([
+    ["needs only its last signature", [0, 1, 2], SIGNATURE, [0, 1, 2, 3]],
+    ["takes no digest from a forged entry", [2, 3], SIGNATURE, [0, 1]],
+    ["omits an entry with other content", [1], CONTENT, [0, 2, 3]],
+    ["omits an entry with another position", [0], NUMBER, [1, 2, 3]],
+  ])("%s", async (_, damaged, offset, expected) => {
+    const node = await write(4);
+    for (const index of damaged) server.log[index].bytes.subarray(offset)[0] ^= 1;
+    expect((await node.bus.entries("j")).map(({ bytes }) => bytes[0])).toEqual(expected);
+  });
+
+  test("lets other work run while it is read", async () => {
+    const node = await write(600);
+    const order = [];
+    setImmediate(() => order.push("other"));
+    order.push((await node.bus.entries("j")).length);
+    expect(order).toEqual(["other", 600]);
+  });
 });
 
 test("stored states that cannot be verified during a flood of forgeries do not count as missing", async () => {

@@ -1,5 +1,7 @@
+import { createHash } from "node:crypto";
 import type { Clock } from "../../../api/actor/ports.ts";
 import type { Refusal } from "../../../api/services/trust-api.ts";
+import { turnOfEventLoop } from "../../../platform/scheduler.ts";
 import type { BelievedKey, NodeTrust } from "../../../platform/trust/authority/node-trust.ts";
 import { ReplayWindow } from "../../../platform/trust/crypto/replay-window.ts";
 import {
@@ -17,6 +19,9 @@ import type { Join, LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
 /** The predecessor number that is signed for an unconditional append, whose log entry may follow any other. */
 export const ANYWHERE: number = Number.MAX_SAFE_INTEGER;
 
+/** A read of a log yields after this many entries, so that the node can renew its lease meanwhile. */
+const ENTRIES_PER_TURN = 512;
+
 /** Dependencies of {@link signedBus}. */
 export interface SignedBusPorts {
   readonly bus: NodeBus;
@@ -24,6 +29,8 @@ export interface SignedBusPorts {
   readonly clock: Clock;
   /** Called for each rejection. `about` is the subject or name of the rejected message. */
   readonly onRefused: (refusal: Refusal, about: string) => void;
+  /** The {@link entryDigest} of the previous log entry, if this authentic entry has it. */
+  readonly previousDigestIn?: (entry: LogEntry) => Uint8Array | undefined;
 }
 
 /** A verified key and its replay windows. */
@@ -37,7 +44,8 @@ interface VerifiedKey extends BelievedKey {
  * key under the mesh's root, for that exact subject or key, and only once. Any client with access to the server can
  * still block delivery.
  */
-export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): NodeBus {
+export function signedBus(ports: SignedBusPorts): NodeBus {
+  const { bus, trust, clock, onRefused, previousDigestIn } = ports;
   /** Verified keys, by certificate chain. */
   const verifiedKeys = new Map<string, VerifiedKey>();
   /** Limits verification of unknown certificates, which costs three signature checks whatever their source. */
@@ -59,20 +67,26 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
     }
   }
 
-  /** Omits entries that fail authentication, and entries replayed from another position. */
+  /**
+   * Omits entries that fail authentication, and entries replayed from another position. It begins at the end, because an
+   * entry can authenticate its predecessor by a digest. The signatures of a whole journal would take seconds.
+   */
   async function entries(log: string, from?: number): Promise<readonly LogEntry[]> {
+    const stored = await bus.entries(log, from);
     const accepted: LogEntry[] = [];
-    let before: number | undefined;
-    for (const entry of await bus.entries(log, from)) {
-      const message = openStored(entry.bytes, logName(log));
-      const follows =
-        message?.number === ANYWHERE || before === undefined || message?.number === before;
-      before = entry.number;
+    let digest: Uint8Array | undefined;
+    for (let i = stored.length - 1; i >= 0; i--) {
+      if ((i + 1) % ENTRIES_PER_TURN === 0) await turnOfEventLoop();
+      const message = openStored(stored[i].bytes, logName(log), digest);
+      digest = undefined;
       if (message === undefined) continue;
-      if (follows) accepted.push({ ...entry, bytes: message.bytes });
+      const entry = { ...stored[i], bytes: message.bytes };
+      const follows = i > 0 && message.number === stored[i - 1].number;
+      if (follows || i === 0 || message.number === ANYWHERE) accepted.push(entry);
       else refuse("replay", logName(log));
+      if (follows) digest = previousDigestIn?.(entry);
     }
-    return accepted;
+    return accepted.reverse();
   }
 
   function sign(key: WordKey, message: Word, join?: Join): Uint8Array {
@@ -80,12 +94,13 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
     return signWord(key, trust.meshId, message, join);
   }
 
-  /** Checks, in order: format, certificates, expiry, replay, signature. */
+  /** Checks, in order: format, certificates, expiry, replay, and the content's known `digest` or else the signature. */
   function open(
     sealed: Uint8Array,
     about: string,
     lasting: boolean,
     isStored = false,
+    digest?: Uint8Array,
   ): SignedMessage | undefined {
     const message = readWord(sealed, about);
     if (message === undefined) return refuse("form", about);
@@ -96,7 +111,9 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
     if (typeof key === "string") return refuse(key, about);
     const window = lasting ? undefined : (key.windows.get(about) ?? new ReplayWindow());
     if (window?.has(message.number)) return refuse("replay", about);
-    if (!isSignedBy(key.verifier, trust.meshId, message)) return refuse("signature", about);
+    const isKnown = digest !== undefined && entryDigest(message).equals(digest);
+    if (!isKnown && !isSignedBy(key.verifier, trust.meshId, message))
+      return refuse("signature", about);
     if (window !== undefined) {
       window.add(message.number);
       key.windows.set(about, window);
@@ -106,8 +123,12 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
   }
 
   /** Opens a log entry or a handoff. Throws if that has to be retried later. */
-  function openStored(sealed: Uint8Array, about: string): SignedMessage | undefined {
-    return open(sealed, about, true, true);
+  function openStored(
+    sealed: Uint8Array,
+    about: string,
+    digest?: Uint8Array,
+  ): SignedMessage | undefined {
+    return open(sealed, about, true, true, digest);
   }
 
   function verifyCertificates(
@@ -259,6 +280,11 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
     stopWaiting: () => bus.stopWaiting?.(),
     close: () => bus.close(),
   };
+}
+
+/** The SHA-256 of a log entry's content, and of the `number` of the entry that it follows. */
+export function entryDigest({ number, bytes }: Pick<Word, "number" | "bytes">): Buffer {
+  return createHash("sha256").update(`${number} `).update(bytes).digest();
 }
 
 function textOf({ buffer, byteOffset, length }: Uint8Array): string {
