@@ -1,8 +1,10 @@
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
+import { movesItems } from "./deltas.ts";
 import type { OverlappingSteps } from "./overlapping-steps.ts";
 import { type Entry, type Failures, MAX_OUTCOME_BYTES } from "./records.ts";
 import { sizeOfEntry } from "./run-log.ts";
+import { pathOf } from "./state-paths.ts";
 import type { StepChanges } from "./step-changes.ts";
 import {
   type ChangedRun,
@@ -150,7 +152,11 @@ export class ChangeLog {
     if (overlaps.hasOverlap) return changes;
     // An overlap may begin later, and then has to undo these writes.
     for (const { row } of changes.patches ?? []) if (row) this.#run.changes?.rows.setBase(row);
-    return { ...changes, patches: undefined };
+    // Edits shift a list by overwriting its items, to which the action may refer.
+    const patches = changes.patches?.filter(({ row }) => row === undefined);
+    const isTree = changes.edits.every((edit) => pathOf(edit).length > 0);
+    const hasMoves = isTree && patches?.some(({ delta }) => movesItems(delta));
+    return { ...changes, patches: hasMoves ? patches : undefined, isAlone: true };
   }
 
   /**
@@ -163,6 +169,7 @@ export class ChangeLog {
     const first = this.#decode(overlaps, entry.changes);
     if (!completeChanges(this.#run, ctx, first, changes?.writesOf(entry))) return undefined;
     changes?.takeWrites(entry);
+    if (entry.failures?.changes) overlaps.onFailure(first);
     return first;
   }
 
@@ -175,10 +182,19 @@ export class ChangeLog {
     const made = changesOf(run, run.changes?.takeWrites(entry) ?? noWrites());
     const first = entry.changes && this.#decode(overlaps, entry.changes);
     const omitted = first && omittedChanges(run, first, made);
+    const failed = entry.failures?.changes && decodeChanges(run.codec, entry.failures.changes);
+    if (failed) overlaps.onFailure(failed);
+    overlaps.add(made, false);
+    if (!omitted) overlaps.onDeviated();
     // In an overlap, another step may have set the same value first. The joint result has the state.
-    const isCompleted = omitted && (omitted.others.length > 0 || !overlaps.hasOverlap);
-    if (isCompleted) repeatChanges(run, ctx, omitted);
-    overlaps.add(isCompleted ? first : made, false);
+    else if (omitted.others.length > 0 || !overlaps.hasOverlap)
+      overlaps.onOmitted({
+        isCertain: failed !== undefined || omitted === first || omitted.edits.length > 0,
+        complete() {
+          repeatChanges(run, ctx, omitted);
+          overlaps.add(omitted, false);
+        },
+      });
   }
 
   /** Undefined beyond the limits, and for a value without an encoding, which a state may have until its commit. */

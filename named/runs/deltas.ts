@@ -30,10 +30,17 @@ interface ListDelta extends Items {
 export interface MergeOptions {
   /** Undoes the change. Where it cannot be merged, the present value is the later one, and stays. */
   readonly isUndo?: boolean;
+  readonly assignsNumbers?: boolean;
   /** Selects the members to change; by default all. */
   readonly includes?: (path: StatePath) => boolean;
   /** Called when the number `present` is moved by `to - from`. */
   readonly onSum?: (path: StatePath, sum: Sum) => void;
+}
+
+/** A merge in progress, with the items that it has taken out of lists, and put into them. */
+interface Merge extends MergeOptions {
+  readonly removed: unknown[];
+  readonly added: [list: unknown[], item: unknown][];
 }
 
 /** See {@link MergeOptions.onSum}. */
@@ -98,10 +105,7 @@ function listDelta(before: unknown[], after: unknown[]): ListDelta {
 /** The members that a delta changes. */
 export function pathsOf(delta: Delta, path: StatePath = []): StatePath[] {
   if (delta.type === "list" && changesItemsInPlace(delta))
-    return delta.before.flatMap((item, i) => {
-      const inner = deltaOf(item, delta.after[i]);
-      return inner === undefined ? [] : pathsOf(inner, [...path, delta.at + i]);
-    });
+    return itemDeltas(delta).flatMap(([index, inner]) => pathsOf(inner, [...path, index]));
   if (!("members" in delta)) return [path];
   return [...delta.members].flatMap(([key, inner]) => pathsOf(inner, [...path, key]));
 }
@@ -110,11 +114,22 @@ export function pathsOf(delta: Delta, path: StatePath = []): StatePath[] {
  * Returns `present` with the delta's change. Objects change in place, because the action may refer to them. The result
  * shares objects with the delta.
  */
-export function merge(
+export function merge(present: unknown, delta: Delta, options: MergeOptions = {}): unknown {
+  const progress: Merge = { ...options, removed: [], added: [] };
+  const result = mergeAt(present, delta, progress, []);
+  // An item that has moved remains the same object.
+  for (const [list, item] of progress.added) {
+    const index = isObject(item) ? indexNear(progress.removed, item, 0) : -1;
+    if (index >= 0) [list[list.indexOf(item)]] = progress.removed.splice(index, 1);
+  }
+  return result;
+}
+
+function mergeAt(
   present: unknown,
   delta: Delta | undefined,
-  options: MergeOptions = {},
-  path: StatePath = [],
+  options: Merge,
+  path: StatePath,
 ): unknown {
   if (delta === undefined) return present;
   const hasMembers = "members" in delta || (delta.type === "list" && changesItemsInPlace(delta));
@@ -129,18 +144,19 @@ export function merge(
   else if (delta.type === "set") mergeSet(container as Set<unknown>, delta, options);
   else
     for (const [key, inner] of delta.members)
-      write(container, key, merge(read(container, key), inner, options, [...path, key]));
+      write(container, key, mergeAt(read(container, key), inner, options, [...path, key]));
   return container;
 }
 
 function mergeValue(
   present: unknown,
   delta: Extract<Delta, { type: "value" }>,
-  options: MergeOptions,
+  options: Merge,
   path: StatePath,
 ): unknown {
   const sides = { before: MISSING, after: MISSING, ...delta };
   const [from, to] = directed<unknown>(sides, options);
+  if (options.assignsNumbers) return to;
   const isExact = isDeepStrictEqual(present, from);
   const isCreation = isAbsent(sides.before);
   if (isAbsent(present) && options.isUndo) return isExact ? to : present;
@@ -158,7 +174,7 @@ function mergeValue(
   const content = isCreation && type && deltaOf(EMPTY[type](), sides.after);
   if (content === undefined && type !== undefined) return present;
   if (content && content.type === type && path.length < MAX_TREE_DEPTH)
-    return merge(present, content, options, path);
+    return mergeAt(present, content, options, path);
   return options.isUndo ? present : to;
 }
 
@@ -182,33 +198,66 @@ function mergeSet(set: Set<unknown>, delta: Items, options: MergeOptions): void 
   for (const item of added) set.add(item);
 }
 
-function mergeList(
-  list: unknown[],
-  delta: ListDelta,
-  options: MergeOptions,
-  path: StatePath,
-): void {
+function mergeList(list: unknown[], delta: ListDelta, options: Merge, path: StatePath): void {
   const { at, rest } = delta;
   const [from, to] = directed(delta, options);
   const isAligned = list.length === at + from.length + rest;
   if (changesItemsInPlace(delta)) {
     for (const [i, item] of from.entries()) {
       const inner = deltaOf(delta.before[i], delta.after[i]);
-      const found = isAligned || typeof item === "number" ? -1 : indexNear(list, item, at + i);
-      const index = found < 0 ? at + i : found;
-      if (index < list.length) list[index] = merge(list[index], inner, options, [...path, index]);
+      if (inner === undefined) continue;
+      const index = locate(list, item, inner, at + i, isAligned);
+      if (index < list.length) list[index] = mergeAt(list[index], inner, options, [...path, index]);
     }
     return;
   }
   const isExact = isAligned && isDeepStrictEqual(list.slice(at, at + from.length), from);
-  if (isExact) list.splice(at, from.length);
+  if (isExact) for (const item of list.splice(at, from.length)) options.removed.push(item);
   else
     for (const item of without(from, to)) {
       const index = indexNear(list, item, at);
-      if (index >= 0) list.splice(index, 1);
+      if (index >= 0) options.removed.push(...list.splice(index, 1));
     }
   const tail = list.splice(rest === 0 ? list.length : at);
-  for (const item of [...(isExact ? to : without(to, from)), ...tail]) list.push(item);
+  const added = isExact ? to : without(to, from);
+  for (const item of added) options.added.push([list, item]);
+  for (const item of [...added, ...tail]) list.push(item);
+}
+
+/** Where the item that was at `index` is now. The members that its delta leaves alone, such as an id, identify it. */
+function locate(
+  list: unknown[],
+  item: unknown,
+  delta: Delta,
+  index: number,
+  isAligned: boolean,
+): number {
+  if (delta.type !== "object") {
+    const found = isAligned || typeof item === "number" ? -1 : indexNear(list, item, index);
+    return found < 0 ? index : found;
+  }
+  const keys = [...keysIn(item)].filter((key) => !delta.members.has(key));
+  const isLike = (other: unknown): boolean =>
+    isObject(other) && keys.every((key) => isDeepStrictEqual(read(other, key), read(item, key)));
+  if (isAligned && isLike(list[index])) return index;
+  return (
+    [indexNear(list, item, index), list.findIndex(isLike)].find((found) => found >= 0) ?? index
+  );
+}
+
+/** Whether a delta removes or reorders the items of a list. */
+export function movesItems(delta: Delta): boolean {
+  if ("members" in delta) return [...delta.members.values()].some(movesItems);
+  if (delta.type !== "list") return false;
+  if (!changesItemsInPlace(delta)) return delta.before.length + delta.rest > 0;
+  return itemDeltas(delta).some(([, inner]) => movesItems(inner));
+}
+
+function itemDeltas({ at, before, after }: ListDelta): [index: number, delta: Delta][] {
+  return before.flatMap((item, i): [number, Delta][] => {
+    const delta = deltaOf(item, after[i]);
+    return delta === undefined ? [] : [[at + i, delta]];
+  });
 }
 
 /** False if items were added, removed or moved. */

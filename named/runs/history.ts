@@ -168,6 +168,12 @@ export class RunHistory {
   readonly #reader: TableReader;
   /** The entry of the enclosing step or tool. */
   readonly #step: Entry | undefined;
+  readonly #outer: RunHistory | undefined;
+  /** The histories inside this one whose replay waits for its next outcome. */
+  #followers: Set<RunHistory> | undefined;
+  #cancelFollowing: (() => void) | undefined;
+  /** Set if they have waited in vain. A step that waits may hold a lock which an earlier one needs. */
+  #isUnordered = false;
   readonly #supervision: Supervision | undefined;
   /** The outcomes to replay, last first. */
   readonly #recorded: Entry[];
@@ -202,8 +208,8 @@ export class RunHistory {
     run: Run,
     scope: Pick<RunHistory, "entries" | "id" | "depth"> & {
       readonly step?: Entry;
-      /** The steps among which `step` is, and whether it has had a history before in this attempt of the run. */
-      readonly outer?: OverlappingSteps;
+      /** The history that has `step`, and whether that step has had one of its own before in this attempt of the run. */
+      readonly outer?: RunHistory;
       readonly isRepeat?: boolean;
       readonly reader?: TableReader;
     },
@@ -213,12 +219,13 @@ export class RunHistory {
     this.#supervision = supervision;
     this.#departures = supervision?.departures;
     ({ entries: this.entries, id: this.id, depth: this.depth, step: this.#step } = scope);
-    const { step, outer: overlaps, isRepeat } = scope;
-    if (step !== undefined && overlaps !== undefined)
+    const { step, outer, isRepeat } = scope;
+    this.#outer = outer;
+    if (step !== undefined && outer !== undefined)
       this.#overlaps = new OverlappingSteps(
         run,
         this,
-        { step, overlaps },
+        { step, overlaps: outer.overlaps },
         isRepeat ? [] : this.entries,
       );
     this.#reader = scope.reader ?? run.transaction;
@@ -389,6 +396,7 @@ export class RunHistory {
     if (entry === undefined || this.#isClosed) wait.deliver();
     else if (this.#open.delete(wait)) {
       entry.order = ++this.#lastOrder;
+      if (this.#outer?.overlaps.hasOverlap) entry.seenOutside = this.#outer.#deliveredOutward();
       this.#settled.push(wait);
       this.#run.record(wait, isError, value);
     }
@@ -476,6 +484,7 @@ export class RunHistory {
       this.#placeHeld();
     }
     this.#isClosed = true;
+    this.#wakeFollowers();
     this.#cancelGrace?.();
     for (const wait of this.#settled.splice(0)) wait.deliver?.();
     if (error === undefined) return;
@@ -534,7 +543,38 @@ export class RunHistory {
     this.#run.noteResumed();
     deliver();
     this.#overlaps?.onDelivered(wait);
+    this.#wakeFollowers();
     if (entry.type === "cancel") this.#abortSignal(entry);
+  }
+
+  #deliveredOutward(): number[] {
+    return [this.#delivered, ...(this.#outer ? this.#outer.#deliveredOutward() : [])];
+  }
+
+  /**
+   * Whether `inner` must wait until this history and those around it have replayed the outcomes up to `seen`. Otherwise a
+   * repeated step would pass its sleeps and calls at once, and make its changes before those of earlier steps.
+   */
+  holdsBack(inner: RunHistory, [seen = 0, ...further]: readonly number[]): boolean {
+    const next = this.#recorded.at(-1)?.order;
+    if (next === undefined || next > seen || this.#isClosed || this.#isUnordered)
+      return this.#outer?.holdsBack(inner, further) === true;
+    this.#followers = (this.#followers ?? new Set()).add(inner);
+    const { startedMs, endedMs = startedMs } = this.#recorded.at(-1) as Entry;
+    const delayMs = GRACE_MS + Math.min(MAX_EXTRA_GRACE_MS, 2 * Math.max(0, endedMs - startedMs));
+    this.#cancelFollowing ??= this.#run.later(delayMs, () => {
+      this.#isUnordered = true;
+      this.#wakeFollowers();
+    });
+    return true;
+  }
+
+  #wakeFollowers(): void {
+    if (this.#followers === undefined) return;
+    for (const inner of this.#followers) inner.#drain();
+    this.#followers = undefined;
+    this.#cancelFollowing?.();
+    this.#cancelFollowing = undefined;
   }
 
   #abortSignal(entry: Entry): void {
@@ -567,9 +607,13 @@ export class RunHistory {
       return;
     }
     if (entry.isRepeated && wait?.deliver === undefined) return;
+    if (entry.seenOutside && this.#outer?.holdsBack(this, entry.seenOutside)) return;
     if (!this.#restoreJoint()) return;
     if (!this.#repeatChanges(entry)) return;
-    const conflict = this.#overlaps?.conflictAt(wait, this.#recorded.length === 1);
+    const endsReplay = this.#recorded.length === 1;
+    if (wait && !this.#tryRestoring(wait, () => this.#overlaps?.completeAt(wait, endsReplay)))
+      return;
+    const conflict = this.#overlaps?.conflictAt(wait, endsReplay);
     if (conflict !== undefined) {
       this.departUnrepeatable(conflict.entry, conflict.error);
       return;

@@ -106,7 +106,7 @@ export class JointChanges {
       size = left.size;
       for (const patch of left) {
         const paths = pathsOf(patch.delta);
-        if (!paths.some((path) => this.#paths.intersects(path))) continue;
+        if (!paths.some((path) => this.#paths.intersects(upToIndex(path)))) continue;
         for (const path of paths) this.#paths.add(path);
         left.delete(patch);
       }
@@ -192,4 +192,10 @@ export class JointChanges {
     }
     this.extremes = extremes;
   }
+}
+
+/** The list that a member is in, or else the member. An item may have another index by now. */
+function upToIndex(path: StatePath): StatePath {
+  const depth = path.findIndex((key) => typeof key === "number");
+  return depth < 0 ? path : path.slice(0, depth);
 }

@@ -45,6 +45,13 @@ interface Completion {
   readonly changes: StoredChanges;
 }
 
+/** The changes that a repeated step has left out. */
+interface Omission {
+  /** False if it has only left out a call or the like, which a step that is still open may make in its place. */
+  readonly isCertain: boolean;
+  complete(): void;
+}
+
 /**
  * The steps of one history that overlap each other, or their caller's code. A replay makes their changes in another
  * order: it runs some steps again, and restores the changes of the failed ones. So the last outcome of an overlap stores
@@ -69,6 +76,8 @@ export class OverlappingSteps {
   #latest: { readonly order: number; readonly result: unknown } | undefined;
   /** The completions since a result was last restored. */
   #completions: Completion[] = [];
+  /** Undefined once a repeated step has made a change that it had not made before. */
+  #omissions: Omission[] | undefined = [];
 
   /** `recorded` are the entries whose results a replay is to restore. */
   constructor(
@@ -103,6 +112,7 @@ export class OverlappingSteps {
     this.#joint = undefined;
     this.#latest = undefined;
     this.#completions = [];
+    this.#omissions = [];
   }
 
   /** Notes what a finished step has changed in this attempt of the run. */
@@ -127,6 +137,44 @@ export class OverlappingSteps {
     (this.#enclosingOverlap() ?? this).#completions.push(completion);
   }
 
+  /** Whether an enclosing step is part of an overlap, so that no result is stored for these steps. */
+  get isInsideOverlap(): boolean {
+    return this.#enclosingOverlap() !== undefined;
+  }
+
+  /** Completes a step once it is known that no other has made these changes, as "the last one sends the mail" would. */
+  onOmitted(omission: Omission): void {
+    if (!this.hasOverlap) omission.complete();
+    // Otherwise the enclosing step has the same omission.
+    else if (!this.isInsideOverlap) this.#omissions?.push(omission);
+  }
+
+  /** Call it if a repeated step has made a change that it had not made before. */
+  onDeviated(): void {
+    this.#omissions = undefined;
+  }
+
+  /** Call it before a replay delivers an outcome. Throws if a completion exceeds a limit of the transaction. */
+  completeAt(wait: OpenStep, endsReplay: boolean): void {
+    if (endsReplay || this.#isLast(wait)) this.#completeOmissions();
+  }
+
+  #completeOmissions(): void {
+    if (!this.#omissions?.length) return;
+    const haveEnded = [...this.#open].every(({ entry }) => entry?.order !== undefined);
+    for (const { isCertain, complete } of this.#omissions.splice(0))
+      if (isCertain || haveEnded) this.#restoreAsCaller(complete);
+  }
+
+  #isLast(wait: OpenStep | undefined): boolean {
+    return wait !== undefined && this.#open.size === 1 && this.#open.has(wait);
+  }
+
+  /** No running step of this history may be blamed for the changes. */
+  #restoreAsCaller(restore: () => void): void {
+    this.#run.changes?.restoreIn(this.#enclosing.map(({ step }) => step).reverse(), restore);
+  }
+
   /** The outermost overlap that an enclosing step is part of. Its result then includes the changes of these steps. */
   #enclosingOverlap(): OverlappingSteps | undefined {
     return this.#enclosing.find(({ overlaps }) => overlaps.#hasOverlap)?.overlaps;
@@ -135,10 +183,8 @@ export class OverlappingSteps {
   /** Sets the `jointChanges` of a step. Call it when the step's outcome is recorded. */
   record(step: Entry): void {
     const extremes = this.#joint?.extremes;
-    if (extremes?.candidates.length) {
-      const outer = this.#enclosing.map((each) => each.step).reverse();
-      this.#run.changes?.restoreIn(outer, () => extremes.onEnded(step.position, !step.isFinal));
-    }
+    if (extremes?.candidates.length)
+      this.#restoreAsCaller(() => extremes.onEnded(step.position, !step.isFinal));
     this.#observeExtremes();
     const encoded = this.#encodeResult(step);
     if (encoded !== step.jointChanges) step.jointChanges = encoded;
@@ -146,7 +192,7 @@ export class OverlappingSteps {
 
   #encodeResult(step: Entry): Uint8Array | undefined {
     const joint = this.#joint;
-    // The steps that a later attempt repeats may have overlapped, and have no result of their own.
+    // A replay repeats only the last attempt.
     const isNeeded = this.#hasOverlap || step.failures?.changes !== undefined;
     if (joint === undefined || !isNeeded || this.#enclosingOverlap()) return undefined;
     const running: Entry[] = [];
@@ -200,6 +246,7 @@ export class OverlappingSteps {
     this.#due.delete(this.#history.delivered);
     const result = resultAt(this.#stored, order);
     if (result === undefined) throw notStoredError();
+    this.#completeOmissions();
     const repeated = [...this.#open].filter(({ hasRepeatedFailures }) => hasRepeatedFailures);
     const positions = new Set(repeated.map(({ entry }) => (entry as Entry).position));
     if (this.#jointFor(undefined).restore(this.#copyOf(result), positions)) this.#completions = [];
@@ -219,8 +266,7 @@ export class OverlappingSteps {
    * have overwritten another step's change.
    */
   conflictAt(wait: OpenStep | undefined, endsReplay: boolean): Completion | undefined {
-    const endsOverlap = wait !== undefined && this.#open.size === 1 && this.#open.has(wait);
-    if (!endsOverlap && !endsReplay) return undefined;
+    if (!this.#isLast(wait) && !endsReplay) return undefined;
     return this.#completions.find(({ changes }) => this.#joint?.isShared(changes));
   }
 

@@ -170,6 +170,8 @@ export interface Entry extends Outcome {
    * final.
    */
   seen?: number | undefined;
+  /** Inside a step that overlaps others: the last outcome that each enclosing history had delivered, innermost first. */
+  seenOutside?: readonly number[] | undefined;
   /**
    * Whether this entry's outcome is final, which means that a retry of the run replays it instead of running the
    * operation again.

@@ -471,7 +471,7 @@ export class Run {
       id: () => step.id as string,
       depth,
       step,
-      outer: history.overlaps,
+      outer: history,
       isRepeat: !isFirst,
       reader,
     });
@@ -491,6 +491,12 @@ export class Run {
     const entries = this.#inner.get(step?.position ?? -1) ?? [];
     for (const entry of rollBack(this, entries, (dropped) => this.#rollBack(dropped)))
       this.touch(entry);
+    // The step's next attempt comes at another point of the enclosing histories.
+    for (const entry of step === undefined ? [] : this.allIn(step)) {
+      if (entry.seenOutside === undefined) continue;
+      entry.seenOutside = undefined;
+      this.touch(entry);
+    }
     if (entries.every(({ seen }) => seen === undefined)) {
       if (step === undefined) this.amend({ dateMs: undefined });
       else if (step.innerDateMs !== undefined) step.innerDateMs = undefined;

@@ -152,7 +152,9 @@ async function attempts(
     run.changeLog.record(overlaps, entry, changes.takeWrites(entry), false);
     run.touch(entry);
   };
-  if (!wait.history.repeatFailures(wait)) return;
+  // A finished step's own code restores its variables too, so it runs first wherever a joint result will add the rest.
+  const needsFailures = !isReplay || isOutdated || overlaps.isInsideOverlap;
+  if (needsFailures && !wait.history.repeatFailures(wait)) return;
   let dueMs = entry.dueMs;
   let hasChanged = entry.failures?.changes !== undefined;
   run.running.add(shown);

@@ -64,6 +64,8 @@ export interface StoredChanges {
   readonly others: readonly StoredChange[];
   /** The same edits and rows, for a replay in which other steps overlap this one. */
   readonly patches?: readonly Patch[] | undefined;
+  /** Not stored: no step overlaps this one in the replay, so its numbers are assigned. */
+  readonly isAlone?: boolean;
   /** Set instead of changes that exceed their limit. */
   readonly isMissing?: boolean;
 }
@@ -140,7 +142,9 @@ export function repeatChanges(run: ChangedRun, ctx: KindContext, changes: Stored
   for (const change of others)
     if (change.type !== "row" || !patched.has(change.key)) repeatChange(run, ctx, change);
   if (patches === undefined) editState(run.transaction, edits);
-  else for (const patch of patches) applyPatch(run, patch);
+  else
+    for (const patch of patches)
+      applyPatch(run, patch, { assignsNumbers: changes.isAlone === true });
 }
 
 /**

@@ -1,0 +1,108 @@
+// Programs that depend on the order of their steps, or on references into the state, end as they do without a crash.
+import { expect, test } from "vitest";
+import { account, down, start } from "../support/runs.ts";
+
+const IDS = [0, 1, 2, 3];
+const DELAYS_MS = [3400, 1300, 2700, 600];
+const send = (ctx) => void ctx.get(account, ctx.key, { oneWay: true }).debit(1);
+const each = (work) => Promise.all(IDS.map(work));
+const slowStep = (ctx, id, work) => ctx.step(`${id}`, () => ctx.sleep(DELAYS_MS[id]).then(work));
+const retried = (ctx, work) =>
+  ctx.step("retried", ({ attempt }) => work(() => attempt === 1 && down()), { attempts: 2 });
+
+const FLOWS = {
+  "the first step sends": (ctx) =>
+    each((id) => slowStep(ctx, id, () => ++ctx.state.count === 1 && send(ctx))),
+  "the last step sends": (ctx) =>
+    each((id) => slowStep(ctx, id, () => ++ctx.state.count === 4 && send(ctx))),
+  "another step is the last in the replay": (ctx, isReplay) =>
+    each((id) =>
+      ctx.step(`${id}`, async () => {
+        for (let i = isReplay ? id : 3 - id; i > 0; i--) await undefined;
+        if (++ctx.state.count === 4) send(ctx);
+      }),
+    ),
+  "the action reads the progress": (ctx) =>
+    each(async (id) => {
+      await slowStep(ctx, id, () => ctx.state.count++);
+      if (ctx.state.count === 4) send(ctx);
+    }),
+  "the steps take a lock in another order": (ctx, isReplay) => {
+    let lock = Promise.resolve();
+    return each((id) =>
+      ctx.step(`${id}`, async () => {
+        for (let i = isReplay ? id : 3 - id; i > 0; i--) await undefined;
+        lock = lock.then(() => ctx.sleep(200)).then(() => ctx.state.count++);
+        await lock;
+      }),
+    );
+  },
+  "a failed attempt adds the action's object": async (ctx) => {
+    const job = { id: 9 };
+    await retried(ctx, (fail) => fail(ctx.state.done.includes(job) || ctx.state.done.push(job)));
+    job.isDone = true;
+  },
+  "a retry continues from a variable": (ctx) => {
+    let next = 0;
+    return retried(ctx, async (fail) => {
+      for (; next < 4; next++) {
+        if (next === 2) await fail();
+        send(ctx);
+      }
+    });
+  },
+  "a failed step moves the action's object": async (ctx) => {
+    const { queue, done } = ctx.state;
+    for (const job of [...queue]) {
+      const move = () => done.push(queue.shift()) === 2 && down();
+      job.hasFailed = await ctx.step(`${job.id}`, move).catch(() => true);
+    }
+  },
+  "a failed step's item moves in its list": (ctx) => {
+    const { queue, done } = ctx.state;
+    const jobs = [...queue];
+    return each(async (id) => {
+      const attempt = async () => {
+        jobs[id].tries++;
+        await ctx.sleep(DELAYS_MS[id]);
+        if (id !== 1) await down();
+      };
+      await ctx.step(`${id}`, attempt).catch(() => {});
+      done.push(...queue.splice(queue.indexOf(jobs[id]), 1));
+    });
+  },
+};
+const names = Object.keys(FLOWS);
+
+async function play(crashAfterMs) {
+  let isReplay = false;
+  const work = async (ctx) => {
+    await FLOWS[names[ctx.key]](ctx, isReplay);
+    await ctx.sleep(15_000);
+    return structuredClone(ctx.state);
+  };
+  const state = () => ({ count: 0, queue: IDS.map((id) => ({ id, tries: 0 })), done: [] });
+  const { mesh } = await start(work, { definition: { state } });
+  for (const key of names.keys()) await mesh.get("job", `${key}`, { oneWay: true }).work();
+  if (crashAfterMs !== undefined) {
+    await mesh.advance(crashAfterMs);
+    isReplay = true;
+    await mesh.crash();
+  }
+  await mesh.advance(40_000);
+  const results = names.map(async (name, key) => [
+    name,
+    {
+      ...(await mesh.get("job", `${key}`).result()),
+      sends: 100 - (await mesh.get("account", `${key}`).balance()),
+    },
+  ]);
+  return Object.fromEntries(await Promise.all(results));
+}
+
+test("a crash changes none of these programs", async () => {
+  const undisturbed = await play();
+  expect(Object.values(undisturbed).map(({ sends }) => sends)).toEqual([1, 1, 1, 1, 0, 0, 4, 0, 0]);
+  for (const afterMs of [2000, 8000])
+    expect.soft(await play(afterMs), `${afterMs}`).toEqual(undisturbed);
+});
