@@ -56,6 +56,8 @@ export interface Operation {
 export class Wait extends Deferred<unknown> {
   readonly operation: Operation;
   readonly history: RunHistory;
+  /** The order of the last outcome that the code had got when it asked for the operation. */
+  readonly askedAfter: number;
   /**
    * The operation's history entry. Undefined until the operation starts or is matched with an earlier entry. It stays
    * undefined for a read that changed code makes in the middle of a replay.
@@ -80,6 +82,7 @@ export class Wait extends Deferred<unknown> {
     super();
     this.operation = operation;
     this.history = history;
+    this.askedAfter = history.delivered;
   }
 
   /** Sets the function that is called if the operation is interrupted, replacing any earlier one. */
@@ -380,8 +383,9 @@ export class RunHistory {
   }
 
   /** Called when the effect of `entry` begins. Marks all outcomes that the action has received so far as final. */
-  actOn(entry: Entry): void {
-    entry.seen = this.#delivered;
+  actOn(entry: Entry, askedAfter: number = this.#delivered): void {
+    // A replay holds an interrupted effect back until its end, but the effect does not depend on those later outcomes.
+    entry.seen = entry.seen === undefined ? this.#delivered : Math.max(entry.seen, askedAfter);
   }
 
   /**

@@ -583,7 +583,7 @@ export class Run {
     if (isNew && (this.isRun || type === "step" || type === "tool"))
       entry.id ??= this.#idOf(entry, history);
     if (this.isRun) operation.prepare?.(entry);
-    if (isEffectful && entry.order === undefined) history.actOn(entry);
+    if (isEffectful && entry.order === undefined) history.actOn(entry, wait.askedAfter);
     this.touch(entry);
     return this.isRun && (isEffectful || type === "model");
   }

@@ -169,6 +169,22 @@ test("a retry counts the finished steps of an overlap that another step's error 
   expect([await mesh.get("job", "0").result(), attempts]).toEqual([2, 2]);
 });
 
+test("a retry runs a failed step again, although a crash has restarted its sibling since", async () => {
+  let attempts = 0;
+  const work = async (ctx, step) => {
+    const [{ reason }] = await Promise.allSettled([
+      step("flaky", () => ++attempts > 1 || down()),
+      step("slow", () => ctx.sleep(5000)),
+    ]);
+    if (reason) throw reason;
+    return attempts;
+  };
+  const { mesh } = await play(work, [1000]);
+  await mesh.deadLetters.replayAll();
+  await mesh.advance(1000);
+  expect(await mesh.get("job", "0").result()).toBe(2);
+});
+
 test("generated retries that keep one failed step and run others again count each step once", async () => {
   const random = seededRandom(Number(process.env.SEED ?? 1));
   const below = (limit) => Math.floor(random.next() * limit);
