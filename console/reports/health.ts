@@ -8,6 +8,7 @@ import type { KindActivity } from "../../api/named/named-agents.ts";
 import type { RecordedConflict } from "../../api/services/conflict-api.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
+import { isNameIn } from "../command/named-call.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import {
   DAY_MS,
@@ -188,7 +189,9 @@ function breakerLine(mesh: Mesh): HealthLine {
   const tripped = trippedCircuits(mesh);
   if (tripped.length === 0) return checkLine("breakers", "ok", "none tripped");
   const names = tripped.map(({ target, state }) => `${shownAddress(target)} ${state}`);
-  const found = `${formatNumber(tripped.length)} tripped: ${firstFew(names)}`;
+  const avoided = tripped.find(({ target }) => isNameIn(mesh, target));
+  const until = avoided ? `; avoided until \`route allow ${typedAddress(avoided.target)}\`` : "";
+  const found = `${formatNumber(tripped.length)} tripped: ${firstFew(names)}${until}`;
   const wide = tripped.find(({ level, isAgent }) => level !== "cluster" && !isAgent);
   const grade = wide === undefined ? "attention" : "critical";
   return checkLine(

@@ -196,7 +196,9 @@ test("frozen and tripped names, a stage that throws and a misspelt service are s
   expect(status).not.toContain("healthy");
   const health = await page("health");
   expect(health).toMatch(/frozen: \S+ \S+ \S+ and 1 more/);
-  expect(health).toMatch(/attention +breakers +1 tripped: service:c OPEN/);
+  expect(health).toMatch(
+    /attention +breakers +1 tripped: service:c OPEN; avoided until `route allow service:c`/,
+  );
   await page("thaw");
   expect(await queued).toBe("done");
   expect(await page("why service:a")).toContain("service:a, active");
