@@ -65,7 +65,8 @@ const CHAT = {
   },
 };
 
-const DOCKER_IGNORE = `node_modules
+/** For git and for Docker. */
+const IGNORED = `node_modules
 **/.mesh-30k
 dist
 .git
@@ -192,8 +193,8 @@ function writeProject(
       readFileSync(packageUrl(`examples/${path}`), "utf8"),
     ]),
     ["package.json", `${JSON.stringify(manifest, null, 2)}\n`],
-    [".gitignore", "node_modules/\n.mesh-30k/\ndist/\n.env*\n"],
-    [".dockerignore", DOCKER_IGNORE],
+    [".gitignore", IGNORED],
+    [".dockerignore", IGNORED],
   ].filter(([name]) => !existsSync(join(directory, name)));
   for (const [name, content] of files)
     writeFileSync(join(directory, name), content, { flag: "wx" });

@@ -1,4 +1,4 @@
-// `node server.js` serves the page through Vite. With `--built`, it serves what `vite build` has written.
+// `node server.js` serves the page through Vite. With `--built` or in production, it serves what `vite build` has written.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { resolve } from "node:path";
@@ -57,7 +57,8 @@ app.post("/logout", express.text(), async ({ body: token }, response) => {
   response.sendStatus(204);
 });
 app.get("/readyz", (_request, response) => response.sendStatus(isReady(mesh) ? 200 : 503));
-if (process.argv.includes("--built")) app.use(express.static("dist"));
+if (process.argv.includes("--built") || process.env.NODE_ENV === "production")
+  app.use(express.static("dist"));
 else {
   const vite = await import("vite");
   // Vite serves every file of the project that no pattern denies.
@@ -69,6 +70,9 @@ else {
     ".env*",
     ".npmrc",
     "*.{crt,key,pem}",
+    // Backups, frozen files and exports.
+    "**/????-??-??T??-??-??.???Z*/**",
+    "*.{mesh,jsonl}",
   ];
   const options = {
     // The default loader writes a file, which would make `node --watch` restart.

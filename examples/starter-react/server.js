@@ -1,4 +1,4 @@
-// `node server.js` serves the page through Vite. With `--built`, it serves what `vite build` has written.
+// `node server.js` serves the page through Vite. With `--built` or in production, it serves what `vite build` has written.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { resolve } from "node:path";
@@ -22,7 +22,8 @@ for (const key of ["porch", "hall", "attic"]) await mesh.get("lamp", key).status
 const app = express();
 const server = createServer(app);
 app.get("/readyz", (_request, response) => response.sendStatus(isReady(mesh) ? 200 : 503));
-if (process.argv.includes("--built")) app.use(express.static("dist"));
+if (process.argv.includes("--built") || process.env.NODE_ENV === "production")
+  app.use(express.static("dist"));
 else {
   const vite = await import("vite");
   // Vite serves every file of the project that no pattern denies.
@@ -34,6 +35,9 @@ else {
     ".env*",
     ".npmrc",
     "*.{crt,key,pem}",
+    // Backups, frozen files and exports.
+    "**/????-??-??T??-??-??.???Z*/**",
+    "*.{mesh,jsonl}",
   ];
   const options = {
     // The default loader writes a file, which would make `node --watch` restart.

@@ -87,9 +87,19 @@ test("init --react writes a project that runs in development, and built", async 
   await textOf(page, "#lamps").toContain("attic: gold (1)");
   const store = `${dataDir}/journal/agents.sqlite`;
   expect(existsSync(join(directory, store))).toBe(true);
-  expect((await fetch(`http://127.0.0.1:${server.port}/${store}`)).status).toBe(403);
+  const statusOf = async ({ port }, path) =>
+    (await fetch(`http://127.0.0.1:${port}/${path}`)).status;
+  const backup = "copies/2027-01-01T00-00-00.000Z/agents.sqlite";
+  for (const path of [backup, "all.jsonl", "before.mesh"])
+    cpSync(join(directory, store), join(directory, path));
+  for (const path of [store, backup, "all.jsonl", "before.mesh"])
+    expect(await statusOf(server, path), path).toBe(403);
   await server.stop();
-  const next = await open((await startServer(["server.js", "--built"], directory)).port);
+  // As docs/app.service starts it.
+  vi.stubEnv("NODE_ENV", "production");
+  const production = await startServer(["server.js"], directory);
+  expect(await statusOf(production, "kinds.js")).toBe(404);
+  const next = await open(production.port);
   await next.click("#all");
   await textOf(next, "#lamps").toBe("porch: green (1)hall: green (1)attic: green (2)");
 }, 180_000);

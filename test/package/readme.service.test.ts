@@ -24,8 +24,8 @@ async function playLamps(program: string, ...flags: string[]): Promise<void> {
     Promise.all(pages.map((page) => page.evaluate("document.body.style.background")));
   const shown = (color: string) => expect.poll(colors, { timeout: 40_000 }).toEqual([color, color]);
   await shown("gray");
-  for (const page of pages) await page.click("#one");
-  await shown("gold");
+  await pages[0].click("#one");
+  await expect.poll(colors, { timeout: 40_000 }).toEqual(["gold", "gray"]);
   await pages[0].click("#all");
   await shown("green");
   expect(await stop()).toBe(0);
