@@ -16,6 +16,7 @@ import {
   omittedChanges,
   patchesIn,
   repeatChanges,
+  replacedIn,
   type StepWrites,
   type StoredChanges,
 } from "./stored-changes.ts";
@@ -113,7 +114,8 @@ export class ChangeLog {
   #encodeFailed(changes: StoredChanges, writes: StepWrites): Uint8Array {
     const { codec } = this.#run;
     const patches = patchesIn(codec, writes);
-    const encoded = attempt(() => codec.copyOf({ ...changes, patches }, "state"));
+    const replaced = replacedIn(codec, writes);
+    const encoded = attempt(() => codec.copyOf({ ...changes, patches, replaced }, "state"));
     return encoded && encoded.length <= MAX_OUTCOME_BYTES ? encoded : this.#encodeMissing(changes);
   }
 

@@ -5,6 +5,7 @@ import type { ByteString } from "../stores/ordered-keys.ts";
 import type { RowWrite } from "../stores/row-writes.ts";
 import type { Change, Transaction } from "../transaction.ts";
 import type { Entry } from "./records.ts";
+import { Replacements } from "./replacements.ts";
 import { RowBases } from "./row-bases.ts";
 import type { StepObserver, StepTracer } from "./step-tracer.ts";
 import { noWrites, type StepWrites } from "./stored-changes.ts";
@@ -40,6 +41,7 @@ export class StepChanges implements StepObserver {
   readonly #tracer: StepTracer;
   readonly #running = new Map<Entry, Attempt>();
   #writes: Map<Entry, StepWrites> | undefined;
+  #replacements: Replacements | undefined;
   /** The `sequence` of the latest write. */
   #sequence = 0;
   /** The owners of the current period; none while the action's own code may run. */
@@ -88,6 +90,7 @@ export class StepChanges implements StepObserver {
   close(): void {
     this.#running.clear();
     this.rows.forgetReads();
+    this.#replacements = undefined;
     this.#endTrace?.();
     this.#endTrace = undefined;
     this.#before = undefined;
@@ -260,11 +263,16 @@ export class StepChanges implements StepObserver {
     if (isIntact && this.#endTrace === undefined) return;
     const after = this.#encode();
     this.#before = after;
+    this.#replacements ??= new Replacements();
+    const replaced = this.#replacements.take(transaction.activation.state);
     if (isIntact || after === before) return;
     this.#sequence++;
     const steps = this.#blame(new Set(this.#owners.flatMap(({ entries }) => entries)));
-    for (const step of steps)
-      if (before !== null && after !== null) this.#addStates(step, before, after);
+    for (const step of steps) {
+      if (before === null || after === null) continue;
+      this.#addStates(step, before, after);
+      this.#writesOf(step).replaced.push(...replaced);
+    }
     this.onProgress?.(steps, this.#restoringIn !== undefined);
   }
 

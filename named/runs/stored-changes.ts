@@ -17,9 +17,19 @@ import { diffTree } from "../state/state-diff.ts";
 import { isObject, NOT_A_TREE, type StateNode, treeOf } from "../state/state-tree.ts";
 import { encodeScalar } from "../stores/ordered-keys.ts";
 import type { Change, Transaction } from "../transaction.ts";
-import { applyPatch, type Patch, type PatchedRun, patchesOf, type Write } from "./patches.ts";
+import { pathsOf } from "./deltas.ts";
+import {
+  applyPatch,
+  type Patch,
+  type PatchedRun,
+  patchesOf,
+  setValue,
+  valueIn,
+  type Write,
+} from "./patches.ts";
 import { digestOf } from "./records.ts";
-import { memberAt, PathSet, pathOf } from "./state-paths.ts";
+import { withCopyAt } from "./replacements.ts";
+import { memberAt, PathSet, pathOf, type StatePath } from "./state-paths.ts";
 
 /** What the attempts of a step have written. */
 export interface StepWrites {
@@ -28,18 +38,34 @@ export interface StepWrites {
   /** Those of `changes` that write a row which a step has read. */
   readonly rows: Write[];
   readonly changes: Change[];
+  /** The members at which it has put other objects. */
+  readonly replaced: StatePath[];
   /** The writes up to this `sequence` are those of failed attempts. */
   failedUpTo: number;
 }
 
 /** The writes of a step that has changed nothing yet. */
 export function noWrites(): StepWrites {
-  return { states: [], rows: [], changes: [], failedUpTo: 0 };
+  return { states: [], rows: [], replaced: [], changes: [], failedUpTo: 0 };
 }
 
 /** A step's writes as patches. Those of the state, and of each row, are in order. */
 export function patchesIn(codec: StateCodec, { states, rows }: StepWrites): Patch[] {
   return [...states, ...rows].flatMap((write) => patchesOf(codec, write));
+}
+
+/** See {@link StoredChanges.replaced}. The changed items of a new list count as new too, as after a `map`. */
+export function replacedIn(codec: StateCodec, { states, replaced }: StepWrites): StatePath[] {
+  const lists = new PathSet(replaced);
+  const patches = states.flatMap((write) => patchesOf(codec, write));
+  const items = patches
+    .flatMap(({ delta }) => pathsOf(delta))
+    .flatMap((path) => {
+      const depth = path.findIndex((key) => typeof key === "number");
+      if (depth < 0 || !lists.covers(path)) return [];
+      return path.slice(depth).map((_, i) => path.slice(0, depth + i + 1));
+    });
+  return [...replaced, ...items];
 }
 
 /** What this file needs of a `Run`. */
@@ -64,6 +90,8 @@ export interface StoredChanges {
   readonly others: readonly StoredChange[];
   /** The same edits and rows, for a replay in which other steps overlap this one. */
   readonly patches?: readonly Patch[] | undefined;
+  /** The members whose objects a failed step has replaced, and not changed in place, outermost first. */
+  readonly replaced?: readonly StatePath[];
   /** Not stored: no step overlaps this one in the replay, so its numbers are assigned. */
   readonly isAlone?: boolean;
   /** Set instead of changes that exceed their limit. */
@@ -141,6 +169,8 @@ export function repeatChanges(run: ChangedRun, ctx: KindContext, changes: Stored
   const patched = new Set(patches?.map(({ row }) => row?.key));
   for (const change of others)
     if (change.type !== "row" || !patched.has(change.key)) repeatChange(run, ctx, change);
+  for (const path of changes.replaced ?? [])
+    setValue(run, undefined, withCopyAt(valueIn(run, undefined), path));
   if (patches === undefined) editState(run.transaction, edits);
   else
     for (const patch of patches)
@@ -185,8 +215,8 @@ export function omittedChanges(
   first: StoredChanges,
   made: StoredChanges,
 ): StoredChanges | undefined {
-  const pathsOf = ({ edits }: StoredChanges): PathSet => new PathSet(edits.map(pathOf));
-  const [firstPaths, madePaths] = [pathsOf(first), pathsOf(made)];
+  const placesOf = ({ edits }: StoredChanges): PathSet => new PathSet(edits.map(pathOf));
+  const [firstPaths, madePaths] = [placesOf(first), placesOf(made)];
   const others = othersLeft(run.codec, first, made.others);
   if (others === undefined || first.mark.some((part, i) => part !== made.mark[i])) return undefined;
   if (!made.edits.every((edit) => firstPaths.intersects(pathOf(edit)))) return undefined;

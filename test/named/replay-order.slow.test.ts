@@ -71,6 +71,17 @@ const FLOWS = {
       done.push(...queue.splice(queue.indexOf(jobs[id]), 1));
     });
   },
+  "the action rolls back what a failed step has replaced": async (ctx) => {
+    ctx.state.plan = { name: "basic" };
+    const before = { ...ctx.state };
+    const upgrade = () => {
+      ctx.state.plan = { name: "pro" };
+      ctx.state.queue = ctx.state.queue.map((job) => ({ ...job, tries: 1 }));
+      ctx.state.done = [1];
+      return down();
+    };
+    await ctx.step("upgrade", upgrade).catch(() => Object.assign(ctx.state, before));
+  },
 };
 const names = Object.keys(FLOWS);
 
@@ -102,7 +113,9 @@ async function play(crashAfterMs) {
 
 test("a crash changes none of these programs", async () => {
   const undisturbed = await play();
-  expect(Object.values(undisturbed).map(({ sends }) => sends)).toEqual([1, 1, 1, 1, 0, 0, 4, 0, 0]);
+  expect(Object.values(undisturbed).map(({ sends }) => sends)).toEqual([
+    1, 1, 1, 1, 0, 0, 4, 0, 0, 0,
+  ]);
   for (const afterMs of [2000, 8000])
     expect.soft(await play(afterMs), `${afterMs}`).toEqual(undisturbed);
 });
