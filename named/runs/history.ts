@@ -598,7 +598,8 @@ export class RunHistory {
       if (this.#isDraining) this.#run.nudge();
     };
     const hasBacklog = this.isReplaying || this.#settled.length > 0;
-    if (hasBacklog && ++this.#burst % BURST === 0) this.#run.later(0, () => afterMicrotasks(next));
+    if (hasBacklog && (++this.#burst % BURST === 0 || this.#run.changes?.takeSlice()))
+      this.#run.later(0, () => afterMicrotasks(next));
     else afterMicrotasks(next);
   }
 

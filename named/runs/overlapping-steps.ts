@@ -12,6 +12,13 @@ import {
 } from "./stored-changes.ts";
 import { jointsOf, resultAt, type StoredJoint } from "./stored-joints.ts";
 
+/**
+ * Limits on the results that are stored while steps still run, because their cost grows with the square of the steps:
+ * the running steps, and the changes in all such results of an overlap. Without them, a replay only merges.
+ */
+const MAX_RUNNING_STEPS = 64;
+const MAX_PARTIAL_CHANGES = 10_000;
+
 /** What {@link OverlappingSteps} needs of a `Run`. */
 export interface OverlappingRun extends ChangedRun {
   readonly changes: StepChanges | undefined;
@@ -69,8 +76,11 @@ export class OverlappingSteps {
   readonly #stored: ReadonlyMap<number, StoredJoint>;
   /** For each `delivered` of those results, the highest order. */
   readonly #due = new Map<number, number>();
+  /** The order of the last result that a replay is certain to restore. */
+  #lastCertain = 0;
   // The fields below are reset whenever no step is open.
   #hasOverlap = false;
+  #partialChanges = 0;
   #joint: JointChanges | undefined;
   /** The last result of an outcome, from which the next one stores its difference. */
   #latest: { readonly order: number; readonly result: unknown } | undefined;
@@ -92,6 +102,12 @@ export class OverlappingSteps {
     this.#stored = jointsOf(run.codec, recorded);
     for (const [order, { delivered = order - 1 }] of this.#stored)
       this.#due.set(delivered, Math.max(order, this.#due.get(delivered) ?? 0));
+    const last = recorded.reduce(
+      (most, { type, order = 0 }) => (type === "step" ? Math.max(most, order) : most),
+      0,
+    );
+    for (const [order, { isPartial }] of this.#stored)
+      if (!isPartial || order === last) this.#lastCertain = Math.max(order, this.#lastCertain);
   }
 
   /** Whether the open steps overlap other code, here or around an enclosing step. */
@@ -111,6 +127,7 @@ export class OverlappingSteps {
     if (this.#hasOverlap) return;
     this.#joint = undefined;
     this.#latest = undefined;
+    this.#partialChanges = 0;
     this.#completions = [];
     this.#omissions = [];
   }
@@ -137,16 +154,16 @@ export class OverlappingSteps {
     (this.#enclosingOverlap() ?? this).#completions.push(completion);
   }
 
-  /** Whether an enclosing step is part of an overlap, so that no result is stored for these steps. */
-  get isInsideOverlap(): boolean {
-    return this.#enclosingOverlap() !== undefined;
+  /** Whether the replay will restore a result that has all changes of this finished step. */
+  hasResultFor({ order = 0 }: Entry): boolean {
+    return order <= this.#lastCertain && this.#enclosingOverlap() === undefined;
   }
 
   /** Completes a step once it is known that no other has made these changes, as "the last one sends the mail" would. */
   onOmitted(omission: Omission): void {
     if (!this.hasOverlap) omission.complete();
     // Otherwise the enclosing step has the same omission.
-    else if (!this.isInsideOverlap) this.#omissions?.push(omission);
+    else if (!this.#enclosingOverlap()) this.#omissions?.push(omission);
   }
 
   /** Call it if a repeated step has made a change that it had not made before. */
@@ -198,18 +215,22 @@ export class OverlappingSteps {
     const running: Entry[] = [];
     for (const { entry } of this.#open) {
       if (entry === undefined || entry.order !== undefined) continue;
-      if (!joint.hasFailedStep) return undefined;
-      running.push(entry);
+      if (!joint.hasFailedStep || this.#partialChanges > MAX_PARTIAL_CHANGES) return undefined;
+      if (running.push(entry) > MAX_RUNNING_STEPS) return undefined;
     }
     const { codec, changeLog } = this.#run;
     const { delivered } = this.#history;
     // A state may have no encoding until its commit.
     const result = attempt(() => this.#copyOf(joint.result(this.#patchesOf(running))));
+    const isPartial = running.length > 0;
+    for (const part of result ? [result.members, result.others, result.undo ?? {}] : [])
+      this.#partialChanges += Object.keys(part).length;
     const latest = this.#latest;
     const stored =
       result && latest ? { base: latest.order, edits: editsOf(latest.result, result) } : result;
     const encoded =
-      stored && changeLog.encodeJoint(step, { ...stored, delivered }, joint.hasFailedStep);
+      stored &&
+      changeLog.encodeJoint(step, { ...stored, delivered, isPartial }, joint.hasFailedStep);
     if (encoded === undefined && this.#hasOverlap && joint.needsResult)
       return codec.copyOf({ isMissing: true, delivered }, "state");
     if (encoded !== undefined) this.#latest = { order: step.order as number, result };

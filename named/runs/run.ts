@@ -550,7 +550,15 @@ export class Run {
     }
     this.#flushing = waits;
     const then = (start: (wait: Wait) => unknown): void => {
-      for (const wait of this.#flushing.splice(0)) this.#launch(wait, start);
+      const all = this.#flushing.splice(0);
+      for (const [i, wait] of all.entries()) {
+        if (i > 0 && this.changes?.takeSlice()) {
+          this.#flushing = all.slice(i);
+          this.later(0, () => this.transaction.cell.alive && then(start));
+          return;
+        }
+        this.#launch(wait, start);
+      }
       this.startOperations();
     };
     const fault = this.#log === undefined ? this.#parts.thread.journal?.fault : undefined;
@@ -646,6 +654,7 @@ export class Run {
     // failure.
     if (isError && type === "step") entry.isRepeated = undefined;
     const writes = this.changes?.takeWrites(entry);
+    if (writes !== undefined) this.changes?.reportProgress();
     forgetTimers(entry);
     // A retry of the run makes a new request, unless it keeps a task's agent.
     if (entry.requestKey !== undefined && entry.assignedTo === undefined)

@@ -1,4 +1,5 @@
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { CONTROL_TURNS } from "../../mailbox/layout.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { ByteString } from "../stores/ordered-keys.ts";
@@ -15,6 +16,11 @@ import { noWrites, type StepWrites } from "./stored-changes.ts";
  * Otherwise two busy steps that alternate could block their thread with comparisons.
  */
 const MAX_COMPARED_BYTES = 4 * 1024 * 1024;
+
+/** A run lets its thread's other work in after it has compared this much of its state, bytes. */
+const SLICE_BYTES = 256 * 1024;
+/** This many ends of steps count as a turn of the thread. */
+const ENDS_PER_TURN = 8;
 
 /** A running attempt of a step. */
 interface Attempt {
@@ -41,6 +47,8 @@ export class StepChanges implements StepObserver {
   readonly #tracer: StepTracer;
   readonly #running = new Map<Entry, Attempt>();
   #writes: Map<Entry, StepWrites> | undefined;
+  #sliceBytes = 0;
+  #ends = 0;
   #replacements: Replacements | undefined;
   /** The `sequence` of the latest write. */
   #sequence = 0;
@@ -81,9 +89,23 @@ export class StepChanges implements StepObserver {
     if (this.#owners.some(({ entries }) => entries.includes(step)))
       this.#switchTo(this.#endTrace ? undefined : this.#innermost(attempt.entries.slice(1)));
     this.#running.delete(step);
+    this.reportProgress();
     if (this.#early.includes(attempt)) this.#early = this.#early.filter((it) => it !== attempt);
     if (this.#running.size === 0) this.close();
     return attempt.hasChanged;
+  }
+
+  /** Whether the comparisons since it last returned true have taken long. Each step of a fan-out causes several. */
+  takeSlice(): boolean {
+    if (this.#sliceBytes < SLICE_BYTES) return false;
+    this.#sliceBytes = 0;
+    return true;
+  }
+
+  /** Call it when a step ends. Many can do so without a pause, which the watchdog must not take for a hang. */
+  reportProgress(): void {
+    if (++this.#ends % ENDS_PER_TURN === 0)
+      this.#transaction.cell.host.thread.view.control[CONTROL_TURNS]++;
   }
 
   /** Ends the trace. Call it when the run's attempt ends. */
@@ -263,6 +285,7 @@ export class StepChanges implements StepObserver {
     if (isIntact && this.#endTrace === undefined) return;
     const after = this.#encode();
     this.#before = after;
+    this.#sliceBytes += after?.length ?? 0;
     this.#replacements ??= new Replacements();
     const replaced = this.#replacements.take(transaction.activation.state);
     if (isIntact || after === before) return;

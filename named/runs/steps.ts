@@ -153,7 +153,7 @@ async function attempts(
     run.touch(entry);
   };
   // A finished step's own code restores its variables too, so it runs first wherever a joint result will add the rest.
-  const needsFailures = !isReplay || isOutdated || overlaps.isInsideOverlap;
+  const needsFailures = !isReplay || isOutdated || !overlaps.hasResultFor(entry);
   if (needsFailures && !wait.history.repeatFailures(wait)) return;
   let dueMs = entry.dueMs;
   let hasChanged = entry.failures?.changes !== undefined;

@@ -16,6 +16,8 @@ export type StoredJoint = (
 ) & {
   /** The order of the last outcome that the code had got by then. By default, the one before the entry's. */
   readonly delivered?: number;
+  /** Whether other steps were still running. */
+  readonly isPartial?: boolean;
 };
 
 /** What {@link rollBackJoints} needs of a `Run`. */

@@ -109,6 +109,28 @@ test("the history of a fan-out grows in proportion to its steps", async () => {
   expect(sizes[1]).toBeLessThan(5 * sizes[0]);
 });
 
+test("a large fan-out starts in slices, and counts each attempt once after a crash in its middle", async () => {
+  let firstSlice: number;
+  const work = async (ctx) => {
+    const jobs = Array.from({ length: 200 }, (_, id) => ({ id, tries: 0, text: "x".repeat(20) }));
+    ctx.state.names = jobs;
+    const run = async (job, attempt) => {
+      job.tries++;
+      ctx.state.count++;
+      await undefined;
+      firstSlice ??= ctx.state.count;
+      await ctx.sleep(job.id % 2 === 0 ? 100 : 5000);
+      if (job.id % 5 === 0 && (attempt === 1 || job.id >= 100)) await down();
+    };
+    await Promise.allSettled(
+      jobs.map((job) => ctx.step(`${job.id}`, ({ attempt }) => run(job, attempt), { attempts: 2 })),
+    );
+    return [ctx.state.count, jobs.filter(({ id, tries }) => tries !== (id % 5 === 0 ? 2 : 1))];
+  };
+  expect((await play(work, [3000])).results).toEqual([[240, []]]);
+  expect(firstSlice).toBeLessThan(200);
+});
+
 test("a shared counter is restored although a step writes another key in the replay", async () => {
   let id = 0;
   const work = async (ctx, step) => {
