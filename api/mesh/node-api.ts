@@ -297,6 +297,8 @@ export interface JournalKeeper {
   readonly incarnation: string;
   /** This node took the journal over from a lost node, instead of having written it. */
   readonly isHeir: boolean;
+  /** The writer deletes the dead letters that a successor has taken. Releases up to 0.4.0 do not. */
+  readonly dropsMovedLetters?: boolean;
 }
 
 export const INITIAL_CONFIG: SharedConfig = Object.freeze({

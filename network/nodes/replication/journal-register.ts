@@ -8,7 +8,7 @@ const BACK_OFF = { firstMs: 500, mostMs: 60_000 };
 /** Polling interval while waiting for the lease, ms. */
 const POLL_MS = 10;
 /** Maximum logs in `SharedConfig.movedLetters`. */
-const MAX_MOVED_LOGS = 256;
+export const MAX_MOVED_LOGS = 256;
 
 type Journals = NonNullable<SharedConfig["journals"]>;
 
@@ -71,7 +71,7 @@ export class JournalRegister {
         throw new Error("cannot register this node's journal, because its lease has expired");
       await pauseOn(later, POLL_MS);
     }
-    const keeper = { ...this.#self, isHeir: false };
+    const keeper = { ...this.#self, isHeir: false, dropsMovedLetters: true };
     await this.#change((journals) =>
       this.has(log) ? undefined : { ...this.#withoutLocal(journals), [log]: keeper },
     );

@@ -10,6 +10,7 @@ import type { StateChunk } from "../gateway/sector-migration.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { DiskSectors } from "./disk-sectors.ts";
 import { type Fence, FencedTurns, handledAgain, isSentAgain, lostAgents } from "./fenced-turns.ts";
+import { InheritedLetters } from "./inherited-letters.ts";
 import { JournalRegister } from "./journal-register.ts";
 import { isBefore, JournalReplicator, type JournalReplicatorPorts } from "./journal-replicator.ts";
 import { localProgress, type ProgressOfSector } from "./local-progress.ts";
@@ -45,6 +46,7 @@ export class LocalJournal {
   readonly #ports: LocalJournalPorts;
   readonly #register: JournalRegister;
   readonly #fenced: FencedTurns;
+  readonly #inheritedLetters: InheritedLetters;
   readonly #sealedLetters: SealedLetters;
   /** Where the journal ended when this node started. */
   readonly #startedAt: JournalPlace;
@@ -85,6 +87,7 @@ export class LocalJournal {
     endpoint.isCopied = () =>
       tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending && isLeased();
     endpoint.confirmsAnswers = needsLease;
+    this.#inheritedLetters = new InheritedLetters(ports);
     this.#sealedLetters = new SealedLetters(ports);
     endpoint.beginReplay = () => this.#sealedLetters.beginReplay();
     this.progressOf = localProgress(ports);
@@ -176,6 +179,7 @@ export class LocalJournal {
     tail.retain(!this.isCopied);
     this.#fenced.poll(isSettled);
     this.#sealedLetters.dropMoved();
+    this.#inheritedLetters.poll();
     // Release the journal's writer, which may be waiting for a copy that is itself waiting for the lease.
     if (this.#awaitsLease) tail.copied(false);
     if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
@@ -233,9 +237,10 @@ export class LocalJournal {
     });
     // First, because the log may be an earlier one of this journal.
     this.#sealedLetters.dropMoved();
+    const letters = movedLetters(opened, endpoint.topology);
     const isWritten =
-      (await endpoint.inherit(moved, opened.offsetMs)) &&
-      (await endpoint.inheritLetters(movedLetters(opened, endpoint.topology)));
+      (await endpoint.inherit(moved, opened.offsetMs)) && (await endpoint.inheritLetters(letters));
+    this.#inheritedLetters.add(log, letters);
     while (isWritten && !this.copy.isCaughtUp && !this.#isClosed)
       await pauseOn(this.#ports.later, POLL_MS);
     return isWritten && !this.#isClosed;
