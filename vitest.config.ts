@@ -19,7 +19,8 @@ const EACH: TestProjectInlineConfiguration["test"] = {
   // The built package is plain JavaScript, so let Node load it: that matches real use and is faster than the runner.
   server: { deps: { external: [/\/dist\//] } },
   setupFiles: ["test/support/property-seed.ts"],
-  testTimeout: 60_000,
+  // Some tests take 40 s on two slow cores.
+  testTimeout: 120_000,
   // By default `expect.poll` gives up after a second, which a busy machine can exceed.
   expect: { poll: { timeout: 20_000 } },
   // Hooks remove servers and their thousands of files, on a disk that may be busy.
