@@ -4,7 +4,6 @@ import { movesItems } from "./deltas.ts";
 import type { OverlappingSteps } from "./overlapping-steps.ts";
 import { type Entry, type Failures, MAX_OUTCOME_BYTES } from "./records.ts";
 import { sizeOfEntry } from "./run-log.ts";
-import { pathOf } from "./state-paths.ts";
 import type { StepChanges } from "./step-changes.ts";
 import {
   type ChangedRun,
@@ -111,12 +110,19 @@ export class ChangeLog {
     this.#run.touch(entry);
   }
 
+  /** Without patches if they do not fit. */
   #encodeFailed(changes: StoredChanges, writes: StepWrites): Uint8Array {
     const { codec } = this.#run;
-    const patches = patchesIn(codec, writes);
     const replaced = replacedIn(codec, writes);
-    const encoded = attempt(() => codec.copyOf({ ...changes, patches, replaced }, "state"));
-    return encoded && encoded.length <= MAX_OUTCOME_BYTES ? encoded : this.#encodeMissing(changes);
+    const encode = (more: Partial<StoredChanges>): Uint8Array | undefined => {
+      const encoded = codec.copyOf({ ...changes, ...more }, "state");
+      return encoded.length <= MAX_OUTCOME_BYTES ? encoded : undefined;
+    };
+    return (
+      encode({ patches: patchesIn(codec, writes), replaced }) ??
+      encode({ replaced }) ??
+      this.#encodeMissing(changes)
+    );
   }
 
   #encodeMissing({ mark }: StoredChanges): Uint8Array {
@@ -154,11 +160,11 @@ export class ChangeLog {
     if (overlaps.hasOverlap) return changes;
     // An overlap may begin later, and then has to undo these writes.
     for (const { row } of changes.patches ?? []) if (row) this.#run.changes?.rows.setBase(row);
-    // Edits shift a list by overwriting its items, to which the action may refer.
+    // The action may refer to the state's objects. Edits overwrite the items of a list that shifts, and replace a state
+    // that is no tree.
     const patches = changes.patches?.filter(({ row }) => row === undefined);
-    const isTree = changes.edits.every((edit) => pathOf(edit).length > 0);
-    const hasMoves = isTree && patches?.some(({ delta }) => movesItems(delta));
-    return { ...changes, patches: hasMoves ? patches : undefined, isAlone: true };
+    const needsPatches = changes.places || patches?.some(({ delta }) => movesItems(delta));
+    return { ...changes, patches: needsPatches ? patches : undefined, isAlone: true };
   }
 
   /**

@@ -3,7 +3,7 @@
  * be made again, or undone, after other steps have changed the value.
  */
 import { isDeepStrictEqual } from "node:util";
-import { isObject, MAX_TREE_DEPTH } from "../state/state-tree.ts";
+import { isObject } from "../state/state-tree.ts";
 import type { StatePath } from "./state-paths.ts";
 
 /** The difference between two values. A side that a `value` lacks is a member that does not exist. */
@@ -30,6 +30,7 @@ interface ListDelta extends Items {
 export interface MergeOptions {
   /** Undoes the change. Where it cannot be merged, the present value is the later one, and stays. */
   readonly isUndo?: boolean;
+  /** Sets numbers and new members to their stored values, without a merge. */
   readonly assignsNumbers?: boolean;
   /** Selects the members to change; by default all. */
   readonly includes?: (path: StatePath) => boolean;
@@ -39,6 +40,7 @@ export interface MergeOptions {
 
 /** A merge in progress, with the items that it has taken out of lists, and put into them. */
 interface Merge extends MergeOptions {
+  readonly changed: Set<unknown>;
   readonly removed: unknown[];
   readonly added: [list: unknown[], item: unknown][];
 }
@@ -58,11 +60,7 @@ export const MISSING: unique symbol = Symbol("missing");
 const DATES = [Date.UTC(2020, 0), Date.UTC(2100, 0)];
 
 /** Undefined for equal values. The delta shares objects with both. */
-export function deltaOf(
-  before: unknown,
-  after: unknown,
-  met: Set<unknown> = new Set(),
-): Delta | undefined {
+export function deltaOf(before: unknown, after: unknown): Delta | undefined {
   if (isDeepStrictEqual(before, after)) return undefined;
   if (typeof before === "string" && typeof after === "string" && after.startsWith(before))
     return { type: "text", at: before.length, added: after.slice(before.length) };
@@ -73,9 +71,6 @@ export function deltaOf(
       ...(before !== MISSING && { before }),
       ...(after !== MISSING && { after }),
     };
-  // An object that the value has twice changes only once.
-  if (met.has(before) && met.has(after)) return undefined;
-  met.add(before).add(after);
   if (type === "list") return listDelta(before as unknown[], after as unknown[]);
   if (type === "set") {
     const [old, next] = [before, after] as Set<unknown>[];
@@ -85,7 +80,7 @@ export function deltaOf(
   }
   const members = new Map<unknown, Delta>();
   for (const key of new Set([...keysIn(before), ...keysIn(after)])) {
-    const delta = deltaOf(read(before, key), read(after, key), met);
+    const delta = deltaOf(read(before, key), read(after, key));
     if (delta !== undefined) members.set(key, delta);
   }
   return { type, members };
@@ -115,7 +110,7 @@ export function pathsOf(delta: Delta, path: StatePath = []): StatePath[] {
  * shares objects with the delta.
  */
 export function merge(present: unknown, delta: Delta, options: MergeOptions = {}): unknown {
-  const progress: Merge = { ...options, removed: [], added: [] };
+  const progress: Merge = { ...options, changed: new Set(), removed: [], added: [] };
   const result = mergeAt(present, delta, progress, []);
   // An item that has moved remains the same object.
   for (const [list, item] of progress.added) {
@@ -123,6 +118,20 @@ export function merge(present: unknown, delta: Delta, options: MergeOptions = {}
     if (index >= 0) [list[list.indexOf(item)]] = progress.removed.splice(index, 1);
   }
   return result;
+}
+
+/** Gives the keys in `value` the order that they have in `model`, which a delta does not record. */
+export function orderLike(value: unknown, model: unknown): void {
+  const type = containerOf(value);
+  if (type === undefined || type === "set" || type !== containerOf(model)) return;
+  for (const key of keysIn(model)) {
+    const member = read(value, key);
+    if (type !== "list") {
+      write(value, key, MISSING);
+      write(value, key, member);
+    }
+    orderLike(member, read(model, key));
+  }
 }
 
 function mergeAt(
@@ -140,6 +149,9 @@ function mergeAt(
   if (!exists && options.isUndo) return present;
   // The step that created the container may not have run again yet.
   const container = exists ? present : EMPTY[delta.type]();
+  // An object that the value has twice changes only once.
+  if (options.changed.has(container)) return container;
+  options.changed.add(container);
   if (delta.type === "list") mergeList(container as unknown[], delta, options, path);
   else if (delta.type === "set") mergeSet(container as Set<unknown>, delta, options);
   else
@@ -173,8 +185,7 @@ function mergeValue(
   const type = typeof present === "string" ? "text" : containerOf(present);
   const content = isCreation && type && deltaOf(EMPTY[type](), sides.after);
   if (content === undefined && type !== undefined) return present;
-  if (content && content.type === type && path.length < MAX_TREE_DEPTH)
-    return mergeAt(present, content, options, path);
+  if (content && content.type === type) return mergeAt(present, content, options, path);
   return options.isUndo ? present : to;
 }
 

@@ -5,6 +5,7 @@ import { Deferred } from "../../platform/promises.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { TableReader } from "../tables/table-reads.ts";
 import type { Departures } from "./departures.ts";
+import { Followers } from "./followers.ts";
 import { OverlappingSteps } from "./overlapping-steps.ts";
 import { type Entry, isEffect, isReceipt } from "./records.ts";
 import type { Run } from "./run.ts";
@@ -172,11 +173,7 @@ export class RunHistory {
   /** The entry of the enclosing step or tool. */
   readonly #step: Entry | undefined;
   readonly #outer: RunHistory | undefined;
-  /** The histories inside this one whose replay waits for its next outcome. */
-  #followers: Set<RunHistory> | undefined;
-  #cancelFollowing: (() => void) | undefined;
-  /** Set if they have waited in vain. A step that waits may hold a lock which an earlier one needs. */
-  #isUnordered = false;
+  #followers: Followers | undefined;
   readonly #supervision: Supervision | undefined;
   /** The outcomes to replay, last first. */
   readonly #recorded: Entry[];
@@ -488,7 +485,7 @@ export class RunHistory {
       this.#placeHeld();
     }
     this.#isClosed = true;
-    this.#wakeFollowers();
+    this.#followers?.wake();
     this.#cancelGrace?.();
     for (const wait of this.#settled.splice(0)) wait.deliver?.();
     if (error === undefined) return;
@@ -547,7 +544,7 @@ export class RunHistory {
     this.#run.noteResumed();
     deliver();
     this.#overlaps?.onDelivered(wait);
-    this.#wakeFollowers();
+    this.#followers?.wake();
     if (entry.type === "cancel") this.#abortSignal(entry);
   }
 
@@ -560,25 +557,14 @@ export class RunHistory {
    * repeated step would pass its sleeps and calls at once, and make its changes before those of earlier steps.
    */
   holdsBack(inner: RunHistory, [seen = 0, ...further]: readonly number[]): boolean {
-    const next = this.#recorded.at(-1)?.order;
-    if (next === undefined || next > seen || this.#isClosed || this.#isUnordered)
-      return this.#outer?.holdsBack(inner, further) === true;
-    this.#followers = (this.#followers ?? new Set()).add(inner);
-    const { startedMs, endedMs = startedMs } = this.#recorded.at(-1) as Entry;
-    const delayMs = GRACE_MS + Math.min(MAX_EXTRA_GRACE_MS, 2 * Math.max(0, endedMs - startedMs));
-    this.#cancelFollowing ??= this.#run.later(delayMs, () => {
-      this.#isUnordered = true;
-      this.#wakeFollowers();
-    });
-    return true;
-  }
-
-  #wakeFollowers(): void {
-    if (this.#followers === undefined) return;
-    for (const inner of this.#followers) inner.#drain();
-    this.#followers = undefined;
-    this.#cancelFollowing?.();
-    this.#cancelFollowing = undefined;
+    const next = this.#recorded.at(-1);
+    if (next !== undefined && (next.order as number) <= seen && !this.#isClosed) {
+      const { startedMs, endedMs = startedMs } = next;
+      this.#followers ??= new Followers((delayMs, act) => this.#run.later(delayMs, act));
+      if (this.#followers.add(inner, graceMs(endedMs - startedMs), () => inner.#drain()))
+        return true;
+    }
+    return this.#outer?.holdsBack(inner, further) === true;
   }
 
   #abortSignal(entry: Entry): void {
@@ -770,8 +756,7 @@ export class RunHistory {
   }
 
   #awaitGrace(missing: Entry): void {
-    const delayMs = GRACE_MS + Math.min(MAX_EXTRA_GRACE_MS, 2 * missing.elapsedMs);
-    this.#cancelGrace ??= this.#run.later(delayMs, () => {
+    this.#cancelGrace ??= this.#run.later(graceMs(missing.elapsedMs), () => {
       this.#cancelGrace = undefined;
       this.#doWithout(missing);
       this.#drain();
@@ -809,6 +794,11 @@ export class RunHistory {
     this.close();
     return this.#supervision ?? this.#run.history.#depart();
   }
+}
+
+/** How long a replay waits for something that first took `originalMs`. */
+function graceMs(originalMs: number): number {
+  return GRACE_MS + Math.min(MAX_EXTRA_GRACE_MS, 2 * Math.max(0, originalMs));
 }
 
 /** Whether a replay fails if its code skips the entry. A skipped `receive` would lose its signal. */

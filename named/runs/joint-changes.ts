@@ -70,8 +70,8 @@ export class JointChanges {
   }
 
   /** Notes the changes of a finished step. */
-  add({ edits, others }: StoredChanges): void {
-    const paths = edits.map(pathOf);
+  add({ edits, places, others }: StoredChanges): void {
+    const paths = places ?? edits.map(pathOf);
     for (const path of paths) if (this.#paths.intersects(path)) this.#shared.add(path);
     for (const path of paths) this.#paths.add(path);
     for (const change of others) {
@@ -107,7 +107,7 @@ export class JointChanges {
       for (const patch of left) {
         const paths = pathsOf(patch.delta);
         if (!paths.some((path) => this.#paths.intersects(upToIndex(path)))) continue;
-        for (const path of paths) this.#paths.add(path);
+        for (const path of [...paths, ...(patch.replaced ?? [])]) this.#paths.add(path);
         left.delete(patch);
       }
     }

@@ -3,6 +3,8 @@ import type { StateCodec } from "../state/state-codec.ts";
 import type { ByteString } from "../stores/ordered-keys.ts";
 import type { Transaction } from "../transaction.ts";
 import { type Delta, deltaOf, type MergeOptions, MISSING, merge } from "./deltas.ts";
+import { withCopyAt } from "./replacements.ts";
+import type { StatePath } from "./state-paths.ts";
 
 /** A row that a step has read and then written. `base` is its value before any step did that. */
 export interface PatchedRow {
@@ -14,11 +16,14 @@ export interface PatchedRow {
 export interface Patch {
   readonly row?: PatchedRow | undefined;
   readonly delta: Delta;
+  /** The members at which the step has put other objects. */
+  readonly replaced?: readonly StatePath[] | undefined;
 }
 
 /** The encoded row or state before and after a step's change. */
 export interface Write<Encoded = Uint8Array | undefined> {
   readonly row?: PatchedRow;
+  readonly replaced?: readonly StatePath[];
   readonly before: Encoded;
   readonly after: Encoded;
   /** Orders the writes of all steps in one attempt of the run. */
@@ -38,14 +43,23 @@ export interface PatchedRun {
 export function patchesOf(codec: StateCodec, write: Write): readonly Patch[] {
   if (write.patches === undefined) {
     const delta = deltaOf(decode(codec, write.before), decode(codec, write.after));
-    write.patches = delta === undefined ? [] : [{ row: write.row, delta }];
+    write.patches =
+      delta === undefined
+        ? []
+        : [{ row: write.row, delta, replaced: structuredClone(write.replaced) }];
   }
   return write.patches;
 }
 
 /** Merges a patch into the transaction. Throws MESH_TABLE_LIMIT. */
-export function applyPatch(run: PatchedRun, { row, delta }: Patch, options?: MergeOptions): void {
-  setValue(run, row, merge(valueIn(run, row), delta, options));
+export function applyPatch(
+  run: PatchedRun,
+  { row, delta, replaced = [] }: Patch,
+  options?: MergeOptions,
+): void {
+  // Such an object may also be elsewhere in the state, as after `state.current = job`.
+  const present = (options?.isUndo ? replaced : []).reduce(withCopyAt, valueIn(run, row));
+  setValue(run, row, merge(present, delta, options));
 }
 
 /** A copy of the row's value, or else the live state. */

@@ -30,8 +30,11 @@ export class Replacements {
       for (const [key, object] of left > 0 ? membersOf(parent.object) : []) {
         if (left-- <= 0) break;
         if (!isObject(object) || isObject(key)) continue;
-        const place = known?.get(key) ?? { path: [...parent.path, key], object };
-        if (place.object !== object) replaced.push(place.path.slice(1));
+        const place = known?.get(key) ?? {
+          path: parent === this.#root ? [] : [...parent.path, key],
+          object,
+        };
+        if (place.object !== object) replaced.push(place.path);
         place.object = object;
         parent.members.set(key, place);
         queue.push(place);

@@ -8,6 +8,7 @@ import type { Change, Transaction } from "../transaction.ts";
 import type { Entry } from "./records.ts";
 import { Replacements } from "./replacements.ts";
 import { RowBases } from "./row-bases.ts";
+import type { StatePath } from "./state-paths.ts";
 import type { StepObserver, StepTracer } from "./step-tracer.ts";
 import { noWrites, type StepWrites } from "./stored-changes.ts";
 
@@ -293,13 +294,17 @@ export class StepChanges implements StepObserver {
     const steps = this.#blame(new Set(this.#owners.flatMap(({ entries }) => entries)));
     for (const step of steps) {
       if (before === null || after === null) continue;
-      this.#addStates(step, before, after);
-      this.#writesOf(step).replaced.push(...replaced);
+      this.#addStates(step, before, after, replaced);
     }
     this.onProgress?.(steps, this.#restoringIn !== undefined);
   }
 
-  #addStates(step: Entry, before: Uint8Array | undefined, after: Uint8Array): void {
+  #addStates(
+    step: Entry,
+    before: Uint8Array | undefined,
+    after: Uint8Array,
+    replaced: StatePath[],
+  ): void {
     const { states, failedUpTo } = this.#writesOf(step);
     const latest = states.at(-1);
     const from =
@@ -309,7 +314,12 @@ export class StepChanges implements StepObserver {
       latest.sequence > failedUpTo &&
       Buffer.compare(latest.after, from) === 0;
     if (continues) states.pop();
-    states.push({ before: continues ? latest.before : from, after, sequence: this.#sequence });
+    states.push({
+      before: continues ? latest.before : from,
+      after,
+      sequence: this.#sequence,
+      replaced: [...new Set([...((continues && latest.replaced) || []), ...replaced])],
+    });
   }
 
   #writesOf(step: Entry): StepWrites {

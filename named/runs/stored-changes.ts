@@ -17,7 +17,7 @@ import { diffTree } from "../state/state-diff.ts";
 import { isObject, NOT_A_TREE, type StateNode, treeOf } from "../state/state-tree.ts";
 import { encodeScalar } from "../stores/ordered-keys.ts";
 import type { Change, Transaction } from "../transaction.ts";
-import { pathsOf } from "./deltas.ts";
+import { orderLike, pathsOf } from "./deltas.ts";
 import {
   applyPatch,
   type Patch,
@@ -38,15 +38,13 @@ export interface StepWrites {
   /** Those of `changes` that write a row which a step has read. */
   readonly rows: Write[];
   readonly changes: Change[];
-  /** The members at which it has put other objects. */
-  readonly replaced: StatePath[];
   /** The writes up to this `sequence` are those of failed attempts. */
   failedUpTo: number;
 }
 
 /** The writes of a step that has changed nothing yet. */
 export function noWrites(): StepWrites {
-  return { states: [], rows: [], replaced: [], changes: [], failedUpTo: 0 };
+  return { states: [], rows: [], changes: [], failedUpTo: 0 };
 }
 
 /** A step's writes as patches. Those of the state, and of each row, are in order. */
@@ -55,7 +53,8 @@ export function patchesIn(codec: StateCodec, { states, rows }: StepWrites): Patc
 }
 
 /** See {@link StoredChanges.replaced}. The changed items of a new list count as new too, as after a `map`. */
-export function replacedIn(codec: StateCodec, { states, replaced }: StepWrites): StatePath[] {
+export function replacedIn(codec: StateCodec, { states }: StepWrites): StatePath[] {
+  const replaced = states.flatMap((write) => write.replaced ?? []);
   const lists = new PathSet(replaced);
   const patches = states.flatMap((write) => patchesOf(codec, write));
   const items = patches
@@ -87,6 +86,8 @@ export interface StoredChanges {
   /** The `stateMark` of the committed state, for which alone the edits are valid. */
   readonly mark: readonly unknown[];
   readonly edits: readonly Edit[];
+  /** The changed members, if an edit replaces the whole state, as it does when that has an object twice. */
+  readonly places?: readonly StatePath[];
   readonly others: readonly StoredChange[];
   /** The same edits and rows, for a replay in which other steps overlap this one. */
   readonly patches?: readonly Patch[] | undefined;
@@ -109,11 +110,15 @@ export function notStoredError(): MeshError {
 /** A step's writes in the form that is stored. */
 export function changesOf(run: ChangedRun, { states, changes: others }: StepWrites): StoredChanges {
   const { codec, transaction } = run;
+  const edits = states.flatMap(({ before, after }) =>
+    editsOf(codec.decode(before), codec.decode(after)),
+  );
+  const placesIn = (write: Write): StatePath[] =>
+    patchesOf(codec, write).flatMap(({ delta, replaced = [] }) => [...replaced, ...pathsOf(delta)]);
   return {
     mark: run.stateMark(),
-    edits: states.flatMap(({ before, after }) =>
-      editsOf(codec.decode(before), codec.decode(after)),
-    ),
+    edits,
+    ...(edits.some((edit) => pathOf(edit).length === 0) && { places: states.flatMap(placesIn) }),
     others: others.flatMap((change) => stored(transaction, change)),
   };
 }
@@ -175,6 +180,9 @@ export function repeatChanges(run: ChangedRun, ctx: KindContext, changes: Stored
   else
     for (const patch of patches)
       applyPatch(run, patch, { assignsNumbers: changes.isAlone === true });
+  const last = edits.at(-1);
+  if (patches && last?.[0] === EditType.SET && pathOf(last).length === 0)
+    orderLike(valueIn(run, undefined), last[1]);
 }
 
 /**

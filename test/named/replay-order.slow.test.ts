@@ -82,6 +82,32 @@ const FLOWS = {
     };
     await ctx.step("upgrade", upgrade).catch(() => Object.assign(ctx.state, before));
   },
+  "a failed step changes an object that the state has twice": async (ctx) => {
+    for (const job of ctx.state.queue) {
+      ctx.state.current = Object.assign(job, { log: [] });
+      await ctx.step(`${job.id}`, () => down(job.log.push(job.tries++))).catch(() => {});
+      job.hasFailed = true;
+    }
+  },
+  "parallel steps point a field at their objects": async (ctx) => {
+    const jobs = [...ctx.state.queue];
+    await each(async (id) => {
+      const attempt = async () => {
+        ctx.state.current = jobs[id];
+        jobs[id].tries++;
+        await ctx.sleep(DELAYS_MS[id]);
+        if (id === 3) await down();
+      };
+      jobs[id].hasFailed = await ctx.step(`${id}`, attempt).catch(() => true);
+    });
+    ctx.state.current = null;
+  },
+  "a failed step reorders a Map": async (ctx) => {
+    const recent = new Map(IDS.entries());
+    ctx.state.recent = recent;
+    await ctx.step("use", () => down(recent.delete(1) && recent.set(1, 1))).catch(() => {});
+    ctx.state.recent = [...recent.keys()];
+  },
 };
 const names = Object.keys(FLOWS);
 
@@ -101,6 +127,7 @@ async function play(crashAfterMs) {
     await mesh.crash();
   }
   await mesh.advance(40_000);
+  expect(await mesh.named.runs.list()).toEqual([]);
   const results = names.map(async (name, key) => [
     name,
     {
@@ -114,7 +141,7 @@ async function play(crashAfterMs) {
 test("a crash changes none of these programs", async () => {
   const undisturbed = await play();
   expect(Object.values(undisturbed).map(({ sends }) => sends)).toEqual([
-    1, 1, 1, 1, 0, 0, 4, 0, 0, 0,
+    1, 1, 1, 1, 0, 0, 4, 0, 0, 0, 0, 0, 0,
   ]);
   for (const afterMs of [2000, 8000])
     expect.soft(await play(afterMs), `${afterMs}`).toEqual(undisturbed);
