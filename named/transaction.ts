@@ -5,6 +5,7 @@ import { MeshError } from "../api/actor/errors.ts";
 import type { Call } from "../api/named/call.ts";
 import type { RunningStep } from "../api/named/steps.ts";
 import type { Activation } from "./activation.ts";
+import { storedArgumentsOf } from "./arguments/worker-arguments.ts";
 import type { CallHeader } from "./calls/call-header.ts";
 import type { KindEntry } from "./catalog.ts";
 import type { EventChanges, VolatileEvents } from "./events/subscribers.ts";
@@ -43,7 +44,13 @@ const SPARE_ROW_BYTES = 64 * 1024;
 
 /** A change of a transaction other than of its state. */
 export type Change =
-  | { readonly type: "row"; readonly key: ByteString; readonly value: Uint8Array | undefined }
+  | {
+      readonly type: "row";
+      readonly key: ByteString;
+      readonly value: Uint8Array | undefined;
+      /** The transaction's previous write of the row. */
+      readonly earlier?: RowWrite | undefined;
+    }
   | { readonly type: "send"; readonly send: PendingSend }
   | { readonly type: "schedule"; readonly before: ScheduleTable; readonly after: ScheduleTable }
   | {
@@ -74,6 +81,8 @@ export interface RunHandle {
   /** The run had failed, and its caller has sent the call again. */
   readonly isRepeat: boolean;
   readonly stored: { readonly call: { readonly originId: string } } | undefined;
+  /** The id that a replay gives to a new scheduled call. */
+  scheduleIdFor(call: ScheduleEntry): number | undefined;
 }
 
 /** Commits rows while an action awaits: see `Committer.commitDuring`. */
@@ -322,6 +331,17 @@ export class Transaction {
     else this.sends.push(send);
   }
 
+  /** Takes these out of {@link sends}. */
+  withdrawSends(withdrawn: ReadonlySet<unknown>): void {
+    if (this.sends === undefined) return;
+    const kept = this.sends.filter((send) => !withdrawn.has(send));
+    this.sends = kept.length > 0 ? kept : undefined;
+    this.#sendBytes = kept.reduce((sum, { bytes }) => sum + bytes, 0);
+    if (this.largeArguments === undefined) return;
+    const ids = new Set(kept.map((it) => it.isTuple && storedArgumentsOf(it.message as Call)));
+    for (const id of this.largeArguments.keys()) if (!ids.has(id)) this.largeArguments.delete(id);
+  }
+
   /** Keeps a one-way call's arguments for the commit, and returns their id. Throws MESH_SEND_LIMIT beyond 64 MiB. */
   addLargeArguments(bytes: Uint8Array): string {
     const { activation, originId, sends } = this;
@@ -354,6 +374,16 @@ export class Transaction {
     this.rowWriteCount++;
     this.rowWrites = writes.set(key, value);
     changes?.onRowWrite([key, value], earlier);
+  }
+
+  /** Takes back the latest write of a row, which has replaced the `earlier` one, if any. */
+  withdrawRow(key: ByteString, earlier: RowWrite | undefined): void {
+    const writes = this.rowWrites;
+    if (!writes?.has(key)) return;
+    this.#rowBytes += (earlier ? sizeOfWrite(...earlier) : 0) - sizeOfWrite(key, writes.get(key));
+    if (earlier === undefined) writes.delete(key);
+    else writes.set(...earlier);
+    if (writes.size === 0) this.rowWrites = undefined;
   }
 
   /** Throws MESH_ACTION_ENDED once the action has ended: a later change would belong to no transaction. */

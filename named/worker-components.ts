@@ -218,12 +218,13 @@ export function buildComponents(
     memory,
     committer,
     errors,
+    events,
     onRun,
     onLongWait,
     interrupts,
     suspensions,
   };
-  const contextParts = { ...runParts, stubs, events, model, modelLimits, newId };
+  const contextParts = { ...runParts, stubs, model, modelLimits, newId };
   const streams: StreamHost = new StreamHost(contextParts);
   const leases = new KindLeases(thread, table);
   // Whether an agent must stay loaded. That includes one that an operation addresses: operations address rows, so an

@@ -148,6 +148,25 @@ export class EventHost {
     changes.events.push({ ...event, position });
   }
 
+  /** Takes back the events with these encoded values, which the running action has emitted. */
+  withdraw(transaction: Transaction, values: ReadonlySet<unknown>): void {
+    const changes = transaction.events;
+    if (changes === undefined) return;
+    const isKept = (event: EventNotice): boolean => !values.has(event.value);
+    for (const event of [...changes.events, ...(changes.unheard ?? [])])
+      if (!isKept(event)) changes.eventBytes -= sizeOf(transaction.activation.name, event);
+    changes.unheard &&= changes.unheard.filter(isKept);
+    if (!changes.events.every(isKept))
+      this.#replaceEvents(transaction, changes.events.filter(isKept));
+  }
+
+  #replaceEvents(transaction: Transaction, events: Omit<EventNotice, "position">[]): void {
+    const changes = this.changesOf(transaction);
+    changes.position -= changes.events.length;
+    changes.events = events.map((event) => ({ ...event, position: ++changes.position }));
+    new AgentTable(this.#parts, transaction, SUBSCRIBER_TABLE).set(POSITION, changes.position);
+  }
+
   /** Gives an agent's first subscriber what its running action has emitted so far. */
   emitUnheard(transaction: Transaction): void {
     const changes = transaction.events;
@@ -192,9 +211,7 @@ export class EventHost {
     const value = this.#parts.codec.copyOf(undefined, "event");
     const notice = { type: "event", name: REVOKED, value, atMs: undefined } as const;
     const all = [...inGroups(refused).map((to) => ({ ...notice, to })), ...changes.events];
-    changes.position -= changes.events.length;
-    changes.events = all.map((event) => ({ ...event, position: ++changes.position }));
-    new AgentTable(this.#parts, transaction, SUBSCRIBER_TABLE).set(POSITION, changes.position);
+    this.#replaceEvents(transaction, all);
   }
 
   /** Applies the changes of a transaction that commits. */

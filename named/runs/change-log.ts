@@ -1,12 +1,11 @@
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { movesItems } from "./deltas.ts";
+import { type CorrectedRun, replaceRepeat } from "./first-changes.ts";
 import type { OverlappingSteps } from "./overlapping-steps.ts";
 import { type Entry, type Failures, MAX_OUTCOME_BYTES } from "./records.ts";
 import { sizeOfEntry } from "./run-log.ts";
-import type { StepChanges } from "./step-changes.ts";
 import {
-  type ChangedRun,
   changesOf,
   completeChanges,
   decodeChanges,
@@ -29,8 +28,7 @@ const MAX_CORRECTION_BYTES = 128 * 1024;
 const MAX_RUN_CORRECTION_BYTES = 16 * 1024 * 1024;
 
 /** What {@link ChangeLog} needs of a `Run`. */
-interface LoggedRun extends ChangedRun {
-  readonly changes: StepChanges | undefined;
+interface LoggedRun extends CorrectedRun {
   readonly stored: { readonly entries: readonly Entry[] } | undefined;
   bytes: number;
   allIn(step: Entry): Set<Entry>;
@@ -154,6 +152,16 @@ export class ChangeLog {
     overlaps.onFailure(changes);
   }
 
+  /** Whether a joint result will restore the changes of this finished step's failed attempts. */
+  willRestoreFailures(overlaps: OverlappingSteps, entry: Entry): boolean {
+    const encoded = entry.failures?.changes;
+    const result = encoded && overlaps.resultFor(entry);
+    if (result === undefined) return false;
+    return (
+      !overlaps.hasOverlap || !result.mayLack(decodeChanges(this.#run.codec, encoded as Uint8Array))
+    );
+  }
+
   /** A step that runs alone needs no merge, and gets exactly its first values. */
   #decode(overlaps: OverlappingSteps, encoded: Uint8Array): StoredChanges {
     const changes = decodeChanges(this.#run.codec, encoded);
@@ -187,11 +195,18 @@ export class ChangeLog {
    */
   onRepeated(ctx: KindContext, overlaps: OverlappingSteps, entry: Entry): void {
     const run = this.#run;
-    const made = changesOf(run, run.changes?.takeWrites(entry) ?? noWrites());
+    const writes = run.changes?.takeWrites(entry) ?? noWrites();
+    const made = changesOf(run, writes);
     const first = entry.changes && this.#decode(overlaps, entry.changes);
     const omitted = first && omittedChanges(run, first, made);
     const failed = entry.failures?.changes && decodeChanges(run.codec, entry.failures.changes);
     if (failed) overlaps.onFailure(failed);
+    const result = omitted ? undefined : overlaps.resultFor(entry);
+    if (first && result) {
+      overlaps.add(first, true);
+      overlaps.correctLater(entry, () => replaceRepeat(run, ctx, { writes, made, first, result }));
+      return;
+    }
     overlaps.add(made, false);
     if (!omitted) overlaps.onDeviated();
     // In an overlap, another step may have set the same value first. The joint result has the state.

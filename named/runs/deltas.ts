@@ -6,13 +6,20 @@ import { isDeepStrictEqual } from "node:util";
 import { isObject } from "../state/state-tree.ts";
 import type { StatePath } from "./state-paths.ts";
 
-/** The difference between two values. A side that a `value` lacks is a member that does not exist. */
+/** The difference between two values. */
 export type Delta =
-  | { readonly type: "value"; readonly before?: unknown; readonly after?: unknown }
+  | ValueDelta
   | { readonly type: "object" | "map"; readonly members: ReadonlyMap<unknown, Delta> }
   | { readonly type: "text"; readonly at: number; readonly added: string }
   | ({ readonly type: "set" } & Items)
   | ListDelta;
+
+/** A replaced value. A side that it lacks is a member that does not exist. */
+export interface ValueDelta {
+  readonly type: "value";
+  readonly before?: unknown;
+  readonly after?: unknown;
+}
 
 interface Items {
   readonly before: readonly unknown[];
@@ -34,6 +41,8 @@ export interface MergeOptions {
   readonly assignsNumbers?: boolean;
   /** Selects the members to change; by default all. */
   readonly includes?: (path: StatePath) => boolean;
+  /** Called before a replaced value is merged into `present`. */
+  readonly onValue?: (path: StatePath, delta: ValueDelta, present: unknown) => void;
   /** Called when the number `present` is moved by `to - from`. */
   readonly onSum?: (path: StatePath, sum: Sum) => void;
 }
@@ -160,12 +169,8 @@ function mergeAt(
   return container;
 }
 
-function mergeValue(
-  present: unknown,
-  delta: Extract<Delta, { type: "value" }>,
-  options: Merge,
-  path: StatePath,
-): unknown {
+function mergeValue(present: unknown, delta: ValueDelta, options: Merge, path: StatePath): unknown {
+  options.onValue?.(path, delta, present);
   const sides = { before: MISSING, after: MISSING, ...delta };
   const [from, to] = directed<unknown>(sides, options);
   if (options.assignsNumbers) return to;
@@ -319,11 +324,13 @@ function containerOf(value: unknown): "object" | "map" | "list" | "set" | undefi
   return isPlain ? "object" : undefined;
 }
 
-function isAbsent(value: unknown): boolean {
+/** Whether a member is missing, undefined or null. */
+export function isAbsent(value: unknown): boolean {
   return value === MISSING || value === undefined || value === null;
 }
 
-function isAmount(value: unknown): value is number {
+/** Whether a value is a number that steps may add to. */
+export function isAmount(value: unknown): value is number {
   return (
     typeof value === "number" && Number.isFinite(value) && (value < DATES[0] || value > DATES[1])
   );

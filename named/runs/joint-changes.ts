@@ -4,7 +4,10 @@ import type { ByteString } from "../stores/ordered-keys.ts";
 import type { RowWrite } from "../stores/row-writes.ts";
 import { pathsOf } from "./deltas.ts";
 import { ExtremeValues, type Subtraction } from "./extreme-values.ts";
+import { type KeptWrite, KeptWrites, keepWrites, type UndoneValue } from "./kept-writes.ts";
+import type { StoredOrder } from "./output-order.ts";
 import { applyPatch, type Patch } from "./patches.ts";
+import type { Entry } from "./records.ts";
 import {
   memberAt,
   PathSet,
@@ -41,9 +44,23 @@ export interface JointResult {
    */
   readonly undo?: Readonly<Record<number, OpenPatch>>;
   readonly subtractions?: readonly Subtraction[] | undefined;
+  readonly keptWrites?: readonly KeptWrite[] | undefined;
+  /** Whether an open step has written one of the `rows`. */
+  readonly hasOpenRow?: boolean;
+  /** Only if code has failed. */
+  readonly order?: StoredOrder | undefined;
   readonly hasFailedStep?: boolean;
   /** Whether a retry has dropped outcomes before this result, so that it fits only where nothing else does. */
   readonly hasDroppedOutcomes?: boolean;
+}
+
+/** The steps of a replay when it restores a result. */
+export interface ReplayedSteps {
+  /** The positions of those that will be attempted again. */
+  readonly interrupted: ReadonlySet<number>;
+  /** The positions of those whose failed attempts' changes the replay has already made. */
+  readonly repeated: ReadonlySet<number>;
+  readonly enclosing: readonly Entry[];
 }
 
 /** The places that the steps of one overlap have changed in this attempt of the run. */
@@ -52,6 +69,7 @@ export class JointChanges {
   hasFailedStep = false;
   /** Set when a result is restored. */
   extremes: ExtremeValues | undefined;
+  keptWrites: KeptWrites | undefined;
   readonly #run: ChangedRun;
   readonly #mark: StoredChanges["mark"];
   readonly #paths = new PathSet();
@@ -121,8 +139,11 @@ export class JointChanges {
     return edits.some((edit) => this.#shared.intersects(pathOf(edit)));
   }
 
-  /** It refers to the live state, so encode it at once. */
-  result(open: Readonly<Record<number, OpenPatch>>): JointResult | undefined {
+  /** It refers to the live state, so encode it at once. `open` and `openKeys` are what the open steps have written. */
+  result(
+    open: Readonly<Record<number, OpenPatch>>,
+    openKeys: readonly ByteString[],
+  ): JointResult | undefined {
     const undo = this.#include(open);
     const { activation, rowWrites } = this.#run.transaction;
     const members = this.#paths.outermost().map((path) => memberAt(activation.state, path));
@@ -136,15 +157,14 @@ export class JointChanges {
       others: this.#others,
       undo,
       subtractions: this.extremes?.candidates,
+      keptWrites: this.keptWrites?.pending,
+      hasOpenRow: openKeys.some((key) => this.#keys.has(key)),
       hasFailedStep: this.hasFailedStep,
     };
   }
 
-  /**
-   * Restores a stored result, and returns whether all of it applied. It keeps the changes of the failed attempts of the
-   * steps at the positions `repeated`, which this replay has already made.
-   */
-  restore(joint: JointResult, repeated: ReadonlySet<number>): boolean {
+  /** Restores a stored result, and returns whether all of it applied. */
+  restore(joint: JointResult, steps: ReplayedSteps): boolean {
     const { codec, transaction } = this.#run;
     if (!isValidFor(this.#run, joint.mark)) return false;
     this.hasFailedStep ||= joint.hasFailedStep === true;
@@ -171,26 +191,48 @@ export class JointChanges {
       this.#keys.add(key);
     }
     const undo = Object.values(joint.undo ?? {}).filter(
-      (it) => !(it.isOfFailedAttempt && repeated.has(it.position)),
+      (it) => !(it.isOfFailedAttempt && steps.repeated.has(it.position)),
     );
-    this.#undo({ ...joint, members, rows }, undo);
+    const undone = this.#undo({ ...joint, members, rows }, undo);
+    const mayKeep =
+      isSame && !joint.hasOpenRow && undo.every(({ position }) => steps.interrupted.has(position));
+    this.#keep({ ...joint, members }, mayKeep ? keepWrites(this.#run, undone) : [], steps);
     return isSame;
   }
 
-  #undo({ members, rows, subtractions }: JointResult, undo: readonly OpenPatch[]): void {
+  #keep(joint: JointResult, writes: readonly KeptWrite[], steps: ReplayedSteps): void {
+    if (writes.length > 0) this.extremes = new ExtremeValues(this.#run, joint.subtractions);
+    const paths = new PathSet(joint.members.map(([path]) => path));
+    const earlier = joint.keptWrites?.filter(({ path }) => paths.covers(path)) ?? [];
+    this.keptWrites = new KeptWrites(this.#run, [...writes, ...earlier], steps.enclosing);
+    for (const { position } of earlier)
+      if (!steps.interrupted.has(position)) this.keptWrites.onEnded(position);
+  }
+
+  #undo({ members, rows, subtractions }: JointResult, undo: readonly OpenPatch[]): UndoneValue[] {
+    const undone: UndoneValue[] = [];
     const paths = new PathSet(members.map(([path]) => path));
     const keys = new Set(rows.map(([key]) => key));
     const extremes = new ExtremeValues(this.#run, subtractions);
     for (const patch of undo.toReversed()) {
       const { row, position } = patch;
       if (row !== undefined && !keys.has(row.key)) continue;
+      const replaced = new PathSet(patch.replaced);
+      const visited = new PathSet();
       applyPatch(this.#run, patch, {
         isUndo: true,
         includes: (path: StatePath) => row !== undefined || paths.covers(path),
         onSum: (path, sum) => extremes.onUndone(position, row, path, sum),
+        onValue(path, delta, present) {
+          const isOutOfReach = row !== undefined || visited.covers(path);
+          const isReplaced = replaced.covers(path);
+          visited.add(path);
+          undone.push({ position, path, delta, present, isOutOfReach, isReplaced });
+        },
       });
     }
     this.extremes = extremes;
+    return undone;
   }
 }
 

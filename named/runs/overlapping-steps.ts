@@ -1,16 +1,18 @@
 import { attempt } from "../../coordination/primitives/values.ts";
-import { JointChanges, type OpenPatch } from "./joint-changes.ts";
+import { JointChanges, type JointResult, type OpenPatch } from "./joint-changes.ts";
+import { OutputOrder } from "./output-order.ts";
 import { patchesOf } from "./patches.ts";
 import type { Entry } from "./records.ts";
 import type { StepChanges } from "./step-changes.ts";
 import {
   type ChangedRun,
   editsOf,
+  isValidFor,
   notStoredError,
   noWrites,
   type StoredChanges,
 } from "./stored-changes.ts";
-import { jointsOf, resultAt, type StoredJoint } from "./stored-joints.ts";
+import { jointsOf, ResultPlaces, resultAt, type StoredJoint } from "./stored-joints.ts";
 
 /**
  * Limits on the results that are stored while steps still run, because their cost grows with the square of the steps:
@@ -76,11 +78,17 @@ export class OverlappingSteps {
   readonly #stored: ReadonlyMap<number, StoredJoint>;
   /** For each `delivered` of those results, the highest order. */
   readonly #due = new Map<number, number>();
-  /** The order of the last result that a replay is certain to restore. */
-  #lastCertain = 0;
+  /** The orders of the results that a replay is certain to restore, ascending. */
+  readonly #certain: readonly number[];
+  /** Caches {@link resultFor}. */
+  #coming: { readonly order: number; readonly places: ResultPlaces | undefined } | undefined;
   // The fields below are reset whenever no step is open.
   #hasOverlap = false;
   #partialChanges = 0;
+  #since = 0;
+  #outputs: OutputOrder | undefined;
+  /** By step: replaces what its repeat has done differently. */
+  #corrections: Map<Entry, () => void> | undefined;
   #joint: JointChanges | undefined;
   /** The last result of an outcome, from which the next one stores its difference. */
   #latest: { readonly order: number; readonly result: unknown } | undefined;
@@ -106,8 +114,9 @@ export class OverlappingSteps {
       (most, { type, order = 0 }) => (type === "step" ? Math.max(most, order) : most),
       0,
     );
-    for (const [order, { isPartial }] of this.#stored)
-      if (!isPartial || order === last) this.#lastCertain = Math.max(order, this.#lastCertain);
+    this.#certain = [...this.#stored]
+      .flatMap(([order, { isPartial }]) => (!isPartial || order === last ? order : []))
+      .sort((a, b) => a - b);
   }
 
   /** Whether the open steps overlap other code, here or around an enclosing step. */
@@ -117,6 +126,10 @@ export class OverlappingSteps {
 
   /** Call it when the code asks for a step or tool. */
   onAsked(step: OpenStep): void {
+    if (this.#open.size === 0) {
+      this.#since = this.#history.delivered;
+      this.#outputs = new OutputOrder(this.#run);
+    }
     if (this.#open.add(step).size > 1) this.#hasOverlap = true;
   }
 
@@ -127,6 +140,8 @@ export class OverlappingSteps {
     if (this.#hasOverlap) return;
     this.#joint = undefined;
     this.#latest = undefined;
+    this.#outputs = undefined;
+    this.#corrections = undefined;
     this.#partialChanges = 0;
     this.#completions = [];
     this.#omissions = [];
@@ -154,9 +169,30 @@ export class OverlappingSteps {
     (this.#enclosingOverlap() ?? this).#completions.push(completion);
   }
 
-  /** Whether the replay will restore a result that has all changes of this finished step. */
-  hasResultFor({ order = 0 }: Entry): boolean {
-    return order <= this.#lastCertain && this.#enclosingOverlap() === undefined;
+  /** If the replay will restore a result with the changes of this finished step and of failed code: its places. */
+  resultFor(step: Entry): ResultPlaces | undefined {
+    const order = this.#certain.find((each) => each >= (step.order ?? 0));
+    if (order === undefined || this.#enclosingOverlap() !== undefined) return undefined;
+    if ((this.#stored.get(order)?.since ?? 0) >= (step.order ?? 0)) return undefined;
+    if (this.#coming?.order !== order) {
+      const result = resultAt(this.#stored, order);
+      const applies =
+        result?.hasFailedStep && !result.hasDroppedOutcomes && isValidFor(this.#run, result.mark);
+      this.#coming = { order, places: applies ? new ResultPlaces(result) : undefined };
+    }
+    return this.#coming.places;
+  }
+
+  /** Calls `correct` before the code gets the outcome of this repeated step. */
+  correctLater(step: Entry, correct: () => void): void {
+    this.#corrections ??= new Map();
+    this.#corrections.set(step, correct);
+  }
+
+  #correct(step: Entry): void {
+    const correct = this.#corrections?.get(step);
+    this.#corrections?.delete(step);
+    if (correct !== undefined) this.#restoreAsCaller(correct);
   }
 
   /** Completes a step once it is known that no other has made these changes, as "the last one sends the mail" would. */
@@ -173,6 +209,7 @@ export class OverlappingSteps {
 
   /** Call it before a replay delivers an outcome. Throws if a completion exceeds a limit of the transaction. */
   completeAt(wait: OpenStep, endsReplay: boolean): void {
+    this.#correct(wait.entry as Entry);
     if (endsReplay || this.#isLast(wait)) this.#completeOmissions();
   }
 
@@ -189,7 +226,12 @@ export class OverlappingSteps {
 
   /** No running step of this history may be blamed for the changes. */
   #restoreAsCaller(restore: () => void): void {
-    this.#run.changes?.restoreIn(this.#enclosing.map(({ step }) => step).reverse(), restore);
+    this.#run.changes?.restoreIn(this.#enclosingSteps, restore);
+  }
+
+  /** Innermost first. */
+  get #enclosingSteps(): Entry[] {
+    return this.#enclosing.map(({ step }) => step).reverse();
   }
 
   /** The outermost overlap that an enclosing step is part of. Its result then includes the changes of these steps. */
@@ -199,10 +241,11 @@ export class OverlappingSteps {
 
   /** Sets the `jointChanges` of a step. Call it when the step's outcome is recorded. */
   record(step: Entry): void {
-    const extremes = this.#joint?.extremes;
+    const { extremes, keptWrites } = this.#joint ?? {};
+    if (keptWrites?.pending.length) this.#restoreAsCaller(() => keptWrites.onEnded(step.position));
     if (extremes?.candidates.length)
       this.#restoreAsCaller(() => extremes.onEnded(step.position, !step.isFinal));
-    this.#observeExtremes();
+    this.#observeInterrupted();
     const encoded = this.#encodeResult(step);
     if (encoded !== step.jointChanges) step.jointChanges = encoded;
   }
@@ -221,7 +264,7 @@ export class OverlappingSteps {
     const { codec, changeLog } = this.#run;
     const { delivered } = this.#history;
     // A state may have no encoding until its commit.
-    const result = attempt(() => this.#copyOf(joint.result(this.#patchesOf(running))));
+    const result = attempt(() => this.#copyOf(this.#resultOf(joint, running)));
     const isPartial = running.length > 0;
     for (const part of result ? [result.members, result.others, result.undo ?? {}] : [])
       this.#partialChanges += Object.keys(part).length;
@@ -230,11 +273,23 @@ export class OverlappingSteps {
       result && latest ? { base: latest.order, edits: editsOf(latest.result, result) } : result;
     const encoded =
       stored &&
-      changeLog.encodeJoint(step, { ...stored, delivered, isPartial }, joint.hasFailedStep);
+      changeLog.encodeJoint(
+        step,
+        { ...stored, delivered, since: this.#since, isPartial },
+        joint.hasFailedStep,
+      );
     if (encoded === undefined && this.#hasOverlap && joint.needsResult)
       return codec.copyOf({ isMissing: true, delivered }, "state");
     if (encoded !== undefined) this.#latest = { order: step.order as number, result };
     return encoded;
+  }
+
+  #resultOf(joint: JointChanges, running: readonly Entry[]): JointResult | undefined {
+    const keys = running
+      .flatMap((step) => this.#run.changes?.writesOf(step)?.changes ?? [])
+      .flatMap((change) => (change.type === "row" ? change.key : []));
+    const result = joint.result(this.#patchesOf(running), keys);
+    return result?.hasFailedStep ? { ...result, order: this.#outputs?.toStored() } : result;
   }
 
   /** What these steps have changed so far, by `sequence`. */
@@ -267,19 +322,28 @@ export class OverlappingSteps {
     this.#due.delete(this.#history.delivered);
     const result = resultAt(this.#stored, order);
     if (result === undefined) throw notStoredError();
+    for (const step of this.#corrections?.keys() ?? []) this.#correct(step);
     this.#completeOmissions();
-    const repeated = [...this.#open].filter(({ hasRepeatedFailures }) => hasRepeatedFailures);
-    const positions = new Set(repeated.map(({ entry }) => (entry as Entry).position));
-    if (this.#jointFor(undefined).restore(this.#copyOf(result), positions)) this.#completions = [];
-    this.#observeExtremes();
+    const positionsOf = (isWanted: (step: OpenStep) => boolean): Set<number> =>
+      new Set([...this.#open].filter(isWanted).flatMap(({ entry }) => entry?.position ?? []));
+    const isRestored = this.#jointFor(undefined).restore(this.#copyOf(result), {
+      interrupted: positionsOf(({ entry }) => entry?.order === undefined),
+      repeated: positionsOf(({ hasRepeatedFailures }) => hasRepeatedFailures),
+      enclosing: this.#enclosingSteps,
+    });
+    if (isRestored) this.#completions = [];
+    if (isRestored && result.order !== undefined) this.#outputs?.restore(result.order);
+    this.#observeInterrupted();
   }
 
-  #observeExtremes(): void {
+  /** Follows the interrupted steps for as long as they have changes to repeat. */
+  #observeInterrupted(): void {
     const { changes } = this.#run;
-    const extremes = this.#joint?.extremes;
-    if (changes !== undefined && extremes !== undefined)
-      changes.onProgress =
-        extremes.candidates.length > 0 ? extremes.observe.bind(extremes) : undefined;
+    const { extremes, keptWrites } = this.#joint ?? {};
+    if (changes === undefined || extremes === undefined) return;
+    changes.onProgress =
+      extremes.candidates.length > 0 ? extremes.observe.bind(extremes) : undefined;
+    changes.keptWrites = keptWrites?.pending.length ? keptWrites : undefined;
   }
 
   /**

@@ -9,6 +9,7 @@ import { wallNowMs } from "../../platform/clock.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
 import { argumentsDigest } from "../idempotency/keyed-calls.ts";
+import type { ScheduleEntry } from "../schedules/schedule-table.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { isOneWay } from "../stores/store-outages.ts";
 import type { TableReader } from "../tables/table-reads.ts";
@@ -16,6 +17,7 @@ import type { Transaction } from "../transaction.ts";
 import { ChangeLog } from "./change-log.ts";
 import { Children } from "./children.ts";
 import { Departures } from "./departures.ts";
+import type { CorrectedRun } from "./first-changes.ts";
 import { type Operation, RunHistory, rollBack, type Wait } from "./history.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
 import {
@@ -32,6 +34,7 @@ import {
   type StoredRun,
 } from "./records.ts";
 import { type LogParts, RunLog } from "./run-log.ts";
+import { ScheduleIds } from "./schedule-ids.ts";
 import { RunSignals } from "./signals.ts";
 import type { StepChanges } from "./step-changes.ts";
 import type { StoredErrors } from "./stored-errors.ts";
@@ -48,6 +51,7 @@ export const firstDates: WeakMap<Transaction, number> = new WeakMap();
 /** The dependencies of {@link Run}. */
 export interface RunParts extends LogParts {
   readonly errors: StoredErrors;
+  readonly events: CorrectedRun["events"];
   /** Called when an action has become a run. */
   readonly onRun: (run: Run) => void;
   /** Called when a run begins a long wait. */
@@ -134,6 +138,7 @@ export class Run {
   #log: RunLog | undefined;
   #changeLog: ChangeLog | undefined;
   #children: Children | undefined;
+  #scheduleIds: ScheduleIds | undefined;
   #onEnd: (() => void)[] | undefined;
   #signals: RunSignals | undefined;
   /** Operations that the action has asked for. They start in this order, once the history before them is on disk. */
@@ -196,6 +201,22 @@ export class Run {
 
   get codec(): StateCodec {
     return this.#parts.codec;
+  }
+
+  get events(): RunParts["events"] {
+    return this.#parts.events;
+  }
+
+  /** Undefined unless the run was resumed. */
+  get scheduleIds(): ScheduleIds | undefined {
+    const { codec, stored, transaction } = this;
+    this.#scheduleIds ??=
+      stored && new ScheduleIds(codec, stored.entries, transaction.activation.schedule.lastId);
+    return this.#scheduleIds;
+  }
+
+  scheduleIdFor(call: ScheduleEntry): number | undefined {
+    return this.scheduleIds?.forNew(call, this.changes?.currentStep);
   }
 
   get children(): Children {

@@ -5,6 +5,7 @@ import type { StateCodec } from "../state/state-codec.ts";
 import type { ByteString } from "../stores/ordered-keys.ts";
 import type { RowWrite } from "../stores/row-writes.ts";
 import type { Change, Transaction } from "../transaction.ts";
+import type { KeptWrites } from "./kept-writes.ts";
 import type { Entry } from "./records.ts";
 import { Replacements } from "./replacements.ts";
 import { RowBases } from "./row-bases.ts";
@@ -43,6 +44,8 @@ export class StepChanges implements StepObserver {
   readonly rows: RowBases = new RowBases();
   /** Called after these steps have changed the state or a row. While it is set, even a step that runs alone is traced. */
   onProgress: ((steps: readonly Entry[], isRestored: boolean) => void) | undefined;
+  /** Set while interrupted steps have writes to repeat. It needs the trace too. */
+  keptWrites: KeptWrites | undefined;
   readonly #transaction: Transaction;
   readonly #codec: StateCodec;
   readonly #tracer: StepTracer;
@@ -73,11 +76,16 @@ export class StepChanges implements StepObserver {
     this.#tracer = tracer;
   }
 
+  /** The innermost step that the running code is inside of. */
+  get currentStep(): Entry | undefined {
+    return this.#enclosing().at(0);
+  }
+
   /** Call it before an attempt of a step. `outer` are the steps that it is inside of. */
   begin(step: Entry, outer: readonly Entry[], hasConcurrentCode: boolean): void {
     const runningOuter = outer.filter((each) => this.#running.has(each));
-    if (hasConcurrentCode || this.onProgress || this.#running.size > runningOuter.length)
-      this.#trace();
+    const isObserved = this.onProgress !== undefined || this.keptWrites !== undefined;
+    if (hasConcurrentCode || isObserved || this.#running.size > runningOuter.length) this.#trace();
     const attempt = { entries: [step, ...outer], hasChanged: false, comparedBytes: 0 };
     this.#running.set(step, attempt);
     this.#switchTo(attempt);
@@ -111,6 +119,7 @@ export class StepChanges implements StepObserver {
 
   /** Ends the trace. Call it when the run's attempt ends. */
   close(): void {
+    this.keptWrites?.switchTo(NONE);
     this.#running.clear();
     this.rows.forgetReads();
     this.#replacements = undefined;
@@ -151,10 +160,19 @@ export class StepChanges implements StepObserver {
     for (const step of this.#blame(this.#enclosing())) this.#writesOf(step).changes.push(change);
   }
 
+  /** Takes these changes of a step out of the writes of its enclosing steps. */
+  onWithdrawn(withdrawn: readonly Change[]): void {
+    const all = new Set(withdrawn);
+    for (const step of this.#enclosing()) {
+      const writes = this.#writes?.get(step);
+      if (writes) writes.changes = writes.changes.filter((change) => !all.has(change));
+    }
+  }
+
   /** Call it after a row is written. `earlier` has the row's previous value in this transaction, if any. */
   onRowWrite([key, value]: RowWrite, earlier: RowWrite | undefined): void {
     if (this.#running.size === 0) return;
-    this.onChange({ type: "row", key, value });
+    this.onChange({ type: "row", key, value, earlier });
     const row = this.rows.onWrite(key);
     if (row === undefined) return;
     const before = earlier === undefined ? row.base : earlier[1];
@@ -213,7 +231,7 @@ export class StepChanges implements StepObserver {
     } else if (this.#isShared) this.#addOwner(attempt);
     else {
       this.#switchTo(attempt);
-      this.#isShared = true;
+      this.#isShared = !this.keptWrites?.isShown;
     }
   }
 
@@ -226,7 +244,7 @@ export class StepChanges implements StepObserver {
 
   onReturn(): void {
     // Otherwise the period lasts until other code is announced, so a chain of microtasks costs one comparison.
-    if (this.#isGuarded || this.#early.length > 0) this.onLeave();
+    if (this.#isGuarded || this.#early.length > 0 || this.keptWrites?.isShown) this.onLeave();
   }
 
   onLeave(): void {
@@ -273,11 +291,28 @@ export class StepChanges implements StepObserver {
     this.#isShared = false;
     if (this.#isOwner(attempt)) return;
     this.#compare();
+    const { keptWrites } = this;
+    const isWithinLimit = attempt !== undefined && attempt.comparedBytes <= MAX_COMPARED_BYTES;
+    if (keptWrites?.switchTo(isWithinLimit ? attempt.entries : NONE)) {
+      // The enclosing steps have been blamed for the values that are now hidden.
+      this.#setOwner(this.#innermost(keptWrites.enclosing));
+      this.#compare();
+    }
+    this.#setOwner(attempt);
+  }
+
+  #setOwner(attempt: Attempt | undefined): void {
     this.#owners = attempt === undefined ? NONE : [attempt];
   }
 
-  /** Blames the period's owners for any change of the state since the last comparison. */
   #compare(): void {
+    this.keptWrites?.unwatch();
+    this.#blameForState();
+    this.keptWrites?.watch();
+  }
+
+  /** Blames the period's owners for any change of the state since the last comparison. */
+  #blameForState(): void {
     const transaction = this.#transaction;
     if (!transaction.hasState || transaction.isOver || !transaction.cell.alive) return;
     const before = this.#before;

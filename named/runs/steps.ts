@@ -153,7 +153,8 @@ async function attempts(
     run.touch(entry);
   };
   // A finished step's own code restores its variables too, so it runs first wherever a joint result will add the rest.
-  const needsFailures = !isReplay || isOutdated || !overlaps.hasResultFor(entry);
+  const needsFailures =
+    !isReplay || isOutdated || !run.changeLog.willRestoreFailures(overlaps, entry);
   if (needsFailures && !wait.history.repeatFailures(wait)) return;
   let dueMs = entry.dueMs;
   let hasChanged = entry.failures?.changes !== undefined;

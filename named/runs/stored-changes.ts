@@ -3,6 +3,7 @@
  * its changes, because it might then succeed after the action has compensated for it. It does run a successful step
  * again, but that may then fail.
  */
+import type { PendingSend } from "../../actors/commit.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { agentOf, type Call } from "../../api/named/call.ts";
@@ -15,7 +16,7 @@ import { type ScheduleEntry, withCall } from "../schedules/schedule-table.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { diffTree } from "../state/state-diff.ts";
 import { isObject, NOT_A_TREE, type StateNode, treeOf } from "../state/state-tree.ts";
-import { encodeScalar } from "../stores/ordered-keys.ts";
+import { type ByteString, encodeScalar } from "../stores/ordered-keys.ts";
 import type { Change, Transaction } from "../transaction.ts";
 import { orderLike, pathsOf } from "./deltas.ts";
 import {
@@ -37,7 +38,7 @@ export interface StepWrites {
   readonly states: Write<Uint8Array>[];
   /** Those of `changes` that write a row which a step has read. */
   readonly rows: Write[];
-  readonly changes: Change[];
+  changes: Change[];
   /** The writes up to this `sequence` are those of failed attempts. */
   failedUpTo: number;
 }
@@ -69,6 +70,9 @@ export function replacedIn(codec: StateCodec, { states }: StepWrites): StatePath
 
 /** What this file needs of a `Run`. */
 export interface ChangedRun extends PatchedRun {
+  readonly scheduleIds:
+    | { forRestored(call: ScheduleEntry, calls: readonly ScheduleEntry[]): number }
+    | undefined;
   stateMark(): readonly unknown[];
 }
 
@@ -78,8 +82,12 @@ export type StoredChange =
   | (Extract<Change, { type: "send" }> & { readonly large: Uint8Array | undefined })
   | { readonly type: "schedule"; readonly added: ScheduleEntry[]; readonly cancelled: number[] };
 
-/** These rows have the position of the agent's events, which a repeated `emit` writes itself. */
 const SUBSCRIBER_ROWS = encodeScalar(SUBSCRIBER_TABLE);
+
+/** Such a row has the position of the agent's events, which a repeated `emit` writes itself. */
+export function isSubscriberRow(key: ByteString): boolean {
+  return key.startsWith(SUBSCRIBER_ROWS);
+}
 
 /** The changes of all attempts of one step. */
 export interface StoredChanges {
@@ -151,18 +159,23 @@ export function fingerprintOf(codec: StateCodec, change: StoredChange): string {
   }
 }
 
-function stored({ largeArguments }: Transaction, change: Change): StoredChange | [] {
-  if (change.type === "row") return change.key.startsWith(SUBSCRIBER_ROWS) ? [] : change;
-  if (change.type === "send") {
-    const id = change.send.isTuple ? storedArgumentsOf(change.send.message as Call) : undefined;
-    return { ...change, large: id === undefined ? undefined : largeArguments?.get(id) };
-  }
+/** A queued one-way call or tell in the form that is stored. */
+export function storedSend({ largeArguments }: Transaction, send: PendingSend): StoredChange {
+  const id = send.isTuple ? storedArgumentsOf(send.message as Call) : undefined;
+  return { type: "send", send, large: id === undefined ? undefined : largeArguments?.get(id) };
+}
+
+function stored(transaction: Transaction, change: Change): StoredChange | [] {
+  if (change.type === "row")
+    return isSubscriberRow(change.key) ? [] : { type: "row", key: change.key, value: change.value };
+  if (change.type === "send") return storedSend(transaction, change.send);
   if (change.type !== "schedule") return change;
   const { before, after } = change;
+  const earlier = new Set(before.calls.map(({ id }) => id));
   const kept = new Set(after.calls.map(({ id }) => id));
   return {
     type: "schedule",
-    added: after.calls.filter(({ id }) => id > before.lastId),
+    added: after.calls.filter(({ id }) => id > 0 && !earlier.has(id)),
     cancelled: before.calls.flatMap(({ id }) => (kept.has(id) ? [] : id)),
   };
 }
@@ -268,11 +281,8 @@ function editState(transaction: Transaction, edits: readonly Edit[]): void {
 }
 
 /** Makes a change other than of the state again. */
-function repeatChange(
-  { codec, transaction }: ChangedRun,
-  ctx: KindContext,
-  change: StoredChange,
-): void {
+function repeatChange(run: ChangedRun, ctx: KindContext, change: StoredChange): void {
+  const { codec, transaction } = run;
   if (change.type === "row") transaction.writeRow(change.key, change.value);
   else if (change.type === "destroy") ctx.destroy();
   else if (change.type === "send") repeatSend(transaction, change);
@@ -283,9 +293,11 @@ function repeatChange(
   } else {
     const { schedule } = transaction;
     const calls = schedule.calls.filter(({ id }) => !change.cancelled.includes(id));
-    // Another attempt may have given out other ids before this step.
     const add = (table: typeof schedule, call: ScheduleEntry): typeof schedule =>
-      withCall(table, { ...call, id: Math.max(call.id, table.lastId + 1) });
+      withCall(table, {
+        ...call,
+        id: run.scheduleIds?.forRestored(call, table.calls) ?? table.lastId + 1,
+      });
     transaction.schedule = change.added.reduce(add, { ...schedule, calls });
   }
 }

@@ -3,7 +3,8 @@ import { applyEdits, type Edit } from "../../api/protocol/edits.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { JointResult } from "./joint-changes.ts";
 import type { Entry } from "./records.ts";
-import { decodeChanges } from "./stored-changes.ts";
+import { PathSet, pathOf, type StatePath } from "./state-paths.ts";
+import { decodeChanges, type StoredChanges } from "./stored-changes.ts";
 
 /**
  * An entry's `jointChanges`: a result, its difference from that of the outcome whose order is `base`, or the note that
@@ -16,6 +17,8 @@ export type StoredJoint = (
 ) & {
   /** The order of the last outcome that the code had got by then. By default, the one before the entry's. */
   readonly delivered?: number;
+  /** The same when the overlap began. */
+  readonly since?: number;
   /** Whether other steps were still running. */
   readonly isPartial?: boolean;
 };
@@ -24,6 +27,28 @@ export type StoredJoint = (
 export interface JointRun {
   readonly codec: StateCodec;
   allIn(step: Entry): Set<Entry>;
+}
+
+/** The members that a stored result restores. */
+export class ResultPlaces {
+  readonly #paths: PathSet;
+  readonly #missing: PathSet;
+
+  constructor({ members }: JointResult) {
+    this.#paths = new PathSet(members.map(([path]) => path));
+    this.#missing = new PathSet(members.filter(({ length }) => length === 1).map(([path]) => path));
+  }
+
+  covers(path: StatePath): boolean {
+    return this.#paths.covers(path);
+  }
+
+  /** Whether the action may have moved an object with these changes to a member that the result lacks. */
+  mayLack({ edits, places }: StoredChanges): boolean {
+    return (places ?? edits.map(pathOf)).some(
+      (path) => this.#missing.covers(path) || path.slice(0, -1).some(Number.isInteger),
+    );
+  }
 }
 
 /** The `jointChanges` of these entries, by the order of their outcomes. */

@@ -158,9 +158,11 @@ export class Suspensions {
   }
 
   #onIdle(run: Run): void {
-    // A step marked `isRepeated` would run again in a replay, with its effects. So suspend such a run only if its
-    // memory is needed.
-    if (!run.history.entries.some(({ isRepeated }) => isRepeated)) this.#try(run);
+    // A replay would run a step that has changed the transaction again: with its effects, or in a back-off without the
+    // variables of its failed attempts. So suspend such a run only if its memory is needed.
+    const { entries } = run.history;
+    if (!entries.some(({ isRepeated, failures }) => isRepeated || failures?.changes))
+      this.#try(run);
   }
 
   /**

@@ -105,8 +105,9 @@ export class Scheduler implements Schedule {
       const text = `${this.#transaction.activation.name} has ${MAX_SCHEDULED} scheduled calls, which is the limit; cancel some`;
       throw new MeshError("MESH_SCHEDULE_LIMIT", text);
     }
+    call.id = this.#transaction.run?.scheduleIdFor(call) ?? id;
     this.#transaction.schedule = withCall(table, call);
-    return id;
+    return call.id;
   }
 
   #checkAction(action: string): void {

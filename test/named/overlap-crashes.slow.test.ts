@@ -131,7 +131,7 @@ test("a large fan-out starts in slices, and counts each attempt once after a cra
   expect(firstSlice).toBeLessThan(200);
 });
 
-test("a shared counter is restored although a step writes another key in the replay", async () => {
+test("beside a failed step, one that writes another key in the replay keeps its first changes", async () => {
   let id = 0;
   const work = async (ctx, step) => {
     await Promise.allSettled([
@@ -141,7 +141,7 @@ test("a shared counter is restored although a step writes another key in the rep
     ]);
     return [ctx.state.count, Object.keys(ctx.state.own)];
   };
-  expect((await play(work, [1000])).results).toEqual([[2, ["id 2"]]]);
+  expect((await play(work, [1000])).results).toEqual([[2, ["id 1"]]]);
 });
 
 test("a failed step may have added to a list that an interrupted step created", async () => {
