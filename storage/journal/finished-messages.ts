@@ -43,6 +43,8 @@ export class FinishedMessages {
   readonly #accepts = new NameMap<readonly [agent: number, ordinal: number]>();
   /** Flattened, oldest first. */
   readonly #ended: number[] = [];
+  /** The offsets in `#ended`, cached until it changes. A takeover asks for every sector in turn. */
+  #byTarget: Map<number, number[]> | undefined;
 
   /** Throws JournalCorruptError when the files are damaged. */
   static of(files: JournalReader): FinishedMessages {
@@ -58,6 +60,7 @@ export class FinishedMessages {
 
   /** Applies the entry at `word`, which has this ordinal. */
   apply({ words, doubles }: EntryMemory, word: number, ordinal: number): void {
+    this.#byTarget = undefined;
     const kind = Frame.kind(words, word);
     if (kind === EntryKind.ACCEPT) {
       const origin = Frame.operation(doubles, word);
@@ -92,14 +95,22 @@ export class FinishedMessages {
   between(from: number, to: number, coordinator = -1): MessageNames {
     const ended = this.#ended;
     const names: number[] = [];
-    const oldest = Math.max(0, ended.length - STRIDE * REPORTED);
-    for (let at = ended.length - STRIDE; at >= oldest; at -= STRIDE) {
-      const target = ended[at + AGENT];
-      if ((target < from || target >= to) && target !== coordinator) continue;
+    this.#byTarget ??= this.#indexByTarget();
+    const places: number[][] = [this.#byTarget.get(coordinator) ?? []];
+    for (let agent = from; agent < to; agent++) places.push(this.#byTarget.get(agent) ?? []);
+    for (const at of Uint32Array.from(places.flat()).sort().reverse()) {
       if (ended[at] === RESET) break;
       names.push(ended[at + 1], ended[at]);
     }
     return names.reverse();
+  }
+
+  #indexByTarget(): Map<number, number[]> {
+    const ended = this.#ended;
+    const byTarget = new Map<number, number[]>();
+    for (let at = Math.max(0, ended.length - STRIDE * REPORTED); at < ended.length; at += STRIDE)
+      getOrCreate(byTarget, ended[at + AGENT], () => []).push(at);
+    return byTarget;
   }
 
   /**
@@ -144,5 +155,6 @@ export class FinishedMessages {
       for (let i = 0; i < STRIDE; i++) ended[first + i] = ended[at + i];
     }
     ended.splice(0, first);
+    this.#byTarget = undefined;
   }
 }

@@ -326,8 +326,7 @@ export class NodeGateway implements Gateway {
   moved(sector: number, recovered: readonly WaitingMessage[] = []): void {
     const { words, doubles } = this.#thread.view.custody;
     const waiting = [...recovered, ...this.inbound.takeEarly(sector)];
-    for (const [, held] of this.#held) {
-      if (held.sector !== sector) continue;
+    for (const held of this.#held.filter((each) => each.sector === sector)) {
       const at = held.slot + SLOT_FRAME;
       // The agent's queue depth is counted by its thread if the sector is now local, and otherwise by main.
       if (this.#map.isHere(sector)) held.counted = false;

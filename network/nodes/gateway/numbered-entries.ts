@@ -67,6 +67,19 @@ export class NumberedEntries<T> {
     this.#size++;
   }
 
+  /** The matching entries, in the iterator's order. Unlike that, it allocates nothing for the others. */
+  filter(isWanted: (entry: T) => boolean): T[] {
+    const found: T[] = [];
+    for (const entry of this.#old.values()) if (isWanted(entry)) found.push(entry);
+    if (this.#size === this.#old.size) return found;
+    for (let number = Math.max(1, this.#next - RECENT); number < this.#next; number++) {
+      const at = number & (RECENT - 1);
+      const entry = this.#recent[at] as T;
+      if (this.#numbers[at] === number && isWanted(entry)) found.push(entry);
+    }
+    return found;
+  }
+
   /** Iterates in number order, skipping entries removed in the meantime. */
   *[Symbol.iterator](): Generator<[number: number, entry: T]> {
     yield* this.#old;
