@@ -227,7 +227,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
     if (nowMs >= rowsAtMs) {
       rowsAtMs = nowMs + ROWS_MS;
       endpoint.sweep();
-      rows.broadcast(nowMs);
+      // A new peer gets all rows anyway.
+      if (peers.all.length > 0) rows.broadcast(nowMs);
     }
     if (nowMs < gossipAtMs) return;
     gossipAtMs = nowMs + GOSSIP_MS;
