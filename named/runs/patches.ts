@@ -36,7 +36,9 @@ export interface Write<Encoded = Uint8Array | undefined> {
 export interface PatchedRun {
   readonly codec: StateCodec;
   readonly transaction: Transaction;
-  readonly changes: { readonly rows: { setBase(row: PatchedRow): void } } | undefined;
+  readonly changes:
+    | { readonly rows: { setBase(row: PatchedRow): void }; onPatched(): void }
+    | undefined;
 }
 
 /** The patch of a write, or none if it has changed nothing. */
@@ -60,6 +62,7 @@ export function applyPatch(
   // Such an object may also be elsewhere in the state, as after `state.current = job`.
   const present = (options?.isUndo ? replaced : []).reduce(withCopyAt, valueIn(run, row));
   setValue(run, row, merge(present, delta, options));
+  run.changes?.onPatched();
 }
 
 /** A copy of the row's value, or else the live state. */

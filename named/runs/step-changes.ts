@@ -211,6 +211,14 @@ export class StepChanges implements StepObserver {
     }
   }
 
+  /** Call it after each restored patch. It may have repeated a kept write, and the next patch then needs the next value. */
+  onPatched(): void {
+    if (!this.keptWrites?.isShown) return;
+    const [owner] = this.#owners;
+    this.#switchTo(undefined);
+    this.#switchTo(owner);
+  }
+
   /** Call it before the code of `step`, or else the action's own code, gets an outcome. */
   onOutcome(step: Entry | undefined): void {
     if (this.#running.size === 0) return;

@@ -186,3 +186,20 @@ test("a long back-off keeps the variables of an attempt that has changed the sta
   await mesh.advance(70_000);
   expect(await job.result()).toEqual([0, 1, 2, 3]);
 });
+
+test("attempts that fail before and after another step's end each count once", async () => {
+  const { mesh, oneWay, job } = await start(async (ctx) => {
+    const count = () => (ctx.state.count = (ctx.state.count ?? 0) + 1);
+    const retries = { attempts: 3, backoffMs: 4000 };
+    await Promise.allSettled([
+      ctx.step("slow", () => ctx.sleep(500).then(count)),
+      ctx.step("failing", () => count() && down(), retries),
+    ]);
+    return ctx.state.count;
+  });
+  await oneWay.work();
+  await mesh.advance(5000);
+  await mesh.crash();
+  await mesh.advance(20_000);
+  expect(await job.result()).toBe(4);
+});
