@@ -7,7 +7,7 @@ import type { LlmEvent, LlmRequest, LlmResult } from "../../api/named/llm.ts";
 import type { ModelCall, ModelClient } from "../../platform/llm/model-client.ts";
 import { Deferred } from "../../platform/promises.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
-import type { Wait } from "../runs/history.ts";
+import type { Wait } from "../runs/operation.ts";
 import { digestOf, type Entry } from "../runs/records.ts";
 import type { Run } from "../runs/run.ts";
 import { perform } from "../runs/steps.ts";

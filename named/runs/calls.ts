@@ -12,11 +12,11 @@ import { askService } from "../calls/request-keys.ts";
 import { linked } from "../linked-signal.ts";
 import { downServiceTimeout } from "../service-timeouts.ts";
 import { ChildCall, type ChildOptions } from "./child-call.ts";
-import type { Operation, Wait } from "./history.ts";
+import type { Operation, Wait } from "./operation.ts";
 import { digestOf, type Entry } from "./records.ts";
 import type { Run, RunParts } from "./run.ts";
 import { isServiceKind, RequestKeys } from "./service-requests.ts";
-import { outlastTrouble } from "./trouble.ts";
+import { outlastTrouble } from "./trouble-retries.ts";
 
 /** How often a read action is retried after MESH_CALL_UNCERTAIN, which means that the called agent's node was lost. */
 const UNCERTAIN_RETRIES = 3;

@@ -6,11 +6,12 @@ import { Deferred } from "../../platform/promises.ts";
 import { callOf, type HeaderFields } from "../calls/call-header.ts";
 import { NO_CHILD, RUNNING, statusOf } from "./child-protocol.ts";
 import { type Children, NO_ANSWER } from "./children.ts";
-import type { Wait } from "./history.ts";
+import type { Wait } from "./operation.ts";
 import type { ChildRef, Entry } from "./records.ts";
 import type { Run } from "./run.ts";
 import { idleUntil } from "./sleeps.ts";
-import { backOff, isChildTrouble } from "./trouble.ts";
+import { isChildTrouble } from "./trouble.ts";
+import { backOff } from "./trouble-retries.ts";
 
 /** Minimum time for which an agent keeps the result of a keyed call that changed the agent, ms. */
 const REMEMBERED_MS = 86_400_000;

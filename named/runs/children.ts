@@ -7,7 +7,7 @@ import { Deferred } from "../../platform/promises.ts";
 import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
 import { retryDelayMs } from "../thread.ts";
 import { NO_CHILD, REQUEST_PRIORITY, requestMessage, statusOf } from "./child-protocol.ts";
-import type { Wait } from "./history.ts";
+import type { Wait } from "./operation.ts";
 import type { ChildRef, Entry } from "./records.ts";
 import type { Run, RunParts } from "./run.ts";
 import { sleepFor } from "./sleeps.ts";

@@ -18,8 +18,9 @@ import { ChangeLog } from "./change-log.ts";
 import { Children } from "./children.ts";
 import { Departures } from "./departures.ts";
 import type { CorrectedRun } from "./first-changes.ts";
-import { type Operation, RunHistory, rollBack, type Wait } from "./history.ts";
+import { RunHistory } from "./history.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
+import type { Operation, Wait } from "./operation.ts";
 import {
   digestOf,
   type Entry,
@@ -33,6 +34,7 @@ import {
   type RunRecord,
   type StoredRun,
 } from "./records.ts";
+import { rollBack } from "./rollback.ts";
 import { type LogParts, RunLog } from "./run-log.ts";
 import { ScheduleIds } from "./schedule-ids.ts";
 import { RunSignals } from "./signals.ts";

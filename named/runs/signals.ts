@@ -7,7 +7,7 @@ import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { ReceiveOptions } from "../../api/named/signals.ts";
 import { Deferred } from "../../platform/promises.ts";
 import type { KindEntry } from "../catalog.ts";
-import type { Operation, Wait } from "./history.ts";
+import type { Operation, Wait } from "./operation.ts";
 import { type Entry, isReceipt } from "./records.ts";
 import type { Run } from "./run.ts";
 

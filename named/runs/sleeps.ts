@@ -2,7 +2,7 @@ import { checkDuration, MAX_DELAY_MS } from "../../actors/cell-timers.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { Transaction } from "../transaction.ts";
-import type { Operation, Wait } from "./history.ts";
+import type { Operation, Wait } from "./operation.ts";
 import type { Run } from "./run.ts";
 
 /**

@@ -10,7 +10,7 @@ import type { GroupCall } from "../groups/group-calls.ts";
 import { callMain } from "../groups/group-rpc.ts";
 import { linked } from "../linked-signal.ts";
 import { requesting } from "../runs/calls.ts";
-import type { Operation, Wait } from "../runs/history.ts";
+import type { Operation, Wait } from "../runs/operation.ts";
 import type { Entry } from "../runs/records.ts";
 import type { Run, RunParts } from "../runs/run.ts";
 import { isChildTrouble } from "../runs/trouble.ts";

@@ -5,7 +5,7 @@ import { defined } from "../../coordination/primitives/values.ts";
 import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
 import { callMain } from "../groups/group-rpc.ts";
 import { requesting } from "../runs/calls.ts";
-import type { Operation, Wait } from "../runs/history.ts";
+import type { Operation, Wait } from "../runs/operation.ts";
 import type { Entry } from "../runs/records.ts";
 import type { Run, RunParts } from "../runs/run.ts";
 import { isServiceKind, RequestKeys } from "../runs/service-requests.ts";

@@ -24,7 +24,7 @@ import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
 import { callMain } from "../groups/group-rpc.ts";
 import { requesting, setTimeoutIn } from "../runs/calls.ts";
 import { ChildCall, type ChildOptions } from "../runs/child-call.ts";
-import type { Operation, Wait } from "../runs/history.ts";
+import type { Operation, Wait } from "../runs/operation.ts";
 import type { Entry } from "../runs/records.ts";
 import type { Run, RunParts } from "../runs/run.ts";
 import { isServiceKind, RequestKeys } from "../runs/service-requests.ts";
