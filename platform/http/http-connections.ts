@@ -27,6 +27,8 @@ export type Incoming = Dispatcher.ResponseData;
 const KEEP_ALIVE_MS = 30_000;
 /** Time allowed for a proxy to open a tunnel, ms. The same as undici allows for connecting. */
 const TUNNEL_MS = 10_000;
+/** Limit on a response's headers, bytes. Cookies and security policies can exceed Node's default of 16 KiB. */
+const MAX_HEADER_BYTES = 256 * 1024;
 const PROXY_LOGIN_REQUIRED = 407;
 /** Key of the dispatcher that opens no tunnels. */
 const NO_TUNNEL = "";
@@ -92,6 +94,7 @@ export class HttpConnections {
   async #dispatcher(tunnel: URL | undefined): Promise<Dispatcher> {
     // Loaded lazily: main only validates options, and this import takes as long as starting Node.
     const { Agent, Pool, ProxyAgent } = await import("undici");
+    const { maxHeaderSize } = await import("node:http");
     const key = tunnel?.href ?? NO_TUNNEL;
     const known = this.#dispatchers.get(key);
     if (known !== undefined) return known;
@@ -101,6 +104,7 @@ export class HttpConnections {
       // One deadline covers the whole request. undici's own timers have a resolution of one second.
       headersTimeout: 0,
       bodyTimeout: 0,
+      maxHeaderSize: Math.max(maxHeaderSize, MAX_HEADER_BYTES),
     };
     const token = tunnel && basicLogin(tunnel);
     const dispatcher =

@@ -26,6 +26,7 @@ const NOT_IMPLEMENTED = 501;
 /** Plain words for the commonest errors of a connection. */
 const PROBLEMS: ReadonlyMap<string, string> = new Map([
   ["ECONNREFUSED", "connection refused"],
+  ["UND_ERR_HEADERS_OVERFLOW", "the response's headers are too long"],
   ["ENOTFOUND", "unknown host"],
   ["UND_ERR_CONNECT_TIMEOUT", "connection timed out"],
   ...Array.from(CLOSED, (code): [string, string] => [code, "connection closed"]),

@@ -45,6 +45,14 @@ describe("a message to an HTTP agent", () => {
     assert.equal(headers["webhook-signature"], `v1,${mac}`);
   });
 
+  test("is answered although the response has 20 kB of headers", async () => {
+    await using other = await startOtherSide((_, response) =>
+      say(response.setHeader("content-security-policy", "x".repeat(20_000)), 200, { tea: "hot" }),
+    );
+    await using mesh = await start(other.url);
+    assert.deepEqual(readyValue(await mesh.ask(ONE, 1)), { tea: "hot" });
+  });
+
   test("is cancelled when its agent is killed", async () => {
     let isClosed = false;
     await using other = await startOtherSide((_, response) => {
