@@ -1,5 +1,7 @@
+import { isDeepStrictEqual } from "node:util";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
+import { divide, partsOf } from "./change-parts.ts";
 import { movesItems } from "./deltas.ts";
 import { type CorrectedRun, replaceRepeat } from "./first-changes.ts";
 import type { OverlappingSteps } from "./overlapping-steps.ts";
@@ -39,6 +41,8 @@ interface LoggedRun extends CorrectedRun {
 export class ChangeLog {
   readonly #run: LoggedRun;
   #correctionBytes = 0;
+  /** The changes of the failed steps that a replay has begun to restore. */
+  #parts: Map<Entry, StoredChanges[]> | undefined;
 
   constructor(run: LoggedRun) {
     this.#run = run;
@@ -54,13 +58,17 @@ export class ChangeLog {
     hasFailed: boolean,
   ): void {
     entry.changes = undefined;
+    entry.changeTimes &&= undefined;
     if (hasFailed || writes === undefined) this.setFailures(entry, undefined);
     if (writes === undefined) return;
     const run = this.#run;
     const changes = changesOf(run, writes);
     overlaps.add(changes, hasFailed);
     if (hasFailed) {
-      entry.changes = this.#encodeFailed(changes, writes);
+      if (overlaps.hasOverlap)
+        entry.changes = this.#encodeWithin({ ...changes, ...divide(run, writes) });
+      if (entry.changes === undefined) entry.changes = this.#encodeFailed(changes, writes);
+      else entry.changeTimes = writes.parts.map(({ time }) => time);
       run.bytes += entry.changes.length;
       return;
     }
@@ -112,15 +120,16 @@ export class ChangeLog {
   #encodeFailed(changes: StoredChanges, writes: StepWrites): Uint8Array {
     const { codec } = this.#run;
     const replaced = replacedIn(codec, writes);
-    const encode = (more: Partial<StoredChanges>): Uint8Array | undefined => {
-      const encoded = codec.copyOf({ ...changes, ...more }, "state");
-      return encoded.length <= MAX_OUTCOME_BYTES ? encoded : undefined;
-    };
     return (
-      encode({ patches: patchesIn(codec, writes), replaced }) ??
-      encode({ replaced }) ??
+      this.#encodeWithin({ ...changes, patches: patchesIn(codec, writes), replaced }) ??
+      this.#encodeWithin({ ...changes, replaced }) ??
       this.#encodeMissing(changes)
     );
+  }
+
+  #encodeWithin(changes: StoredChanges): Uint8Array | undefined {
+    const encoded = this.#run.codec.copyOf(changes, "state");
+    return encoded.length <= MAX_OUTCOME_BYTES ? encoded : undefined;
   }
 
   #encodeMissing({ mark }: StoredChanges): Uint8Array {
@@ -139,8 +148,19 @@ export class ChangeLog {
   repeat(ctx: KindContext, overlaps: OverlappingSteps, entry: Entry): void {
     const changes = this.#decode(overlaps, entry.changes as Uint8Array);
     if (!isValidFor(this.#run, changes.mark)) return;
-    repeatChanges(this.#run, ctx, changes);
+    if (entry.changeTimes === undefined) repeatChanges(this.#run, ctx, changes);
     overlaps.add(changes, true);
+  }
+
+  /** The same for one part of them. */
+  repeatPart(ctx: KindContext, entry: Entry, index: number): void {
+    const run = this.#run;
+    this.#parts ??= new Map();
+    if (index === 0)
+      this.#parts.set(entry, partsOf(decodeChanges(run.codec, entry.changes as Uint8Array)));
+    const parts = this.#parts.get(entry) as StoredChanges[];
+    if (index === parts.length - 1) this.#parts.delete(entry);
+    if (isValidFor(run, parts[index].mark)) repeatChanges(run, ctx, parts[index]);
   }
 
   /** The same for the changes of a step's failed attempts. */
@@ -202,13 +222,21 @@ export class ChangeLog {
     const failed = entry.failures?.changes && decodeChanges(run.codec, entry.failures.changes);
     if (failed) overlaps.onFailure(failed);
     const result = omitted ? undefined : overlaps.resultFor(entry);
-    if (first && result) {
-      overlaps.add(first, true);
-      overlaps.correctLater(entry, () => replaceRepeat(run, ctx, { writes, made, first, result }));
+    if (first && result && (result.hasFailedStep || result.isReordered(made, first))) {
+      const correct = (): void => replaceRepeat(run, ctx, { writes, made, first, result });
+      overlaps.correctLater(entry, { made, first, correct, isCertain: result.hasFailedStep });
       return;
     }
     overlaps.add(made, false);
     if (!omitted) overlaps.onDeviated();
+    // The step has done only a part of its work, so its values in the state are incomplete too.
+    else if (
+      !overlaps.hasOverlap &&
+      !failed &&
+      omitted.others.length > 0 &&
+      hasOtherValues(made, first)
+    )
+      completeChanges(run, ctx, first, writes);
     // In an overlap, another step may have set the same value first. The joint result has the state.
     else if (omitted.others.length > 0 || !overlaps.hasOverlap)
       overlaps.onOmitted({
@@ -228,4 +256,8 @@ export class ChangeLog {
     this.#correctionBytes += encoded.length;
     return encoded;
   }
+}
+
+function hasOtherValues(made: StoredChanges, first: StoredChanges): boolean {
+  return !made.edits.every((edit) => first.edits.some((each) => isDeepStrictEqual(each, edit)));
 }

@@ -7,7 +7,7 @@ import type { Departures } from "./departures.ts";
 import { Followers } from "./followers.ts";
 import { type Operation, Wait } from "./operation.ts";
 import { OverlappingSteps } from "./overlapping-steps.ts";
-import { type Entry, isEffect, isReceipt } from "./records.ts";
+import { type ChangeTime, type Entry, isEffect, isReceipt } from "./records.ts";
 import type { Run } from "./run.ts";
 
 /**
@@ -78,6 +78,8 @@ export class RunHistory {
   /** By {@link keyOf}: the entries of earlier attempts that the code has not asked for yet. */
   readonly #unasked = new Map<string, Entry[]>();
   readonly #asked = new Map<Entry, Wait>();
+  /** Those of `#asked` whose entries have `changeTimes`. */
+  #failed: Set<Wait> | undefined;
   /**
    * Operations that have not started, because the replay has not ended or they are not matched with their entry yet.
    */
@@ -167,7 +169,8 @@ export class RunHistory {
   hasStepBesides(wait: Wait): boolean {
     for (const other of this.#open)
       if (other !== wait && other.operation.type === "step") return true;
-    for (const [entry, other] of this.#asked) if (other !== wait && entry.isRepeated) return true;
+    for (const [entry, other] of this.#asked)
+      if (other !== wait && (entry.isRepeated || entry.changeTimes)) return true;
     return false;
   }
 
@@ -230,8 +233,21 @@ export class RunHistory {
     if (entry?.order !== undefined) {
       this.#asked.set(entry, wait);
       if (entry.isRepeated) this.#run.start(wait);
+      else if (entry.changes && entry.changeTimes) this.#placeFailed(wait, entry.changeTimes[0]);
     } else if (!isPaired || this.#mustHold(wait)) this.#held.push(wait);
     else this.#start(wait);
+  }
+
+  /** What a failed step changed before its first await is restored among the starts of its siblings. */
+  #placeFailed(wait: Wait, { isAtStart, after }: ChangeTime): void {
+    this.#failed = (this.#failed ?? new Set()).add(wait);
+    if (!isAtStart || after > this.#delivered) return;
+    wait.onStart = () => {
+      wait.onStart = undefined;
+      if (!this.#isClosed) this.#repeatPart(wait);
+      this.#drain();
+    };
+    this.#run.start(wait);
   }
 
   #mustHold({ entry, operation }: Wait): boolean {
@@ -433,16 +449,18 @@ export class RunHistory {
   }
 
   #handOver(entry: Entry, wait: Wait | undefined, deliver: () => void): void {
+    // They continue after the code has reacted to this outcome, and before it gets the next one.
+    this.#followers?.wake();
+    this.#drain();
+    // It ends the steps' period, whose changes came before this outcome.
+    this.#run.changes?.onOutcome(this.#step);
     this.#delivered = entry.order as number;
     this.#latest = entry;
     this.#cancelGrace?.();
     this.#cancelGrace = undefined;
-    this.#drain();
-    this.#run.changes?.onOutcome(this.#step);
     this.#run.noteResumed();
     deliver();
     this.#overlaps?.onDelivered(wait);
-    this.#followers?.wake();
     if (entry.type === "cancel") this.#abortSignal(entry);
   }
 
@@ -541,10 +559,30 @@ export class RunHistory {
     return this.#tryRestoring(step, () => step.operation.restoreJoint?.(step, order));
   }
 
-  /** Restores the changes of a failed step, at most once. Returns false if that has failed the run. */
+  /** Restores what failed steps had changed before the outcome `order`. Returns false if the replay cannot continue yet. */
+  #repeatPartsBefore(order: number): boolean {
+    const failed = this.#failed;
+    if (failed === undefined) return true;
+    for (const wait of failed) if (wait.onStart !== undefined) return false;
+    for (const wait of [...failed].sort((a, b) => orderOf(a) - orderOf(b))) {
+      const { changeTimes = [] } = wait.entry as Entry;
+      while (changeTimes[wait.repeatedParts]?.after < order)
+        if (!this.#repeatPart(wait)) return false;
+      if (wait.repeatedParts === changeTimes.length) failed.delete(wait);
+    }
+    return true;
+  }
+
+  #repeatPart(wait: Wait): boolean {
+    const index = wait.repeatedParts++;
+    return this.#tryRestoring(wait, () => wait.operation.repeatPart?.(wait, index));
+  }
+
+  /** Restores the changes of failed steps up to this outcome, at most once. Returns false if the replay cannot continue. */
   #repeatChanges(entry: Entry): boolean {
     const wait = this.#asked.get(entry);
     const order = entry.order as number;
+    if (!this.#repeatPartsBefore(order)) return false;
     if (!wait || !entry.changes || entry.isRepeated || order <= this.#repeatedUpTo) return true;
     this.#repeatedUpTo = order;
     return this.#tryRestoring(wait, () => wait.operation.repeat?.(wait));
@@ -702,6 +740,10 @@ function graceMs(originalMs: number): number {
 /** Whether a replay fails if its code skips the entry. A skipped `receive` would lose its signal. */
 function isRequired(entry: Entry): boolean {
   return isEffect(entry.type) || isReceipt(entry);
+}
+
+function orderOf({ entry }: Wait): number {
+  return entry?.order ?? 0;
 }
 
 function keyOf({ type, name }: Pick<Entry, "type" | "name">): string {

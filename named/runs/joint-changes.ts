@@ -1,5 +1,6 @@
 /** What overlapping steps have changed together. See `overlapping-steps.ts`. */
 import { EditType } from "../../api/protocol/edits.ts";
+import { type ScheduleEntry, withCall } from "../schedules/schedule-table.ts";
 import type { ByteString } from "../stores/ordered-keys.ts";
 import type { RowWrite } from "../stores/row-writes.ts";
 import { pathsOf } from "./deltas.ts";
@@ -20,6 +21,7 @@ import {
   type ChangedRun,
   fingerprintOf,
   isValidFor,
+  placesOf,
   type StoredChange,
   type StoredChanges,
 } from "./stored-changes.ts";
@@ -47,7 +49,11 @@ export interface JointResult {
   readonly keptWrites?: readonly KeptWrite[] | undefined;
   /** Whether an open step has written one of the `rows`. */
   readonly hasOpenRow?: boolean;
-  /** Only if code has failed. */
+  /** The ids of the calls that the finished steps had scheduled, and whether each was still in the schedule. */
+  readonly scheduled?: readonly (readonly [id: number, exists: boolean])[];
+  /** Whether several steps have changed one member or row. */
+  readonly isShared?: boolean;
+  /** Only in that case, or if code has failed. */
   readonly order?: StoredOrder | undefined;
   readonly hasFailedStep?: boolean;
   /** Whether a retry has dropped outcomes before this result, so that it fits only where nothing else does. */
@@ -80,6 +86,8 @@ export class JointChanges {
   readonly #overwrittenKeys = new Set<ByteString>();
   readonly #keys = new Set<ByteString>();
   readonly #changes: StoredChange[] = [];
+  readonly #scheduled = new Map<number, ScheduleEntry>();
+  #sharesRow = false;
   readonly #prints: string[] = [];
 
   constructor(run: ChangedRun, mark: StoredChanges["mark"]) {
@@ -88,12 +96,18 @@ export class JointChanges {
   }
 
   /** Notes the changes of a finished step. */
-  add({ edits, places, others }: StoredChanges): void {
-    const paths = places ?? edits.map(pathOf);
+  add(changes: StoredChanges): void {
+    const { others } = changes;
+    const paths = placesOf(changes);
+    this.#sharesRow ||= others.some(
+      (change) => change.type === "row" && this.#keys.has(change.key),
+    );
     for (const path of paths) if (this.#paths.intersects(path)) this.#shared.add(path);
     for (const path of paths) this.#paths.add(path);
     for (const change of others) {
       if (change.type === "row") this.#keys.add(change.key);
+      if (change.type === "schedule")
+        for (const call of change.added) this.#scheduled.set(call.id, call);
       this.#changes.push(change);
     }
   }
@@ -145,11 +159,12 @@ export class JointChanges {
     openKeys: readonly ByteString[],
   ): JointResult | undefined {
     const undo = this.#include(open);
-    const { activation, rowWrites } = this.#run.transaction;
+    const { activation, rowWrites, newSchedule } = this.#run.transaction;
     const members = this.#paths.outermost().map((path) => memberAt(activation.state, path));
     // Replacing the whole state would detach the action's references to it. A failed step does that anyway.
     if (!this.hasFailedStep && members.some(([path]) => path.length === 0)) return undefined;
     const rows = Array.from(this.#keys, (key): RowWrite => [key, rowWrites?.get(key)]);
+    const ids = new Set(newSchedule?.calls.map(({ id }) => id));
     return {
       mark: this.#mark,
       members,
@@ -157,6 +172,8 @@ export class JointChanges {
       others: this.#others,
       undo,
       subtractions: this.extremes?.candidates,
+      scheduled: Array.from(this.#scheduled.keys(), (id) => [id, ids.has(id)]),
+      isShared: this.#sharesRow || this.#shared.intersects([]),
       keptWrites: this.keptWrites?.pending,
       hasOpenRow: openKeys.some((key) => this.#keys.has(key)),
       hasFailedStep: this.hasFailedStep,
@@ -190,6 +207,7 @@ export class JointChanges {
       transaction.writeRow(key, value);
       this.#keys.add(key);
     }
+    if (isSame) this.#restoreSchedule(joint);
     const undo = Object.values(joint.undo ?? {}).filter(
       (it) => !(it.isOfFailedAttempt && steps.repeated.has(it.position)),
     );
@@ -198,6 +216,25 @@ export class JointChanges {
       isSame && !joint.hasOpenRow && undo.every(({ position }) => steps.interrupted.has(position));
     this.#keep({ ...joint, members }, mayKeep ? keepWrites(this.#run, undone) : [], steps);
     return isSame;
+  }
+
+  /** The steps may have cancelled each other's calls in another order. */
+  #restoreSchedule({ scheduled = [] }: JointResult): void {
+    const { transaction } = this.#run;
+    // Another call may have used these ids before a retry.
+    const { lastId } = transaction.activation.schedule;
+    if (
+      scheduled.length === 0 ||
+      !scheduled.every(([id]) => id > lastId && this.#scheduled.has(id))
+    )
+      return;
+    const { schedule } = transaction;
+    const exists = new Map(scheduled);
+    const calls = schedule.calls.filter(({ id }) => exists.get(id) !== false);
+    for (const { id } of calls) exists.delete(id);
+    const missing = [...this.#scheduled.values()].filter(({ id }) => exists.get(id));
+    if (missing.length > 0 || calls.length < schedule.calls.length)
+      transaction.schedule = missing.reduce(withCall, { ...schedule, calls });
   }
 
   #keep(joint: JointResult, writes: readonly KeptWrite[], steps: ReplayedSteps): void {

@@ -27,6 +27,8 @@ export interface Operation {
   startLate?(wait: Wait): unknown;
   /** Called in a replay to restore the `changes` of a step that has failed. */
   repeat?(wait: Wait): void;
+  /** Called before that to restore the part of them with this index in the entry's `changeTimes`. */
+  repeatPart?(wait: Wait, index: number): void;
   /** Called in a replay to restore the changes of a step's `failures`. */
   repeatFailures?(wait: Wait): void;
   /** Called in a replay to restore the `jointChanges` of a step, whose outcome has this `order`. */
@@ -59,6 +61,10 @@ export class Wait extends Deferred<unknown> {
   stopWork: ((error: unknown) => void) | undefined = undefined;
   /** Whether the transaction has the changes of the entry's `failures`. */
   hasRepeatedFailures = false;
+  /** How many parts of the entry's `changes` it has. */
+  repeatedParts = 0;
+  /** Set until a failed step would have started, in a replay. It is called instead of the operation's `start`. */
+  onStart: (() => void) | undefined = undefined;
   #onAbort: ((error: unknown) => void) | undefined = undefined;
 
   constructor(operation: Operation, history: RunHistory) {

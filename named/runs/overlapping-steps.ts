@@ -54,6 +54,15 @@ interface Completion {
   readonly changes: StoredChanges;
 }
 
+/** Replaces what a repeated step has `made` with its `first` changes. */
+interface Correction {
+  readonly made: StoredChanges;
+  readonly first: StoredChanges;
+  /** If so, it precedes the step's outcome. Otherwise it comes with the result, and only if all steps can be corrected. */
+  readonly isCertain: boolean;
+  correct(): void;
+}
+
 /** The changes that a repeated step has left out. */
 interface Omission {
   /** False if it has only left out a call or the like, which a step that is still open may make in its place. */
@@ -87,8 +96,7 @@ export class OverlappingSteps {
   #partialChanges = 0;
   #since = 0;
   #outputs: OutputOrder | undefined;
-  /** By step: replaces what its repeat has done differently. */
-  #corrections: Map<Entry, () => void> | undefined;
+  #corrections: Map<Entry, Correction> | undefined;
   #joint: JointChanges | undefined;
   /** The last result of an outcome, from which the next one stores its difference. */
   #latest: { readonly order: number; readonly result: unknown } | undefined;
@@ -169,30 +177,30 @@ export class OverlappingSteps {
     (this.#enclosingOverlap() ?? this).#completions.push(completion);
   }
 
-  /** If the replay will restore a result with the changes of this finished step and of failed code: its places. */
+  /** If the replay will restore a result with the changes of this finished step: its places. */
   resultFor(step: Entry): ResultPlaces | undefined {
     const order = this.#certain.find((each) => each >= (step.order ?? 0));
     if (order === undefined || this.#enclosingOverlap() !== undefined) return undefined;
     if ((this.#stored.get(order)?.since ?? 0) >= (step.order ?? 0)) return undefined;
     if (this.#coming?.order !== order) {
       const result = resultAt(this.#stored, order);
-      const applies =
-        result?.hasFailedStep && !result.hasDroppedOutcomes && isValidFor(this.#run, result.mark);
+      const applies = result && !result.hasDroppedOutcomes && isValidFor(this.#run, result.mark);
       this.#coming = { order, places: applies ? new ResultPlaces(result) : undefined };
     }
     return this.#coming.places;
   }
 
-  /** Calls `correct` before the code gets the outcome of this repeated step. */
-  correctLater(step: Entry, correct: () => void): void {
+  /** Call it instead of {@link add} for a repeated step that a coming result contradicts. */
+  correctLater(step: Entry, correction: Correction): void {
     this.#corrections ??= new Map();
-    this.#corrections.set(step, correct);
+    this.#corrections.set(step, correction);
   }
 
-  #correct(step: Entry): void {
-    const correct = this.#corrections?.get(step);
+  #correct(step: Entry, { made, first, isCertain, correct }: Correction): void {
     this.#corrections?.delete(step);
-    if (correct !== undefined) this.#restoreAsCaller(correct);
+    const applies = isCertain || this.#omissions !== undefined;
+    this.add(applies ? first : made, isCertain);
+    if (applies) this.#restoreAsCaller(correct);
   }
 
   /** Completes a step once it is known that no other has made these changes, as "the last one sends the mail" would. */
@@ -209,7 +217,8 @@ export class OverlappingSteps {
 
   /** Call it before a replay delivers an outcome. Throws if a completion exceeds a limit of the transaction. */
   completeAt(wait: OpenStep, endsReplay: boolean): void {
-    this.#correct(wait.entry as Entry);
+    const correction = this.#corrections?.get(wait.entry as Entry);
+    if (correction?.isCertain) this.#correct(wait.entry as Entry, correction);
     if (endsReplay || this.#isLast(wait)) this.#completeOmissions();
   }
 
@@ -289,7 +298,9 @@ export class OverlappingSteps {
       .flatMap((step) => this.#run.changes?.writesOf(step)?.changes ?? [])
       .flatMap((change) => (change.type === "row" ? change.key : []));
     const result = joint.result(this.#patchesOf(running), keys);
-    return result?.hasFailedStep ? { ...result, order: this.#outputs?.toStored() } : result;
+    return result?.hasFailedStep || result?.isShared
+      ? { ...result, order: this.#outputs?.toStored() }
+      : result;
   }
 
   /** What these steps have changed so far, by `sequence`. */
@@ -322,7 +333,7 @@ export class OverlappingSteps {
     this.#due.delete(this.#history.delivered);
     const result = resultAt(this.#stored, order);
     if (result === undefined) throw notStoredError();
-    for (const step of this.#corrections?.keys() ?? []) this.#correct(step);
+    for (const [step, correction] of this.#corrections ?? []) this.#correct(step, correction);
     this.#completeOmissions();
     const positionsOf = (isWanted: (step: OpenStep) => boolean): Set<number> =>
       new Set([...this.#open].filter(isWanted).flatMap(({ entry }) => entry?.position ?? []));

@@ -186,6 +186,8 @@ export interface Entry extends Outcome {
   isRepeated?: boolean | undefined;
   /** What a step has changed: see `stored-changes.ts`. */
   changes?: Uint8Array | undefined;
+  /** For a failed step that overlapped other code: when it made each part of them. See `change-parts.ts`. */
+  changeTimes?: readonly ChangeTime[] | undefined;
   /** Kept until the step fails, or succeeds without a change. */
   failures?: Failures | undefined;
   /** What this step and those that overlapped it have changed together: see `overlapping-steps.ts`. */
@@ -217,6 +219,14 @@ export interface Entry extends Outcome {
   isStopping?: boolean | undefined;
   /** How many children of this entry have been cancelled. Each new child gets a different idempotency key. */
   stops?: number | undefined;
+}
+
+/** A point in the history that has a step. */
+export interface ChangeTime {
+  /** The `order` of the last outcome that the code had got. */
+  readonly after: number;
+  /** Whether the step's attempt had not awaited anything yet. */
+  readonly isAtStart: boolean;
 }
 
 /** The failed attempts of a step. A replay restores their changes, and continues with the next attempt. */

@@ -16,6 +16,7 @@ import { RunRows } from "./run-rows.ts";
 const BATCH_BYTES = 512 * 1024;
 /** Approximate size of a stored entry without its outcome and name, bytes. */
 const ENTRY_BYTES = 256;
+const CHANGE_TIME_BYTES = 32;
 
 /** The dependencies of {@link RunLog}. */
 export interface LogParts
@@ -241,6 +242,6 @@ export function sizeOfEntry(entry: Entry): number {
   const encoded = [bytes, error, changes, jointChanges, entry.failures?.changes];
   return encoded.reduce(
     (sum, part) => sum + (part?.length ?? 0),
-    ENTRY_BYTES + name.length + text + keys,
+    ENTRY_BYTES + name.length + text + keys + CHANGE_TIME_BYTES * (entry.changeTimes?.length ?? 0),
   );
 }

@@ -641,6 +641,10 @@ export class Run {
     const { history, entry } = wait;
     if (wait.deliver !== undefined) return;
     this.noteResumed();
+    if (wait.onStart !== undefined) {
+      wait.onStart();
+      return;
+    }
     // Start the operation before its entry is updated below, so that it sees the entry as the last attempt left it.
     new Promise((resolve) => resolve(start(wait))).then(
       (value) => history.settle(wait, false, value),

@@ -28,6 +28,9 @@ const ENDS_PER_TURN = 8;
 interface Attempt {
   /** The step, followed by its enclosing steps. */
   readonly entries: readonly Entry[];
+  /** The history that has the step. */
+  readonly history: { readonly delivered: number };
+  isAtStart: boolean;
   hasChanged: boolean;
   comparedBytes: number;
 }
@@ -82,13 +85,32 @@ export class StepChanges implements StepObserver {
   }
 
   /** Call it before an attempt of a step. `outer` are the steps that it is inside of. */
-  begin(step: Entry, outer: readonly Entry[], hasConcurrentCode: boolean): void {
+  begin(
+    step: Entry,
+    outer: readonly Entry[],
+    history: Attempt["history"],
+    hasConcurrentCode: boolean,
+  ): void {
     const runningOuter = outer.filter((each) => this.#running.has(each));
     const isObserved = this.onProgress !== undefined || this.keptWrites !== undefined;
     if (hasConcurrentCode || isObserved || this.#running.size > runningOuter.length) this.#trace();
-    const attempt = { entries: [step, ...outer], hasChanged: false, comparedBytes: 0 };
+    const attempt = {
+      entries: [step, ...outer],
+      history,
+      isAtStart: this.#endTrace !== undefined,
+      hasChanged: false,
+      comparedBytes: 0,
+    };
     this.#running.set(step, attempt);
     this.#switchTo(attempt);
+  }
+
+  /** Call it when the step's function has returned a promise. */
+  onAwait(step: Entry): void {
+    const attempt = this.#running.get(step);
+    if (!attempt?.isAtStart) return;
+    if (this.#isOwner(attempt)) this.#compare();
+    attempt.isAtStart = false;
   }
 
   /** Returns whether the attempt has changed the transaction. */
@@ -348,13 +370,14 @@ export class StepChanges implements StepObserver {
     after: Uint8Array,
     replaced: StatePath[],
   ): void {
-    const { states, failedUpTo } = this.#writesOf(step);
+    const { states, parts, failedUpTo } = this.#writesOf(step);
     const latest = states.at(-1);
     const from =
       before ?? this.#codec.copyOf(this.#transaction.activation.committedState(), "state");
     const continues =
       latest !== undefined &&
       latest.sequence > failedUpTo &&
+      parts.at(-1)?.states !== states.length &&
       Buffer.compare(latest.after, from) === 0;
     if (continues) states.pop();
     states.push({
@@ -365,9 +388,18 @@ export class StepChanges implements StepObserver {
     });
   }
 
+  /** The writes of a running step, for adding one. */
   #writesOf(step: Entry): StepWrites {
     this.#writes ??= new Map();
-    return getOrCreate(this.#writes, step, noWrites);
+    const writes = getOrCreate(this.#writes, step, noWrites);
+    const { states, rows, changes, parts } = writes;
+    const { history, isAtStart } = this.#running.get(step) as Attempt;
+    const last = parts.at(-1)?.time;
+    if (last?.after !== history.delivered || last.isAtStart !== isAtStart) {
+      const time = { after: history.delivered, isAtStart };
+      parts.push({ time, states: states.length, rows: rows.length, changes: changes.length });
+    }
+    return writes;
   }
 
   /** Returns those of the steps that are running. */

@@ -96,7 +96,15 @@ export function step(
         run.changeLog.repeat(ctx, history.overlaps, entry as Entry),
       );
     },
-    repeatFailures: (wait) => repeatFailures(run, ctx, wait, outer),
+    repeatPart({ entry }, index) {
+      changesIn(run).restoreIn(outer, () => run.changeLog.repeatPart(ctx, entry as Entry, index));
+    },
+    repeatFailures(wait) {
+      const { history, entry } = wait;
+      asStep(run, wait, outer, () =>
+        run.changeLog.repeatFailures(ctx, history.overlaps, entry as Entry),
+      );
+    },
     restoreJoint({ history }, order) {
       changesIn(run).restoreIn(outer, () => history.overlaps.restore(order));
     },
@@ -112,14 +120,13 @@ function changesIn(run: Run): StepChanges {
   return run.changes;
 }
 
-function repeatFailures(run: Run, ctx: KindContext, wait: Wait, outer: readonly Entry[]): void {
+/** Runs `work` between a step's attempts. What it changes counts as the step's. */
+function asStep<T>(run: Run, wait: Wait, outer: readonly Entry[], work: () => T): T {
   const entry = wait.entry as Entry;
   const changes = changesIn(run);
-  changes.begin(entry, outer, false);
+  changes.begin(entry, outer, wait.history, false);
   try {
-    changes.restoreIn([entry, ...outer], () =>
-      run.changeLog.repeatFailures(ctx, wait.history.overlaps, entry),
-    );
+    return changes.restoreIn([entry, ...outer], work);
   } finally {
     changes.end(entry);
   }
@@ -149,6 +156,11 @@ async function attempts(
   const shown = { action: transaction.action, name, attempt: firstAttempt };
   const changes = changesIn(run);
   const { overlaps } = wait.history;
+  const isTracked = run.isRecorded && !(CHANGES_NOTHING in options);
+  const mayRetry = (error: unknown): boolean => {
+    if (retryIf === undefined) return true;
+    return (isTracked ? asStep(run, wait, outer, () => retryIf(error)) : retryIf(error)) !== false;
+  };
   const recordAgain = (): void => {
     run.changeLog.record(overlaps, entry, changes.takeWrites(entry), false);
     run.touch(entry);
@@ -158,7 +170,7 @@ async function attempts(
     !isReplay || isOutdated || !run.changeLog.willRestoreFailures(overlaps, entry);
   if (needsFailures && !wait.history.repeatFailures(wait)) return;
   let dueMs = entry.dueMs;
-  let hasChanged = entry.failures?.changes !== undefined;
+  let hasChanged = false;
   run.running.add(shown);
   if (wait.operation.isUncancellable) run.uncancellableSteps++;
   try {
@@ -176,11 +188,11 @@ async function attempts(
       let result: unknown;
       try {
         ctx.waitsFor(`step ${JSON.stringify(name)}`);
-        if (run.isRecorded && !(CHANGES_NOTHING in options)) {
+        if (isTracked) {
           const hasSiblings = wait.history.hasStepBesides(wait);
           // The caller, or the code of an abandoned step, may change the state through an earlier reference.
           const isShared = transaction.hasState && (!isAwaited || Boolean(run.abandoned?.size));
-          changes.begin(entry, outer, hasSiblings || isShared);
+          changes.begin(entry, outer, wait.history, hasSiblings || isShared);
         }
         const onEnd = (): void => {
           hasChanged = changes.end(entry) || hasChanged;
@@ -206,7 +218,7 @@ async function attempts(
           if (isResumed) overlaps.onCompleted({ entry, error, changes: completed });
           return run.outcomeOf(entry);
         }
-        if (shown.attempt >= attempts || retryIf?.(error) === false) {
+        if (shown.attempt >= attempts || !mayRetry(error)) {
           if (isOutdated) recordAgain();
           if (isResumed) wait.history.departUnrepeatable(entry, error);
           // Cancel the calls that the step made. They were left running after each timeout, for the next attempt to
@@ -230,7 +242,7 @@ async function attempts(
       }
       const copy = run.copyOf(result, `the result of step ${name}`);
       // A crash loses the step's uncommitted changes to the transaction, so every replay must run the step again.
-      if (hasChanged) entry.isRepeated = true;
+      if (hasChanged || entry.failures?.changes) entry.isRepeated = true;
       return copy;
     }
   } finally {
@@ -360,6 +372,7 @@ function attempt(
     try {
       const result = runIn(scope, work, context);
       if (!isThenable(result)) return leave(false, result);
+      run.changes?.onAwait(wait.entry as Entry);
       Promise.resolve(result).then(
         (value) => leave(false, value),
         (error) => leave(true, error),

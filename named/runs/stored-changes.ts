@@ -28,7 +28,7 @@ import {
   valueIn,
   type Write,
 } from "./patches.ts";
-import { digestOf } from "./records.ts";
+import { type ChangeTime, digestOf } from "./records.ts";
 import { withCopyAt } from "./replacements.ts";
 import { memberAt, PathSet, pathOf, type StatePath } from "./state-paths.ts";
 
@@ -39,13 +39,15 @@ export interface StepWrites {
   /** Those of `changes` that write a row which a step has read. */
   readonly rows: Write[];
   changes: Change[];
+  /** For each time at which the step has written: where its writes begin in those lists. */
+  readonly parts: (Record<"states" | "rows" | "changes", number> & { time: ChangeTime })[];
   /** The writes up to this `sequence` are those of failed attempts. */
   failedUpTo: number;
 }
 
 /** The writes of a step that has changed nothing yet. */
 export function noWrites(): StepWrites {
-  return { states: [], rows: [], changes: [], failedUpTo: 0 };
+  return { states: [], rows: [], changes: [], parts: [], failedUpTo: 0 };
 }
 
 /** A step's writes as patches. Those of the state, and of each row, are in order. */
@@ -129,6 +131,11 @@ export function changesOf(run: ChangedRun, { states, changes: others }: StepWrit
     ...(edits.some((edit) => pathOf(edit).length === 0) && { places: states.flatMap(placesIn) }),
     others: others.flatMap((change) => stored(transaction, change)),
   };
+}
+
+/** The members of the state that these changes write. */
+export function placesOf({ places, edits }: StoredChanges): readonly StatePath[] {
+  return places ?? edits.map(pathOf);
 }
 
 /** Decodes the `changes` of an entry. */
@@ -236,8 +243,8 @@ export function omittedChanges(
   first: StoredChanges,
   made: StoredChanges,
 ): StoredChanges | undefined {
-  const placesOf = ({ edits }: StoredChanges): PathSet => new PathSet(edits.map(pathOf));
-  const [firstPaths, madePaths] = [placesOf(first), placesOf(made)];
+  const editedBy = ({ edits }: StoredChanges): PathSet => new PathSet(edits.map(pathOf));
+  const [firstPaths, madePaths] = [editedBy(first), editedBy(made)];
   const others = othersLeft(run.codec, first, made.others);
   if (others === undefined || first.mark.some((part, i) => part !== made.mark[i])) return undefined;
   if (!made.edits.every((edit) => firstPaths.intersects(pathOf(edit)))) return undefined;

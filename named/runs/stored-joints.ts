@@ -3,8 +3,8 @@ import { applyEdits, type Edit } from "../../api/protocol/edits.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { JointResult } from "./joint-changes.ts";
 import type { Entry } from "./records.ts";
-import { PathSet, pathOf, type StatePath } from "./state-paths.ts";
-import type { StoredChanges } from "./stored-changes.ts";
+import { PathSet, type StatePath } from "./state-paths.ts";
+import { placesOf, type StoredChanges } from "./stored-changes.ts";
 
 /**
  * An entry's `jointChanges`: a result, its difference from that of the outcome whose order is `base`, or the note that
@@ -27,8 +27,13 @@ export type StoredJoint = (
 export class ResultPlaces {
   readonly #paths: PathSet;
   readonly #missing: PathSet;
+  readonly #keys: ReadonlySet<string>;
+  readonly #result: JointResult;
 
-  constructor({ members }: JointResult) {
+  constructor(result: JointResult) {
+    const { members, rows } = result;
+    this.#result = result;
+    this.#keys = new Set(rows.map(([key]) => key));
     this.#paths = new PathSet(members.map(([path]) => path));
     this.#missing = new PathSet(members.filter(({ length }) => length === 1).map(([path]) => path));
   }
@@ -37,9 +42,26 @@ export class ResultPlaces {
     return this.#paths.covers(path);
   }
 
+  get hasFailedStep(): boolean {
+    return this.#result.hasFailedStep === true;
+  }
+
+  /**
+   * Whether the steps' order explains why a repeat has `made` other changes than its `first`. Otherwise the cause may be a
+   * new random id, which the action has in a variable.
+   */
+  isReordered(made: StoredChanges, first: StoredChanges): boolean {
+    const [paths, own] = [placesOf(made), new PathSet(placesOf(first))];
+    return (
+      (this.#result.isShared || !paths.every((path) => own.covers(path))) &&
+      paths.every((path) => this.covers(path)) &&
+      made.others.every((change) => change.type !== "row" || this.#keys.has(change.key))
+    );
+  }
+
   /** Whether the action may have moved an object with these changes to a member that the result lacks. */
-  mayLack({ edits, places }: StoredChanges): boolean {
-    return (places ?? edits.map(pathOf)).some(
+  mayLack(changes: StoredChanges): boolean {
+    return placesOf(changes).some(
       (path) => this.#missing.covers(path) || path.slice(0, -1).some(Number.isInteger),
     );
   }

@@ -1,0 +1,84 @@
+// What parallel steps and their action see of each other's changes, in a replay whose I/O takes other times.
+import { setImmediate } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { table } from "../../dist/index.js";
+import { down, start } from "../support/runs.ts";
+
+const each = (branch) => Promise.all([1, 2, 3].map((i) => branch(i).catch(String)));
+const remind = (ctx) => ctx.schedule.at(Date.UTC(2090, 0), "remind");
+
+/** `io(i)` ends in the order of `i`, and in a replay in the opposite order. */
+const PROGRAMS = {
+  "a failed step has taken the last item": (ctx, { step }) =>
+    each((i) =>
+      ctx.step(`${i}`, async () => {
+        if (++ctx.state.count > 2) return "sold out";
+        await step(`book ${i}`);
+        return i === 1 ? ctx.sleep(100).then(down) : "booked";
+      }),
+    ),
+  "the action and a failing step write one audit log"(ctx) {
+    const log = (line) => ctx.tables.rows.set(++ctx.state.count, line);
+    const work = async (i) => {
+      log(`begin ${i}`);
+      await ctx.sleep(100 * i);
+      return i === 2 ? down() : log(`end ${i}`);
+    };
+    return each((i) => ctx.step(`${i}`, () => work(i)).finally(() => log(`after ${i}`)));
+  },
+  "successful steps draw numbers after their I/O": (ctx, { io }) =>
+    each((i) =>
+      ctx.step(`${i}`, () => io(i).then(() => ctx.tables.rows.set(++ctx.state.count, i))),
+    ),
+  "the first step schedules a reminder": (ctx, { io }) =>
+    each((i) =>
+      ctx.step(`${i}`, async () => {
+        await io(i);
+        ctx.state.id ??= remind(ctx);
+        ctx.state[i] = true;
+      }),
+    ),
+  "each step replaces the reminder": (ctx, { io }) =>
+    each((i) =>
+      ctx.step(`${i}`, async () => {
+        await io(i);
+        ctx.schedule.cancel(ctx.state.id);
+        ctx.state.id = remind(ctx);
+      }),
+    ),
+  "a repeated step finds only a part of its items": (ctx, { isReplay }) =>
+    ctx.step("import", () => {
+      for (const item of isReplay ? [1] : [1, 2, 3]) ctx.tables.rows.set(item, ++ctx.state.count);
+    }),
+  "retryIf counts the errors": (ctx) =>
+    ctx.step("call", ({ attempt }) => (attempt < 3 ? down() : "ok"), {
+      attempts: 3,
+      retryIf: () => ++ctx.state.count > 0,
+    }),
+};
+
+test.each(Object.keys(PROGRAMS))("%s", async (name) => {
+  const seen = [];
+  const work = async (ctx, step) => {
+    const isReplay = seen.length > 0;
+    const io = async (i) => {
+      for (let turns = isReplay ? 4 - i : i; turns > 0; turns--) await setImmediate();
+    };
+    const result = await PROGRAMS[name](ctx, { step, io, isReplay });
+    const rows = await ctx.tables.rows.list();
+    seen.push(structuredClone([result, ctx.state, rows, ctx.schedule.list(), log]));
+    await ctx.sleep(10_000);
+  };
+  const definition = {
+    state: () => ({ count: 0 }),
+    tables: { rows: table() },
+    actions: { remind() {} },
+  };
+  const { mesh, oneWay, log } = await start(work, { definition, realWaitMs: 50 });
+  await oneWay.work();
+  await mesh.advance(5000);
+  await mesh.crash();
+  await mesh.advance(10_000);
+  expect(seen).toHaveLength(2);
+  expect(seen[1]).toEqual(seen[0]);
+});
