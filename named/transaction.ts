@@ -68,6 +68,7 @@ export type Change =
 export interface RunHandle {
   readonly running: ReadonlySet<RunningStep>;
   readonly hasEffects: boolean;
+  readonly hasLongWait: boolean;
   readonly isCancellationDelivered: boolean;
   /** Callbacks for the action's changes, which detect changes that are made inside a step. */
   readonly changes:
@@ -120,6 +121,8 @@ export class Transaction {
   rowWriteCount = 0;
   /** Undefined until the action reads a table outside its steps. */
   tableReads: TableReads | undefined = undefined;
+  /** How many of the action and its steps are about to get the result of a read, or still react to one. */
+  activeReaders = 0;
   /** Undefined until the action awaits something through `ctx`. */
   run: RunHandle | undefined = undefined;
   /** The JSON of the index fields of the state that this transaction commits. */

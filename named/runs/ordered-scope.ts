@@ -13,8 +13,8 @@ export class OrderedScope extends ActionScope {
     this.#transaction = transaction;
   }
 
-  get isReading(): boolean {
-    return currentReads(this.#transaction).isOpen;
+  readMemory(): Promise<void> {
+    return currentReads(this.#transaction).add();
   }
 
   onRead(key: ByteString, value: Uint8Array | undefined): void {

@@ -62,7 +62,7 @@ export function currentHistory(run: Run): RunHistory {
 export function currentReads(transaction: Transaction): TableReads {
   const scope = entered === 0 ? undefined : current.getStore();
   const reader = scope?.run.transaction === transaction ? scope : transaction;
-  reader.tableReads ??= new TableReads();
+  reader.tableReads ??= new TableReads(transaction);
   return reader.tableReads;
 }
 

@@ -26,8 +26,8 @@ export interface TableScope {
   writeRow?(key: ByteString, value: Uint8Array | undefined): void;
   /** Called for each row that a read returns, or does not find. */
   onRead?(key: ByteString, value: Uint8Array | undefined): void;
-  /** Whether a read has to wait for earlier ones, even if its row is in memory. */
-  readonly isReading?: boolean;
+  /** Resolves when a read of a row in memory may end. */
+  readMemory?(): Promise<void>;
   /** Runs a read of the store, and decides whether to repeat one that fails. */
   readStore?<T>(read: () => Promise<T>): Promise<T>;
 }
@@ -78,7 +78,7 @@ export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
     if (snapshot !== undefined) value = await snapshot.get(from);
     else if (rows?.isComplete === false && !writes?.has(from))
       value = await this.#read(() => storedRow(this.#parts.store, name, from));
-    else if (this.#scope.isReading) await this.#read(async () => {});
+    else if (this.#scope.readMemory) await this.#scope.readMemory();
     this.#scope.onRead?.(from, value);
     return value && (this.#parts.codec.decode(value) as Value);
   }

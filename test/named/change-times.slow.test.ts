@@ -82,3 +82,30 @@ test.each(Object.keys(PROGRAMS))("%s", async (name) => {
   expect(seen).toHaveLength(2);
   expect(seen[1]).toEqual(seen[0]);
 });
+
+test("branches continue from rows in the store in the order that they had with rows in memory", async () => {
+  const orders = [];
+  const work = async (ctx, step) => {
+    const { rows } = ctx.tables;
+    const price = async () => (await rows.get("price")) ?? 10;
+    const gross = async () => 1.2 * (await price());
+    const branches = [
+      gross,
+      () => Promise.all([price(), price()]),
+      () => rows.list(),
+      price,
+      async () => {},
+    ];
+    const order = [];
+    await Promise.all(branches.map((read, i) => read().then(() => order.push(i))));
+    orders.push(order);
+    await step("invoice");
+    await ctx.sleep(20_000);
+  };
+  const { mesh, oneWay } = await start(work, {
+    definition: { tables: { rows: table() }, idleMs: 1000 },
+  });
+  await oneWay.work();
+  await mesh.advance(25_000);
+  expect(orders).toEqual([orders[0], orders[0]]);
+});
