@@ -212,7 +212,10 @@ export function buildComponents(
   );
   const stubs = new Stubs(outline, view.topology, table);
   const onRun = (run: Run): void => earlyCalls.onRun(run);
-  const onLongWait = (run: Run): void => blockedCalls.watch(run);
+  const onLongWait = (run: Run): void => {
+    blockedCalls.watch(run);
+    reads.onLongWait(run.transaction.activation);
+  };
   const runParts = {
     ...base,
     memory,

@@ -175,6 +175,11 @@ export class EventHost {
     for (const event of changes.unheard?.splice(0) ?? []) this.#add(transaction, changes, event);
   }
 
+  /** The reverse, when the last subscriber has left. The positions of the next one's events begin anew. */
+  keepUnheard({ events: changes }: Transaction): void {
+    if (changes !== undefined) changes.unheard = changes.events.splice(0);
+  }
+
   #warnOnce({ kind, activation }: Transaction, event: string): void {
     if (this.#warned.has(`${kind.name}.${event}`)) return;
     this.#warned.add(`${kind.name}.${event}`);

@@ -18,6 +18,7 @@ import {
   SWEEP_MS,
   UNSUBSCRIBE,
 } from "./notices.ts";
+import type { Subscriber } from "./subscribers.ts";
 
 /** Maximum subscriptions of one agent, and maximum encoded bytes of a subscriber's user. */
 const MAX_SUBSCRIBERS = 100_000;
@@ -80,6 +81,32 @@ export class SubscriptionActions {
       });
     });
     return position;
+  }
+
+  /** Whether a subscription can end while a run sleeps or waits for a signal. `onUnsubscribe` would need a turn. */
+  mayLeave({ activation, kind, run }: Transaction, id: string): boolean {
+    const isKnown = activation.subscribers?.byId.has(id) === true;
+    return isKnown && run?.hasLongWait === true && kind.definition.onUnsubscribe === undefined;
+  }
+
+  /** The counterpart of {@link joinDuring}. The sweep stays, and cancels itself. */
+  async leaveDuring(during: Transaction, id: string, hub: string | null): Promise<number> {
+    let position = 0;
+    await this.#parts.committer.commitDuring(during, (side) => {
+      const subscribers = subscribersOf(side);
+      if (this.#leave(side, id, hub) === undefined) return;
+      position = subscribers.position;
+      if (subscribers.byId.size === 1) side.whenCommitted(() => this.#events.keepUnheard(during));
+    });
+    return position;
+  }
+
+  /** Returns the subscriber, unless it is unknown or at another hub. */
+  #leave(transaction: Transaction, id: string, hub: unknown): Subscriber | undefined {
+    const known = subscribersOf(transaction).byId.get(id);
+    if (known === undefined || (hub !== null && known.hub !== hub)) return undefined;
+    this.#events.leave(transaction, known);
+    return known;
   }
 
   async #subscribe(
@@ -153,9 +180,8 @@ export class SubscriptionActions {
     [id, hub, skipsHook]: unknown[],
   ): Promise<number> {
     const { byId, position } = subscribersOf(transaction);
-    const known = byId.get(id as string);
-    if (known === undefined || (hub !== null && known.hub !== hub)) return 0;
-    this.#events.leave(transaction, known);
+    const known = this.#leave(transaction, id as string, hub);
+    if (known === undefined) return 0;
     if (byId.size === 1) this.#scheduleSweep(transaction, undefined);
     if (skipsHook === true) return position;
     transaction.header = { user: known.user };

@@ -7,6 +7,7 @@ import { ConflictError } from "../../api/named/conflict-error.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { Count, SLOT_DEATHS, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
+import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import { withDeadline } from "../../platform/promises.ts";
 import { admits, forbiddenCall } from "../access/rule.ts";
 import type { ActionCounters } from "../action-counters.ts";
@@ -20,6 +21,7 @@ import type { ActionFunction } from "../catalog.ts";
 import { type JoinRequest, SUBSCRIBE, UNSUBSCRIBE } from "../events/notices.ts";
 import type { SubscriptionActions } from "../events/subscription-actions.ts";
 import type { EarlyCalls } from "../runs/early-calls.ts";
+import { entriesOf } from "../runs/waiting-calls.ts";
 import { thawed } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
@@ -85,7 +87,7 @@ export class ConcurrentReads {
     if (isLeaving) {
       if (mailboxes.depth[activation.row] === 0) reads.leaving.clear();
       reads.leaving.add(argumentsOf(call)[0]);
-      return false;
+      if (!this.#mayPass(slot, activation, message)) return false;
     }
     if (this.#mayRun(activation, reads) && this.#passesNow(activation, message)) {
       void this.#answer(slot, activation, reads);
@@ -111,6 +113,15 @@ export class ConcurrentReads {
       if (slot === EMPTY) reads.queued.clear();
       else void this.#answer(slot, activation, reads);
     }
+  }
+
+  /** Ends the subscriptions that were closed before the agent's run began a long wait. */
+  onLongWait(activation: Activation): void {
+    const reads = this.#agents.get(activation);
+    if (!reads?.leaving.size || activation.kind?.definition.onUnsubscribe !== undefined) return;
+    for (const entry of entriesOf(this.#parts.thread, activation.row).slice(0, MAX_READS))
+      if (!isOverflowed(entry)) reads.queued.add(entry);
+    this.release(activation);
   }
 
   #mayRun({ awaiting }: Activation, { running }: AgentReads): boolean {
@@ -142,15 +153,18 @@ export class ConcurrentReads {
     if (custody.kindOf(slot) !== FrameKind.ASK || custody.words[slot + SLOT_DEATHS] > 0)
       return false;
     const action = actionOf(withoutHeader(message)) as string;
-    return action === SUBSCRIBE || kind?.reads?.has(action) === true;
+    return action === SUBSCRIBE || action === UNSUBSCRIBE || kind?.reads?.has(action) === true;
   }
 
   #passesNow(activation: Activation, message: Call): boolean {
     const call = withoutHeader(message);
+    const during = activation.awaiting as Transaction;
+    if (actionOf(call) === UNSUBSCRIBE)
+      return this.#parts.subscriptions.mayLeave(during, argumentsOf(call)[0] as string);
     if (actionOf(call) !== SUBSCRIBE) return true;
     const [request] = argumentsOf(call) as [JoinRequest];
     if (this.#agents.get(activation)?.leaving.has(request.id)) return false;
-    return this.#parts.subscriptions.mayJoin(activation.awaiting as Transaction, request);
+    return this.#parts.subscriptions.mayJoin(during, request);
   }
 
   async #answer(slot: number, activation: Activation, reads: AgentReads): Promise<void> {
@@ -193,10 +207,18 @@ export class ConcurrentReads {
     thread.context.nudge();
   }
 
+  async #leave(during: Transaction, call: Call): Promise<number> {
+    const [id, hub] = argumentsOf(call) as [string, string | null];
+    const position = await this.#parts.subscriptions.leaveDuring(during, id, hub);
+    this.#agents.get(during.activation)?.leaving.delete(id);
+    return position;
+  }
+
   /** Returns the reply, or a promise of it. */
   #run(slot: number, message: Call, activation: Activation, during: Transaction): unknown {
     const { thread, results } = this.#parts;
     const call = withoutHeader(message);
+    if (actionOf(call) === UNSUBSCRIBE) return this.#leave(during, call).catch(ifEnded);
     const header = headerOf(message);
     const ctx = new SnapshotContext(this.#parts, activation, header);
     if (!admits(this.#parts, activation, header, call, ctx)) throw forbiddenCall(call);
@@ -205,7 +227,7 @@ export class ConcurrentReads {
       const [request] = argumentsOf(call);
       return this.#parts.subscriptions
         .joinDuring(during, header, request as JoinRequest)
-        .catch((error) => (error?.code === "MESH_ACTION_ENDED" ? TOO_LATE : Promise.reject(error)));
+        .catch(ifEnded);
     }
     const read = activation.kind?.reads?.get(actionOf(call) as string) as ActionFunction;
     const counters = activation.kind?.counters.get(actionOf(call) as string) as ActionCounters;
@@ -234,4 +256,9 @@ export class ConcurrentReads {
       return fail(error);
     }
   }
+}
+
+function ifEnded(error: unknown): typeof TOO_LATE {
+  if (Object(error).code !== "MESH_ACTION_ENDED") throw error;
+  return TOO_LATE;
 }

@@ -7,7 +7,7 @@ import { wallNowMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
 import { callOf, fieldsOf, type HeaderFields } from "../calls/call-header.ts";
 import { RESET, Verb } from "../calls/protocol.ts";
-import { SUBSCRIBE } from "../events/notices.ts";
+import { SUBSCRIBE, UNSUBSCRIBE } from "../events/notices.ts";
 import { argumentsDigest, keyReused } from "../idempotency/keyed-calls.ts";
 import { childOriginOf, needsAttempt, statusOfOpen, storedErrorOf } from "../runs/child-answers.ts";
 import { type ChildRequest, requestOf } from "../runs/child-protocol.ts";
@@ -298,6 +298,7 @@ function isMeant(
  */
 function changesNothing({ kind }: Transaction, action: Call[1]): boolean {
   if (action === SUBSCRIBE) return kind.definition.onSubscribe === undefined;
+  if (action === UNSUBSCRIBE) return kind.definition.onUnsubscribe === undefined;
   return action === Verb.LOAD || action === RESET || kind.reads?.has(action as string) === true;
 }
 
