@@ -435,7 +435,9 @@ export class RunHistory {
   /** Whether the next outcome waits for reads of tables, which are part of the code's reaction to the previous one. */
   #awaitsReads(): boolean {
     // No code may continue between another step's read of a row in memory and its write.
-    if (this.#run.transaction.activeReaders > 0 && (this.isReplaying || this.#settled.length > 0)) {
+    const hasWork =
+      this.isReplaying || this.#settled.length > 0 || this.#interruption !== undefined;
+    if (hasWork && this.#run.transaction.activeReaders > 0) {
       this.#drain();
       return true;
     }

@@ -344,7 +344,9 @@ function attempt(
       stopWork(error);
       const giveUp = (): void =>
         afterMicrotasks(() => {
-          abandon(error);
+          // Its `catch` or `finally` may be reading a row that is in memory.
+          if (transaction.activeReaders > 0) giveUp();
+          else abandon(error);
           run.nudge();
         });
       if (isResumed) {

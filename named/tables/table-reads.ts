@@ -6,55 +6,65 @@ interface ReadingTransaction {
   readonly cell: { readonly host: { readonly thread: { touch(): void; nudge(): void } } };
 }
 
-/** A read whose result the code has not got. */
-interface OpenRead {
-  /** Undefined until the read has its result. */
-  deliver: (() => void) | undefined;
-  next: OpenRead | undefined;
+/** The reads that the code has begun before it had nothing left to do. */
+interface Batch {
+  /** In the order of the reads; each gives the code its result. */
+  readonly deliveries: (() => void)[];
+  /** How many reads still wait for the store. */
+  pending: number;
 }
 
 /**
  * The reads that the code of one action, or of one step, awaits. A row may be in memory in one attempt and in the store in
- * the next. So that a replay takes the same path, reads end in order, each after the code has finished reacting to the
- * previous one, and before the code's next outcome.
+ * the next. So that a replay takes the same path, reads that begin together end together: in order, once the code has
+ * nothing else to do, and before its next outcome.
  */
 export class TableReads {
   /** Called once, when the code has reacted to all results so far. */
   onIdle: (() => void) | undefined = undefined;
-  /** Whether the code is about to get a result, or still reacts to one. */
-  #isDelivering = false;
   readonly #transaction: ReadingTransaction;
-  #first: OpenRead | undefined = undefined;
-  #last: OpenRead | undefined = undefined;
+  readonly #batches: Batch[] = [];
+  /** The batch that new reads join. */
+  #growing: Batch | undefined = undefined;
+  /** Whether the code may be about to get results, or still reacts to them. */
+  #isActive = false;
 
   constructor(transaction: ReadingTransaction) {
     this.#transaction = transaction;
   }
 
   get isOpen(): boolean {
-    return this.#isDelivering || this.#first !== undefined;
+    return this.#isActive || this.#batches.length > 0;
   }
 
-  /** Settles as `read` does, in its turn. Omit it for a row that is in memory. */
+  /** Settles as `read` does, with its batch. Omit it for a row that is in memory. */
   add<T = void>(read?: Promise<T>): Promise<T> {
-    const open: OpenRead = { deliver: undefined, next: undefined };
-    if (this.#last === undefined) this.#first = open;
-    else this.#last.next = open;
-    this.#last = open;
+    const batch = this.#growing ?? this.#beginBatch();
     return new Promise((resolve, reject) => {
-      if (read === undefined) this.#onResult(open, resolve as () => void);
-      else
-        read.then(
-          (value) => this.#onResult(open, () => resolve(value)),
-          (error) => this.#onResult(open, () => reject(error)),
-        );
+      const index = batch.deliveries.push(resolve as () => void) - 1;
+      if (read === undefined) return;
+      const onResult = (deliver: () => void): void => {
+        batch.deliveries[index] = deliver;
+        if (--batch.pending === 0) this.#activate();
+      };
+      batch.pending++;
+      read.then(
+        (value) => onResult(() => resolve(value)),
+        (error) => onResult(() => reject(error)),
+      );
     });
   }
 
-  #onResult(open: OpenRead, deliver: () => void): void {
-    open.deliver = deliver;
-    if (this.#isDelivering || open !== this.#first) return;
-    this.#isDelivering = true;
+  #beginBatch(): Batch {
+    this.#growing = { deliveries: [], pending: 0 };
+    this.#batches.push(this.#growing);
+    this.#activate();
+    return this.#growing;
+  }
+
+  #activate(): void {
+    if (this.#isActive) return;
+    this.#isActive = true;
     this.#transaction.activeReaders++;
     this.#deliverSoon();
   }
@@ -67,19 +77,17 @@ export class TableReads {
   }
 
   #deliver(): void {
-    const open = this.#first;
-    if (open?.deliver === undefined) {
-      const { onIdle } = this;
-      this.#isDelivering = false;
-      this.#transaction.activeReaders--;
-      this.onIdle = undefined;
-      onIdle?.();
+    this.#growing = undefined;
+    if (this.#batches[0]?.pending === 0) {
+      for (const deliver of (this.#batches.shift() as Batch).deliveries) deliver();
+      this.#deliverSoon();
       return;
     }
-    this.#first = open.next;
-    if (open === this.#last) this.#last = undefined;
-    open.deliver();
-    this.#deliverSoon();
+    const { onIdle } = this;
+    this.#isActive = false;
+    this.#transaction.activeReaders--;
+    this.onIdle = undefined;
+    onIdle?.();
   }
 }
 

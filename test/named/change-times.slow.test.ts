@@ -109,3 +109,43 @@ test("branches continue from rows in the store in the order that they had with r
   await mesh.advance(25_000);
   expect(orders).toEqual([orders[0], orders[0]]);
 });
+
+test("a catch sees the writes of all branches that read together", async () => {
+  const work = (ctx) => {
+    const taken = [];
+    const take = async (item) => {
+      await ctx.tables.rows.get(item);
+      if (item === 1) throw new Error("sold out");
+      taken.push(item);
+    };
+    return Promise.all([1, 2, 3].map(take)).catch(() => [...taken]);
+  };
+  const { job } = await start(work, { definition: { tables: { rows: table() } } });
+  expect(await job.work()).toEqual([2, 3]);
+});
+
+test.each(["timeout", "cancellation"])(
+  "a row that a step gives back at a %s stays so",
+  async (end) => {
+    const work = async (ctx) => {
+      const { rows } = ctx.tables;
+      const book = async () => {
+        rows.set("seats", 9);
+        await ctx
+          .sleep(60_000)
+          .finally(async () => rows.set("seats", (await rows.get("seats")) + 1));
+      };
+      await ctx.step("book", book, { timeoutMs: end === "timeout" ? 500 : 5000 }).catch(String);
+      await ctx.sleep(10_000);
+      return rows.get("seats");
+    };
+    const { mesh, oneWay, job } = await start(work, { definition: { tables: { rows: table() } } });
+    await oneWay.work();
+    await mesh.advance(1000);
+    if (end === "cancellation") await oneWay.cancel();
+    await mesh.advance(1000);
+    await mesh.crash();
+    await mesh.advance(20_000);
+    expect(await job.result()).toBe(10);
+  },
+);
