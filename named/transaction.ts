@@ -82,8 +82,8 @@ export interface RunHandle {
   /** The run had failed, and its caller has sent the call again. */
   readonly isRepeat: boolean;
   readonly stored: { readonly call: { readonly originId: string } } | undefined;
-  /** The id that a replay gives to a new scheduled call. */
-  scheduleIdFor(call: ScheduleEntry): number | undefined;
+  /** The id for a new scheduled call, which in a replay may differ from the next one, `call.id`. */
+  scheduleIdFor(call: ScheduleEntry): number;
 }
 
 /** Commits rows while an action awaits: see `Committer.commitDuring`. */

@@ -177,9 +177,10 @@ export class ChangeLog {
     const encoded = entry.failures?.changes;
     const result = encoded && overlaps.resultFor(entry);
     if (result === undefined) return false;
-    return (
-      !overlaps.hasOverlap || !result.mayLack(decodeChanges(this.#run.codec, encoded as Uint8Array))
-    );
+    const failed = decodeChanges(this.#run.codec, encoded as Uint8Array);
+    // The last attempt may cancel what the others have scheduled.
+    if (failed.others.some(({ type }) => type === "schedule")) return false;
+    return !overlaps.hasOverlap || !result.mayLack(failed);
   }
 
   /** A step that runs alone needs no merge, and gets exactly its first values. */

@@ -165,12 +165,11 @@ export class RunHistory {
     return this.#open.size + this.#settled.length + this.#held.length > 0;
   }
 
-  /** Whether a step other than that of `wait` is in progress, or about to start. */
-  hasStepBesides(wait: Wait): boolean {
-    for (const other of this.#open)
-      if (other !== wait && other.operation.type === "step") return true;
-    for (const [entry, other] of this.#asked)
-      if (other !== wait && (entry.isRepeated || entry.changeTimes)) return true;
+  /** Whether other code may continue while the step of `wait` runs: another step, or a branch that awaits something. */
+  hasCodeBesides(wait: Wait): boolean {
+    if (this.#reader.tableReads?.isOpen || this.#settled.length > 0) return true;
+    for (const other of this.#open) if (other !== wait) return true;
+    for (const other of this.#asked.values()) if (other !== wait) return true;
     return false;
   }
 

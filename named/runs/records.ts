@@ -188,6 +188,8 @@ export interface Entry extends Outcome {
   changes?: Uint8Array | undefined;
   /** For a failed step that overlapped other code: when it made each part of them. See `change-parts.ts`. */
   changeTimes?: readonly ChangeTime[] | undefined;
+  /** The ids of the calls that a step has scheduled, kept until it has its outcome. */
+  scheduledIds?: number[] | undefined;
   /** Kept until the step fails, or succeeds without a change. */
   failures?: Failures | undefined;
   /** What this step and those that overlapped it have changed together: see `overlapping-steps.ts`. */

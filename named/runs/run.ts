@@ -36,7 +36,7 @@ import {
 } from "./records.ts";
 import { rollBack } from "./rollback.ts";
 import { type LogParts, RunLog } from "./run-log.ts";
-import { ScheduleIds } from "./schedule-ids.ts";
+import { reserveId, ScheduleIds } from "./schedule-ids.ts";
 import { RunSignals } from "./signals.ts";
 import type { StepChanges } from "./step-changes.ts";
 import type { StoredErrors } from "./stored-errors.ts";
@@ -217,8 +217,11 @@ export class Run {
     return this.#scheduleIds;
   }
 
-  scheduleIdFor(call: ScheduleEntry): number | undefined {
-    return this.scheduleIds?.forNew(call, this.changes?.currentStep);
+  scheduleIdFor(call: ScheduleEntry): number {
+    const step = this.changes?.currentStep;
+    const id = this.scheduleIds?.forNew(call, step) ?? call.id;
+    if (step !== undefined && reserveId(step, id)) this.touch(step);
+    return id;
   }
 
   get children(): Children {
@@ -680,6 +683,7 @@ export class Run {
     // Do not rerun a failed step in replays to repeat its changes, because the action may have compensated for the
     // failure.
     if (isError && type === "step") entry.isRepeated = undefined;
+    entry.scheduledIds &&= undefined;
     const writes = this.changes?.takeWrites(entry);
     if (writes !== undefined) this.changes?.reportProgress();
     forgetTimers(entry);

@@ -1,4 +1,4 @@
-import type { ScheduleEntry } from "../schedules/schedule-table.ts";
+import { MAX_SCHEDULED, type ScheduleEntry } from "../schedules/schedule-table.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Entry } from "./records.ts";
 import { decodeChanges } from "./stored-changes.ts";
@@ -23,6 +23,7 @@ export class ScheduleIds {
       const failed = callsIn(codec, entry.failures?.changes);
       const calls = [...callsIn(codec, entry.changes).slice(failed.length), ...failed];
       for (const { id } of calls) this.#reserved.add(id);
+      for (const id of entry.scheduledIds ?? []) this.#reserved.add(id);
       if (calls.length > 0) this.#recorded.set(entry, calls);
     }
   }
@@ -32,7 +33,7 @@ export class ScheduleIds {
     const recorded = (step && this.#recorded.get(step)) ?? [];
     const similar = recorded.filter((call) => call.action === action && this.#isFree(call.id));
     const same = similar.find((call) => Buffer.compare(call.args, args) === 0) ?? similar.at(0);
-    return this.#take(same?.id);
+    return this.#take(same?.id ?? step?.scheduledIds?.find((id) => this.#isFree(id)));
   }
 
   /** The id for a call that a replay restores to a schedule with these `calls`. */
@@ -55,6 +56,16 @@ export class ScheduleIds {
     while (this.#reserved.has(this.#lastId));
     return this.#lastId;
   }
+}
+
+/** Notes an id in an open step's entry, so that a replay gives it to no other code. Returns whether the entry has changed. */
+export function reserveId(step: Entry, id: number): boolean {
+  const ids = step.scheduledIds ?? [];
+  if (step.order !== undefined || ids.length >= MAX_SCHEDULED || id <= (ids.at(-1) ?? 0))
+    return false;
+  ids.push(id);
+  step.scheduledIds = ids;
+  return true;
 }
 
 function callsIn(codec: StateCodec, encoded: Uint8Array | undefined): ScheduleEntry[] {

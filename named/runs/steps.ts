@@ -189,7 +189,7 @@ async function attempts(
       try {
         ctx.waitsFor(`step ${JSON.stringify(name)}`);
         if (isTracked) {
-          const hasSiblings = wait.history.hasStepBesides(wait);
+          const hasSiblings = wait.history.hasCodeBesides(wait);
           // The caller, or the code of an abandoned step, may change the state through an earlier reference.
           const isShared = transaction.hasState && (!isAwaited || Boolean(run.abandoned?.size));
           changes.begin(entry, outer, wait.history, hasSiblings || isShared);

@@ -50,6 +50,23 @@ const PROGRAMS = {
     ctx.step("import", () => {
       for (const item of isReplay ? [1] : [1, 2, 3]) ctx.tables.rows.set(item, ++ctx.state.count);
     }),
+  "each attempt replaces the reminder"(ctx) {
+    const attempt = ({ attempt }) => {
+      ctx.schedule.cancel(ctx.state.id);
+      ctx.state.id = remind(ctx);
+      return attempt < 3 ? down() : "ok";
+    };
+    return ctx.step("call", attempt, { attempts: 3 });
+  },
+  async "a branch reads rows beside a failing step"(ctx) {
+    const { rows } = ctx.tables;
+    const { state } = ctx;
+    const fail = async () => await ctx.step("fail", async () => (await rows.get("a")) ?? down());
+    const count = async () => {
+      for (let i = 0; i < 50; i++) state.count += (await rows.get("b")) ?? 1;
+    };
+    await Promise.allSettled([fail(), count()]);
+  },
   "retryIf counts the errors": (ctx) =>
     ctx.step("call", ({ attempt }) => (attempt < 3 ? down() : "ok"), {
       attempts: 3,
@@ -149,3 +166,19 @@ test.each(["timeout", "cancellation"])(
     expect(await job.result()).toBe(10);
   },
 );
+
+test("the action's scheduled call keeps its id beside an interrupted step's", async () => {
+  const ids = [];
+  const work = async (ctx, step) => {
+    const slow = ctx.step("slow", () => ids.push(`step ${remind(ctx)}`) && ctx.sleep(5000));
+    await ctx.sleep(100);
+    ids.push(`action ${remind(ctx)}`);
+    await Promise.all([step("tell"), slow]);
+  };
+  const { mesh, oneWay } = await start(work, { definition: { actions: { remind() {} } } });
+  await oneWay.work();
+  await mesh.advance(2000);
+  await mesh.crash();
+  await mesh.advance(10_000);
+  expect(ids.sort()).toEqual(["action 2", "action 2", "step 1", "step 1"]);
+});
