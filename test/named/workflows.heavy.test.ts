@@ -104,7 +104,7 @@ test("a stored run keeps what its overlapping steps changed together", async () 
 
 test.each([
   ["interrupted-overlap", { count: 111, notes: 1 }],
-  ["drawn-ids", { next: 5, ids: { slow: 1, resumed: 2, failed: 3, quick: 4 }, notes: 4 }],
+  ["drawn-ids", { next: 5, ids: { slow: 1, resumed: 2, failed: 3, quick: 4 }, notes: 8 }],
   ["failed-attempts", { tries: 3, notes: 3 }],
 ])("the stored run %s keeps what its steps had changed before a kill", async (name, state) => {
   const fixture = (path) => fileURLToPath(new URL(`../fixtures/${name}/${path}`, import.meta.url));
