@@ -112,6 +112,8 @@ export class Transaction {
   leavesAbsentRecord = false;
   /** The schedule as the action has changed it; undefined if it is unchanged. */
   newSchedule: ScheduleTable | undefined = undefined;
+  /** When the action last scheduled a delay before it was a run, ms since the epoch. */
+  delayStartMs: number | undefined = undefined;
   /** Set by the commit: the calls of {@link newSchedule} are stored as rows. */
   isScheduleLong = false;
   sends: PendingSend[] | undefined = undefined;

@@ -175,7 +175,7 @@ export class EventHost {
     for (const event of changes.unheard?.splice(0) ?? []) this.#add(transaction, changes, event);
   }
 
-  /** The reverse, when the last subscriber has left. The positions of the next one's events begin anew. */
+  /** The reverse, when the last subscriber has left. The next one's events get new positions. */
   keepUnheard({ events: changes }: Transaction): void {
     if (changes !== undefined) changes.unheard = changes.events.splice(0);
   }

@@ -25,5 +25,9 @@ export function dateOf(transaction: Transaction): number {
  */
 export function delayStartOf(transaction: Transaction): number {
   const dateMs = dateOf(transaction);
-  return (transaction.run as Run | undefined)?.isRun ? dateMs : wallNowMs(transaction.cell.clock);
+  // A run's dates are rounded, but calls with equal delays must keep their order.
+  if ((transaction.run as Run | undefined)?.isRun)
+    return Math.max(dateMs, transaction.delayStartMs ?? 0);
+  transaction.delayStartMs = wallNowMs(transaction.cell.clock);
+  return transaction.delayStartMs;
 }

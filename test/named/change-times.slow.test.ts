@@ -182,3 +182,15 @@ test("the action's scheduled call keeps its id beside an interrupted step's", as
   await mesh.advance(10_000);
   expect(ids.sort()).toEqual(["action 2", "action 2", "step 1", "step 1"]);
 });
+
+test("calls with equal delays keep their order when their action becomes a run", async () => {
+  const work = async (ctx, step) => {
+    ctx.schedule.after(9000, "peek");
+    await step("first");
+    ctx.schedule.after(9000, "peek");
+    return ctx.schedule.list().map(({ id }) => id);
+  };
+  const { mesh, job } = await start(work);
+  await mesh.advance(0.2);
+  expect(await job.work()).toEqual([1, 2]);
+});
