@@ -5,11 +5,11 @@
 import type { StatePath } from "./state-paths.ts";
 import {
   type ChangedRun,
-  changesOf,
   patchesIn,
   replacedIn,
   type StepWrites,
   type StoredChanges,
+  storedOthers,
 } from "./stored-changes.ts";
 
 /** Where a part ends in `patches` and `others`, and its share of `replaced`. */
@@ -38,7 +38,7 @@ export function divide(run: ChangedRun, writes: StepWrites): Partial<DividedChan
     };
     const own = patchesIn(run.codec, part);
     ends.patches += own.length;
-    ends.others += changesOf(run, { ...part, states: [] }).others.length;
+    ends.others += storedOthers(run.transaction, part.changes).length;
     parts.push({ ...ends, replaced: replacedIn(run.codec, part) });
     return own;
   });

@@ -66,7 +66,8 @@ function withdraw(run: CorrectedRun, { writes, made }: Repeat): void {
   }
   transaction.withdrawSends(outputs);
   run.events.withdraw(transaction, outputs);
-  run.changes?.onWithdrawn(writes.changes);
+  // The repeat's cancellations stay, and its scheduled calls are cancelled like any other.
+  run.changes?.onWithdrawn(writes.changes.filter(({ type }) => type !== "schedule"));
   if (ids.size === 0) return;
   const { schedule } = transaction;
   transaction.schedule = { ...schedule, calls: schedule.calls.filter(({ id }) => !ids.has(id)) };

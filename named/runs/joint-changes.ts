@@ -51,6 +51,8 @@ export interface JointResult {
   readonly hasOpenRow?: boolean;
   /** The ids of the calls that the finished steps had scheduled, and whether each was still in the schedule. */
   readonly scheduled?: readonly (readonly [id: number, exists: boolean])[];
+  /** The ids of the open steps' calls that were not. */
+  readonly cancelledIds?: readonly unknown[];
   /** Whether several steps have changed one member or row. */
   readonly isShared?: boolean;
   /** Only in that case, or if code has failed. */
@@ -153,10 +155,10 @@ export class JointChanges {
     return edits.some((edit) => this.#shared.intersects(pathOf(edit)));
   }
 
-  /** It refers to the live state, so encode it at once. `open` and `openKeys` are what the open steps have written. */
+  /** It refers to the live state, so encode it at once. `open` and `openChanges` are what the open steps have written. */
   result(
     open: Readonly<Record<number, OpenPatch>>,
-    openKeys: readonly ByteString[],
+    openChanges: readonly StoredChange[],
   ): JointResult | undefined {
     const undo = this.#include(open);
     const { activation, rowWrites, newSchedule } = this.#run.transaction;
@@ -175,7 +177,10 @@ export class JointChanges {
       scheduled: Array.from(this.#scheduled.keys(), (id) => [id, ids.has(id)]),
       isShared: this.#sharesRow || this.#shared.intersects([]),
       keptWrites: this.keptWrites?.pending,
-      hasOpenRow: openKeys.some((key) => this.#keys.has(key)),
+      hasOpenRow: openChanges.some((change) => change.type === "row" && this.#keys.has(change.key)),
+      cancelledIds: openChanges
+        .flatMap((change) => (change.type === "schedule" ? change.added : []))
+        .flatMap(({ id }) => (ids.has(id) ? [] : id)),
       hasFailedStep: this.hasFailedStep,
     };
   }
@@ -238,6 +243,8 @@ export class JointChanges {
   }
 
   #keep(joint: JointResult, writes: readonly KeptWrite[], steps: ReplayedSteps): void {
+    for (const write of writes)
+      write.isCancelledId = joint.cancelledIds?.includes(write.after) === true;
     if (writes.length > 0) this.extremes = new ExtremeValues(this.#run, joint.subtractions);
     const paths = new PathSet(joint.members.map(([path]) => path));
     const earlier = joint.keptWrites?.filter(({ path }) => paths.covers(path)) ?? [];

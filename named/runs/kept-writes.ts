@@ -15,6 +15,8 @@ export interface KeptWrite {
   /** Missing if the write has created the field. */
   before?: unknown;
   readonly after: unknown;
+  /** Whether `after` is the id of a call that the step had scheduled, and that other code has cancelled. */
+  isCancelledId?: boolean;
   /** What the step's code has done with the field so far. Not detected in a `Map` or for a missing field. */
   wasRead?: boolean;
   wasSet?: boolean;
@@ -120,6 +122,14 @@ export class KeptWrites {
     else if (!isUntouched) this.pending = this.pending.filter((each) => each !== write);
     if (isUntouched || isUnderWay || Object.is(value, after)) this.#set([path, actual]);
     else if (sum !== undefined) this.#set([path, sum]);
+    if (write.isCancelledId && value === after) this.#cancel(after);
+  }
+
+  #cancel(id: unknown): void {
+    const { transaction } = this.#run;
+    const table = transaction.newSchedule;
+    if (table !== undefined)
+      transaction.schedule = { ...table, calls: table.calls.filter((call) => call.id !== id) };
   }
 
   #valueAt(path: StatePath): unknown {

@@ -11,6 +11,7 @@ import {
   notStoredError,
   noWrites,
   type StoredChanges,
+  storedOthers,
 } from "./stored-changes.ts";
 import { jointsOf, ResultPlaces, resultAt, type StoredJoint } from "./stored-joints.ts";
 
@@ -294,10 +295,11 @@ export class OverlappingSteps {
   }
 
   #resultOf(joint: JointChanges, running: readonly Entry[]): JointResult | undefined {
-    const keys = running
-      .flatMap((step) => this.#run.changes?.writesOf(step)?.changes ?? [])
-      .flatMap((change) => (change.type === "row" ? change.key : []));
-    const result = joint.result(this.#patchesOf(running), keys);
+    const changes = running.flatMap((step) => this.#run.changes?.writesOf(step)?.changes ?? []);
+    const result = joint.result(
+      this.#patchesOf(running),
+      storedOthers(this.#run.transaction, changes),
+    );
     return result?.hasFailedStep || result?.isShared
       ? { ...result, order: this.#outputs?.toStored() }
       : result;

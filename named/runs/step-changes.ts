@@ -321,14 +321,18 @@ export class StepChanges implements StepObserver {
     this.#isShared = false;
     if (this.#isOwner(attempt)) return;
     this.#compare();
-    const { keptWrites } = this;
-    const isWithinLimit = attempt !== undefined && attempt.comparedBytes <= MAX_COMPARED_BYTES;
-    if (keptWrites?.switchTo(isWithinLimit ? attempt.entries : NONE)) {
-      // The enclosing steps have been blamed for the values that are now hidden.
-      this.#setOwner(this.#innermost(keptWrites.enclosing));
-      this.#compare();
-    }
+    if (this.keptWrites !== undefined) this.#showKept(this.keptWrites, attempt);
     this.#setOwner(attempt);
+  }
+
+  /** The switch counts as a change of the enclosing steps, which have been blamed for the values that it hides. */
+  #showKept(writes: KeptWrites, attempt: Attempt | undefined): void {
+    const isWithinLimit = attempt !== undefined && attempt.comparedBytes <= MAX_COMPARED_BYTES;
+    const restoringIn = this.#restoringIn;
+    this.#restoringIn = writes.enclosing;
+    this.#setOwner(this.#innermost(writes.enclosing));
+    if (writes.switchTo(isWithinLimit ? attempt.entries : NONE)) this.#compare();
+    this.#restoringIn = restoringIn;
   }
 
   #setOwner(attempt: Attempt | undefined): void {

@@ -129,7 +129,7 @@ export function changesOf(run: ChangedRun, { states, changes: others }: StepWrit
     mark: run.stateMark(),
     edits,
     ...(edits.some((edit) => pathOf(edit).length === 0) && { places: states.flatMap(placesIn) }),
-    others: others.flatMap((change) => stored(transaction, change)),
+    others: storedOthers(transaction, others),
   };
 }
 
@@ -170,6 +170,11 @@ export function fingerprintOf(codec: StateCodec, change: StoredChange): string {
 export function storedSend({ largeArguments }: Transaction, send: PendingSend): StoredChange {
   const id = send.isTuple ? storedArgumentsOf(send.message as Call) : undefined;
   return { type: "send", send, large: id === undefined ? undefined : largeArguments?.get(id) };
+}
+
+/** Changes other than of the state in the form that is stored. */
+export function storedOthers(transaction: Transaction, changes: readonly Change[]): StoredChange[] {
+  return changes.flatMap((change) => stored(transaction, change));
 }
 
 function stored(transaction: Transaction, change: Change): StoredChange | [] {
@@ -216,7 +221,7 @@ export function completeChanges(
   partial: StepWrites = noWrites(),
 ): boolean {
   const { codec, transaction } = run;
-  const made = partial.changes.flatMap((change) => stored(transaction, change));
+  const made = storedOthers(transaction, partial.changes);
   const others = othersLeft(codec, first, made);
   if (others === undefined || !isValidFor(run, first.mark)) return false;
   undo(run, partial, first.patches !== undefined);

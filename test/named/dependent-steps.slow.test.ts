@@ -52,6 +52,10 @@ const PATTERNS = {
     state.value = Object.values(state.byId).reduce((sum, each) => sum + each);
   },
   "a count that is copied to a row": (ctx) => ctx.tables.rows.set("begun", ++ctx.state.next),
+  "one reminder that each step replaces"(ctx, i) {
+    ctx.schedule.cancel(ctx.state.id);
+    ctx.state.id = ctx.schedule.at(Date.UTC(2090, i), "remind", i);
+  },
   "scheduled calls"(ctx, i) {
     ctx.state.byId[i] = ctx.schedule.at(Date.UTC(2090, i), "remind", i);
   },
