@@ -224,12 +224,13 @@ export class StepChanges implements StepObserver {
   restoreIn<T>(entries: readonly Entry[], restore: () => T): T {
     this.onStateAccess(entries);
     if (this.onProgress && this.#running.size > 0) this.#compare();
+    const outer = this.#restoringIn;
     this.#restoringIn = entries;
     try {
       return restore();
     } finally {
       if (this.onProgress && this.#running.size > 0) this.#compare();
-      this.#restoringIn = undefined;
+      this.#restoringIn = outer;
     }
   }
 
