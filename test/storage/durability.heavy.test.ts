@@ -235,7 +235,7 @@ describe("a mesh whose process dies", () => {
   });
 
   test.each([
-    ["before T", "at: 'in 1500ms'", 1],
+    ["before T", "at: 'in 6s'", 1],
     ["in the middle of its act", "at: 'now', hold: true", 2],
   ])(
     "does not repeat the sends of an agent that was READY when it ended %s, which receives once",
