@@ -6,7 +6,7 @@ import type { KindEntry } from "./catalog.ts";
 import type { Subscribers } from "./events/subscribers.ts";
 import type { TicketBook } from "./idempotency/ticket-book.ts";
 import type { MemoryBudget } from "./loading/memory-budget.ts";
-import type { KeptRuns } from "./runs/kept-runs.ts";
+import type { KeptRuns } from "./runs/stored/kept-runs.ts";
 import { type ImportStage, NO_SCHEDULE, type ScheduleTable } from "./schedules/schedule-table.ts";
 import { hasSchedule, readHead, scheduleIn, stateAt } from "./state/record.ts";
 import { copyFlat } from "./state/shapes.ts";

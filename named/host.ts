@@ -24,7 +24,7 @@ import type { Directory } from "./directory.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
 import { checkKeys } from "./queries/key-checks.ts";
 import { needsNewerIndex } from "./queries/newer-index.ts";
-import { openRunOf } from "./runs/interrupts.ts";
+import { openRunOf } from "./runs/early-calls/interrupts.ts";
 import type { Run } from "./runs/run.ts";
 import { StateCodec } from "./state/state-codec.ts";
 import { namedThread, pause, type ThreadParts } from "./thread.ts";

@@ -1,6 +1,6 @@
 import type { LlmEvent } from "../../api/named/llm.ts";
-import type { Entry } from "../runs/records.ts";
 import type { Run } from "../runs/run.ts";
+import type { Entry } from "../runs/stored/records.ts";
 
 /**
  * Names of the child entries of a model request's history entry. `ACTED_ON` has events that the action received before

@@ -8,9 +8,9 @@ import type { ModelCall, ModelClient } from "../../platform/llm/model-client.ts"
 import { Deferred } from "../../platform/promises.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { Wait } from "../runs/operation.ts";
-import { digestOf, type Entry } from "../runs/records.ts";
 import type { Run } from "../runs/run.ts";
 import { perform } from "../runs/steps.ts";
+import { digestOf, type Entry } from "../runs/stored/records.ts";
 import { AnswerEvents } from "./answer-events.ts";
 import { ModelSchema } from "./model-schema.ts";
 import { Toolbox, type ToolCall } from "./toolbox.ts";

@@ -5,7 +5,7 @@ import { shrinkHeap } from "../../platform/heap.ts";
 import type { Activation } from "../activation.ts";
 import { ReserveLoans } from "../admission/reserve-loans.ts";
 import type { SectorRows } from "../admission/sector-rows.ts";
-import { openRunOf } from "../runs/interrupts.ts";
+import { openRunOf } from "../runs/early-calls/interrupts.ts";
 import type { Run } from "../runs/run.ts";
 import { HORIZON_MS, type Wakeups } from "../schedules/wakeups.ts";
 import type { NamedThread } from "../thread.ts";

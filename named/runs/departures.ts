@@ -1,4 +1,4 @@
-import type { Entry, StoredRun } from "./records.ts";
+import type { Entry, StoredRun } from "./stored/records.ts";
 
 type Asked = Pick<Entry, "type" | "name">;
 

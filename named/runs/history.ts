@@ -3,12 +3,12 @@
 import { Deferred } from "../../platform/promises.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { TableReader } from "../tables/table-reads.ts";
+import { Followers } from "./changing-steps/followers.ts";
+import { OverlappingSteps } from "./changing-steps/overlapping-steps.ts";
 import type { Departures } from "./departures.ts";
-import { Followers } from "./followers.ts";
 import { type Operation, Wait } from "./operation.ts";
-import { OverlappingSteps } from "./overlapping-steps.ts";
-import { type ChangeTime, type Entry, isEffect, isReceipt } from "./records.ts";
 import type { Run } from "./run.ts";
+import { type ChangeTime, type Entry, isEffect, isReceipt } from "./stored/records.ts";
 
 /**
  * How long a replay waits for the action to ask for the next recorded entry, ms. The action may be awaiting something

@@ -1,7 +1,7 @@
 import type { RunEntryType } from "../../api/named/runs.ts";
 import { Deferred } from "../../platform/promises.ts";
 import type { RunHistory } from "./history.ts";
-import type { Entry } from "./records.ts";
+import type { Entry } from "./stored/records.ts";
 
 /** Something that an action awaits through `ctx`. */
 export interface Operation {

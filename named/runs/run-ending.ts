@@ -11,8 +11,11 @@ import { NO_SCHEDULE } from "../schedules/schedule-table.ts";
 import { deadLetterCall, fitsDeadLetter } from "../schedules/scheduled-letters.ts";
 import { isOneWay } from "../stores/store-outages.ts";
 import type { Transaction } from "../transaction.ts";
-import { noticeMessage, REQUEST_PRIORITY } from "./child-protocol.ts";
-import { KeptRuns, keyOf, originOfCall } from "./kept-runs.ts";
+import { noticeMessage, REQUEST_PRIORITY } from "./children/child-protocol.ts";
+import { findVerdict } from "./early-calls/verdicts.ts";
+import type { Run } from "./run.ts";
+import { deadLetterSignals, renewSignalKeys } from "./signals/signal-ending.ts";
+import { KeptRuns, keyOf, originOfCall } from "./stored/kept-runs.ts";
 import {
   CANCEL,
   type Entry,
@@ -24,12 +27,9 @@ import {
   type RunRecord,
   withAbsence,
   withRuns,
-} from "./records.ts";
-import type { Run } from "./run.ts";
-import type { LogParts, RunLog } from "./run-log.ts";
-import { RunRows } from "./run-rows.ts";
-import { deadLetterSignals, renewSignalKeys } from "./signal-ending.ts";
-import { findVerdict } from "./verdicts.ts";
+} from "./stored/records.ts";
+import type { LogParts, RunLog } from "./stored/run-log.ts";
+import { RunRows } from "./stored/run-rows.ts";
 
 /**
  * How long a failed run with an idempotency key is kept, ms. It matches the time for which that key's result would be

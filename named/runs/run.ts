@@ -14,13 +14,16 @@ import type { StateCodec } from "../state/state-codec.ts";
 import { isOneWay } from "../stores/store-outages.ts";
 import type { TableReader } from "../tables/table-reads.ts";
 import type { Transaction } from "../transaction.ts";
-import { ChangeLog } from "./change-log.ts";
-import { Children } from "./children.ts";
+import { ChangeLog } from "./changing-steps/change-log.ts";
+import type { CorrectedRun } from "./changing-steps/first-changes.ts";
+import { reserveId, ScheduleIds } from "./changing-steps/schedule-ids.ts";
+import type { StepChanges } from "./changing-steps/step-changes.ts";
+import { Children } from "./children/children.ts";
 import { Departures } from "./departures.ts";
-import type { CorrectedRun } from "./first-changes.ts";
 import { RunHistory } from "./history.ts";
-import { keyOf, originOf } from "./kept-runs.ts";
 import type { Operation, Wait } from "./operation.ts";
+import { RunSignals } from "./signals/signals.ts";
+import { keyOf, originOf } from "./stored/kept-runs.ts";
 import {
   digestOf,
   type Entry,
@@ -33,13 +36,10 @@ import {
   RUN_FORMAT,
   type RunRecord,
   type StoredRun,
-} from "./records.ts";
-import { rollBack } from "./rollback.ts";
-import { type LogParts, RunLog } from "./run-log.ts";
-import { reserveId, ScheduleIds } from "./schedule-ids.ts";
-import { RunSignals } from "./signals.ts";
-import type { StepChanges } from "./step-changes.ts";
-import type { StoredErrors } from "./stored-errors.ts";
+} from "./stored/records.ts";
+import { rollBack } from "./stored/rollback.ts";
+import { type LogParts, RunLog } from "./stored/run-log.ts";
+import type { StoredErrors } from "./stored/stored-errors.ts";
 
 /** A wait of at least this long is written when it begins, so that a replay waits only for the rest, ms. */
 const LONG_WAIT_MS = 1000;

@@ -12,16 +12,16 @@ import { inStepSpan } from "../call-spans.ts";
 import { type LinkedSignal, linked } from "../linked-signal.ts";
 import { TableReads } from "../tables/table-reads.ts";
 import type { Transaction } from "../transaction.ts";
+import { StepChanges } from "./changing-steps/step-changes.ts";
+import { StepPromise } from "./changing-steps/step-promise.ts";
+import { StepTracer } from "./changing-steps/step-tracer.ts";
 import type { RunHistory } from "./history.ts";
 import type { Operation, Wait } from "./operation.ts";
-import { digestOf, type Entry } from "./records.ts";
 import type { Run } from "./run.ts";
 import { idleUntil } from "./sleeps.ts";
-import { StepChanges } from "./step-changes.ts";
 import { AttemptContext } from "./step-context.ts";
 import { checkStep } from "./step-options.ts";
-import { StepPromise } from "./step-promise.ts";
-import { StepTracer } from "./step-tracer.ts";
+import { digestOf, type Entry } from "./stored/records.ts";
 
 /** How long a replay waits for the code of a repeated step to end after its timeout, ms. */
 const MAX_OVERRUN_MS = 60_000;

@@ -9,10 +9,10 @@ import type { Activation } from "../activation.ts";
 import { fieldsOf, headerOf } from "../calls/call-header.ts";
 import { Verb } from "../calls/protocol.ts";
 import type { WorkerParts } from "../worker-parts.ts";
-import { requestIn } from "./child-protocol.ts";
-import type { Interrupts } from "./interrupts.ts";
+import { requestIn } from "./children/child-protocol.ts";
+import type { Interrupts } from "./early-calls/interrupts.ts";
+import { readCall, type WaitingCall } from "./early-calls/waiting-calls.ts";
 import type { Run } from "./run.ts";
-import { readCall, type WaitingCall } from "./waiting-calls.ts";
 
 /**
  * A waiting run is suspended after its kind's `idleMs`, clamped to these limits, ms. It is suspended only if it still

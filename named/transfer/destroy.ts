@@ -7,7 +7,7 @@ import { DestroyError, type DestroyFailure } from "../../api/named/destroy-error
 import { kindOfName } from "../../api/named/name.ts";
 import type { DestroyOptions } from "../../api/named/transfer.ts";
 import { NOT_FOUND } from "../calls/call-header.ts";
-import type { RunRecord } from "../runs/records.ts";
+import type { RunRecord } from "../runs/stored/records.ts";
 import type { StoredAgent } from "../stores/store.ts";
 import type { TransferPorts } from "./ports.ts";
 import { PAGE_AGENTS, selectedNames } from "./selection.ts";

@@ -1,7 +1,7 @@
 import type { LetterOwners } from "../../actors/inspection/dead-letters.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { Where } from "../../api/named/queries.ts";
-import type { RunRecord } from "../runs/records.ts";
+import type { RunRecord } from "../runs/stored/records.ts";
 import type { ScheduleEntry } from "../schedules/schedule-table.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { AgentStore } from "../stores/store.ts";

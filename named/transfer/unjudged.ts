@@ -3,8 +3,8 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import { anyValueOf, type Condition, parseWhere, rangesOf } from "../queries/conditions.ts";
 import { isAbsentIn, RUNS_FIELD, SIGNATURE, UNINDEXED_FIELD } from "../queries/fields.ts";
-import type { RunRecord } from "../runs/records.ts";
-import { RunRows } from "../runs/run-rows.ts";
+import type { RunRecord } from "../runs/stored/records.ts";
+import { RunRows } from "../runs/stored/run-rows.ts";
 import type { IndexHit } from "../stores/index-entries.ts";
 import { rangeAfter } from "../stores/ordered-keys.ts";
 import { loadEach } from "../stores/partial-loads.ts";

@@ -20,8 +20,8 @@ import type { KindEntry } from "../catalog.ts";
 import { isOutage } from "../events/notices.ts";
 import type { MemoryBudget } from "../loading/memory-budget.ts";
 import type { ConcurrentReads } from "../reads/concurrent-reads.ts";
-import { statusOfOpen } from "../runs/child-answers.ts";
-import type { EarlyCalls } from "../runs/early-calls.ts";
+import { statusOfOpen } from "../runs/children/child-answers.ts";
+import type { EarlyCalls } from "../runs/early-calls/early-calls.ts";
 import type { Run } from "../runs/run.ts";
 import {
   type Fate,
@@ -32,7 +32,7 @@ import {
   needsOperator,
   suspendRun,
 } from "../runs/run-ending.ts";
-import type { SignalDelivery } from "../runs/signal-delivery.ts";
+import type { SignalDelivery } from "../runs/signals/signal-delivery.ts";
 import { RunSuspension } from "../runs/suspensions.ts";
 import {
   afterRun,

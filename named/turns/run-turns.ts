@@ -9,15 +9,20 @@ import { callOf, fieldsOf, type HeaderFields } from "../calls/call-header.ts";
 import { RESET, Verb } from "../calls/protocol.ts";
 import { SUBSCRIBE, UNSUBSCRIBE } from "../events/notices.ts";
 import { argumentsDigest, keyReused } from "../idempotency/keyed-calls.ts";
-import { childOriginOf, needsAttempt, statusOfOpen, storedErrorOf } from "../runs/child-answers.ts";
-import { type ChildRequest, requestOf } from "../runs/child-protocol.ts";
-import { KeptRuns, keyOf, originOf, originOfCall } from "../runs/kept-runs.ts";
-import { CANCEL, RESUME, type RunRecord, type StoredRun } from "../runs/records.ts";
+import {
+  childOriginOf,
+  needsAttempt,
+  statusOfOpen,
+  storedErrorOf,
+} from "../runs/children/child-answers.ts";
+import { type ChildRequest, requestOf } from "../runs/children/child-protocol.ts";
 import { Run, type RunParts } from "../runs/run.ts";
 import { updateRuns } from "../runs/run-ending.ts";
-import { RunRows } from "../runs/run-rows.ts";
-import { deadLetterSignals } from "../runs/signal-ending.ts";
-import { unreceivedIn } from "../runs/signals.ts";
+import { deadLetterSignals } from "../runs/signals/signal-ending.ts";
+import { unreceivedIn } from "../runs/signals/signals.ts";
+import { KeptRuns, keyOf, originOf, originOfCall } from "../runs/stored/kept-runs.ts";
+import { CANCEL, RESUME, type RunRecord, type StoredRun } from "../runs/stored/records.ts";
+import { RunRows } from "../runs/stored/run-rows.ts";
 import { afterRun, dueOf, originIdOf, withFirst } from "../schedules/schedule-table.ts";
 import { fromStore } from "../stores/store-outages.ts";
 import type { Transaction } from "../transaction.ts";

@@ -3,7 +3,7 @@ import type { KindContext } from "../../api/named/kind-context.ts";
 import type { Table } from "../../api/named/tables.ts";
 import { RESET, UNDO_RESET } from "../calls/protocol.ts";
 import type { ActionFunction } from "../catalog.ts";
-import { withRuns } from "../runs/records.ts";
+import { withRuns } from "../runs/stored/records.ts";
 import { sizeOfSchedule } from "../schedules/schedule-rows.ts";
 import type { ScheduleTable } from "../schedules/schedule-table.ts";
 import { ownCopy, stateAt } from "../state/record.ts";

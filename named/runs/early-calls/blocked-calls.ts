@@ -1,0 +1,154 @@
+/** Calls that wait in the mailbox behind a run which sleeps or waits for a signal. */
+import { deadlineOf } from "../../../actors/current-message.ts";
+import { MeshError } from "../../../api/actor/errors.ts";
+import { actionOf, type ErrorReply, isWake } from "../../../api/named/call.ts";
+import { FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
+import { SLOT_FRAME } from "../../../mailbox/layout.ts";
+import { isOverflowed } from "../../../mailbox/overflow-store.ts";
+import { admits } from "../../access/rule.ts";
+import type { Activation } from "../../activation.ts";
+import { headerOf, withoutHeader } from "../../calls/call-header.ts";
+import { errorReply, peekVerb } from "../../calls/calls.ts";
+import { Verb } from "../../calls/protocol.ts";
+import type { WorkerParts } from "../../worker-parts.ts";
+import type { Run } from "../run.ts";
+import { signalsText } from "../signals/signals.ts";
+import { originOfCall } from "../stored/kept-runs.ts";
+import { openRunOf } from "./interrupts.ts";
+import { answerWaiting, entriesOf, readCall, type WaitingCall } from "./waiting-calls.ts";
+
+/**
+ * A call is answered this share of its timeout early, and at most `MAX_EARLY_MS`, so that the answer reaches the caller
+ * before the caller's own timer fires.
+ */
+const EARLY_SHARE = 0.1;
+const MAX_EARLY_MS = 250;
+/** Minimum time between two scans of a mailbox for calls that are about to time out, ms. */
+const MIN_SCAN_MS = 5;
+
+/** Says what an idle run waits for, as the end of a sentence about its agent. Undefined unless the run is idle. */
+export function whyBlocked(run: Run): string | undefined {
+  const { idleUntilMs, awaitedSignals, transaction } = run;
+  if (idleUntilMs === undefined) return undefined;
+  const wait =
+    awaitedSignals.length > 0
+      ? `waits for ${signalsText(awaitedSignals)}`
+      : `sleeps until ${new Date(idleUntilMs).toISOString()}`;
+  return `its run of ${transaction.action} ${wait}; only a signal, a read or an interrupting action reaches an agent during a run`;
+}
+
+/**
+ * Gives a call that is about to time out behind an idle run an error that says so. Only the agent's worker knows the
+ * reason, and the caller may be on another node or in a browser.
+ *
+ * Also answers the probe by which a server learns that its client's one-way calls have left the mailbox. Those calls
+ * would otherwise count toward the client's limit for as long as the run is in memory.
+ */
+export class BlockedCalls {
+  readonly #parts: Pick<WorkerParts, "thread" | "codec">;
+  /** For each run, its next scan: the time in ms of the mesh clock, and a function that cancels it. */
+  readonly #scans = new WeakMap<Run, { atMs: number; cancel: () => void }>();
+
+  constructor(parts: Pick<WorkerParts, "thread" | "codec">) {
+    this.#parts = parts;
+  }
+
+  /** Called for a message that is about to enter the agent's mailbox. */
+  onArrival(slot: number, activation: Activation): void {
+    const run = activation.awaiting === undefined ? undefined : openRunOf(activation);
+    if (run?.hasLongWait && this.#isAsk(slot))
+      this.#scanAt(run, this.#isProbe(slot) ? 0 : this.#answerMsOf(slot));
+  }
+
+  /** Called when a run begins a long wait, or signals have left its agent's mailbox. */
+  watch(run: Run): void {
+    if (this.#parts.thread.mailboxes.depth[run.transaction.activation.row] > 0)
+      this.#scanAt(run, 0);
+  }
+
+  #scanAt(run: Run, atMs: number): void {
+    const { thread } = this.#parts;
+    const planned = this.#scans.get(run);
+    if (atMs >= (planned?.atMs ?? Number.POSITIVE_INFINITY) || run.transaction.isOver) return;
+    if (planned === undefined) run.onEnd(() => this.#scans.get(run)?.cancel());
+    planned?.cancel();
+    const delayMs = Math.max(0, atMs - thread.ports.clock.nowMs());
+    this.#scans.set(run, { atMs, cancel: thread.later(delayMs, () => this.#scan(run)) });
+  }
+
+  #scan(run: Run): void {
+    const { thread } = this.#parts;
+    const { activation } = run.transaction;
+    this.#scans.set(run, { atMs: Number.POSITIVE_INFINITY, cancel() {} });
+    if (openRunOf(activation) !== run) return;
+    this.#dropWake(activation);
+    const nowMs = thread.ports.clock.nowMs();
+    let nextMs = Number.POSITIVE_INFINITY;
+    let isFirst = true;
+    for (const slot of entriesOf(thread, activation.row)) {
+      const isAsk = !isOverflowed(slot) && this.#isAsk(slot);
+      isFirst &&= isAsk && this.#isProbe(slot);
+      if (!isAsk) continue;
+      const answerMs = isFirst ? nowMs : this.#answerMsOf(slot);
+      const call = answerMs <= nowMs ? readCall(thread, slot) : undefined;
+      if (answerMs > nowMs) nextMs = Math.min(nextMs, answerMs);
+      const reply = call && (isFirst ? !activation.isAbsent : this.#timeoutOf(run, slot, call));
+      if (reply !== undefined) answerWaiting(thread, activation.row, call as WaitingCall, reply);
+    }
+    this.#scanAt(run, Math.max(nextMs, nowMs + MIN_SCAN_MS));
+  }
+
+  /** After a crash, a run is resumed by its own message and also sent a wake. That would look like a stalled call. */
+  #dropWake(activation: Activation): void {
+    const { thread } = this.#parts;
+    const [first] = entriesOf(thread, activation.row);
+    const call = first === undefined ? undefined : readCall(thread, first);
+    if (call?.frameKind !== FrameKind.TELL || !isWake(call.message)) return;
+    // The run's end or suspension sets the agent's timer again.
+    if (answerWaiting(thread, activation.row, call, undefined)) activation.wokenMs = 0;
+  }
+
+  /** The reply for a call that cannot begin in time. Undefined for a call that is left to its caller's timer. */
+  #timeoutOf(run: Run, slot: number, { message, origin }: WaitingCall): ErrorReply | undefined {
+    const { view, ports, plan } = this.#parts.thread;
+    const { transaction, idleUntilMs = 0 } = run;
+    const { activation, kind } = transaction;
+    const call = withoutHeader(message);
+    const action = actionOf(call) as string;
+    const leftMs = deadlineOf(view, slot) - ports.clock.nowMs();
+    if (leftMs <= 0 || idleUntilMs - run.wallMs() <= leftMs) return undefined;
+    // An interrupting call and a repeat of the run's own call wait for the run on purpose.
+    if (!kind.actions.has(action) || kind.interrupts?.has(action)) return undefined;
+    if (origin === originOfCall(transaction, transaction.action)) return undefined;
+    // A user whom `allow` refuses must learn nothing about the run.
+    if (!admits(this.#parts, activation, headerOf(message), call)) return undefined;
+    const timeoutMs = Math.round(this.#timeoutMsOf(slot));
+    const text = `${activation.name} did not begin ${action} within ${timeoutMs} ms (timeoutMs), because ${whyBlocked(run)}`;
+    const reply = errorReply(new MeshError("MESH_TIMEOUT", text), plan.maxPayloadBytes);
+    return { ...reply, timeoutMs };
+  }
+
+  /** Whether a caller waits for the message. A delegated task is left out, because its queue handles its timeout. */
+  #isAsk(slot: number): boolean {
+    const { custody } = this.#parts.thread.view;
+    const isTask = (Frame.flags(custody.words, slot + SLOT_FRAME) & FrameFlag.TASK) !== 0;
+    return custody.kindOf(slot) === FrameKind.ASK && !isTask;
+  }
+
+  #isProbe(slot: number): boolean {
+    const { words, bytes } = this.#parts.thread.view.custody;
+    return peekVerb(words, bytes, slot + SLOT_FRAME) === Verb.LOAD;
+  }
+
+  #timeoutMsOf(slot: number): number {
+    const { view } = this.#parts.thread;
+    return deadlineOf(view, slot) - Frame.createdMs(view.custody.doubles, slot + SLOT_FRAME);
+  }
+
+  /** When a call is answered if it still waits then, ms of the mesh clock. */
+  #answerMsOf(slot: number): number {
+    const earlyMs = Math.min(MAX_EARLY_MS, EARLY_SHARE * this.#timeoutMsOf(slot));
+    return deadlineOf(this.#parts.thread.view, slot) - earlyMs;
+  }
+}

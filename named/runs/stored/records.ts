@@ -1,0 +1,299 @@
+/**
+ * What is stored of runs: rows of their agent, which commit while the action is still running.
+ *
+ *   table      key             value
+ *   #runs      id              RunRecord
+ *   #history   id              RunCall
+ *   #history   id + position   Entry, for an awaited operation or a signal
+ *
+ * Optional fields are added without a new format if the previous release can continue a run while it ignores them.
+ * The agent's schedule says whether there are any, so an agent without runs never reads these tables.
+ */
+import { createHash } from "node:crypto";
+import type { ErrorReply } from "../../../api/named/call.ts";
+import type { RunEntryType } from "../../../api/named/runs.ts";
+import type { CallHeader } from "../../calls/call-header.ts";
+import {
+  NO_SCHEDULE,
+  type ScheduleEntry,
+  type ScheduleTable,
+  withCall,
+} from "../../schedules/schedule-table.ts";
+
+/** The version of these rows. */
+export const RUN_FORMAT = 1;
+/** Limits on the history of one run, which is read whole for a replay. */
+export const MAX_ENTRIES = 100_000;
+export const MAX_HISTORY_BYTES: number = 64 * 1024 * 1024;
+/** Limit on one outcome, which has to fit into a commit, bytes. */
+export const MAX_OUTCOME_BYTES: number = 15 * 1024 * 1024;
+/** The `parent` of a signal's entry, which is in no action's or step's order of outcomes. */
+export const SIGNALS = -2;
+/** Built-in scheduled action. It is due while a run is open, so that the agent wakes after a crash. */
+export const RESUME = "\0resume";
+/** Built-in action: cancels the run that its header names. */
+export const CANCEL = "\0cancel";
+/**
+ * The schedule ids of two {@link RESUME} calls: one continues a run, and the other deletes an agent that is stored only
+ * for its runs, once those have expired.
+ */
+const RESUME_ID = -2;
+const PURGE_ID = -3;
+/** MessagePack's empty array. */
+const NO_ARGUMENTS = Uint8Array.of(0x90);
+
+/** The stored summary of a run. It must stay small, because a loaded agent keeps all such records in memory. */
+export interface RunRecord {
+  readonly format: number;
+  readonly id: string;
+  readonly action: string;
+  /** The id that all deliveries of the run's call share. See `originOf`. */
+  readonly origin: string;
+  /**
+   * A `finished` record is kept for one of two reasons: it has the result for a call that may be delivered again, or it
+   * notes that an interrupting call has cancelled a run (`verdicts.ts`).
+   */
+  readonly status: "open" | "retrying" | "failed" | "cancelled" | "finished";
+  /** When the run started, and (`updatedMs`) when an attempt last ended, ms since the epoch. */
+  readonly startedMs: number;
+  readonly updatedMs: number;
+  readonly failures: number;
+  /** The number of entries in the run's history. Not kept up to date while the run is open. */
+  readonly entries: number;
+  /** For a run that waits for a retry: how many signals it has not received, and the bytes of its history. */
+  readonly waitingSignals?: number | undefined;
+  readonly bytes?: number | undefined;
+  /** Whether the run was started by a one-way call or by a scheduled call. */
+  readonly isOneWay: boolean;
+  /**
+   * The suffix of the idempotency keys of the run's calls. Release 0.2.0 used the number of earlier failures as that
+   * suffix.
+   */
+  readonly keySuffix: number;
+  readonly isCancelled?: boolean | undefined;
+  /** How often the action is to get MESH_CANCELLED. Undefined for once. */
+  readonly cancellations?: number | undefined;
+  /** The `cancelNumber` of the operator's latest repeated cancellation. */
+  readonly cancelNumber?: number | undefined;
+  /** `ctx.now()` before the action's first outcome, if the action has read it. */
+  readonly dateMs?: number | undefined;
+  readonly scheduleId?: number | undefined;
+  /** A digest of the call's arguments. Set only if the caller chose the idempotency key. */
+  readonly request?: string | undefined;
+  /** A summary of the run's last error. */
+  readonly error?: string | undefined;
+  /** The code of that error, if it is a MeshError. Releases up to 0.4.0 stored none. */
+  readonly errorCode?: string | undefined;
+  /**
+   * When the run may be deleted, ms since the epoch. If undefined, the run is kept until it is replayed or cancelled.
+   */
+  readonly expiresMs?: number | undefined;
+  /** Set while the run is suspended: when it must be replayed, ms since the epoch. */
+  readonly wakeMs?: number | undefined;
+  /**
+   * Whether the run has ever been suspended, or its parent was suspended for lack of rows or told that the run is
+   * stored. If so, the parent may ask again later.
+   */
+  readonly wasSuspended?: boolean | undefined;
+  /** Whether the turn of the message that started the run has ended, so that this message cannot be delivered again. */
+  readonly isMessageTaken?: boolean | undefined;
+  /** When the kind's `deadlineMs` ends this attempt, ms since the epoch. */
+  readonly deadlineAtMs?: number | undefined;
+  /** Whether the current attempt has already been interrupted with MESH_DEADLINE. */
+  readonly isPastDeadline?: boolean | undefined;
+  /** Whether the agent did not exist yet when the current attempt began. */
+  readonly isFirst?: boolean | undefined;
+  /** The kind's version, and a digest of the agent's state, at the start of the run's last failed attempt. */
+  readonly state?: readonly [version: number, digest: string] | undefined;
+  /** The action of the interrupting call that cancelled the run. */
+  readonly cancelledBy?: string | undefined;
+  /**
+   * Whether the cancellation rejected a step that may have been compensating for a failure. Only an operator can
+   * continue such a run.
+   */
+  readonly isCompensationCut?: boolean | undefined;
+}
+
+/** The call that began a run. */
+export interface RunCall {
+  readonly args: unknown[];
+  readonly header: CallHeader | undefined;
+  readonly originId: string;
+  /** The action's result. Set only when the run's status is `finished`. */
+  readonly result?: unknown;
+  /** Set only for a failed run that another run called: the error reply, kept in case that parent run asks again. */
+  readonly errorReply?: ErrorReply;
+}
+
+/** The call that an entry has sent to another agent. */
+export interface ChildRef {
+  readonly agent: string;
+  readonly action: string;
+  /** The idempotency key, if the program chose one. */
+  readonly key?: string | undefined;
+}
+
+/** How an awaited operation has ended: with an `error` (see `stored-errors.ts`), encoded `bytes`, or a primitive `value`. */
+export interface Outcome {
+  value?: unknown;
+  bytes?: Uint8Array | undefined;
+  error?: Uint8Array | undefined;
+}
+
+/** One thing that an action has awaited, or a signal. A signal's `id` is its key. */
+export interface Entry extends Outcome {
+  readonly position: number;
+  /** The position of the step or tool inside which this operation ran; −1 if the action awaited it directly. */
+  readonly parent: number;
+  readonly type: RunEntryType;
+  readonly name: string;
+  /** The operation's id, which is the same in every attempt. A call sent before its action became a run has none. */
+  id?: string | undefined;
+  /** A digest of what was asked, which tells concurrent calls of one action apart. */
+  request?: string | undefined;
+  /** When the operation started and (`endedMs`) ended, ms since the epoch. */
+  startedMs: number;
+  endedMs?: number | undefined;
+  /** `ctx.now()` after this outcome, and (`innerDateMs`) at the start of this step or tool, if the code has read it. */
+  dateMs?: number | undefined;
+  innerDateMs?: number | undefined;
+  /** How long the attempt had been running when this operation began, ms. */
+  elapsedMs: number;
+  attempts: number;
+  /**
+   * The order in which the action got this outcome, counted from 1 among entries with the same parent. Undefined if the
+   * operation has to run, or run again.
+   */
+  order?: number | undefined;
+  /**
+   * The `order` of the last outcome that the action had received when it began this effect. Outcomes up to that one are
+   * final.
+   */
+  seen?: number | undefined;
+  /** Inside a step that overlaps others: the last outcome that each enclosing history had delivered, innermost first. */
+  seenOutside?: readonly number[] | undefined;
+  /**
+   * Whether this entry's outcome is final, which means that a retry of the run replays it instead of running the
+   * operation again.
+   */
+  isFinal?: boolean | undefined;
+  /** The called agent has answered that it changed nothing. */
+  isUnchanged?: boolean | undefined;
+  /**
+   * Whether this step or tool changed the action's transaction, such as its state. If so, it runs again in every
+   * replay.
+   */
+  isRepeated?: boolean | undefined;
+  /** What a step has changed: see `stored-changes.ts`. */
+  changes?: Uint8Array | undefined;
+  /** For a failed step that overlapped other code: when it made each part of them. See `change-parts.ts`. */
+  changeTimes?: readonly ChangeTime[] | undefined;
+  /** The ids of the calls that a step has scheduled, kept until it has its outcome. */
+  scheduledIds?: number[] | undefined;
+  /** Kept until the step fails, or succeeds without a change. */
+  failures?: Failures | undefined;
+  /** What this step and those that overlapped it have changed together: see `overlapping-steps.ts`. */
+  jointChanges?: Uint8Array | undefined;
+  /** A signal's encoded value. Removed when the signal becomes a dead letter. */
+  payload?: Uint8Array | undefined;
+  /** The names of the signals that a `receive` takes. */
+  awaits?: readonly string[] | undefined;
+  /** When a sleep, a step's back-off or the `timeoutMs` of a call or `receive` ends, ms since the epoch. */
+  dueMs?: number | undefined;
+  /** How many attempts of a step have failed in its current series of retries. */
+  failedAttempts?: number | undefined;
+  child?: ChildRef | undefined;
+  /** The agent that may have been sent this delegated task, unless that is a `child`. */
+  assignedTo?: string | undefined;
+  /** The key of a request to services, kept until the request has an outcome. */
+  requestKey?: { readonly id: string; readonly createdMs: number } | undefined;
+  /**
+   * Whether the child's agent has reported that it stored the child run. If that agent later does not know the child,
+   * the child was deleted.
+   */
+  wasChildStored?: boolean | undefined;
+  /**
+   * The keys of the agents that `all` has selected, kept until `all` has its result, so that a replay calls the same
+   * agents.
+   */
+  selection?: readonly string[] | undefined;
+  /** The child has been told to stop, or is about to be. */
+  isStopping?: boolean | undefined;
+  /** How many children of this entry have been cancelled. Each new child gets a different idempotency key. */
+  stops?: number | undefined;
+}
+
+/** A point in the history that has a step. */
+export interface ChangeTime {
+  /** The `order` of the last outcome that the code had got. */
+  readonly after: number;
+  /** Whether the step's attempt had not awaited anything yet. */
+  readonly isAtStart: boolean;
+}
+
+/** The failed attempts of a step. A replay restores their changes, and continues with the next attempt. */
+export interface Failures {
+  readonly attempts: number;
+  /** The `order` of the last outcome before the latest of them ended. */
+  readonly after: number;
+  readonly changes: Uint8Array | undefined;
+}
+
+/** A run as read from its table rows. */
+export interface StoredRun {
+  readonly record: RunRecord;
+  readonly call: RunCall;
+  readonly entries: Entry[];
+}
+
+/** Whether an operation may change something outside its action's transaction. */
+export function isEffect(type: RunEntryType): boolean {
+  return type === "step" || type === "tool" || type === "call" || type === "request";
+}
+
+/** Whether an entry is a `receive` that has got a signal. Its `value` is the position of the signal's entry. */
+export function isReceipt({ type, order, value }: Entry): boolean {
+  return type === "receive" && order !== undefined && value !== undefined;
+}
+
+/** A short hash that is safe in URLs and headers. */
+export function digestOf(data: string | Uint8Array): string {
+  return createHash("sha256").update(data).digest("base64url").slice(0, 22);
+}
+
+/** The id of the run of a call that has an idempotency key or a ticket. */
+export function keyedRunId(agent: string, action: string, key: string): string {
+  return digestOf(JSON.stringify([agent, action, key]));
+}
+
+/**
+ * Updates a schedule for the agent's runs: sets `hasRuns`, and schedules a {@link RESUME} for the `open` run, if there
+ * is one.
+ */
+export function withRuns(table: ScheduleTable, hasRuns: boolean, open?: RunRecord): ScheduleTable {
+  const calls = table.calls.filter(({ id }) => id !== RESUME_ID && id !== PURGE_ID);
+  if (!hasRuns && calls.length === 0 && table.lastId === 0 && !table.importStage)
+    return NO_SCHEDULE;
+  const next = { ...table, calls, hasRuns };
+  if (open === undefined) return next;
+  const resume = resumeAt(RESUME_ID, open.wakeMs ?? open.startedMs);
+  return withCall(next, open.wakeMs === undefined ? resume : { ...resume, holdsOthers: true });
+}
+
+/**
+ * The schedule of an agent that does not exist at `revision`, and is stored only to keep these run records. The
+ * schedule deletes the agent when all of them have expired.
+ */
+export function withAbsence(
+  table: ScheduleTable,
+  revision: number,
+  records: readonly RunRecord[],
+): ScheduleTable {
+  const absent = { ...withRuns(table, true), absentAt: revision };
+  const lastMs = Math.max(...records.map(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs));
+  return Number.isFinite(lastMs) ? withCall(absent, resumeAt(PURGE_ID, lastMs + 1)) : absent;
+}
+
+function resumeAt(id: number, dueMs: number): ScheduleEntry {
+  return { id, action: RESUME, args: NO_ARGUMENTS, everyMs: 0, failures: 0, dueMs };
+}
