@@ -2,6 +2,7 @@ import { type MessagePort, type TransferListItem, Worker } from "node:worker_thr
 import { MeshError } from "../../api/actor/errors.ts";
 import { codeUrl, loaderFlags } from "../package-files.ts";
 import { PendingRequests } from "../pending-requests.ts";
+import { onThreadMessage } from "../thread-messages.ts";
 import { prepareSqliteThread } from "./sqlite.ts";
 
 /** A method call for a database's thread. */
@@ -43,7 +44,7 @@ export class DatabaseClient {
   constructor(port: Worker | MessagePort, options: Omit<DatabaseThreadOptions, "workerData">) {
     const { unrefWhenIdle, toError, onNotification } = options;
     this.#port = port;
-    port.on("message", ({ id, value, error, code }: DatabaseReply) => {
+    onThreadMessage(port, ({ id, value, error, code }: DatabaseReply) => {
       if (id === undefined) return onNotification?.(value);
       const waiter = this.#pending.take(id);
       if (unrefWhenIdle && this.#pending.size === 0) port.unref();

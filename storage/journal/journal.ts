@@ -38,6 +38,7 @@ import { createScratchFile } from "../../platform/files/scratch-file.ts";
 import { type FolderLock, lockFolder } from "../../platform/locks/directory-lock.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import { realPause, type Scheduler, systemLater } from "../../platform/scheduler.ts";
+import { onThreadMessage } from "../../platform/thread-messages.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { topologyFrom } from "../freeze/cut-topology.ts";
 import { endLoadingRestore } from "../pending-restore.ts";
@@ -273,7 +274,7 @@ export class MeshJournal implements Journal {
     });
     const alarm = new JournalAlarm(log, onIncident);
     this.#alarm = alarm;
-    this.#worker.on("message", (event: JournalWorkerEvent) => {
+    onThreadMessage(this.#worker, (event: JournalWorkerEvent) => {
       if ("failed" in event) alarm.failing(diskError(event.failed), JOURNAL_RETRY_MS);
       else if ("recovered" in event) alarm.recovered();
       else this.tail?.written(event);

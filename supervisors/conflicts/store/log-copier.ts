@@ -4,6 +4,7 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import { prepareSqliteThread } from "../../../platform/databases/sqlite.ts";
 import { logFiles } from "../../../platform/files/data-paths.ts";
 import { codeUrl, loaderFlags } from "../../../platform/package-files.ts";
+import { onThreadMessage } from "../../../platform/thread-messages.ts";
 
 /** Input of the copy thread. */
 export interface CopyTask {
@@ -26,7 +27,7 @@ export async function copyLog(dataDir: string, into: string): Promise<number | u
   return new Promise((resolve, reject) => {
     const fail = (fault: string): void =>
       reject(new MeshError("MESH_CONFLICT_LOG", `the conflict log could not be copied: ${fault}`));
-    worker.once("message", resolve);
+    onThreadMessage(worker, resolve);
     worker.once("error", (error: Error) => fail(error.message));
     worker.once("exit", (code) => fail(`its thread exited with code ${code}`));
   });
