@@ -5,72 +5,18 @@ import { packageUrl } from "../../platform/package-files.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
 import { flagOption } from "../command/parameters.ts";
 import { text } from "../command/values.ts";
-import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
+import { ConsoleError, errorMessageOf, usageError } from "../terminal/exit.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { listedDependency, ownDependency } from "./own-dependency.ts";
 import { linkInto, ownRoot, packInto } from "./own-package.ts";
+import { CHAT, PLAIN, REACT, type Starter, TYPESCRIPT } from "./starters.ts";
 
-/** The files of each project, under `examples/`, and what its package.json has besides. */
-const KINDS = ["starter/kinds.js", "starter/kinds.test.js"];
-const PLAIN = {
-  sources: [...KINDS, "starter/server.js", "starter/index.html"],
-  dockerfile: "starter/Dockerfile",
-  manifest: {},
-};
-const REACT = {
-  sources: [
-    ...KINDS,
-    ...["server.js", "index.html", "main.jsx", "vite.config.js"].map(
-      (name) => `starter-react/${name}`,
-    ),
-  ],
-  dockerfile: "starter-react/Dockerfile",
-  manifest: {
-    scripts: { start: "node server.js --built", build: "vite build" },
-    dependencies: { express: "^5.3.0", react: "^19.3.1", "react-dom": "^19.3.1" },
-    devDependencies: { "@vitejs/plugin-react": "^6.4.0", vite: "^8.3.8" },
-  },
-};
-
-const CHAT = {
-  sources: [
-    ...[
-      "kinds.js",
-      "kinds.test.js",
-      "accounts.js",
-      "scripted-model.js",
-      "server.js",
-      "index.html",
-      "style.css",
-      "main.jsx",
-      "hooks.js",
-      "chat.jsx",
-      "message.jsx",
-      "tool-card.jsx",
-    ].map((name) => `starter-chat/${name}`),
-    "starter-react/vite.config.js",
-  ],
-  dockerfile: REACT.dockerfile,
-  manifest: {
-    ...REACT.manifest,
-    dependencies: {
-      "@ai-sdk/anthropic": "^4.0.119",
-      "@ai-sdk/openai": "^4.0.133",
-      ai: "^7.1.5",
-      ...REACT.manifest.dependencies,
-      "react-markdown": "^10.1.0",
-      "remark-gfm": "^4.0.1",
-      zod: "^4.6.7",
-    },
-  },
-};
-
-/** For git and for Docker. */
+const IGNORE_FILES = [".gitignore", ".dockerignore"];
 const IGNORED = `node_modules
 **/.mesh-30k
 dist
 .git
-.env*
+**/.env*
 # Backups, exports and frozen files have the agents' states. A backup is a directory that is named after its time.
 backups
 **/????-??-??T??-??-??.???Z*
@@ -78,7 +24,7 @@ backups
 *.jsonl
 `;
 
-/** `init [DIRECTORY] [--react] [--chat]`. Fails with CONSOLE_INIT. */
+/** `init [DIRECTORY] [--typescript] [--react] [--chat]`. Fails with CONSOLE_INIT. */
 export const initCommand: FrontEndCommand = frontEndCommand({
   name: "init",
   help: "Write a small project: a stored agent, a server, a web page, a test and a Dockerfile.",
@@ -93,37 +39,54 @@ export const initCommand: FrontEndCommand = frontEndCommand({
       place: "positional",
       value: "dir",
     },
+    typescript: flagOption("write the plain project in TypeScript"),
     react: flagOption("write the page in React, built by Vite"),
     chat: flagOption("write a chat with a language model, in React and on the AI SDK"),
   },
-  examples: ["init", "init lamps", "init lamps --react", "init assistant --chat"],
+  examples: [
+    "init",
+    "init lamps",
+    "init lamps --typescript",
+    "init lamps --react",
+    "init assistant --chat",
+  ],
   run: ({ cwd, env }, args) => {
     const directory = resolve(cwd, args.directory ?? ".");
+    const starter = chooseStarter(args);
     try {
-      const { manifest, sources, dockerfile } = args.chat ? CHAT : args.react ? REACT : PLAIN;
-      assertRoomFor(directory, sources);
+      assertRoomFor(directory, starter.sources);
       mkdirSync(directory, { recursive: true });
       // First, so that a failure leaves no files that would make the next `init` refuse.
       const { dependency, tarball } = providePackage(directory, env);
-      const files = writeProject(directory, sources, dockerfile, manifest, dependency);
+      const files = writeProject(directory, starter, dependency);
       const packages = files.includes("package.json")
         ? []
-        : packagesToAdd(directory, manifest, dependency);
-      const steps = ["node --test", "node --watch server.js"];
-      // The link is all that the plain project needs.
-      const isReady =
-        tarball !== undefined && packages.length === 0 && !("dependencies" in manifest);
-      if (!isReady) steps.unshift(["npm install", ...packages].join(" "));
+        : packagesToAdd(directory, starter, dependency);
+      const next = nextCommands(starter, packages, tarball !== undefined);
       if (tarball !== undefined) files.push(tarball);
-      return { directory, files, next: steps.join(" && ") };
+      return { directory, files, next, warnings: warningsFor(directory, starter) };
     } catch (error) {
       throw new ConsoleError("CONSOLE_INIT", `init: ${directory}: ${errorMessageOf(error)}`);
     }
   },
-  render: ({ directory, files, next }) =>
+  render: ({ directory, files, next, warnings }) =>
     `wrote ${files.join(", ")} in ${escapeControls(directory)}\n` +
+    warnings.map((warning) => `warning: ${warning}\n`).join("") +
     `next, in that directory: ${next}`,
 });
+
+function chooseStarter(
+  flags: Partial<Record<"typescript" | "react" | "chat", boolean | undefined>>,
+): Starter {
+  if (!flags.typescript) return flags.chat ? CHAT : flags.react ? REACT : PLAIN;
+  if (!flags.chat && !flags.react) return TYPESCRIPT;
+  const other = flags.chat ? "--chat" : "--react";
+  throw usageError(
+    "init",
+    `--typescript does not combine with ${other}; leave one of them out`,
+    "typescript",
+  );
+}
 
 /** How a project gets mesh-30k. */
 interface Provided {
@@ -141,19 +104,19 @@ function providePackage(directory: string, env: NodeJS.ProcessEnv): Provided {
   return { dependency: `file:${tarball}`, tarball };
 }
 
+function packagesOf(starter: Starter): string[] {
+  return Object.keys({ ...starter.dependencies, ...starter.devDependencies });
+}
+
 /** The arguments of `npm install` that complete a package.json which `init` has kept. */
-function packagesToAdd(
-  directory: string,
-  more: Partial<typeof REACT.manifest>,
-  dependency: string,
-): string[] {
-  const names = Object.keys({ ...more.dependencies, ...more.devDependencies });
+function packagesToAdd(directory: string, starter: Starter, dependency: string): string[] {
+  const names = packagesOf(starter);
   if (listedDependency(directory) !== undefined) return names;
   return [...names, `"mesh-30k@${dependency}"`];
 }
 
 /** Throws if the directory has files that conflict with the project. */
-function assertRoomFor(directory: string, sources: string[]): void {
+function assertRoomFor(directory: string, sources: readonly string[]): void {
   if (directory === ownRoot())
     throw new Error("it is mesh-30k's own directory; name a new one, as in: init ../lamps");
   const exists = (name: string): boolean => existsSync(join(directory, name));
@@ -168,35 +131,50 @@ function assertRoomFor(directory: string, sources: string[]): void {
 }
 
 /** Returns the names of the files that it wrote. */
-function writeProject(
-  directory: string,
-  sources: string[],
-  dockerfile: string,
-  more: Partial<typeof REACT.manifest>,
-  dependency: string,
-): string[] {
+function writeProject(directory: string, starter: Starter, dependency: string): string[] {
   const manifest = {
     private: true,
     type: "module",
-    scripts: {
-      start: "node server.js",
-      dev: "node --watch server.js",
-      test: "node --test",
-      ...more.scripts,
-    },
-    dependencies: { "mesh-30k": dependency, ...more.dependencies },
-    devDependencies: more.devDependencies,
+    scripts: starter.scripts,
+    dependencies: { "mesh-30k": dependency, ...starter.dependencies },
+    devDependencies: starter.devDependencies,
   };
   const files = [
-    ...[...sources, dockerfile, "starter/AGENTS.md"].map((path) => [
+    ...[...starter.sources, ...starter.optional].map((path) => [
       basename(path),
       readFileSync(packageUrl(`examples/${path}`), "utf8"),
     ]),
     ["package.json", `${JSON.stringify(manifest, null, 2)}\n`],
-    [".gitignore", IGNORED],
-    [".dockerignore", IGNORED],
+    ...IGNORE_FILES.map((name) => [name, IGNORED]),
   ].filter(([name]) => !existsSync(join(directory, name)));
   for (const [name, content] of files)
     writeFileSync(join(directory, name), content, { flag: "wx" });
   return files.map(([name]) => name);
+}
+
+/** The commands to type next. `isLinked` says that node_modules already has mesh-30k. */
+function nextCommands(starter: Starter, packages: readonly string[], isLinked: boolean): string {
+  const isReady = isLinked && packages.length === 0 && packagesOf(starter).length === 0;
+  const install = isReady ? [] : [["npm install", ...packages].join(" ")];
+  return [...install, ...starter.firstCommands].join(" && ");
+}
+
+/** What the user must add to the files that `init` has kept. */
+function warningsFor(directory: string, starter: Starter): string[] {
+  const read = (name: string): string => readFileSync(join(directory, name), "utf8");
+  const warnings = IGNORE_FILES.filter(
+    (name) => !/^\s*(\*\*\/|\/)?\*?\.env\*?\s*$/m.test(read(name)),
+  ).map(
+    (name) => `${name} does not list .env, which the server reads secrets from; add the line .env*`,
+  );
+  const { scripts } = JSON.parse(read("package.json"));
+  const missing = Object.entries(starter.scripts)
+    .filter(([name, command]) => scripts?.[name] !== command)
+    .map(([name, command]) => `"scripts.${name}=${command}"`);
+  // The other starters' commands are short enough to type.
+  if (starter === TYPESCRIPT && missing.length > 0)
+    warnings.push(
+      `package.json lacks the starter's scripts; to set them, run: npm pkg set ${missing.join(" ")}`,
+    );
+  return warnings;
 }

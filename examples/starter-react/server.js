@@ -1,4 +1,5 @@
 // `node server.js` serves the page through Vite. With `--built` or in production, it serves what `vite build` has written.
+import "./env.js";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { resolve } from "node:path";

@@ -16,5 +16,13 @@ test("the image of a starter takes in its source, and no backup", async () => {
   expect(await node(join(ROOT, "runtime/index.js"), "init")).toMatchObject({ code: 0 });
   const text = readFileSync(join(directory, ".dockerignore"), "utf8");
   expect(COPIES_OF_STATES.filter((path) => !isIgnored(text, path))).toEqual([]);
-  expect(isIgnored(text, "kinds.js")).toBe(false);
+  expect([".env", ".env.local"].filter((path) => !isIgnored(text, path))).toEqual([]);
+  expect(["kinds.js", "env.js"].filter((path) => isIgnored(text, path))).toEqual([]);
+});
+
+test("init names an existing ignore file that would let .env through", async () => {
+  const { node } = projectWith({ ".gitignore": "dist\n# .env\n", ".dockerignore": ".env\r\n" });
+  const { stdout } = await node(join(ROOT, "runtime/index.js"), "init");
+  expect(stdout).toContain(".gitignore does not list .env");
+  expect(stdout).not.toContain(".dockerignore does not list");
 });

@@ -43,6 +43,13 @@ test.each([
   expect(readdirSync(cwd)).toEqual([name]);
 });
 
+test("init refuses --typescript with --react, and writes nothing", async () => {
+  const cwd = temporaryDirectory();
+  const { code, talk } = await run(cwd, "init", "--typescript", "--react");
+  expect([code, talk]).toEqual([2, expect.stringContaining("does not combine with --react")]);
+  expect(readdirSync(cwd)).toEqual([]);
+});
+
 test("--watch keeps the states through a changed import, broken code and a new action", async () => {
   const cwd = temporaryDirectory();
   const write = (name, text) => writeFileSync(join(cwd, name), text);

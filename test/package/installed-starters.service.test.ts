@@ -1,4 +1,4 @@
-// The three starters as a user gets them: written by a package that came from a tarball or from a git URL.
+// The starters as a user gets them: written by a package that came from a tarball or from a git URL.
 import { execFile } from "node:child_process";
 import {
   cpSync,
@@ -14,8 +14,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { editKinds, printedCommands, typeInShell } from "../support/first-commands.ts";
 import { machineCertificates } from "../support/own-certificates.ts";
-import { startServer } from "../support/pages.ts";
 import { ROOT } from "../support/project.ts";
 import { IS_RELEASE_CHECK } from "../support/release-check.ts";
 
@@ -88,6 +88,7 @@ describe.skipIf(isTooOld).each(ORIGINS)("installed from %s", (origin) => {
 
   test.each([
     ["init", "lamp"],
+    ["init --typescript", "lamp"],
     ["init --react", "lamp"],
     ["init --chat", "thread"],
   ])(
@@ -96,15 +97,25 @@ describe.skipIf(isTooOld).each(ORIGINS)("installed from %s", (origin) => {
       // Outside the installer, so that the project finds only the packages that it lists.
       const app = mkdtempSync(join(base, "app-"));
       const said = await shell(`npx --no-install mesh-30k ${command} "${app}"`, installer);
-      expect(said).toContain(": npm install && node --test && node --watch server.js");
       expect(manifestOf(app).dependencies["mesh-30k"]).toBe(dependency);
-      expect(await shell(`${install} && node --test`, app)).toMatch(/pass [1-9]/);
+      const [first, ...others] = printedCommands(said).split(" && ");
+      expect(first).toBe("npm install");
+      await shell(install, app);
+      const terminal = typeInShell(others.join(" && "), app);
+      await terminal.started();
+      expect(terminal.output()).toMatch(/pass [1-9]/);
 
-      const { port, stop } = await startServer(["server.js"], app);
-      expect(await (await fetch(`http://127.0.0.1:${port}/`)).text()).toContain("<script");
+      editKinds(app, "export const", 'console.log("edited");\nexport const');
+      expect(await (await fetch(await terminal.started(2))).text()).toContain("<script");
+      expect(terminal.output()).toContain("edited");
       const attached = await shell("npx --no-install mesh-30k attach", app, "status\n");
       expect(attached).toContain(`Kind ${kind}:`);
-      expect(await stop()).toBe(0);
+      await terminal.interrupt();
+
+      const build = "npm run --if-present typecheck && npm run --if-present build";
+      await shell(`${build} && npm prune --omit=dev --no-save`, app);
+      const production = await typeInShell("npm start", app).started();
+      expect(await (await fetch(production)).text()).toContain("<script");
     },
     300_000,
   );

@@ -1,21 +1,90 @@
 // The project that `init` writes, and what its server relies on.
+import { appendFileSync, existsSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { callLamp, editKinds, printedCommands, typeInShell } from "../support/first-commands.ts";
 import { startServer } from "../support/pages.ts";
 import { projectWith, ROOT } from "../support/project.ts";
 
-test("the starter passes its tests, serves its page and its agents, and stops at a signal", async () => {
-  const { directory, node } = projectWith({});
-  expect(await node(join(ROOT, "runtime/index.js"), "init")).toMatchObject({ code: 0 });
-  expect(await node("--test")).toMatchObject({
-    code: 0,
-    stdout: expect.stringMatching(/pass [1-9]/),
-  });
-  const { port, stop } = await startServer(["server.js"], directory);
-  const url = `http://127.0.0.1:${port}`;
-  expect(await (await fetch(url)).text()).toContain("<script");
-  expect((await fetch(`${url}/mesh/lamp/porch/status`, { method: "POST" })).status).toBe(200);
+const CLI = join(ROOT, "runtime/index.js");
+
+/** Links the repository's packages in place of `npm install`, which installed-starters.service.test.ts runs. */
+async function initProject(...flags) {
+  const project = projectWith({});
+  for (const name of ["tsx", "typescript"])
+    symlinkSync(join(ROOT, "node_modules", name), join(project.directory, "node_modules", name));
+  const { stdout } = await project.node(CLI, "init", ...flags);
+  return { ...project, commands: printedCommands(stdout).replace(/^npm install.*? && /, "") };
+}
+
+test.each([[[]], [["--typescript"]]])(
+  "the commands that init %j prints run the tests, and a server that follows an edited kind",
+  async (flags) => {
+    const { directory, commands } = await initProject(...flags);
+    const shell = typeInShell(commands, directory);
+    const url = await shell.started();
+    expect(shell.output()).toMatch(/pass [1-9]/);
+    expect(await (await fetch(url)).text()).toContain("<script");
+    await callLamp(url, "set", "gold");
+
+    editKinds(directory, "changes++", "changes += 10");
+    const restarted = await shell.started(2);
+    await callLamp(restarted, "set", "green");
+    expect(await callLamp(restarted, "status")).toContain('"changes":11');
+    expect(shell.output()).not.toMatch(/Error|Warning: (?!SQLite)/);
+  },
+  300_000,
+);
+
+test("the TypeScript starter's build opens the data of its watch mode, and a wrong call does not compile", async () => {
+  const { directory, node } = await initProject("--typescript");
+  const development = await startServer(["--import", "tsx", "server.ts"], directory);
+  await callLamp(`http://127.0.0.1:${development.port}/`, "set", "gold");
+  await development.kill();
+
+  const tsc = (...flags) => node("node_modules/typescript/bin/tsc", ...flags);
+  expect(await tsc()).toMatchObject({ code: 0, stdout: "" });
+  const { port, stop } = await startServer(["dist/server.js"], directory);
+  expect(await (await fetch(`http://127.0.0.1:${port}/`)).text()).toContain("<script");
+  expect(await callLamp(`http://127.0.0.1:${port}/`, "status")).toContain("gold");
   expect(await stop()).toBe(0);
+
+  appendFileSync(join(directory, "server.ts"), 'await mesh.get("lamp", "hall").set("pink");\n');
+  expect((await tsc("--noEmit")).stdout).toMatch(/server\.ts.*"pink"/);
+}, 300_000);
+
+test("the server and its kinds read .env as Windows saves it, and a variable that is set wins", async () => {
+  const { directory } = await initProject();
+  writeFileSync(
+    join(directory, ".env"),
+    '\uFEFFMESH_DATA=kept\r\nPORT=none\r\nROOM="the hall"\r\n',
+  );
+  editKinds(
+    directory,
+    "export const",
+    "const room = process.env.ROOM.toUpperCase();\nexport const",
+  );
+  editKinds(directory, "changes: 0", "changes: 0, room");
+  const { port, stop } = await startServer(["server.js"], directory);
+  expect(await callLamp(`http://127.0.0.1:${port}/`, "status")).toContain("THE HALL");
+  expect(await stop()).toBe(0);
+  expect(existsSync(join(directory, "kept"))).toBe(true);
+});
+
+test("a mesh under node --watch writes its journal and conflict log, and takes a backup", async () => {
+  const { directory } = projectWith({
+    "kinds.js": `import { defineKind } from "mesh-30k";
+      export const lamp = defineKind({ state: () => ({ n: 0 }), actions: { on: (ctx) => ++ctx.state.n } });`,
+    "app.js": `import { createMesh } from "mesh-30k";
+      const mesh = await createMesh({ kinds: "./kinds.js", workers: 1, dataDir: "data", log: "warn" });
+      await mesh.get("lamp", "porch").on();
+      console.log(JSON.stringify(await mesh.backup({ to: "backups" })));
+      await mesh.stop();`,
+  });
+  const shell = typeInShell("node --watch app.js", directory);
+  await expect.poll(shell.output, { timeout: 100_000 }).toMatch(/(Completed|Failed) running/);
+  expect(shell.output()).toContain("Completed running");
+  expect(shell.output()).not.toContain("watch:");
 });
 
 test("a server that was told to listen has its address when attachMesh returns", async () => {

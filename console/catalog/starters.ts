@@ -1,0 +1,97 @@
+/** The projects that `init` can write. */
+
+/** A project's files and commands. Paths are under `examples/`. */
+export interface Starter {
+  /** The code. `init` refuses a directory that has one of these files. */
+  readonly sources: readonly string[];
+  /** Files that are written unless the directory has them. */
+  readonly optional: readonly string[];
+  readonly scripts: Readonly<Record<string, string>>;
+  /** Besides mesh-30k. */
+  readonly dependencies?: Readonly<Record<string, string>>;
+  readonly devDependencies?: Readonly<Record<string, string>>;
+  /** The commands that test and run it. They must also work with a package.json that lacks `scripts`. */
+  readonly firstCommands: readonly string[];
+}
+
+const inDirectory = (directory: string, names: readonly string[]): string[] =>
+  names.map((name) => `${directory}/${name}`);
+
+/** `init`: lamps, in JavaScript, without other packages. */
+export const PLAIN: Starter = {
+  sources: inDirectory("starter", [
+    "kinds.js",
+    "kinds.test.js",
+    "server.js",
+    "env.js",
+    "index.html",
+  ]),
+  optional: ["starter/Dockerfile", "starter/AGENTS.md"],
+  scripts: { start: "node server.js", dev: "node --watch server.js", test: "node --test" },
+  firstCommands: ["node --test", "node --watch server.js"],
+};
+
+const TYPESCRIPT_SCRIPTS = {
+  start: "node --enable-source-maps dist/server.js",
+  dev: "node --import tsx --watch server.ts",
+  test: "node --import tsx --test *.test.ts",
+  typecheck: "tsc --noEmit",
+  build: "tsc",
+};
+
+/** `init --typescript`: the same with types. tsx runs it during development, because Node 20 cannot strip types. */
+export const TYPESCRIPT: Starter = {
+  sources: [
+    ...inDirectory("starter-typescript", ["kinds.ts", "kinds.test.ts", "server.ts", "env.ts"]),
+    "starter/index.html",
+  ],
+  optional: inDirectory("starter-typescript", ["tsconfig.json", "Dockerfile", "AGENTS.md"]),
+  scripts: TYPESCRIPT_SCRIPTS,
+  devDependencies: { "@types/node": "^20.19.43", tsx: "^4.23.15", typescript: "^7.0.2" },
+  firstCommands: [TYPESCRIPT_SCRIPTS.test, TYPESCRIPT_SCRIPTS.dev],
+};
+
+/** `init --react`: the lamps with a page in React. */
+export const REACT: Starter = {
+  ...PLAIN,
+  sources: [
+    ...inDirectory("starter", ["kinds.js", "kinds.test.js", "env.js"]),
+    ...inDirectory("starter-react", ["server.js", "index.html", "main.jsx", "vite.config.js"]),
+  ],
+  optional: ["starter-react/Dockerfile", "starter/AGENTS.md"],
+  scripts: { ...PLAIN.scripts, start: "node server.js --built", build: "vite build" },
+  dependencies: { express: "^5.3.0", react: "^19.3.1", "react-dom": "^19.3.1" },
+  devDependencies: { "@vitejs/plugin-react": "^6.4.0", vite: "^8.3.8" },
+};
+
+/** `init --chat`: a chat with a language model. */
+export const CHAT: Starter = {
+  ...REACT,
+  sources: [
+    ...inDirectory("starter-chat", [
+      "kinds.js",
+      "kinds.test.js",
+      "accounts.js",
+      "scripted-model.js",
+      "server.js",
+      "index.html",
+      "style.css",
+      "main.jsx",
+      "hooks.js",
+      "chat.jsx",
+      "message.jsx",
+      "tool-card.jsx",
+    ]),
+    "starter/env.js",
+    "starter-react/vite.config.js",
+  ],
+  dependencies: {
+    "@ai-sdk/anthropic": "^4.0.119",
+    "@ai-sdk/openai": "^4.0.133",
+    ai: "^7.1.5",
+    ...REACT.dependencies,
+    "react-markdown": "^10.1.0",
+    "remark-gfm": "^4.0.1",
+    zod: "^4.6.7",
+  },
+};
