@@ -28,6 +28,8 @@ export interface Replication {
   confirm<T>(result: Promise<T>, timeoutMs: number, sinceMs?: number): Promise<T>;
   /** Whether `confirm` would pass at once for work that began at `sinceMs`. */
   isConfirmed(sinceMs: number): boolean;
+  /** Why no call can be confirmed until the process is restarted; undefined while calls can. */
+  failure(): Error | undefined;
   /**
    * Resolves with true when the node of `target` has this node's one-way calls so far, so that no later call overtakes
    * them. Resolves with false if this node stops first, or some time after `deadlineMs`.
@@ -98,6 +100,8 @@ export class MainCaller implements Caller {
     call: Call,
     options: AskOptions,
   ): Promise<Answer> {
+    const failure = replication.failure();
+    if (failure !== undefined) return Promise.reject(failure);
     const { main, answers } = this.#parts;
     const { clock } = main.thread.ports;
     const sentMs = clock.nowMs();
@@ -149,8 +153,10 @@ export class MainCaller implements Caller {
   }
 
   readonly #tellAgent: SendOneWay = (target, call, options) => {
-    const accepted = this.#sendOneWay(target, call, options);
     const { replication } = this.#parts;
+    const failure = replication?.failure();
+    if (failure !== undefined) return Promise.reject(failure);
+    const accepted = this.#sendOneWay(target, call, options);
     if (replication === undefined) return accepted;
     return replication
       .confirm(accepted, CALL_TIMEOUT_MS)

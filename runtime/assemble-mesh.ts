@@ -17,10 +17,11 @@ import type { ThreadPool } from "./workers/thread-pool.ts";
 
 /** Reads the modules, opens the journal and the store, and creates the mesh. Closes what it opened if it rejects. */
 export async function assemble(
-  settings: Settings,
+  given: Settings,
   options: MeshOptions,
   threads: ThreadPool,
 ): Promise<{ mesh: ThreadedMesh; behaviors: readonly Behavior[] }> {
+  const settings = await withDatabaseMark(given, options);
   const { spawnCapacity } = settings.topology;
   const shape = { ...topologyFrom(options), spawnCapacity };
   const surveying = surveyModules(settings, shape, options.signal);
@@ -65,6 +66,16 @@ export async function assemble(
     await journal?.stop();
     throw error;
   }
+}
+
+/** Gives the connections of a node with named agents one mark, by which they notice a restored database. */
+async function withDatabaseMark(settings: Settings, options: MeshOptions): Promise<Settings> {
+  const { store, dataDir } = settings;
+  if (!options.nodes || !hasKinds(options) || store === undefined || dataDir === undefined)
+    return settings;
+  const { DatabaseMark } = await import("../network/nodes/postgres/database-mark.ts");
+  const mark = new DatabaseMark(store, options.nodes.mesh ?? "mesh", dataDir);
+  return { ...settings, store: { ...store, mark } };
 }
 
 /** If the directory has keys, renews those that have expired, and returns what opens them. */

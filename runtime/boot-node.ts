@@ -25,6 +25,7 @@ import { withRowsOf } from "./config/named-topology.ts";
 import { readOptions, type Settings } from "./config/options.ts";
 import { readRemoteKinds } from "./config/remote-kinds.ts";
 import { needsStoredToken, shareJoinTokens } from "./join-tokens.ts";
+import { followDatabase } from "./restored-database.ts";
 
 type Boot = (options: MeshOptions) => Promise<Mesh>;
 
@@ -44,6 +45,10 @@ export async function bootNode(given: MeshOptions, boot: Boot): Promise<Mesh> {
   const plan = settings.store as StorePlan;
   const isRestored =
     settings.dataDir !== undefined && pendingSnapshot(settings.dataDir) !== undefined;
+  const { dataDir, dataWaitMs } = settings;
+  const beginsAgain = settings.fresh || isRestored || given.from !== undefined;
+  if (dataDir !== undefined)
+    await followDatabase({ plan, mesh, dataDir, dataWaitMs, beginsAgain, signal: given.signal });
   const found = await MeshDatabase.use(plan, mesh, async (database) => {
     const noTables = await migrateIfAllowed(database);
     if (noTables && readRemoteKinds(given).some(needsStoredToken)) throw noTables;
@@ -64,7 +69,7 @@ export async function bootNode(given: MeshOptions, boot: Boot): Promise<Mesh> {
         "Its later changes are set aside",
       { code: "MESH_STORE_RESTORED" },
     );
-  if (settings.fresh || isRestored || given.from !== undefined) return boot(found.options);
+  if (beginsAgain) return boot(found.options);
   const start = { ...found, settings, boot };
   if (found.earlier === undefined) return bootWith(topologySize(settings.topology), start);
   // Settled, so that an error of the start is not reported as one of the database.

@@ -339,7 +339,9 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   }
 
   stop(options: { readonly deadlineMs?: number } = {}): Promise<void> {
-    this.#stopping ??= this.#stop(options.deadlineMs ?? 10_000);
+    // Work cannot be saved in a database that is behind.
+    const isVoid = this.#mainServices.nodes?.storeFailure() !== undefined;
+    this.#stopping ??= this.#stop(isVoid ? 0 : (options.deadlineMs ?? 10_000));
     return this.#stopping;
   }
 

@@ -81,6 +81,7 @@ export async function openNamed(
       const replication = nodes && {
         confirm: callConfirmer(nodes, systemClock, systemLater),
         isConfirmed: isConfirmed.bind(undefined, nodes),
+        failure: () => main.nodes?.storeFailure(),
         whenDelivered: nodes.whenDelivered.bind(nodes),
         sendRaisedTiers: nodes.sendRaisedTiers,
       };

@@ -171,6 +171,11 @@ export interface NodeOutage {
   readonly of: "store" | "nats";
   /** Only this node seems affected. The other nodes take its sectors, and it disconnects its clients. */
   readonly isLocal: boolean;
+  /**
+   * The database lacks commits that it had confirmed, as after a restore. This outage never ends: exit, and the next
+   * start continues from what the database has.
+   */
+  readonly needsRestart?: true;
 }
 
 /** A JSON value that all nodes share. */

@@ -43,7 +43,9 @@ export function renderSilence(page: string, { silent }: Silence, style: Style): 
 }
 
 /** Why this node cannot serve. */
-export function describeOutage({ of, isLocal }: NodeOutage): string {
+export function describeOutage({ of, isLocal, needsRestart }: NodeOutage): string {
+  if (needsRestart)
+    return "the database has lost commits, as after a restore, and calls fail: restart this process";
   const fault = `this node cannot reach ${of === "nats" ? "NATS" : "the shared store"}`;
   return `${fault}, and ${isLocal ? "sends its clients away" : "calls wait"}`;
 }

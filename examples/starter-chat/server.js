@@ -90,5 +90,7 @@ await once(server.listen(Number(PORT), HOST), "listening");
 
 for (const signal of ["SIGINT", "SIGTERM"])
   process.once(signal, () => mesh.stop().then(() => process.exit()));
+// After a restore of the database, the supervisor has to start this process again.
+mesh.on("outage", (outage) => outage?.needsRestart && process.exit(1));
 await notifyReady();
 console.log(`Open http://127.0.0.1:${server.address().port}/ in two windows`);

@@ -355,11 +355,20 @@ export class PostgresStore implements AgentStore, SharedStore {
 
   #inOrder<T>(work: (query: Query, client: PgClient) => Promise<T>): Promise<T> {
     this.#rowReads.endBatch();
-    return this.#writes.run(() => this.#session(work));
+    const { mark } = this.#options.plan;
+    return this.#writes.run(() =>
+      this.#session(async (query, client) => {
+        const result = await work(query, client);
+        // The journal forgets what the store has, so the loss of this commit must be noticed too.
+        await mark?.advance(client);
+        return result;
+      }),
+    );
   }
 
   async #session<T>(work: (query: Query, client: PgClient) => Promise<T>): Promise<T> {
     const { plan, mesh } = this.#options;
+    if (plan.mark?.failure !== undefined) throw plan.mark.failure;
     try {
       return await this.#pool.use((client) =>
         work(async (text, ...values) => (await client.query(text, [mesh, ...values])).rows, client),

@@ -10,7 +10,7 @@ const GRACE_MS = 3_000;
 
 /** Dependencies of {@link Availability}. */
 export interface AvailabilityPorts extends NodeParts<"bus" | "log"> {
-  readonly endpoint: Pick<NodeEndpoint, "store">;
+  readonly endpoint: Pick<NodeEndpoint, "store" | "storeFailure">;
   readonly onOutage?: (outage: NodeOutage | undefined) => void;
 }
 
@@ -49,6 +49,11 @@ export class Availability {
     const hasDatabase = bus.sharedStore === "postgres";
     // With JetStream, fixed agents continue without the store.
     if (!hasDatabase && endpoint.store === undefined) return;
+    const failure = endpoint.storeFailure();
+    if (failure !== undefined) {
+      this.#endService(failure);
+      return;
+    }
     const refusal = bus.refusal?.() ?? endpoint.store?.refusal;
     this.#refusedSinceMs = refusal === undefined ? undefined : (this.#refusedSinceMs ?? nowMs);
     const outage =
@@ -60,6 +65,13 @@ export class Availability {
     if (outage === undefined) log.info({}, "this node serves again");
     else log.warn({ ...outage, error: refusal }, "this node cannot serve");
     onOutage?.(outage);
+  }
+
+  #endService({ message }: Error): void {
+    if (this.outage?.needsRestart) return;
+    this.outage = { of: "store", isLocal: true, needsRestart: true };
+    this.#ports.log.error({ error: message }, "this node cannot serve: restart the process");
+    this.#ports.onOutage?.(this.outage);
   }
 
   #checkMessaging(nowMs: number): NodeOutage | undefined {

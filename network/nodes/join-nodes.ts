@@ -109,6 +109,7 @@ export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Jo
     files: ports.tail?.files,
     hasAgents: ports.endpoint.store !== undefined,
   };
+  ports.endpoint.storeFailure = () => ports.store?.mark?.failure;
   const neededBytes = 2 * (ports.maxPayloadBytes + FRAME_OVERHEAD);
   const bus = await (nodes.join === undefined && database !== undefined
     ? openPostgresBus(database, mesh, neededBytes, log)

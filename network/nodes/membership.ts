@@ -213,7 +213,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     const nowMs = clock.nowMs();
     handovers.retryDue(nowMs);
     availability.poll(nowMs);
-    if (isObsolete()) return;
+    if (isObsolete() || endpoint.storeFailure() !== undefined) return;
     for (const write of leases.tick(nowMs)) writeLease(write);
     handovers.writeReleases();
     changed();
@@ -487,6 +487,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
       while (clock.nowMs() < endMs) {
         signal?.throwIfAborted();
         refuseUntrusted(leases);
+        const failure = endpoint.storeFailure();
+        if (failure !== undefined) throw failure;
         if (isSettled()) return;
         await wait(10);
       }
@@ -495,7 +497,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     async leave(drainMs: number): Promise<void> {
       const endMs = clock.nowMs() + drainMs;
       const isAlone = leases.nodes.every((node) => node.name === name);
-      if (isAlone) return;
+      if (isAlone || endpoint.storeFailure() !== undefined) return;
       const isFrozen = config.current.frozen !== null;
       // A frozen mesh cannot drain. Other nodes get the states from this node's journal, if it has one.
       if (isFrozen && tail !== undefined) return;
@@ -574,6 +576,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
       const isCopied = await sectorStates.close(hasBegun);
       if (bus.isStoreUp && hasJoined) await bus.write(leases.leaveWrite());
       await bus.close();
+      // Nothing was left to hand over, because the next start discards this node's journal.
+      if (endpoint.storeFailure() !== undefined) return;
       const hasJournal = tail !== undefined;
       const failure =
         hasJoined && stopFailure({ name, abandoned, hasUndelivered, hasJournal, isCopied });

@@ -2,6 +2,8 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
+import { DatabaseMark } from "./postgres/database-mark.ts";
+import { MARK_FILE } from "./postgres/mark-file.ts";
 import { type Applicant, registerMesh } from "./postgres/mesh-registration.ts";
 import { ownerOf } from "./postgres/mesh-secret.ts";
 import { PostgresMessaging } from "./postgres/postgres-messaging.ts";
@@ -19,16 +21,16 @@ export async function openPostgresBus(
   neededBytes: number,
   log: Log,
 ): Promise<NodeBus> {
-  const { plan, signer } = database;
+  const { plan } = database;
   const maxBytes = Math.max(MESSAGE_BYTES, neededBytes);
   const messaging = await PostgresMessaging.open({ plan, mesh, maxBytes, log });
   try {
     await registerMesh({ ...database, mesh, nats: undefined, log, wanted: undefined });
+    return await withPostgresRecords(messaging, database, mesh, log);
   } catch (error) {
     await messaging.close();
     throw error;
   }
-  return combine(messaging, postgresRecords(plan, mesh, ownerOf(signer), messaging, log));
 }
 
 /** Opens a bus on NATS. Rejects with MESH_JOIN, MESH_NO_NATS, MESH_STORE or MESH_OTHER_MESH. */
@@ -51,11 +53,10 @@ export async function openBus(
       (await registerMesh({ ...database, mesh, nats, log, wanted: options.sharedStore }));
     if (database !== undefined && kind === "postgres") {
       await nats.openFrames();
-      return combine(
-        nats,
-        postgresRecords(database.plan, mesh, ownerOf(database.signer), nats, log),
-      );
+      return await withPostgresRecords(nats, database, mesh, log);
     }
+    // A later move back to PostgreSQL fills the database from the disks, which the old mark would prevent.
+    if (database?.files?.list().includes(MARK_FILE)) database.files.remove(MARK_FILE);
     const { openJetStream } = await import("./jetstream/jetstream-store.ts");
     return combine(nats, await openJetStream(nats, options, mesh, log));
   } catch (error) {
@@ -64,12 +65,25 @@ export async function openBus(
   }
 }
 
-function combine(messaging: Messaging, store: SharedRecords): NodeBus {
+async function withPostgresRecords(
+  messaging: Messaging,
+  { plan, signer }: Applicant,
+  mesh: string,
+  log: Log,
+): Promise<NodeBus> {
+  const mark = plan.mark instanceof DatabaseMark ? plan.mark : undefined;
+  await mark?.begin(log);
+  const records = postgresRecords(plan, mesh, ownerOf(signer), messaging, log, mark);
+  return combine(messaging, records, mark);
+}
+
+/** A node whose database is behind sends nothing, because its calls would bring back a part of what was lost. */
+function combine(messaging: Messaging, store: SharedRecords, mark?: DatabaseMark): NodeBus {
   return {
     ...store,
     messaging: messaging instanceof PostgresMessaging ? "postgres" : "nats",
     get connected() {
-      return messaging.connected;
+      return messaging.connected && mark?.failure === undefined;
     },
     get maxBytes() {
       return messaging.maxBytes;
@@ -80,7 +94,9 @@ function combine(messaging: Messaging, store: SharedRecords): NodeBus {
     get writesHeard() {
       return store.writesHeard;
     },
-    publish: messaging.publish.bind(messaging),
+    publish(subject, bytes, join) {
+      if (mark?.failure === undefined) messaging.publish(subject, bytes, join);
+    },
     subscribe: messaging.subscribe.bind(messaging),
     close: async () => void (await Promise.all([store.close(), messaging.close()])),
   };

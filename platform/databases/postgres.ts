@@ -94,6 +94,11 @@ export interface PgConfig {
   readonly isDurable?: boolean;
   /** Behind a pooler, no transaction is begun for the sake of settings: a paused process would keep its locks. */
   readonly avoidsTransactions?: boolean;
+  /**
+   * Rejects if the database must not be used. It is called for each new connection. Behind a pooler, which may replace
+   * the server at any time, it is also called in each transaction.
+   */
+  readonly verify?: ((client: PgClient) => Promise<void>) | undefined;
 }
 
 /** The part of the `pg` package's client that is used. */
@@ -197,6 +202,7 @@ export class PgClient {
     try {
       await driver.connect();
       await client.#configure();
+      await config.verify?.(client);
     } catch (error) {
       client.destroy();
       throw error;
@@ -255,6 +261,11 @@ export class PgClient {
   query(text: string, values?: readonly PgValue[]): Promise<PgResult> {
     const send = (): Promise<PgResult> => this.#sendWithUploadTime(text, values);
     return this.#isInTransaction || this.#localSettings === "" ? send() : this.transaction(send);
+  }
+
+  /** Like {@link query}, but never begins a transaction for the sake of settings, so a paused process keeps no lock. */
+  queryAsIs(text: string, values: readonly PgValue[]): Promise<PgResult> {
+    return this.#send(text, values);
   }
 
   /** The server's limit runs from a statement's first byte, so it is raised for one whose upload could use it up. */
@@ -352,6 +363,7 @@ export class PgClient {
     this.#isInTransaction = true;
     try {
       await this.#send(`BEGIN ${mode}; ${this.#localSettings}`);
+      if (this.#isPooled) await this.#config.verify?.(this);
       const result = await work();
       await this.#send("COMMIT");
       return result;

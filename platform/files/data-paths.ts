@@ -7,6 +7,9 @@ export function logFiles(dataDir: string): { readonly log: string; readonly anch
   return { log: join(dataDir, "conflicts.sqlite"), anchor: join(dataDir, "conflicts.head") };
 }
 
+/** The anchor of this node's chain in a conflict log in PostgreSQL. */
+export const STORE_ANCHOR = "conflicts-store.head";
+
 /** Whether a data directory has no conflict log, and no signer that could show that it once had one. */
 export function neverLogged(dataDir: string): boolean {
   return ![...Object.values(logFiles(dataDir)), join(dataDir, "audit")].some(existsSync);

@@ -1,8 +1,10 @@
 /** The life cycle of a mesh under `start`, from boot to shutdown. */
 
 import { basename, join } from "node:path";
+import { MeshError } from "../../../api/actor/errors.ts";
 import type { Cut } from "../../../api/mesh/cut.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { NodeOutage } from "../../../api/mesh/node-api.ts";
 import { countNamed } from "../../../named/stores/cut-counts.ts";
 import { defaultDataWaitMs, notifyReady, whenFree } from "../../../platform/deploys.ts";
 import { Deferred, withDeadline } from "../../../platform/promises.ts";
@@ -27,6 +29,7 @@ import { keepVariables, type Variables } from "../../process/start-variables.ts"
 import { onStopRequest } from "../../process/stop-requests.ts";
 import { Repl } from "../../repl.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
+import { describeOutage } from "../../reports/silent-nodes.ts";
 import { type StatusDocument, statusDocument } from "../../reports/status.ts";
 import { ConsoleError, EXIT } from "../../terminal/exit.ts";
 import {
@@ -205,7 +208,8 @@ export async function runMesh(
   }
 
   /**
-   * Resolves when the user, `--for`, a signal or the last command ends the run. Rejects if the mesh stops by itself.
+   * Resolves when the user, `--for`, a signal or the last command ends the run. Rejects if the mesh stops by itself,
+   * or needs a restart.
    */
   async function untilEnd(
     mesh: Mesh,
@@ -218,6 +222,11 @@ export async function runMesh(
     const forget = mesh.on("state", (state) => {
       if (state === "stopped") reject(new ConsoleError("CONSOLE_MESH_GONE", gone));
     });
+    const onOutage = (outage: NodeOutage | undefined): void => {
+      if (outage?.needsRestart) reject(new MeshError("MESH_STORE", describeOutage(outage)));
+    };
+    const forgetOutages = mesh.on("outage", onOutage);
+    onOutage(mesh.nodes?.status().outage);
     // Keeps the event loop alive when there is no REPL or timer.
     const alive = setInterval(() => {}, 3_600_000);
     if (stop.aborted) resolve();
@@ -234,6 +243,7 @@ export async function runMesh(
     } finally {
       ended = true;
       forget();
+      forgetOutages();
       clearInterval(alive);
       clearTimeout(timer);
     }

@@ -55,6 +55,8 @@ export class NodeEndpoint {
   onAcksPending: (node: string) => void = () => {};
   /** Whether the server's copy of the journal has everything that is on this node's disk. */
   isCopied: () => boolean = () => true;
+  /** The error of a node whose database has lost commits, and which serves no more. Undefined for any other node. */
+  storeFailure: () => Error | undefined = () => undefined;
   /** Deletes the dead letters of these messages, if they have any. */
   dropLetters: (messages: readonly Pick<CutMessage, "origin" | "sequence">[]) => void = () => {};
   /** Lists and journals dead letters of another node. */

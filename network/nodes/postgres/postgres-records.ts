@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../../api/actor/ports.ts";
 import { parseJson } from "../../../coordination/primitives/values.ts";
 import { systemClock } from "../../../platform/clock.ts";
-import type { PgFailure, PgRow, PgValue } from "../../../platform/databases/postgres.ts";
+import type { PgClient, PgFailure, PgRow, PgValue } from "../../../platform/databases/postgres.ts";
 import { PgPool } from "../../../platform/databases/postgres-pool.ts";
 import {
   connectionConfig,
@@ -11,6 +11,7 @@ import {
 import type { StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
 import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { LogEntry, Messaging, RecordListener, SharedRecords } from "../transport/node-bus.ts";
+import { type DatabaseMark, markValues } from "./database-mark.ts";
 import { postgresHandoffs } from "./postgres-handoffs.ts";
 import { SQL } from "./schema.ts";
 
@@ -34,6 +35,8 @@ const SERIALIZATION_TRIES = 20;
 const UNKNOWN: LeaseWritten = { ok: false, why: "unknown" };
 const CONFLICT: LeaseWritten = { ok: false, why: "conflict" };
 
+type Work<T> = (client: PgClient) => Promise<T>;
+
 interface QueuedWrite extends BucketWrite {
   resolve(written: LeaseWritten): void;
 }
@@ -42,6 +45,9 @@ interface QueuedWrite extends BucketWrite {
  * The shared store in PostgreSQL. A change counts as committed once it is here. During an outage, operations on the
  * logs (the copies of the nodes' journals) wait and retry. The journal waits for them, so nothing is acknowledged that
  * the database does not have.
+ *
+ * If the database loses commits, a node without a `mark` writes its records and its journal's copy again. For a node with
+ * one, the outage never ends.
  */
 export function postgresRecords(
   plan: StorePlan,
@@ -49,6 +55,7 @@ export function postgresRecords(
   owner: string,
   messaging: Messaging,
   log: Log,
+  mark?: DatabaseMark,
 ): SharedRecords {
   let writesHeard = 0;
   let listener: RecordListener | undefined;
@@ -99,7 +106,14 @@ export function postgresRecords(
     const latest = new Map(writes.map((write) => [write.key, write]));
     const expected = [...latest.values()].map(({ revision }) => revision);
     const values = [...latest.values()].map(({ value }) => JSON.stringify(value));
-    const rows = await query(records, SQL.write, [[...latest.keys()], expected, values, owner]);
+    const rows = await use(records, async (client) => {
+      const raise = mark?.nextRaise();
+      const marked = raise?.values ?? [...markValues(undefined), null];
+      const given = [mesh, [...latest.keys()], expected, values, owner, ...marked];
+      const { rows } = await client.query(SQL.write, given);
+      if (rows.length > 0) raise?.confirm();
+      return rows;
+    });
     for (const { key, revision } of rows)
       latest.get(key as string)?.resolve({ ok: true, revision: Number(revision) });
     for (const { resolve } of writes) resolve(CONFLICT);
@@ -108,7 +122,14 @@ export function postgresRecords(
 
   async function readChanges(): Promise<void> {
     if (listener === undefined) return;
-    const rows = await query(records, SQL.changes, [reportedRevision]);
+    const rows = await use(records, async (client) => {
+      const values = [mesh, reportedRevision, ...markValues(mark?.current)];
+      const { rows } = await client.query(SQL.changes, values);
+      if (rows[0]?.has_mark !== true) await mark?.check(client);
+      // What this node has read from other nodes is void too.
+      if (mark !== undefined && !(Number(rows[0]?.latest) >= reportedRevision)) throw mark.fail();
+      return rows;
+    });
     if (isClosed) return;
     const [createdMs, latest] = [Number(rows[0].created_ms), Number(rows[0].latest)];
     if (createdMs !== knownCreatedMs || latest < reportedRevision) {
@@ -129,13 +150,37 @@ export function postgresRecords(
   }
 
   async function last(log: string): Promise<LogEntry | undefined> {
-    return (await untilAnswered(SQL.last, [log])).map(entryOf)[0];
+    return (await untilAnswered(statement(SQL.last, log))).map(entryOf)[0];
   }
 
-  async function untilAnswered(text: string, values: PgValue[]): Promise<readonly PgRow[]> {
+  /** Resolves with the entry's number, or with undefined if another entry came first. */
+  async function appendOn(
+    client: PgClient,
+    log: string,
+    bytes: Uint8Array,
+    after: number | undefined,
+  ): Promise<number | undefined> {
+    const values = [mesh, log, bytes, after ?? null, ...markValues(mark?.current)];
+    const [row] = (await client.query(SQL.append, values)).rows;
+    if (row === undefined) {
+      // The other entry may be this one, from an attempt whose reply was lost.
+      await mark?.advance(client);
+      return undefined;
+    }
+    const number = Number(row.number);
+    // An unconditional append is a seal, which only matters once a record has been written.
+    if (after !== undefined) mark?.appended({ log, number, writtenMs: Number(row.written_ms) });
+    return number;
+  }
+
+  function statement(text: string, ...values: PgValue[]): Work<readonly PgRow[]> {
+    return async (client) => (await client.query(text, [mesh, ...values])).rows;
+  }
+
+  async function untilAnswered<T>(work: Work<T>): Promise<T> {
     for (;;) {
       try {
-        return await query(logs, text, values);
+        return await use(logs, work);
       } catch (error) {
         if (!mayWait) throw error;
         await sleep(POLL_MS);
@@ -143,12 +188,13 @@ export function postgresRecords(
     }
   }
 
-  async function query(pool: PgPool, text: string, values: PgValue[]): Promise<readonly PgRow[]> {
+  async function use<T>(pool: PgPool, work: Work<T>): Promise<T> {
     try {
-      const { rows } = await pool.use(async (client) => {
+      if (mark?.failure !== undefined) throw mark.failure;
+      const result = await pool.use(async (client) => {
         for (let tries = 1; ; tries++) {
           try {
-            return await client.query(text, [mesh, ...values]);
+            return await work(client);
           } catch (error) {
             if ((error as PgFailure).code !== NOT_SERIALIZABLE || tries === SERIALIZATION_TRIES)
               throw error;
@@ -158,11 +204,11 @@ export function postgresRecords(
       if (isReported) log.info({}, "the database is back");
       isReported = false;
       isDown = false;
-      return rows;
+      return result;
     } catch (cause) {
       const error = storeError(plan, cause);
       const nowMs = systemClock.nowMs();
-      if (!isReported && !isClosed && nowMs >= reportAtMs) {
+      if (!isReported && !isClosed && error !== mark?.failure && nowMs >= reportAtMs) {
         log.warn({ error: error.message }, "the database does not answer: calls wait for it");
         isReported = true;
         reportAtMs = nowMs + REPORT_MS;
@@ -173,7 +219,7 @@ export function postgresRecords(
   }
 
   return {
-    ...postgresHandoffs((text, values) => query(logs, text, values)),
+    ...postgresHandoffs((text, values) => use(logs, statement(text, ...values))),
     last,
     sharedStore: "postgres",
 
@@ -218,8 +264,8 @@ export function postgresRecords(
     async append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten> {
       try {
         for (;;) {
-          const [row] = await untilAnswered(SQL.append, [log, bytes, after ?? null]);
-          if (row !== undefined) return { ok: true, revision: Number(row.number) };
+          const revision = await untilAnswered((client) => appendOn(client, log, bytes, after));
+          if (revision !== undefined) return { ok: true, revision };
           if (after !== undefined) return CONFLICT;
         }
       } catch {
@@ -232,7 +278,7 @@ export function postgresRecords(
       const end = (await last(log))?.number ?? 0;
       const entries: LogEntry[] = [];
       for (let next = from; next <= end; ) {
-        const page = (await untilAnswered(SQL.entries, [log, next])).map(entryOf);
+        const page = (await untilAnswered(statement(SQL.entries, log, next))).map(entryOf);
         entries.push(...page);
         next = (page.at(-1)?.number ?? end) + 1;
       }
@@ -240,14 +286,15 @@ export function postgresRecords(
     },
 
     async idleLogs(idleMs: number): Promise<readonly string[]> {
-      const rows = await query(logs, SQL.logs, []);
+      const rows = await use(logs, statement(SQL.logs));
       return rows
         .filter((row) => Number(row.entries) > 1 && Number(row.idle_ms) > idleMs)
         .map((row) => row.log as string);
     },
 
     async forget(log: string, before: number): Promise<void> {
-      await untilAnswered(SQL.forget, [log, before]);
+      mark?.deleting(log, before);
+      await untilAnswered(statement(SQL.forget, log, before));
     },
 
     async close(): Promise<void> {
@@ -256,6 +303,7 @@ export function postgresRecords(
       clearInterval(timer);
       const ended = Promise.all([records.end(), logs.end()]);
       await Promise.race([ended, sleep(RECORD_MS, undefined, { ref: false })]);
+      await mark?.close();
     },
   };
 }

@@ -68,10 +68,35 @@ const LAST = `coalesce((SELECT number FROM ${LOG} ORDER BY number DESC LIMIT 1),
  */
 const SECRET = `${NODES}.handoffs WHERE mesh = $1 AND name = '#' || $2`;
 const HANDOFFS = `${NODES}.handoffs WHERE mesh = $1 AND name NOT LIKE '#%'`;
+/**
+ * The counters of `database-mark.ts` are such rows too. Their bytes are the count and the time of its last raise, each as
+ * a big-endian number, so that bytes compare as the counts do.
+ */
+const MARK = "'#mark '";
+const COUNT = "('x' || encode(substring(bytes FOR 8), 'hex'))::bit(64)::bigint";
+
+/** A condition that the database has a mark, whose `markValues` are the five parameters from number `first`. */
+function hasMark(first: number): string {
+  const [id, count, log, number, writtenMs] = [0, 1, 2, 3, 4].map((i) => `$${first + i}`);
+  // Entries are deleted from a log's beginning, so a later one in place of the marked one shows that it was there.
+  return `((${id}::text IS NULL OR EXISTS (
+      SELECT FROM ${NODES}.handoffs WHERE mesh = $1 AND name = ${MARK} || ${id} AND bytes >= int8send(${count})))
+    AND (${log}::text IS NULL OR (
+      SELECT number > ${number}::bigint OR written_ms = ${writtenMs} FROM ${NODES}.log_entries
+      WHERE mesh = $1 AND log = ${log} AND number >= ${number} ORDER BY number LIMIT 1) IS TRUE))`;
+}
+
+/** Raises a counter if the database has its mark. The parameters from number `first` are the mark and the new count. */
+function raiseMark(first: number): string {
+  return `
+    UPDATE ${NODES}.handoffs SET bytes = greatest(bytes, int8send($${first + 5}) || int8send(${NOW_MS}))
+    WHERE mesh = $1 AND name = ${MARK} || $${first}::text AND ${hasMark(first)} AND ${DURABLY} RETURNING name`;
+}
 
 type Statement =
   | ("mesh" | "register" | "setOwner" | "clear" | "move")
   | ("secret" | "addSecret" | "deleteSecret")
+  | ("beginMark" | "hasMark" | "raiseMark")
   | ("records" | "setRecord" | "handoffNames" | "logs" | "setEntries")
   | ("write" | "changes" | "keep" | "kept" | "append" | "last" | "entries" | "forget");
 
@@ -92,6 +117,16 @@ export const SQL: Readonly<Record<Statement, string>> = {
     INSERT INTO ${NODES}.handoffs AS h VALUES ($1, '#' || $2, $3)
     ON CONFLICT (mesh, name) DO UPDATE SET bytes = h.bytes RETURNING bytes`,
   deleteSecret: `DELETE FROM ${SECRET}`,
+  /** Creates the counter `$2` unless it exists, and deletes those that were not raised for `$3` ms. */
+  beginMark: `
+    WITH unused AS (
+      DELETE FROM ${NODES}.handoffs WHERE mesh = $1 AND starts_with(name, ${MARK}) AND name <> ${MARK} || $2
+      AND substring(bytes FROM 9) < int8send(${NOW_MS} - $3))
+    INSERT INTO ${NODES}.handoffs AS h VALUES ($1, ${MARK} || $2, int8send(0) || int8send(${NOW_MS}))
+    ON CONFLICT (mesh, name) DO UPDATE SET bytes = substring(h.bytes FOR 8) || int8send(${NOW_MS})
+    RETURNING ${COUNT} AS count`,
+  hasMark: `SELECT ${hasMark(2)} AS has_mark`,
+  raiseMark: raiseMark(2),
   records: `SELECT key, revision, value FROM ${NODES}.records WHERE mesh = $1 AND key LIKE $2`,
   setRecord: `UPDATE ${NODES}.records SET value = $3 WHERE mesh = $1 AND key = $2`,
   handoffNames: `SELECT name FROM ${HANDOFFS}`,
@@ -104,10 +139,13 @@ export const SQL: Readonly<Record<Statement, string>> = {
   /**
    * Writes records by compare-and-set. The lock on the mesh's row makes revisions commit in order, so a reader misses
    * none. A node that was paused while the secret was replaced is no longer the owner `$5`, and writes nothing.
+   * Neither does one whose mark the database lacks.
    */
   write: `
-    WITH next AS (
-      UPDATE ${NODES}.meshes SET revision = revision + 1 WHERE name = $1 AND owner = $5 AND ${DURABLY} RETURNING revision),
+    WITH marked AS (${raiseMark(6)}),
+    next AS (
+      UPDATE ${NODES}.meshes SET revision = revision + 1
+      WHERE name = $1 AND owner = $5 AND ($6 IS NULL OR EXISTS (SELECT FROM marked)) AND ${DURABLY} RETURNING revision),
     given AS (SELECT * FROM next, unnest($2::text[], $3::bigint[], $4::text[]) AS g (key, expected, value)),
     updated AS (
       UPDATE ${NODES}.records r SET revision = g.revision, value = g.value FROM given g
@@ -117,7 +155,7 @@ export const SQL: Readonly<Record<Statement, string>> = {
       ON CONFLICT DO NOTHING RETURNING key, revision)
     SELECT * FROM updated UNION ALL SELECT * FROM inserted`,
   changes: `
-    SELECT m.created_ms, m.revision AS latest, r.key, r.revision, r.value
+    SELECT m.created_ms, m.revision AS latest, ${hasMark(3)} AS has_mark, r.key, r.revision, r.value
     FROM ${NODES}.meshes m LEFT JOIN ${NODES}.records r ON r.mesh = m.name AND r.revision > $2
     WHERE m.name = $1 ORDER BY r.revision, r.key`,
   /** The values come as one binary parameter with their offsets, because an array of them would travel as hex text. */
@@ -132,7 +170,8 @@ export const SQL: Readonly<Record<Statement, string>> = {
    */
   append: `
     INSERT INTO ${NODES}.log_entries SELECT $1, $2, last + 1, ${NOW_MS}, $3 FROM (SELECT ${LAST} AS last OFFSET 0) log
-    WHERE last = coalesce($4::bigint, last) AND ${DURABLY} ON CONFLICT DO NOTHING RETURNING number`,
+    WHERE last = coalesce($4::bigint, last) AND ${hasMark(5)} AND ${DURABLY}
+    ON CONFLICT DO NOTHING RETURNING number, written_ms`,
   last: `SELECT number, written_ms, bytes FROM ${LOG} ORDER BY number DESC LIMIT 1`,
   /** Reads a page of about 8 MiB of a log's entries. */
   entries: `

@@ -7,7 +7,7 @@ import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 /** Polling interval while the server's copy of the journal is incomplete, ms. */
 const POLL_MS = 20;
 
-type Endpoint = Pick<NodeEndpoint, "isCopied" | "losses" | "losing" | "lostMs">;
+type Endpoint = Pick<NodeEndpoint, "isCopied" | "losses" | "losing" | "lostMs" | "storeFailure">;
 
 /** Whether another node could recover all work so far, and no takeover has undone any since `sinceMs`. */
 export function isConfirmed(endpoint: Endpoint, sinceMs: number): boolean {
@@ -33,6 +33,8 @@ export function callConfirmer(
     // Keep waiting while lost sectors are still stopping: a caller that retried before then would only fail again.
     while (endpoint.losing > 0 || !isVoid()) {
       if (isConfirmed(endpoint, sinceMs)) return value;
+      if (endpoint.storeFailure() !== undefined)
+        throw uncertainCall("the database has lost commits, and this process needs a restart");
       if (clock.nowMs() >= endMs)
         throw uncertainCall("the shared store has not confirmed this node's journal");
       await pauseOn(later, POLL_MS);

@@ -85,7 +85,11 @@ export class LocalJournal {
     const needsLease = ports.bus.sharedStore === "postgres";
     const isLeased = (): boolean => !needsLease || ports.clock.nowMs() < ports.leases.validUntilMs;
     endpoint.isCopied = () =>
-      tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending && isLeased();
+      tail.isConfirmed &&
+      this.#sealing === 0 &&
+      !this.#fenced.isPending &&
+      isLeased() &&
+      endpoint.storeFailure() === undefined;
     endpoint.confirmsAnswers = needsLease;
     this.#inheritedLetters = new InheritedLetters(ports);
     this.#sealedLetters = new SealedLetters(ports);

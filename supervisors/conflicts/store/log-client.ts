@@ -74,6 +74,8 @@ export async function openLog(task: LogTask, listener: LogListener): Promise<Con
       await starting?.catch(() => {});
       return thread && close(thread);
     }
+    const failure = task.store?.mark?.failure;
+    if (failure !== undefined) throw failure;
     const isGenesis = verb === "append" && (args[0] as Append[])[0]?.entry.kind === "genesis";
     if (draft !== undefined && (isGenesis || (verb !== "append" && verb !== "verify"))) {
       if (isGenesis) genesis = args[0] as Append[];
@@ -101,7 +103,7 @@ function hasNothingToCheck({ dataDir, store }: LogTask): boolean {
 
 function startThread({ dataDir, store }: LogTask, listener: LogListener): DatabaseThread {
   const passwordPort = store?.password && servePassword(store.password);
-  const plain = store && { ...store, password: undefined };
+  const plain = store && { ...store, password: undefined, mark: undefined };
   return new DatabaseThread("supervisors/conflicts/store/log-thread.ts", {
     workerData: { dataDir, store: plain, passwordPort } satisfies LogThreadData,
     transferList: passwordPort ? [passwordPort] : [],

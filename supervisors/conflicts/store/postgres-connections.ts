@@ -185,11 +185,12 @@ export class PostgresConnections {
 
 /** The settings of a connection that the server lists under `name`. A query is abandoned after `queryMs`. */
 export function connectionConfig(
-  { url, otherUrls, password, tls }: StorePlan,
+  { url, otherUrls, password, tls, mark }: StorePlan,
   name: string,
   queryMs: number,
 ): PgConfig {
-  return { url, otherUrls, password, tls, name: `mesh-30k ${name}`, queryMs };
+  const verify = mark?.check.bind(mark);
+  return { url, otherUrls, password, tls, name: `mesh-30k ${name}`, queryMs, verify };
 }
 
 /** Translates an error of the driver or the server into MESH_STORE. A MeshError is returned as it is. */

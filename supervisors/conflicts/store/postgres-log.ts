@@ -15,6 +15,7 @@ import { type ChainHead, EMPTY_CHAIN } from "../../../coordination/conflicts/log
 import { systemClock } from "../../../platform/clock.ts";
 import type { PgClient, PgRow, PgValue } from "../../../platform/databases/postgres.ts";
 import { readIfPresent, replaceFile } from "../../../platform/files/atomic-write.ts";
+import { STORE_ANCHOR } from "../../../platform/files/data-paths.ts";
 import { SerialTasks } from "../../../platform/promises.ts";
 import { fingerprintOf, signerOf } from "../../../platform/trust/crypto/identity.ts";
 import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
@@ -44,8 +45,7 @@ import type { StorePlan } from "./store-plan.ts";
 const PAGE = 2_000;
 /** Interval for pinging an idle connection and reopening a lost one, ms. */
 const BEAT_MS = 5_000;
-/** Files in the data directory: the anchor of this node's chain, and the node's name. */
-const ANCHOR_FILE = "conflicts-store.head";
+/** The file in the data directory that has the node's name. */
 const NODE_FILE = "conflicts-store.node";
 
 const COLUMNS = [
@@ -108,7 +108,7 @@ export class PostgresLog extends SqlLog<true> implements ConflictLog {
     this.node = node;
     this.#displayName = store.shown;
     this.#link = new PostgresConnections(store, node, listener);
-    this.#anchorPath = dataDir && join(dataDir, ANCHOR_FILE);
+    this.#anchorPath = dataDir && join(dataDir, STORE_ANCHOR);
     if (toRead) return;
     this.#signer = dataDir === undefined ? signerOf(randomSecret()) : logSigner(dataDir, env);
     this.#known = this.#anchored() ?? EMPTY_CHAIN;

@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
-import { checkWholeNumber, InvalidOptionError } from "../../../api/actor/errors.ts";
+import { checkWholeNumber, InvalidOptionError, type MeshError } from "../../../api/actor/errors.ts";
 import type { StoreOptions } from "../../../api/services/store-api.ts";
+import type { PgClient } from "../../../platform/databases/postgres.ts";
 import {
   type PasswordSource,
   passwordInFile,
@@ -19,7 +20,17 @@ const NODE_NAME = /^[a-zA-Z0-9._-]{1,64}$/;
 const CONNECTIONS = 4;
 const MAX_CONNECTIONS = 100;
 
-/** Validated store settings. Plain data apart from `password`, because it is sent to the conflict log's thread. */
+/** The latest commit that the database has confirmed to a node. The database is behind if it lacks that commit. */
+export interface CommitMark {
+  /** Set once the database has been found behind. The node then writes nothing more. */
+  readonly failure: MeshError | undefined;
+  /** Rejects with {@link failure} if the database of this connection is behind. */
+  check(client: PgClient): Promise<void>;
+  /** Marks what this connection has committed so far. Rejects like {@link check}. */
+  advance(client: PgClient): Promise<void>;
+}
+
+/** Validated store settings. Plain data apart from `password` and `mark`, because it is sent to the conflict log's thread. */
 export interface StorePlan {
   /** Includes a fixed password, and no TLS parameter. */
   readonly url: string;
@@ -36,6 +47,8 @@ export interface StorePlan {
   /** The maximum size of a pool, and its size while no statement is slow. */
   readonly connections: number;
   readonly steadyConnections: number;
+  /** Only for the connections of a node with named agents. */
+  readonly mark?: CommitMark | undefined;
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
