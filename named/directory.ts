@@ -34,13 +34,13 @@ import { ArrivalHolds } from "./arrival-holds.ts";
 import { errorReply, isNameAt, peekHash, peekName, quickHashOf } from "./calls/calls.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Profiles } from "./loading/profiles.ts";
-import { REQUEST_PRIORITY, requestIn } from "./runs/children/child-protocol.ts";
+import { REQUEST_PRIORITY, requestIn } from "./runs/child-protocol.ts";
 import {
   earlierCopies,
   entriesOf,
   readCall,
   requestsWithCalls,
-} from "./runs/early-calls/waiting-calls.ts";
+} from "./runs/waiting/waiting-calls.ts";
 import { readHead } from "./state/record.ts";
 import type { NamedThread } from "./thread.ts";
 

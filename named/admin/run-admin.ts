@@ -11,7 +11,7 @@ import { type Caller, outlineIn } from "../calls/stubs.ts";
 import type { MainParts } from "../main.ts";
 import { anyValueOf, rangesOf } from "../queries/conditions.ts";
 import { RUNS_FIELD } from "../queries/fields.ts";
-import { unreceivedIn } from "../runs/signals/signals.ts";
+import { unreceivedIn } from "../runs/signals.ts";
 import { CANCEL, type Entry, isReceipt, RESUME, type RunRecord } from "../runs/stored/records.ts";
 import { RunRows } from "../runs/stored/run-rows.ts";
 import { StoredErrors } from "../runs/stored/stored-errors.ts";

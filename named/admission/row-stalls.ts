@@ -3,9 +3,9 @@ import { sectorOfName } from "../../actors/thread/names.ts";
 import { namedRowsOf } from "../../coordination/topology/topology.ts";
 import type { Activation } from "../activation.ts";
 import { fieldsOf } from "../calls/call-header.ts";
-import { openRunOf } from "../runs/early-calls/interrupts.ts";
 import type { Run } from "../runs/run.ts";
-import type { Suspensions } from "../runs/suspensions.ts";
+import { openRunOf } from "../runs/waiting/interrupts.ts";
+import type { Suspensions } from "../runs/waiting/suspensions.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { SectorRows } from "./sector-rows.ts";
 

@@ -32,7 +32,7 @@ export interface HeaderFields extends CallOrigin {
   readonly isOutdated?: boolean;
   /** In the dead letter of a signal: the id of the only run that may receive it. */
   readonly signalRun?: string;
-  /** The id of the parent run that awaits this call, or that asks about its child run: see `runs/children/child-protocol.ts`. */
+  /** The id of the parent run that awaits this call, or that asks about its child run: see `runs/child-protocol.ts`. */
   readonly parentRun?: string;
   /** The timeout of the parent run's call, ms. The child's own deadline does not shorten it. */
   readonly timeoutMs?: number;

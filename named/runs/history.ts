@@ -3,12 +3,11 @@
 import { Deferred } from "../../platform/promises.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { TableReader } from "../tables/table-reads.ts";
-import { Followers } from "./changing-steps/followers.ts";
-import { OverlappingSteps } from "./changing-steps/overlapping-steps.ts";
+import { HistoryChanges } from "./changing-steps/index.ts";
 import type { Departures } from "./departures.ts";
 import { type Operation, Wait } from "./operation.ts";
 import type { Run } from "./run.ts";
-import { type ChangeTime, type Entry, isEffect, isReceipt } from "./stored/records.ts";
+import { type Entry, isEffect, isReceipt } from "./stored/records.ts";
 
 /**
  * How long a replay waits for the action to ask for the next recorded entry, ms. The action may be awaiting something
@@ -70,25 +69,20 @@ export class RunHistory {
   readonly #reader: TableReader;
   /** The entry of the enclosing step or tool. */
   readonly #step: Entry | undefined;
-  readonly #outer: RunHistory | undefined;
-  #followers: Followers | undefined;
   readonly #supervision: Supervision | undefined;
   /** The outcomes to replay, last first. */
-  readonly #recorded: Entry[];
+  readonly recorded: Entry[];
   /** By {@link keyOf}: the entries of earlier attempts that the code has not asked for yet. */
   readonly #unasked = new Map<string, Entry[]>();
-  readonly #asked = new Map<Entry, Wait>();
-  /** Those of `#asked` whose entries have `changeTimes`. */
-  #failed: Set<Wait> | undefined;
+  /** The operations that the code has asked for, and whose recorded outcomes it has not got yet. */
+  readonly asked: Map<Entry, Wait> = new Map();
   /**
    * Operations that have not started, because the replay has not ended or they are not matched with their entry yet.
    */
   #held: Wait[] = [];
   readonly #open = new Set<Wait>();
   readonly #settled: Wait[] = [];
-  #overlaps: OverlappingSteps | undefined;
-  /** The order of the last outcome whose changes the replay has made. */
-  #repeatedUpTo = 0;
+  #changes: HistoryChanges | undefined;
   #lastOrder = 0;
   #delivered = 0;
   /** The entry of the outcome that the code got last, and whether that outcome is from an earlier attempt. */
@@ -120,14 +114,15 @@ export class RunHistory {
     this.#departures = supervision?.departures;
     ({ entries: this.entries, id: this.id, depth: this.depth, step: this.#step } = scope);
     const { step, outer, isRepeat } = scope;
-    this.#outer = outer;
-    if (step !== undefined && outer !== undefined)
-      this.#overlaps = new OverlappingSteps(
-        run,
+    if (step !== undefined && outer !== undefined) {
+      const inside = { step, outer: outer.changes };
+      this.#changes = new HistoryChanges(
+        run.stepChanges,
         this,
-        { step, overlaps: outer.overlaps },
         isRepeat ? [] : this.entries,
+        inside,
       );
+    }
     this.#reader = scope.reader ?? run.transaction;
     this.parent = scope.step?.position ?? -1;
     for (const entry of this.entries) {
@@ -135,15 +130,20 @@ export class RunHistory {
       if (this.#unasked.get(key)?.push(entry) === undefined) this.#unasked.set(key, [entry]);
       this.#lastOrder = Math.max(this.#lastOrder, entry.order ?? 0, entry.seen ?? 0);
     }
-    this.#recorded = this.entries
+    this.recorded = this.entries
       .filter(({ order }) => order !== undefined)
       .sort((a, b) => (b.order as number) - (a.order as number));
-    if (this.isReplaying) this.#drain();
+    if (this.isReplaying) this.drain();
   }
 
-  get overlaps(): OverlappingSteps {
-    this.#overlaps ??= new OverlappingSteps(this.#run, this, undefined, this.entries);
-    return this.#overlaps;
+  /** What this history's steps change in the transaction. */
+  get changes(): HistoryChanges {
+    this.#changes ??= new HistoryChanges(this.#run.stepChanges, this, this.entries);
+    return this.#changes;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   /** The order of the last outcome that the code has got. */
@@ -157,7 +157,7 @@ export class RunHistory {
   }
 
   get isReplaying(): boolean {
-    return this.#recorded.length > 0;
+    return this.recorded.length > 0;
   }
 
   /** Whether an operation is in progress. */
@@ -169,7 +169,7 @@ export class RunHistory {
   hasCodeBesides(wait: Wait): boolean {
     if (this.#reader.tableReads?.isOpen || this.#settled.length > 0) return true;
     for (const other of this.#open) if (other !== wait) return true;
-    for (const other of this.#asked.values()) if (other !== wait) return true;
+    for (const other of this.asked.values()) if (other !== wait) return true;
     return false;
   }
 
@@ -219,10 +219,10 @@ export class RunHistory {
       this.#depart().departAmbiguous(operation);
       return wait.promise;
     }
-    if (operation.type === "step" || operation.type === "tool") this.overlaps.onAsked(wait);
+    if (operation.type === "step" || operation.type === "tool") this.changes.onAsked(wait);
     if (this.#held.length === 0 || this.isReplaying) this.#place(wait);
     else this.#held.push(wait);
-    if (this.#held.length + this.#asked.size > 0) this.#drain();
+    if (this.#held.length + this.asked.size > 0) this.drain();
     return wait.promise;
   }
 
@@ -230,23 +230,10 @@ export class RunHistory {
     const isPaired = wait.entry !== undefined || this.#pair(wait);
     const { entry } = wait;
     if (entry?.order !== undefined) {
-      this.#asked.set(entry, wait);
-      if (entry.isRepeated) this.#run.start(wait);
-      else if (entry.changes && entry.changeTimes) this.#placeFailed(wait, entry.changeTimes[0]);
+      this.asked.set(entry, wait);
+      this.#changes?.onRecorded(wait, entry);
     } else if (!isPaired || this.#mustHold(wait)) this.#held.push(wait);
     else this.#start(wait);
-  }
-
-  /** What a failed step changed before its first await is restored among the starts of its siblings. */
-  #placeFailed(wait: Wait, { isAtStart, after }: ChangeTime): void {
-    this.#failed = (this.#failed ?? new Set()).add(wait);
-    if (!isAtStart || after > this.#delivered) return;
-    wait.onStart = () => {
-      wait.onStart = undefined;
-      if (!this.#isClosed) this.#repeatPart(wait);
-      this.#drain();
-    };
-    this.#run.start(wait);
   }
 
   #mustHold({ entry, operation }: Wait): boolean {
@@ -310,7 +297,7 @@ export class RunHistory {
     if (entry === undefined || this.#isClosed) wait.deliver();
     else if (this.#open.delete(wait)) {
       entry.order = ++this.#lastOrder;
-      if (this.#outer?.overlaps.hasOverlap) entry.seenOutside = this.#outer.#deliveredOutward();
+      this.#changes?.onSettled(entry);
       this.#settled.push(wait);
       this.#run.record(wait, isError, value);
     }
@@ -334,7 +321,7 @@ export class RunHistory {
     const pause = new Deferred<void>();
     this.#pauses.add(pause);
     if (this.#isClosed) pause.resolve();
-    this.#drain();
+    this.drain();
     const resume = (): void => void (this.#pauses.delete(pause) && this.continue());
     return { caughtUp: pause.promise, resume };
   }
@@ -344,7 +331,7 @@ export class RunHistory {
    * does not, the run fails with MESH_STEP_ORDER. Undefined if no effect is left.
    */
   replayed(): Promise<void> | undefined {
-    const hasEffects = this.#recorded.some(isRequired);
+    const hasEffects = this.recorded.some(isRequired);
     if (!hasEffects && !this.#departures?.isStepMissing) return undefined;
     return new Promise((resolve) => {
       this.#onReplayed = resolve;
@@ -357,8 +344,7 @@ export class RunHistory {
     const departures = this.#departures;
     if (departures === undefined) return false;
     const begun = !hasFailed && departures.isStepMissing ? departures.firstBegun : undefined;
-    const missing =
-      this.#recorded.findLast((it) => isRequired(it) && !this.#asked.has(it)) ?? begun;
+    const missing = this.recorded.findLast((it) => isRequired(it) && !this.asked.has(it)) ?? begun;
     if (missing !== undefined) this.#depart().depart(missing, undefined);
     return missing !== undefined;
   }
@@ -382,7 +368,7 @@ export class RunHistory {
 
   /** Drops what is left to replay, for an action whose work is no longer wanted. */
   skip(): void {
-    this.#recorded.length = 0;
+    this.recorded.length = 0;
     this.#departures?.begun.clear();
   }
 
@@ -398,11 +384,11 @@ export class RunHistory {
       this.#placeHeld();
     }
     this.#isClosed = true;
-    this.#followers?.wake();
+    this.#changes?.wakeInner();
     this.#cancelGrace?.();
     for (const wait of this.#settled.splice(0)) wait.deliver?.();
     if (error === undefined) return;
-    for (const wait of [...this.#open, ...this.#held, ...this.#asked.values()]) {
+    for (const wait of [...this.#open, ...this.#held, ...this.asked.values()]) {
       wait.promise.catch(() => {});
       this.settle(wait, true, error);
       wait.abort(error);
@@ -419,9 +405,7 @@ export class RunHistory {
   continue(): void {
     if (this.#isDraining || this.#isClosed || this.#awaitsReads()) return;
     // The code that got the next outcome saw the changes of these attempts.
-    for (const wait of this.#held)
-      if ((wait.entry?.failures?.after ?? 0) <= this.#delivered && !this.repeatFailures(wait))
-        return;
+    if (this.#changes?.restoreFailures(this.#held, this.#delivered) === false) return;
     if (this.isReplaying) this.#replay();
     else if (this.#settled.length === 0) this.#release();
     else if (!this.#settled[0].isWriting) {
@@ -437,7 +421,7 @@ export class RunHistory {
     const hasWork =
       this.isReplaying || this.#settled.length > 0 || this.#interruption !== undefined;
     if (hasWork && this.#run.transaction.activeReaders > 0) {
-      this.#drain();
+      this.drain();
       return true;
     }
     const reads = this.#reader.tableReads;
@@ -448,7 +432,7 @@ export class RunHistory {
       this.#settled.some(({ operation }) => operation.type === "cancel");
     if (!this.isReplaying && (isInterrupted || this.#settled.length === 0)) return false;
     reads.onIdle = () => {
-      this.#drain();
+      this.drain();
       this.#run.nudge();
     };
     return true;
@@ -456,8 +440,8 @@ export class RunHistory {
 
   #handOver(entry: Entry, wait: Wait | undefined, deliver: () => void): void {
     // They continue after the code has reacted to this outcome, and before it gets the next one.
-    this.#followers?.wake();
-    this.#drain();
+    this.#changes?.wakeInner();
+    this.drain();
     // It ends the steps' period, whose changes came before this outcome.
     this.#run.changes?.onOutcome(this.#step);
     this.#delivered = entry.order as number;
@@ -466,27 +450,8 @@ export class RunHistory {
     this.#cancelGrace = undefined;
     this.#run.noteResumed();
     deliver();
-    this.#overlaps?.onDelivered(wait);
+    this.#changes?.onDelivered(wait);
     if (entry.type === "cancel") this.#abortSignal(entry);
-  }
-
-  #deliveredOutward(): number[] {
-    return [this.#delivered, ...(this.#outer ? this.#outer.#deliveredOutward() : [])];
-  }
-
-  /**
-   * Whether `inner` must wait until this history and those around it have replayed the outcomes up to `seen`. Otherwise a
-   * repeated step would pass its sleeps and calls at once, and make its changes before those of earlier steps.
-   */
-  holdsBack(inner: RunHistory, [seen = 0, ...further]: readonly number[]): boolean {
-    const next = this.#recorded.at(-1);
-    if (next !== undefined && (next.order as number) <= seen && !this.#isClosed) {
-      const { startedMs, endedMs = startedMs } = next;
-      this.#followers ??= new Followers((delayMs, act) => this.#run.later(delayMs, act));
-      if (this.#followers.add(inner, graceMs(endedMs - startedMs), () => inner.#drain()))
-        return true;
-    }
-    return this.#outer?.holdsBack(inner, further) === true;
   }
 
   #abortSignal(entry: Entry): void {
@@ -497,7 +462,8 @@ export class RunHistory {
     }
   }
 
-  #drain(): void {
+  /** Continues once the code has finished reacting. */
+  drain(): void {
     if (this.#isDraining) return;
     this.#isDraining = true;
     const next = (): void => {
@@ -512,27 +478,16 @@ export class RunHistory {
   }
 
   #replay(): void {
-    const entry = this.#recorded.at(-1) as Entry;
+    const entry = this.recorded.at(-1) as Entry;
     this.#placeHeld();
-    const wait = this.#asked.get(entry);
+    const wait = this.asked.get(entry);
     if (wait === undefined && entry.type !== "cancel") {
-      if (this.#held.length + this.#asked.size > 0 || this.#onReplayed) this.#awaitGrace(entry);
+      if (this.#held.length + this.asked.size > 0 || this.#onReplayed) this.awaitGrace(entry);
       return;
     }
-    if (entry.isRepeated && wait?.deliver === undefined) return;
-    if (entry.seenOutside && this.#outer?.holdsBack(this, entry.seenOutside)) return;
-    if (!this.#restoreJoint()) return;
-    if (!this.#repeatChanges(entry)) return;
-    const endsReplay = this.#recorded.length === 1;
-    if (wait && !this.#tryRestoring(wait, () => this.#overlaps?.completeAt(wait, endsReplay)))
-      return;
-    const conflict = this.#overlaps?.conflictAt(wait, endsReplay);
-    if (conflict !== undefined) {
-      this.departUnrepeatable(conflict.entry, conflict.error);
-      return;
-    }
-    this.#recorded.pop();
-    this.#asked.delete(entry);
+    if (this.#changes?.restoreBefore(entry, wait) === false) return;
+    this.recorded.pop();
+    this.asked.delete(entry);
     const replay = (): void => {
       try {
         wait?.resolve(this.#run.outcomeOf(entry));
@@ -542,75 +497,6 @@ export class RunHistory {
     };
     this.#isLatestReplayed = true;
     this.#handOver(entry, wait, wait?.deliver ?? replay);
-  }
-
-  /** Restores the joint result that was stored at this point, if any. Returns false until its steps have run again. */
-  #restoreJoint(): boolean {
-    const order = this.#overlaps?.due;
-    if (order === undefined) return true;
-    const from = this.#recorded.findLastIndex((entry) => (entry.order as number) > order) + 1;
-    const steps = this.#recorded
-      .slice(from)
-      .filter((entry) => entry.isRepeated || entry.changes || entry.order === order)
-      .reverse();
-    const missing = steps.find((entry) => !this.#asked.has(entry));
-    if (missing !== undefined) {
-      this.#awaitGrace(missing);
-      return false;
-    }
-    if (steps.some((entry) => entry.isRepeated && !this.#asked.get(entry)?.deliver)) return false;
-    if (!steps.every((entry) => this.#repeatChanges(entry))) return false;
-    const step = this.#asked.get(steps.at(-1) as Entry);
-    if (step === undefined) return true;
-    return this.#tryRestoring(step, () => step.operation.restoreJoint?.(step, order));
-  }
-
-  /** Restores what failed steps had changed before the outcome `order`. Returns false if the replay cannot continue yet. */
-  #repeatPartsBefore(order: number): boolean {
-    const failed = this.#failed;
-    if (failed === undefined) return true;
-    for (const wait of failed) if (wait.onStart !== undefined) return false;
-    for (const wait of [...failed].sort((a, b) => orderOf(a) - orderOf(b))) {
-      const { changeTimes = [] } = wait.entry as Entry;
-      while (changeTimes[wait.repeatedParts]?.after < order)
-        if (!this.#repeatPart(wait)) return false;
-      if (wait.repeatedParts === changeTimes.length) failed.delete(wait);
-    }
-    return true;
-  }
-
-  #repeatPart(wait: Wait): boolean {
-    const index = wait.repeatedParts++;
-    return this.#tryRestoring(wait, () => wait.operation.repeatPart?.(wait, index));
-  }
-
-  /** Restores the changes of failed steps up to this outcome, at most once. Returns false if the replay cannot continue. */
-  #repeatChanges(entry: Entry): boolean {
-    const wait = this.#asked.get(entry);
-    const order = entry.order as number;
-    if (!this.#repeatPartsBefore(order)) return false;
-    if (!wait || !entry.changes || entry.isRepeated || order <= this.#repeatedUpTo) return true;
-    this.#repeatedUpTo = order;
-    return this.#tryRestoring(wait, () => wait.operation.repeat?.(wait));
-  }
-
-  /** Restores the changes of a step's failed attempts, at most once. Returns false if that has failed the run. */
-  repeatFailures(wait: Wait): boolean {
-    if (wait.entry?.failures?.changes === undefined || wait.hasRepeatedFailures) return true;
-    wait.hasRepeatedFailures = true;
-    return this.#tryRestoring(wait, () => wait.operation.repeatFailures?.(wait));
-  }
-
-  /** Restoring can exceed a limit of the transaction. */
-  #tryRestoring(wait: Wait, restore: () => void): boolean {
-    try {
-      restore();
-    } catch (error) {
-      // Without a stored run, this is the next attempt of an enclosing step, which gets the error.
-      if (this.#run.stored === undefined) wait.deliver = () => wait.reject(error);
-      else this.departUnrepeatable(this.#entryOf(wait), error);
-    }
-    return !this.#isClosed;
   }
 
   #placeHeld(): void {
@@ -624,7 +510,7 @@ export class RunHistory {
     if (this.#pauses.size > 0) return;
     const departures = this.#departures;
     if (this.#onReplayed !== undefined && departures?.isStepMissing) {
-      this.#awaitGrace(departures.firstBegun);
+      this.awaitGrace(departures.firstBegun);
       return;
     }
     this.#onReplayed?.();
@@ -639,7 +525,7 @@ export class RunHistory {
     const [unpaired] = this.#held;
     if (unpaired === undefined) return;
     const similar = this.#unasked.get(keyOf(unpaired.operation))?.[0];
-    this.#awaitGrace(similar ?? (this.#departures?.firstBegun as Entry));
+    this.awaitGrace(similar ?? (this.#departures?.firstBegun as Entry));
   }
 
   /**
@@ -675,18 +561,18 @@ export class RunHistory {
     const working = [...this.#open].filter(({ stopWork }) => stopWork !== undefined);
     if (working.length > 0) {
       // What a step changes at once, in a `catch` or `finally`, has to be stored with its outcome.
-      this.#drain();
+      this.drain();
       for (const wait of working) wait.stopWork?.(error);
       return;
     }
     for (const wait of this.#held) if (wait.entry === undefined) this.#pair(wait);
-    if (!this.#held.every((wait) => this.repeatFailures(wait))) return;
+    if (this.#changes?.restoreFailures(this.#held) === false) return;
     const waits = [...this.#open, ...this.#held.splice(0)];
     const name = supervision.onInterrupted(isFinal);
     this.#interruption = undefined;
     const mark = new Wait({ type: "cancel", name, start() {} }, this);
     // Hold back delivery until all the rejections below are recorded.
-    this.#drain();
+    this.drain();
     for (const wait of [mark, ...waits]) {
       const entry = this.#entryOf(wait);
       wait.promise.catch(() => {});
@@ -697,11 +583,17 @@ export class RunHistory {
     for (const wait of waits) wait.abort(error);
   }
 
-  #awaitGrace(missing: Entry): void {
-    this.#cancelGrace ??= this.#run.later(graceMs(missing.elapsedMs), () => {
+  /** How long a replay waits for something that first took `originalMs`. */
+  graceMs(originalMs: number): number {
+    return GRACE_MS + Math.min(MAX_EXTRA_GRACE_MS, 2 * Math.max(0, originalMs));
+  }
+
+  /** Gives the code time to ask for a recorded entry, and then continues without it. */
+  awaitGrace(missing: Entry): void {
+    this.#cancelGrace ??= this.#run.later(this.graceMs(missing.elapsedMs), () => {
       this.#cancelGrace = undefined;
       this.#doWithout(missing);
-      this.#drain();
+      this.drain();
     });
   }
 
@@ -723,11 +615,11 @@ export class RunHistory {
       for (const wait of this.#held.filter(isNewRead)) this.#run.start(wait);
       this.#held = this.#held.filter((wait) => !isNewRead(wait));
     } else if (isRequired(missing) && this.#departures !== undefined) {
-      const [instead] = [...this.#held, ...this.#asked.values()];
+      const [instead] = [...this.#held, ...this.asked.values()];
       this.#depart().depart(missing, instead?.operation);
     } else {
       unasked.splice(unasked.indexOf(missing), 1);
-      this.#recorded.splice(this.#recorded.lastIndexOf(missing), 1);
+      this.recorded.splice(this.recorded.lastIndexOf(missing), 1);
     }
   }
 
@@ -738,18 +630,9 @@ export class RunHistory {
   }
 }
 
-/** How long a replay waits for something that first took `originalMs`. */
-function graceMs(originalMs: number): number {
-  return GRACE_MS + Math.min(MAX_EXTRA_GRACE_MS, 2 * Math.max(0, originalMs));
-}
-
 /** Whether a replay fails if its code skips the entry. A skipped `receive` would lose its signal. */
 function isRequired(entry: Entry): boolean {
   return isEffect(entry.type) || isReceipt(entry);
-}
-
-function orderOf({ entry }: Wait): number {
-  return entry?.order ?? 0;
 }
 
 function keyOf({ type, name }: Pick<Entry, "type" | "name">): string {

@@ -1,5 +1,6 @@
 import type { RunEntryType } from "../../api/named/runs.ts";
 import { Deferred } from "../../platform/promises.ts";
+import type { StepSite, StepWait } from "./changing-steps/index.ts";
 import type { RunHistory } from "./history.ts";
 import type { Entry } from "./stored/records.ts";
 
@@ -25,20 +26,14 @@ export interface Operation {
   start(wait: Wait): unknown;
   /** Called instead of `start` if the action ends first. */
   startLate?(wait: Wait): unknown;
-  /** Called in a replay to restore the `changes` of a step that has failed. */
-  repeat?(wait: Wait): void;
-  /** Called before that to restore the part of them with this index in the entry's `changeTimes`. */
-  repeatPart?(wait: Wait, index: number): void;
-  /** Called in a replay to restore the changes of a step's `failures`. */
-  repeatFailures?(wait: Wait): void;
-  /** Called in a replay to restore the `jointChanges` of a step, whose outcome has this `order`. */
-  restoreJoint?(wait: Wait, order: number): void;
+  /** Set for a step. */
+  readonly site?: StepSite;
 }
 
 /**
  * An operation that the action is waiting for in the current attempt. Its promise settles with the operation's outcome.
  */
-export class Wait extends Deferred<unknown> {
+export class Wait extends Deferred<unknown> implements StepWait {
   readonly operation: Operation;
   readonly history: RunHistory;
   /** The order of the last outcome that the code had got when it asked for the operation. */
@@ -59,11 +54,9 @@ export class Wait extends Deferred<unknown> {
   idleUntilMs: number | undefined = undefined;
   /** Set while a step's code runs. Aborts the step's signal and operations, but gives the step no outcome. */
   stopWork: ((error: unknown) => void) | undefined = undefined;
-  /** Whether the transaction has the changes of the entry's `failures`. */
+  // These belong to `changing-steps/`: see `StepWait`.
   hasRepeatedFailures = false;
-  /** How many parts of the entry's `changes` it has. */
   repeatedParts = 0;
-  /** Set until a failed step would have started, in a replay. It is called instead of the operation's `start`. */
   onStart: (() => void) | undefined = undefined;
   #onAbort: ((error: unknown) => void) | undefined = undefined;
 

@@ -14,15 +14,13 @@ import type { StateCodec } from "../state/state-codec.ts";
 import { isOneWay } from "../stores/store-outages.ts";
 import type { TableReader } from "../tables/table-reads.ts";
 import type { Transaction } from "../transaction.ts";
-import { ChangeLog } from "./changing-steps/change-log.ts";
-import type { CorrectedRun } from "./changing-steps/first-changes.ts";
-import { reserveId, ScheduleIds } from "./changing-steps/schedule-ids.ts";
-import type { StepChanges } from "./changing-steps/step-changes.ts";
-import { Children } from "./children/children.ts";
+import { RunChanges } from "./changing-steps/index.ts";
+import { Children } from "./children.ts";
 import { Departures } from "./departures.ts";
 import { RunHistory } from "./history.ts";
 import type { Operation, Wait } from "./operation.ts";
-import { RunSignals } from "./signals/signals.ts";
+import { rollBack } from "./rollback.ts";
+import { RunSignals } from "./signals.ts";
 import { keyOf, originOf } from "./stored/kept-runs.ts";
 import {
   digestOf,
@@ -37,7 +35,6 @@ import {
   type RunRecord,
   type StoredRun,
 } from "./stored/records.ts";
-import { rollBack } from "./stored/rollback.ts";
 import { type LogParts, RunLog } from "./stored/run-log.ts";
 import type { StoredErrors } from "./stored/stored-errors.ts";
 
@@ -53,7 +50,7 @@ export const firstDates: WeakMap<Transaction, number> = new WeakMap();
 /** The dependencies of {@link Run}. */
 export interface RunParts extends LogParts {
   readonly errors: StoredErrors;
-  readonly events: CorrectedRun["events"];
+  readonly events: RunChanges["events"];
   /** Called when an action has become a run. */
   readonly onRun: (run: Run) => void;
   /** Called when a run begins a long wait. */
@@ -109,12 +106,8 @@ export class Run {
   bytes = 0;
   /** Whether this attempt has begun a wait that is long enough to be stored. */
   hasLongWait = false;
-  /** Tracks which steps change the transaction. Created for the run's first step. */
-  changes: StepChanges | undefined = undefined;
   /** The number of running steps with `cancellable: false`, including nested ones. */
   uncancellableSteps = 0;
-  /** For each ended attempt whose code has not returned: its step, followed by the enclosing steps. */
-  abandoned: Set<readonly Entry[]> | undefined = undefined;
   /**
    * Whether an operation of the run has failed because the mesh is stopping, and waits to be retried after the next
    * start.
@@ -138,9 +131,8 @@ export class Run {
   #entered: Set<Entry> | undefined;
   #id: string | undefined;
   #log: RunLog | undefined;
-  #changeLog: ChangeLog | undefined;
+  #stepChanges: RunChanges | undefined;
   #children: Children | undefined;
-  #scheduleIds: ScheduleIds | undefined;
   #onEnd: (() => void)[] | undefined;
   #signals: RunSignals | undefined;
   /** Operations that the action has asked for. They start in this order, once the history before them is on disk. */
@@ -209,29 +201,29 @@ export class Run {
     return this.#parts.events;
   }
 
-  /** Undefined unless the run was resumed. */
-  get scheduleIds(): ScheduleIds | undefined {
-    const { codec, stored, transaction } = this;
-    this.#scheduleIds ??=
-      stored && new ScheduleIds(codec, stored.entries, transaction.activation.schedule.lastId);
-    return this.#scheduleIds;
+  /** What the run's steps change in its transaction. */
+  get stepChanges(): RunChanges {
+    this.#stepChanges ??= new RunChanges(this);
+    return this.#stepChanges;
+  }
+
+  /** Is told of each change of the transaction. Undefined until the first step begins. */
+  get changes(): RunChanges["changes"] {
+    return this.#stepChanges?.changes;
+  }
+
+  /** The entries of the history, at any depth. */
+  get entries(): Entry[] {
+    return [...this.#inner.values()].flat();
   }
 
   scheduleIdFor(call: ScheduleEntry): number {
-    const step = this.changes?.currentStep;
-    const id = this.scheduleIds?.forNew(call, step) ?? call.id;
-    if (step !== undefined && reserveId(step, id)) this.touch(step);
-    return id;
+    return this.stepChanges.scheduleIdFor(call);
   }
 
   get children(): Children {
     this.#children ??= new Children(this.#parts, this);
     return this.#children;
-  }
-
-  get changeLog(): ChangeLog {
-    this.#changeLog ??= new ChangeLog(this);
-    return this.#changeLog;
   }
 
   get signals(): RunSignals {
@@ -532,7 +524,7 @@ export class Run {
       // Mark the wait as ended, so that it restarts from zero. It may be the timeout of a step that restarts too.
       if (isTimer(entry.type)) entry.endedMs ??= this.wallMs();
       forgetTimers(entry);
-      if (entry.failures !== undefined) this.changeLog.setFailures(entry, undefined);
+      this.stepChanges.onRolledBack(entry);
       this.touch(entry);
     }
   }
@@ -680,25 +672,20 @@ export class Run {
     const { type } = entry;
     const isTaken = type === "receive" && value !== undefined;
     entry.isFinal = !isError && (isTaken || (isEffect(type) && !entry.isUnchanged));
-    // Do not rerun a failed step in replays to repeat its changes, because the action may have compensated for the
-    // failure.
-    if (isError && type === "step") entry.isRepeated = undefined;
     entry.scheduledIds &&= undefined;
-    const writes = this.changes?.takeWrites(entry);
-    if (writes !== undefined) this.changes?.reportProgress();
     forgetTimers(entry);
     // A retry of the run makes a new request, unless it keeps a task's agent.
     if (entry.requestKey !== undefined && entry.assignedTo === undefined)
       entry.requestKey = undefined;
-    if (!this.isRecorded || this.size > 2 * MAX_ENTRIES || this.bytes > 2 * MAX_HISTORY_BYTES) {
+    const isKept =
+      this.isRecorded && this.size <= 2 * MAX_ENTRIES && this.bytes <= 2 * MAX_HISTORY_BYTES;
+    if (isKept) this.note(entry, isError, value);
+    if (type === "step") wait.history.changes.record(entry, isError, isKept);
+    if (!isKept) {
       // This history will never be replayed, so drop its entries to keep it from growing without limit.
       if (this.#log === undefined) wait.history.entries.length = 0;
       return;
     }
-    this.note(entry, isError, value);
-    if ((writes ?? entry.changes ?? entry.failures) !== undefined)
-      this.changeLog.record(wait.history.overlaps, entry, writes, isError);
-    if (type === "step") wait.history.overlaps.record(entry);
     entry.endedMs = this.wallMs();
     // These outcomes need no immediate write: a called agent stores its own answer, reads and sleeps are safe to
     // repeat, and a signal is already stored.

@@ -12,9 +12,13 @@ import { inStepSpan } from "../call-spans.ts";
 import { type LinkedSignal, linked } from "../linked-signal.ts";
 import { TableReads } from "../tables/table-reads.ts";
 import type { Transaction } from "../transaction.ts";
-import { StepChanges } from "./changing-steps/step-changes.ts";
-import { StepPromise } from "./changing-steps/step-promise.ts";
-import { StepTracer } from "./changing-steps/step-tracer.ts";
+import {
+  ChangingStep,
+  StepPromise,
+  type StepSite,
+  StepTracer,
+  watchToolChanges,
+} from "./changing-steps/index.ts";
 import type { RunHistory } from "./history.ts";
 import type { Operation, Wait } from "./operation.ts";
 import type { Run } from "./run.ts";
@@ -85,29 +89,13 @@ export function step(
   } catch (error) {
     return Promise.reject(error);
   }
-  const outer = enclosingSteps(run);
+  const site = { ctx, outer: enclosingSteps(run), tracer };
   const operation: Operation = {
     type: "step",
     name,
+    site,
     isUncancellable: options.cancellable === false,
-    start: (wait) => attempts(run, ctx, wait, outer, work, options, StepPromise.isAwaited(promise)),
-    repeat({ history, entry }) {
-      changesIn(run).restoreIn(outer, () =>
-        run.changeLog.repeat(ctx, history.overlaps, entry as Entry),
-      );
-    },
-    repeatPart({ entry }, index) {
-      changesIn(run).restoreIn(outer, () => run.changeLog.repeatPart(ctx, entry as Entry, index));
-    },
-    repeatFailures(wait) {
-      const { history, entry } = wait;
-      asStep(run, wait, outer, () =>
-        run.changeLog.repeatFailures(ctx, history.overlaps, entry as Entry),
-      );
-    },
-    restoreJoint({ history }, order) {
-      changesIn(run).restoreIn(outer, () => history.overlaps.restore(order));
-    },
+    start: (wait) => attempts(run, site, wait, work, options, StepPromise.isAwaited(promise)),
   };
   const promise = new StepPromise((resolve, reject) => {
     perform(run, operation).then(resolve, reject);
@@ -115,28 +103,10 @@ export function step(
   return promise;
 }
 
-function changesIn(run: Run): StepChanges {
-  run.changes ??= new StepChanges(run.transaction, run.codec, tracer);
-  return run.changes;
-}
-
-/** Runs `work` between a step's attempts. What it changes counts as the step's. */
-function asStep<T>(run: Run, wait: Wait, outer: readonly Entry[], work: () => T): T {
-  const entry = wait.entry as Entry;
-  const changes = changesIn(run);
-  changes.begin(entry, outer, wait.history, false);
-  try {
-    return changes.restoreIn([entry, ...outer], work);
-  } finally {
-    changes.end(entry);
-  }
-}
-
 async function attempts(
   run: Run,
-  ctx: KindContext,
+  { ctx, outer }: StepSite,
   wait: Wait,
-  outer: readonly Entry[],
   work: (step: StepContext) => unknown,
   options: StepOptions,
   isAwaited: boolean,
@@ -146,31 +116,14 @@ async function attempts(
   const { transaction } = run;
   const entry = wait.entry as Entry;
   const { name } = entry;
-  // The step already has an outcome, and runs only to repeat its changes to the transaction. Its entry keeps the first
-  // outcome.
-  const isReplay = entry.order !== undefined;
-  const isResumed = isReplay && run.stored !== undefined;
-  // An enclosing step has failed since, and has taken over this one's stored changes.
-  const isOutdated = isReplay && !entry.changes && outer.some((each) => each.failedAttempts);
-  const firstAttempt = ((isReplay ? entry.failures?.attempts : entry.failedAttempts) ?? 0) + 1;
-  const shown = { action: transaction.action, name, attempt: firstAttempt };
-  const changes = changesIn(run);
-  const { overlaps } = wait.history;
   const isTracked = run.isRecorded && !(CHANGES_NOTHING in options);
-  const mayRetry = (error: unknown): boolean => {
-    if (retryIf === undefined) return true;
-    return (isTracked ? asStep(run, wait, outer, () => retryIf(error)) : retryIf(error)) !== false;
-  };
-  const recordAgain = (): void => {
-    run.changeLog.record(overlaps, entry, changes.takeWrites(entry), false);
-    run.touch(entry);
-  };
-  // A finished step's own code restores its variables too, so it runs first wherever a joint result will add the rest.
-  const needsFailures =
-    !isReplay || isOutdated || !run.changeLog.willRestoreFailures(overlaps, entry);
-  if (needsFailures && !wait.history.repeatFailures(wait)) return;
+  const changes = new ChangingStep(wait.history.changes, wait, isTracked);
+  const { isReplay, isResumed, firstAttempt } = changes;
+  const shown = { action: transaction.action, name, attempt: firstAttempt };
+  const mayRetry = (error: unknown): boolean =>
+    retryIf === undefined || changes.between(() => retryIf(error)) !== false;
+  if (!changes.restoreFailures()) return;
   let dueMs = entry.dueMs;
-  let hasChanged = false;
   run.running.add(shown);
   if (wait.operation.isUncancellable) run.uncancellableSteps++;
   try {
@@ -188,18 +141,10 @@ async function attempts(
       let result: unknown;
       try {
         ctx.waitsFor(`step ${JSON.stringify(name)}`);
-        if (isTracked) {
-          const hasSiblings = wait.history.hasCodeBesides(wait);
-          // The caller, or the code of an abandoned step, may change the state through an earlier reference.
-          const isShared = transaction.hasState && (!isAwaited || Boolean(run.abandoned?.size));
-          changes.begin(entry, outer, wait.history, hasSiblings || isShared);
-        }
-        const onEnd = (): void => {
-          hasChanged = changes.end(entry) || hasChanged;
-        };
+        changes.begin(isAwaited);
         const isRetry = shown.attempt > (isReplay ? firstAttempt : 1);
         result = await inStepSpan(ctx.address, shown, () =>
-          attempt(run, wait, shown, { outer, timeoutMs, isResumed, isRetry, onEnd }, work),
+          attempt(run, wait, shown, { outer, timeoutMs, isRetry, changes }, work),
         );
       } catch (cause) {
         // A replay finishes the cancellation that the step's timeout began, and the call then fails with MESH_TIMEOUT.
@@ -207,43 +152,26 @@ async function attempts(
         const error = isOwnTimeout ? timeoutError(run, name, timeoutMs) : cause;
         if (wait.deliver !== undefined || transaction.isOver || !transaction.cell.alive)
           throw error;
-        // A step inside this one is still running, and would make its changes a second time.
-        if (isResumed && [...(run.abandoned ?? [])].some((steps) => steps.includes(entry))) {
-          wait.history.departUnrepeatable(entry, error);
-          throw error;
-        }
-        const completed =
-          isReplay && changes.restoreIn(outer, () => run.changeLog.complete(ctx, overlaps, entry));
-        if (completed) {
-          if (isResumed) overlaps.onCompleted({ entry, error, changes: completed });
-          return run.outcomeOf(entry);
-        }
+        if (changes.completeAfter(error)) return run.outcomeOf(entry);
         if (shown.attempt >= attempts || !mayRetry(error)) {
-          if (isOutdated) recordAgain();
-          if (isResumed) wait.history.departUnrepeatable(entry, error);
+          changes.onFailure(error);
           // Cancel the calls that the step made. They were left running after each timeout, for the next attempt to
           // wait for.
-          else if (Object(error).code === "MESH_STEP_TIMEOUT") await run.stopChildrenIn(entry);
+          if (!isResumed && Object(error).code === "MESH_STEP_TIMEOUT")
+            await run.stopChildrenIn(entry);
           throw error;
         }
         dueMs = run.wallMs() + backOffMs({ firstMs, mostMs }, shown.attempt, ctx.random.next());
-        const failures = { attempts: shown.attempt, after: wait.history.lastOrder };
-        if (!isReplay || isOutdated) run.changeLog.recordFailures(overlaps, entry, failures);
+        changes.onRetry(shown.attempt);
         if (isReplay) continue;
         run.note(entry, true, error);
         entry.dueMs = dueMs;
         entry.failedAttempts = shown.attempt;
         continue;
       }
-      if (isReplay) {
-        if (isOutdated) recordAgain();
-        else changes.restoreIn(outer, () => run.changeLog.onRepeated(ctx, overlaps, entry));
-        return run.outcomeOf(entry);
-      }
-      const copy = run.copyOf(result, `the result of step ${name}`);
-      // A crash loses the step's uncommitted changes to the transaction, so every replay must run the step again.
-      if (hasChanged || entry.failures?.changes) entry.isRepeated = true;
-      return copy;
+      const copy = isReplay ? undefined : run.copyOf(result, `the result of step ${name}`);
+      changes.onSuccess();
+      return isReplay ? run.outcomeOf(entry) : copy;
     }
   } finally {
     run.running.delete(shown);
@@ -267,11 +195,10 @@ interface AttemptOptions {
   /** The entries of the enclosing steps. */
   readonly outer: readonly Entry[];
   readonly timeoutMs?: number | undefined;
-  /** Whether the step has already succeeded, and a resumed run repeats it. */
-  readonly isResumed?: boolean;
   /** Whether the history inside the step may be that of a failed attempt. */
   readonly isRetry?: boolean;
-  readonly onEnd?: () => void;
+  /** Undefined for a tool. */
+  readonly changes?: ChangingStep;
 }
 
 /**
@@ -281,7 +208,7 @@ function attempt(
   run: Run,
   wait: Wait,
   { name, attempt }: RunningStep,
-  { outer, timeoutMs, isResumed, isRetry = false, onEnd }: AttemptOptions,
+  { outer, timeoutMs, isRetry = false, changes }: AttemptOptions,
   work: (step: StepContext) => unknown,
 ): Promise<unknown> {
   const { transaction } = run;
@@ -316,7 +243,7 @@ function attempt(
     let hasReturned = false;
     const stop = (isError: boolean, outcome: unknown): void => {
       end = { isError, reason: isError ? outcome : undefined };
-      if (!hasReturned) run.abandoned = (run.abandoned ?? new Set()).add(scope.entries);
+      if (!hasReturned) run.stepChanges.onAbandoned(scope.entries);
       wait.stopWork = undefined;
       cancelTimer?.();
       own?.cancel(end.reason);
@@ -324,14 +251,14 @@ function attempt(
     };
     const finish = (isError: boolean, outcome: unknown): void => {
       if (end !== undefined) return;
-      onEnd?.();
+      changes?.end();
       stop(isError, outcome);
       (isError ? reject : resolve)(outcome);
     };
     const abandon = (error: unknown): void => {
       cancelTimer?.();
       onLateReturn = undefined;
-      onEnd?.();
+      changes?.end();
       reject(error);
     };
     // What the step changes until `abandon`, in a listener, `catch` or `finally`, still counts as its own.
@@ -349,7 +276,7 @@ function attempt(
           else abandon(error);
           run.nudge();
         });
-      if (isResumed) {
+      if (changes?.isResumed) {
         // The replay will complete the step's changes, and code that still ran would then make them a second time.
         onLateReturn = giveUp;
         cancelTimer = run.later(MAX_OVERRUN_MS, () => {
@@ -360,7 +287,7 @@ function attempt(
     const fail = (error: unknown): void => finish(true, error);
     const leave = (isError: boolean, outcome: unknown): void => {
       hasReturned = true;
-      run.abandoned?.delete(scope.entries);
+      run.stepChanges.onReturned(scope.entries);
       // After a departure the action must not continue with this outcome.
       if (end !== undefined || !history?.departIfSkipped(isError)) finish(isError, outcome);
       onLateReturn?.();
@@ -374,7 +301,7 @@ function attempt(
     try {
       const result = runIn(scope, work, context);
       if (!isThenable(result)) return leave(false, result);
-      run.changes?.onAwait(wait.entry as Entry);
+      changes?.onAwait();
       Promise.resolve(result).then(
         (value) => leave(false, value),
         (error) => leave(true, error),
@@ -417,7 +344,7 @@ export function recordedTool<T>(
   const outer = enclosingSteps(run);
   const start = async (wait: Wait): Promise<unknown> => {
     const shown = { action: run.transaction.action, name: `tool ${name}`, attempt: 1 };
-    const isUnchanged = watchChanges(run);
+    const isUnchanged = watchToolChanges(run.transaction, run.codec);
     run.running.add(shown);
     try {
       return await attempt(run, wait, shown, { outer }, work);
@@ -428,21 +355,4 @@ export function recordedTool<T>(
   };
   const digest = (): string => digestOf(JSON.stringify([`tool ${name}`, request]));
   return perform(run, { type: "tool", name, request: digest, start }) as Promise<T>;
-}
-
-/** Returns a function that tells whether the transaction is still as it is now. */
-function watchChanges({ transaction, codec }: Run): () => boolean {
-  const changes = (): unknown[] => {
-    const { activation, isDestroying, newSchedule, sends, events, rowWriteCount } = transaction;
-    try {
-      const state = digestOf(codec.view(codec.encode(activation.state, "state")));
-      return [state, isDestroying, newSchedule, sends?.length, events?.eventBytes, rowWriteCount];
-    } catch {
-      // The state cannot be encoded, which is allowed until the commit. NaN equals nothing, so the tool counts as
-      // having changed it.
-      return [Number.NaN];
-    }
-  };
-  const before = changes();
-  return () => changes().every((change, i) => change === before[i]);
 }

@@ -20,9 +20,7 @@ import type { KindEntry } from "../catalog.ts";
 import { isOutage } from "../events/notices.ts";
 import type { MemoryBudget } from "../loading/memory-budget.ts";
 import type { ConcurrentReads } from "../reads/concurrent-reads.ts";
-import { statusOfOpen } from "../runs/children/child-answers.ts";
-import type { EarlyCalls } from "../runs/early-calls/early-calls.ts";
-import type { Run } from "../runs/run.ts";
+import { statusOfOpen } from "../runs/calls/child-answers.ts";
 import {
   type Fate,
   failRun,
@@ -31,9 +29,11 @@ import {
   isCancellation,
   needsOperator,
   suspendRun,
-} from "../runs/run-ending.ts";
-import type { SignalDelivery } from "../runs/signals/signal-delivery.ts";
-import { RunSuspension } from "../runs/suspensions.ts";
+} from "../runs/endings/run-ending.ts";
+import type { Run } from "../runs/run.ts";
+import type { EarlyCalls } from "../runs/waiting/early-calls.ts";
+import type { SignalDelivery } from "../runs/waiting/signal-delivery.ts";
+import { RunSuspension } from "../runs/waiting/suspensions.ts";
 import {
   afterRun,
   hasRetries,

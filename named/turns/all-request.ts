@@ -9,11 +9,11 @@ import { defined } from "../../coordination/primitives/values.ts";
 import type { GroupCall } from "../groups/group-calls.ts";
 import { callMain } from "../groups/group-rpc.ts";
 import { linked } from "../linked-signal.ts";
-import { requesting } from "../runs/children/calls.ts";
-import { isChildTrouble } from "../runs/children/trouble.ts";
+import { requesting } from "../runs/calls/calls.ts";
 import type { Operation, Wait } from "../runs/operation.ts";
 import type { Run, RunParts } from "../runs/run.ts";
 import type { Entry } from "../runs/stored/records.ts";
+import { isChildTrouble } from "../runs/trouble.ts";
 import { thawed } from "../thread.ts";
 
 /** How often a run on several nodes repeats an `all` that some agents have not answered. */

@@ -4,8 +4,8 @@ import type { AllOptions, AllResult, KindDelegateOptions } from "../../api/named
 import { defined } from "../../coordination/primitives/values.ts";
 import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
 import { callMain } from "../groups/group-rpc.ts";
-import { requesting } from "../runs/children/calls.ts";
-import { isServiceKind, RequestKeys } from "../runs/children/service-requests.ts";
+import { requesting } from "../runs/calls/calls.ts";
+import { isServiceKind, RequestKeys } from "../runs/calls/service-requests.ts";
 import type { Operation, Wait } from "../runs/operation.ts";
 import type { Run, RunParts } from "../runs/run.ts";
 import type { Entry } from "../runs/stored/records.ts";

@@ -14,12 +14,12 @@ import {
   needsAttempt,
   statusOfOpen,
   storedErrorOf,
-} from "../runs/children/child-answers.ts";
-import { type ChildRequest, requestOf } from "../runs/children/child-protocol.ts";
+} from "../runs/calls/child-answers.ts";
+import { type ChildRequest, requestOf } from "../runs/child-protocol.ts";
+import { updateRuns } from "../runs/endings/run-ending.ts";
+import { deadLetterSignals } from "../runs/endings/signal-ending.ts";
 import { Run, type RunParts } from "../runs/run.ts";
-import { updateRuns } from "../runs/run-ending.ts";
-import { deadLetterSignals } from "../runs/signals/signal-ending.ts";
-import { unreceivedIn } from "../runs/signals/signals.ts";
+import { unreceivedIn } from "../runs/signals.ts";
 import { KeptRuns, keyOf, originOf, originOfCall } from "../runs/stored/kept-runs.ts";
 import { CANCEL, RESUME, type RunRecord, type StoredRun } from "../runs/stored/records.ts";
 import { RunRows } from "../runs/stored/run-rows.ts";

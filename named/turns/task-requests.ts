@@ -22,13 +22,13 @@ import { askService, errorOfAnswer, isNodeLoss } from "../calls/request-keys.ts"
 import type { TaskStep } from "../groups/assigned-tasks.ts";
 import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
 import { callMain } from "../groups/group-rpc.ts";
-import { requesting, setTimeoutIn } from "../runs/children/calls.ts";
-import { ChildCall, type ChildOptions } from "../runs/children/child-call.ts";
-import { isServiceKind, RequestKeys } from "../runs/children/service-requests.ts";
-import { isChildTrouble } from "../runs/children/trouble.ts";
+import { requesting, setTimeoutIn } from "../runs/calls/calls.ts";
+import { ChildCall, type ChildOptions } from "../runs/calls/child-call.ts";
+import { isServiceKind, RequestKeys } from "../runs/calls/service-requests.ts";
 import type { Operation, Wait } from "../runs/operation.ts";
 import type { Run, RunParts } from "../runs/run.ts";
 import type { Entry } from "../runs/stored/records.ts";
+import { isChildTrouble } from "../runs/trouble.ts";
 
 type Parts = RunParts & { readonly newId: () => string };
 

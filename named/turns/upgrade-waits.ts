@@ -9,7 +9,7 @@ import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import { errorReply } from "../calls/calls.ts";
 import type { FeatureStatus } from "../calls/code-features.ts";
 import { requestFeature } from "../calls/request-feature.ts";
-import { entriesOf } from "../runs/early-calls/waiting-calls.ts";
+import { entriesOf } from "../runs/waiting/waiting-calls.ts";
 import { pause } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 

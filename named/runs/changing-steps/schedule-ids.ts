@@ -1,6 +1,6 @@
 import { MAX_SCHEDULED, type ScheduleEntry } from "../../schedules/schedule-table.ts";
 import type { StateCodec } from "../../state/state-codec.ts";
-import type { Entry } from "../stored/records.ts";
+import type { Entry, IdRange, StoredRun } from "../stored/records.ts";
 import { decodeChanges } from "./stored-changes.ts";
 
 /**
@@ -12,13 +12,13 @@ export class ScheduleIds {
   readonly #recorded = new Map<Entry, ScheduleEntry[]>();
   readonly #reserved = new Set<number>();
   readonly #taken = new Set<number>();
-  readonly #committedId: number;
-  #lastId: number;
+  /** The ids that no other action has got. */
+  readonly #own: readonly IdRange[];
+  #lastId = 0;
 
   /** `committedId` is the `lastId` of the agent's committed schedule. */
-  constructor(codec: StateCodec, entries: readonly Entry[], committedId: number) {
-    this.#committedId = committedId;
-    this.#lastId = committedId;
+  constructor(codec: StateCodec, { record, entries }: StoredRun, committedId: number) {
+    this.#own = [...(record.scheduleIds ?? []), [committedId, Number.POSITIVE_INFINITY]];
     for (const entry of entries) {
       const failed = callsIn(codec, entry.failures?.changes);
       const calls = [...callsIn(codec, entry.changes).slice(failed.length), ...failed];
@@ -38,12 +38,16 @@ export class ScheduleIds {
 
   /** The id for a call that a replay restores to a schedule with these `calls`. */
   forRestored({ id }: ScheduleEntry, calls: readonly ScheduleEntry[]): number {
-    const isFree = id > this.#committedId && calls.every((call) => call.id !== id);
+    const isFree = this.#isOwn(id) && calls.every((call) => call.id !== id);
     return this.#take(isFree ? id : undefined);
   }
 
   #isFree(id: number): boolean {
-    return id > this.#committedId && !this.#taken.has(id);
+    return this.#isOwn(id) && !this.#taken.has(id);
+  }
+
+  #isOwn(id: number): boolean {
+    return this.#own.some(([after, last]) => id > after && id <= last);
   }
 
   #take(id: number = this.#unreserved()): number {
@@ -52,8 +56,10 @@ export class ScheduleIds {
   }
 
   #unreserved(): number {
-    do this.#lastId++;
-    while (this.#reserved.has(this.#lastId));
+    do {
+      const [after] = this.#own.find(([, last]) => last > this.#lastId) as IdRange;
+      this.#lastId = Math.max(this.#lastId, after) + 1;
+    } while (this.#reserved.has(this.#lastId));
     return this.#lastId;
   }
 }
@@ -66,6 +72,22 @@ export function reserveId(step: Entry, id: number): boolean {
   ids.push(id);
   step.scheduledIds = ids;
   return true;
+}
+
+/**
+ * `ranges` with the ids that these steps have taken since the `committedId`. A step's stored result may be such an id, so
+ * it must not mean another action's call in a retry.
+ */
+export function withReservedIds(
+  codec: StateCodec,
+  ranges: readonly IdRange[] | undefined,
+  entries: readonly Entry[],
+  committedId: number,
+): readonly IdRange[] | undefined {
+  const last = entries
+    .flatMap((entry) => callsIn(codec, entry.changes))
+    .reduce((most, { id }) => Math.max(most, id), committedId);
+  return last === committedId ? ranges : [...(ranges ?? []), [committedId, last]];
 }
 
 function callsIn(codec: StateCodec, encoded: Uint8Array | undefined): ScheduleEntry[] {

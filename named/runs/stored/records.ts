@@ -112,7 +112,12 @@ export interface RunRecord {
    * continue such a run.
    */
   readonly isCompensationCut?: boolean | undefined;
+  /** The ids of scheduled calls that a failure has left to the run's next attempt, ascending. */
+  readonly scheduleIds?: readonly IdRange[] | undefined;
 }
+
+/** The ids above `after`, up to and including `last`. */
+export type IdRange = readonly [after: number, last: number];
 
 /** The call that began a run. */
 export interface RunCall {
@@ -254,6 +259,16 @@ export function isEffect(type: RunEntryType): boolean {
 /** Whether an entry is a `receive` that has got a signal. Its `value` is the position of the signal's entry. */
 export function isReceipt({ type, order, value }: Entry): boolean {
   return type === "receive" && order !== undefined && value !== undefined;
+}
+
+/** Whether a retry gets this outcome again, if an effect has followed the outcomes up to `actedOn`. */
+export function isKept({ order, isFinal }: Entry, actedOn: number): boolean {
+  return order !== undefined && (order <= actedOn || isFinal === true);
+}
+
+/** Whether a replay has to make changes of this step or tool again, because it has changed the transaction. */
+export function hasChanges({ isRepeated, failures }: Entry): boolean {
+  return isRepeated === true || failures?.changes !== undefined;
 }
 
 /** A short hash that is safe in URLs and headers. */

@@ -1,16 +1,16 @@
 /** The parent's side of `child-protocol.ts`: how a run cancels its children, which are its calls of other agents. */
-import { AskWithdrawal } from "../../../actors/messaging/aborts.ts";
-import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
-import type { AskOptions } from "../../../api/actor/context.ts";
-import { type Call, type ErrorReply, errorIn } from "../../../api/named/call.ts";
-import { Deferred } from "../../../platform/promises.ts";
-import { fetchedAnswer, largeReplyOf } from "../../calls/large-results.ts";
-import { retryDelayMs } from "../../thread.ts";
-import type { Wait } from "../operation.ts";
-import type { Run, RunParts } from "../run.ts";
-import { sleepFor } from "../sleeps.ts";
-import type { ChildRef, Entry } from "../stored/records.ts";
+import { AskWithdrawal } from "../../actors/messaging/aborts.ts";
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
+import type { AskOptions } from "../../api/actor/context.ts";
+import { type Call, type ErrorReply, errorIn } from "../../api/named/call.ts";
+import { Deferred } from "../../platform/promises.ts";
+import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
+import { retryDelayMs } from "../thread.ts";
 import { NO_CHILD, REQUEST_PRIORITY, requestMessage, statusOf } from "./child-protocol.ts";
+import type { Wait } from "./operation.ts";
+import type { Run, RunParts } from "./run.ts";
+import { sleepFor } from "./sleeps.ts";
+import type { ChildRef, Entry } from "./stored/records.ts";
 import { isChildTrouble } from "./trouble.ts";
 
 /** The calls of one `ctx.all`. */

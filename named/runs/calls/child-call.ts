@@ -4,13 +4,13 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import { type Call, type ErrorReply, errorIn, resultOf } from "../../../api/named/call.ts";
 import { Deferred } from "../../../platform/promises.ts";
 import { callOf, type HeaderFields } from "../../calls/call-header.ts";
+import { NO_CHILD, RUNNING, statusOf } from "../child-protocol.ts";
+import { type Children, NO_ANSWER } from "../children.ts";
 import type { Wait } from "../operation.ts";
 import type { Run } from "../run.ts";
 import { idleUntil } from "../sleeps.ts";
 import type { ChildRef, Entry } from "../stored/records.ts";
-import { NO_CHILD, RUNNING, statusOf } from "./child-protocol.ts";
-import { type Children, NO_ANSWER } from "./children.ts";
-import { isChildTrouble } from "./trouble.ts";
+import { isChildTrouble } from "../trouble.ts";
 import { backOff } from "./trouble-retries.ts";
 
 /** Minimum time for which an agent keeps the result of a keyed call that changed the agent, ms. */

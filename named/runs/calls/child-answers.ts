@@ -2,10 +2,10 @@
 import type { Activation } from "../../activation.ts";
 import { storedResultOf } from "../../idempotency/keyed-calls.ts";
 import type { WorkerParts } from "../../worker-parts.ts";
+import { type ChildRequest, type ChildStatus, NO_CHILD } from "../child-protocol.ts";
 import { originOf } from "../stored/kept-runs.ts";
 import type { RunCall, RunRecord } from "../stored/records.ts";
 import { RunRows } from "../stored/run-rows.ts";
-import { type ChildRequest, type ChildStatus, NO_CHILD } from "./child-protocol.ts";
 
 /** The origin (see `originOf`) of the child call that a request is about. */
 export function childOriginOf({ action, key }: ChildRequest): string {

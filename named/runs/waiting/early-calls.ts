@@ -18,15 +18,15 @@ import {
   endedChildReply,
   needsAttempt,
   statusOfOpen,
-} from "../children/child-answers.ts";
-import { type ChildRequest, NO_CHILD, RUNNING, requestIn } from "../children/child-protocol.ts";
+} from "../calls/child-answers.ts";
+import { type ChildRequest, NO_CHILD, RUNNING, requestIn } from "../child-protocol.ts";
 import type { Run } from "../run.ts";
-import type { SignalDelivery } from "../signals/signal-delivery.ts";
 import { originOfCall } from "../stored/kept-runs.ts";
 import { CANCEL } from "../stored/records.ts";
-import { RunSuspension } from "../suspensions.ts";
 import { type BlockedCalls, whyBlocked } from "./blocked-calls.ts";
 import { type Interrupts, isInterruptible, openRunOf } from "./interrupts.ts";
+import type { SignalDelivery } from "./signal-delivery.ts";
+import { RunSuspension } from "./suspensions.ts";
 import {
   answerWaiting,
   entriesOf,

@@ -13,7 +13,7 @@ import { FULL } from "../../../mailbox/ring.ts";
 import { callOf, fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
 import { sharedCall } from "../../calls/shared-call.ts";
 import type { NamedThread } from "../../thread.ts";
-import { requestIn } from "../children/child-protocol.ts";
+import { requestIn } from "../child-protocol.ts";
 import { keyOf, originOf } from "../stored/kept-runs.ts";
 
 /** A call that waits for its turn. */

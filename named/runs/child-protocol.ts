@@ -9,15 +9,15 @@
  * Before it answers `none`, the child's agent takes the copies of the call out of its mailbox, and answers them with
  * `none` too, so the child cannot begin afterwards. A node of release 0.3.0 answers both requests with undefined.
  */
-import { actionOf, argumentsOf, type Call } from "../../../api/named/call.ts";
+import { actionOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import {
   callOf,
   fieldsOf,
   type HeaderFields,
   headerOf,
   withoutHeader,
-} from "../../calls/call-header.ts";
-import { CANCEL, keyedRunId, RESUME } from "../stored/records.ts";
+} from "../calls/call-header.ts";
+import { CANCEL, keyedRunId, RESUME } from "./stored/records.ts";
 
 /**
  * The priority of requests and notices. In a mailbox they overtake calls of ordinary priority, but on the way there

@@ -1,21 +1,19 @@
 /** What becomes of a run's rows in the transaction that ends its turn. */
-import { coordinatorOfName } from "../../actors/thread/addresses.ts";
-import { describeError, summaryOf } from "../../api/actor/error-details.ts";
-import { MeshError } from "../../api/actor/errors.ts";
-import { agentOf, type Call } from "../../api/named/call.ts";
-import { RESEND_WINDOW_MS } from "../../api/named/client-port.ts";
-import { wallNowMs } from "../../platform/clock.ts";
-import { callOf, fieldsOf } from "../calls/call-header.ts";
-import { errorReply } from "../calls/calls.ts";
-import { NO_SCHEDULE } from "../schedules/schedule-table.ts";
-import { deadLetterCall, fitsDeadLetter } from "../schedules/scheduled-letters.ts";
-import { isOneWay } from "../stores/store-outages.ts";
-import type { Transaction } from "../transaction.ts";
-import { noticeMessage, REQUEST_PRIORITY } from "./children/child-protocol.ts";
-import { findVerdict } from "./early-calls/verdicts.ts";
-import type { Run } from "./run.ts";
-import { deadLetterSignals, renewSignalKeys } from "./signals/signal-ending.ts";
-import { KeptRuns, keyOf, originOfCall } from "./stored/kept-runs.ts";
+import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
+import { describeError, summaryOf } from "../../../api/actor/error-details.ts";
+import { MeshError } from "../../../api/actor/errors.ts";
+import { agentOf, type Call } from "../../../api/named/call.ts";
+import { RESEND_WINDOW_MS } from "../../../api/named/client-port.ts";
+import { wallNowMs } from "../../../platform/clock.ts";
+import { callOf, fieldsOf } from "../../calls/call-header.ts";
+import { errorReply } from "../../calls/calls.ts";
+import { NO_SCHEDULE } from "../../schedules/schedule-table.ts";
+import { deadLetterCall, fitsDeadLetter } from "../../schedules/scheduled-letters.ts";
+import { isOneWay } from "../../stores/store-outages.ts";
+import type { Transaction } from "../../transaction.ts";
+import { noticeMessage, REQUEST_PRIORITY } from "../child-protocol.ts";
+import type { Run } from "../run.ts";
+import { KeptRuns, keyOf, originOfCall } from "../stored/kept-runs.ts";
 import {
   CANCEL,
   type Entry,
@@ -27,9 +25,11 @@ import {
   type RunRecord,
   withAbsence,
   withRuns,
-} from "./stored/records.ts";
-import type { LogParts, RunLog } from "./stored/run-log.ts";
-import { RunRows } from "./stored/run-rows.ts";
+} from "../stored/records.ts";
+import type { LogParts, RunLog } from "../stored/run-log.ts";
+import { RunRows } from "../stored/run-rows.ts";
+import { findVerdict } from "../stored/verdicts.ts";
+import { deadLetterSignals, renewSignalKeys } from "./signal-ending.ts";
 
 /**
  * How long a failed run with an idempotency key is kept, ms. It matches the time for which that key's result would be
@@ -301,6 +301,7 @@ export function failRun(
     isCompensationCut: cut !== undefined,
     waitingSignals: status === "retrying" ? waiting.length : undefined,
     bytes: status === "retrying" ? run.bytes : undefined,
+    scheduleIds: keepMs > 0 ? run.stepChanges.reserveScheduleIds(last, run.entries) : undefined,
   };
   // Signals wait for a scheduled retry. Any other attempt may never come.
   const unreceived = status === "retrying" ? [] : waiting;

@@ -3,7 +3,7 @@ import { retryDelayMs } from "../../thread.ts";
 import type { Wait } from "../operation.ts";
 import type { Run } from "../run.ts";
 import { idleUntil } from "../sleeps.ts";
-import { isChildTrouble, isTrouble } from "./trouble.ts";
+import { isChildTrouble, isTrouble } from "../trouble.ts";
 
 /**
  * Delay of a retry while the mesh is stopping, ms. The run is suspended meanwhile, so the retry happens after the next

@@ -1,34 +1,13 @@
-/** What a retry keeps of a history. */
+/** What a retry keeps of the joint results of overlapping steps. */
 import type { StateCodec } from "../../state/state-codec.ts";
-import { decodeChanges } from "../changing-steps/stored-changes.ts";
-import { jointsOf, resultAt, type StoredJoint } from "../changing-steps/stored-joints.ts";
-import type { Entry } from "./records.ts";
+import { type Entry, isKept } from "../stored/records.ts";
+import { decodeChanges } from "./stored-changes.ts";
+import { jointsOf, resultAt, type StoredJoint } from "./stored-joints.ts";
 
-/** What {@link rollBack} needs of a `Run`. */
+/** What {@link rollBackJoints} needs of a `Run`. */
 export interface RetriedRun {
   readonly codec: StateCodec;
   allIn(step: Entry): Set<Entry>;
-}
-
-/**
- * Drops the outcomes of one history that are not final, so that the next attempt runs those operations again. Also
- * drops the dates that no effect has followed. Returns the entries that it has changed. `rollBackInside` is called for
- * each operation that will run again.
- */
-export function rollBack(
-  run: RetriedRun,
-  entries: readonly Entry[],
-  rollBackInside: (entry: Entry) => void,
-): Entry[] {
-  const actedOn = entries.reduce((most, { seen = 0 }) => Math.max(most, seen), 0);
-  const later = entries.filter(({ order = 0 }) => order > actedOn);
-  for (const entry of entries) if (!isKept(entry, actedOn)) rollBackInside(entry);
-  rollBackJoints(run, entries, actedOn);
-  for (const entry of later) {
-    entry.dateMs = undefined;
-    if (!entry.isFinal) entry.order = undefined;
-  }
-  return later;
 }
 
 /**
@@ -36,7 +15,7 @@ export function rollBack(
  * results only for the changes of a failed step that it keeps, and they are valid up to the first dropped outcome. Call
  * it after the histories inside the dropped steps are rolled back.
  */
-function rollBackJoints(run: RetriedRun, entries: readonly Entry[], actedOn: number): void {
+export function rollBackJoints(run: RetriedRun, entries: readonly Entry[], actedOn: number): void {
   if (entries.every(({ jointChanges }) => jointChanges === undefined)) return;
   const orderOf = ({ order = Number.MAX_SAFE_INTEGER }: Entry): number => order;
   const sorted = entries.toSorted((a, b) => orderOf(a) - orderOf(b));
@@ -67,11 +46,6 @@ function rollBackJoints(run: RetriedRun, entries: readonly Entry[], actedOn: num
     ? { ...result, undo: [...undo, ...Object.values(result.undo ?? {})], hasDroppedOutcomes: true }
     : { isMissing: true };
   last.jointChanges = run.codec.copyOf({ ...stored, delivered }, "state");
-}
-
-/** Whether a retry gets this outcome again, if an effect has followed the outcomes up to `actedOn`. */
-function isKept({ order, isFinal }: Entry, actedOn: number): boolean {
-  return order !== undefined && (order <= actedOn || isFinal === true);
 }
 
 function isFailedChange({ order, error, changes, failures }: Entry): boolean {

@@ -3,8 +3,8 @@
  * and the interrupting call's own commit deletes it. Until then, no copy of the call cancels another run, and `allow`
  * is not asked again.
  */
-import type { KeptRuns } from "../stored/kept-runs.ts";
-import { CANCEL, digestOf, RUN_FORMAT, type RunRecord } from "../stored/records.ts";
+import type { KeptRuns } from "./kept-runs.ts";
+import { CANCEL, digestOf, RUN_FORMAT, type RunRecord } from "./records.ts";
 
 /** A verdict whose call never commits is deleted after this time, ms. */
 const KEEP_MS = 7 * 86_400_000;

@@ -1,18 +1,19 @@
-import { deadlineOf } from "../../actors/current-message.ts";
-import { GATEWAY_IDS } from "../../actors/messaging/gateway.ts";
-import { actionOf, isWake } from "../../api/named/call.ts";
-import { FrameKind } from "../../mailbox/frame.ts";
-import * as Frame from "../../mailbox/frame-fields.ts";
-import { CONTROL_COMMAND, Command, SLOT_FRAME } from "../../mailbox/layout.ts";
-import { isOverflowed } from "../../mailbox/overflow-store.ts";
-import type { Activation } from "../activation.ts";
-import { fieldsOf, headerOf } from "../calls/call-header.ts";
-import { Verb } from "../calls/protocol.ts";
-import type { WorkerParts } from "../worker-parts.ts";
-import { requestIn } from "./children/child-protocol.ts";
-import type { Interrupts } from "./early-calls/interrupts.ts";
-import { readCall, type WaitingCall } from "./early-calls/waiting-calls.ts";
-import type { Run } from "./run.ts";
+import { deadlineOf } from "../../../actors/current-message.ts";
+import { GATEWAY_IDS } from "../../../actors/messaging/gateway.ts";
+import { actionOf, isWake } from "../../../api/named/call.ts";
+import { FrameKind } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
+import { CONTROL_COMMAND, Command, SLOT_FRAME } from "../../../mailbox/layout.ts";
+import { isOverflowed } from "../../../mailbox/overflow-store.ts";
+import type { Activation } from "../../activation.ts";
+import { fieldsOf, headerOf } from "../../calls/call-header.ts";
+import { Verb } from "../../calls/protocol.ts";
+import type { WorkerParts } from "../../worker-parts.ts";
+import { requestIn } from "../child-protocol.ts";
+import type { Run } from "../run.ts";
+import { hasChanges } from "../stored/records.ts";
+import type { Interrupts } from "./interrupts.ts";
+import { readCall, type WaitingCall } from "./waiting-calls.ts";
 
 /**
  * A waiting run is suspended after its kind's `idleMs`, clamped to these limits, ms. It is suspended only if it still
@@ -160,9 +161,7 @@ export class Suspensions {
   #onIdle(run: Run): void {
     // A replay would run a step that has changed the transaction again: with its effects, or in a back-off without the
     // variables of its failed attempts. So suspend such a run only if its memory is needed.
-    const { entries } = run.history;
-    if (!entries.some(({ isRepeated, failures }) => isRepeated || failures?.changes))
-      this.#try(run);
+    if (!run.history.entries.some(hasChanges)) this.#try(run);
   }
 
   /**

@@ -22,10 +22,9 @@ import { deadLetterCall, fitsDeadLetter } from "../../schedules/scheduled-letter
 import { pause, retryDelayMs, thawed } from "../../thread.ts";
 import type { Transaction } from "../../transaction.ts";
 import { FORBIDDEN, hasUser } from "../../users.ts";
-import { isInterruptible } from "../early-calls/interrupts.ts";
-import { answerWaiting, isWaiting, type WaitingCall } from "../early-calls/waiting-calls.ts";
+import { updateRuns } from "../endings/run-ending.ts";
+import { signalLetter } from "../endings/signal-ending.ts";
 import type { Run } from "../run.ts";
-import { updateRuns } from "../run-ending.ts";
 import { keyOf } from "../stored/kept-runs.ts";
 import {
   type Entry,
@@ -36,7 +35,8 @@ import {
 } from "../stored/records.ts";
 import type { LogParts } from "../stored/run-log.ts";
 import { RunRows } from "../stored/run-rows.ts";
-import { signalLetter } from "./signal-ending.ts";
+import { isInterruptible } from "./interrupts.ts";
+import { answerWaiting, isWaiting, type WaitingCall } from "./waiting-calls.ts";
 
 /** Maximum number of signals that wait in one run's history. */
 const MAX_WAITING_SIGNALS = 1000;

@@ -19,7 +19,7 @@ import type { Transaction } from "../../transaction.ts";
 import type { WorkerParts } from "../../worker-parts.ts";
 import type { Run } from "../run.ts";
 import { originOfCall } from "../stored/kept-runs.ts";
-import { findVerdict, verdictOf } from "./verdicts.ts";
+import { findVerdict, verdictOf } from "../stored/verdicts.ts";
 import { answerWaiting, isWaiting, type WaitingCall } from "./waiting-calls.ts";
 
 /** Maximum number of calls for which an agent remembers, in memory, that they have already cancelled something. */

@@ -2,14 +2,14 @@
  * The signals of one run, and `ctx.receive`. Each signal is an entry of the run's history. The outcome of a `receive` is
  * the position of that entry, so a signal counts as received exactly when that outcome is stored.
  */
-import type { CellTimers } from "../../../actors/cell-timers.ts";
-import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
-import type { ReceiveOptions } from "../../../api/named/signals.ts";
-import { Deferred } from "../../../platform/promises.ts";
-import type { KindEntry } from "../../catalog.ts";
-import type { Operation, Wait } from "../operation.ts";
-import type { Run } from "../run.ts";
-import { type Entry, isReceipt } from "../stored/records.ts";
+import type { CellTimers } from "../../actors/cell-timers.ts";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { ReceiveOptions } from "../../api/named/signals.ts";
+import { Deferred } from "../../platform/promises.ts";
+import type { KindEntry } from "../catalog.ts";
+import type { Operation, Wait } from "./operation.ts";
+import type { Run } from "./run.ts";
+import { type Entry, isReceipt } from "./stored/records.ts";
 
 /** A run that waits longer for a signal is replayed after this time, ms, so that no stored due time is infinite. */
 const MAX_IDLE_MS = 30 * 86_400_000;
