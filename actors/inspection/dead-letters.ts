@@ -6,7 +6,7 @@ import { refWithTag } from "../../coordination/registry/child-ref.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
 import { childStampAt } from "../messaging/child-stamp.ts";
-import { STORED_LETTER } from "../sending/dead-letter-code.ts";
+import { ABANDONED_LETTER, STORED_LETTER } from "../sending/dead-letter-code.ts";
 import type { ConfirmReplay } from "../sending/write-ahead.ts";
 import {
   type AddressView,
@@ -107,7 +107,8 @@ export class DeadLetterStore implements DeadLetters {
     this.#total[facts.reason] += 1 + unlisted;
     this.#window[facts.reason] += 1 + unlisted;
     const isStored = Frame.hash(words, word) === STORED_LETTER;
-    const letter = this.#letterOf(facts, message, isStored);
+    const callerGaveUp = Frame.hash(words, word) === ABANDONED_LETTER;
+    const letter = this.#letterOf(facts, message, isStored, callerGaveUp);
     const { topology } = this.#host;
     const stamp = childStampAt(words, doubles, word);
     if (facts.target >= topology.spawnBase && stamp > 0)
@@ -173,6 +174,7 @@ export class DeadLetterStore implements DeadLetters {
     { atMs, reason, target, sender, sequence, priority }: Omit<CutDeadLetter, "origin" | "payload">,
     message: unknown,
     isStored: boolean,
+    callerGaveUp = false,
   ): DeadLetter {
     const host = this.#host;
     const recipient = recipientOf(host, target, message);
@@ -188,6 +190,7 @@ export class DeadLetterStore implements DeadLetters {
       priority,
       message: hasHeader ? message.toSpliced(1, 2) : message,
       ...(isStored && { durable: true }),
+      ...(callerGaveUp && { callerGaveUp }),
       ...(hasHeader && typeof message[2]?.run === "string" && { run: message[2].run }),
       ...(hasHeader &&
         typeof message[2]?.signalRun === "string" && { signalRun: message[2].signalRun }),

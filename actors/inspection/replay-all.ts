@@ -13,7 +13,10 @@ export type ReplayFilter = NonNullable<Parameters<DeadLetters["replayAll"]>[0]>;
 export type LetterFilter = Pick<ReplayFilter, "reason" | "target">;
 
 /** What {@link replayAll} needs to know of a letter. */
-export type LetterRef = Pick<DeadLetter, "id" | "atMs" | "node">;
+export type LetterRef = Pick<DeadLetter, "id" | "atMs" | "node" | "callerGaveUp">;
+
+/** The same, as one node sends it to another. Releases up to 0.5.0 send only the first two. */
+export type MatchedLetter = [id: number, atMs: number, callerGaveUp?: true];
 
 /** The letters that {@link replayAll} works on. */
 export interface ReplaySource extends Pick<DeadLetters, "replay"> {
@@ -35,14 +38,19 @@ export async function replayAll(
   const matching = (listed instanceof Promise ? await listed : listed)
     .filter((letter) => node === undefined || letter.node === node)
     .sort((one, other) => one.atMs - other.atMs || one.id - other.id);
-  const chosen = matching.slice(0, limit);
+  // A caller that was told of a timeout has usually repeated its call.
+  const wanted = matching.filter(
+    ({ callerGaveUp }) => !callerGaveUp || filter.reason !== undefined,
+  );
+  const chosen = wanted.slice(0, limit);
   let replayed = 0;
   for (let from = 0; from < chosen.length; from += BATCH) {
     const batch = chosen.slice(from, from + BATCH);
     const accepted = await Promise.all(batch.map(({ id, node }) => letters.replay(id, node)));
     replayed += accepted.filter(Boolean).length;
   }
-  return { replayed, remaining: matching.length - replayed };
+  const leftOut = matching.length - wanted.length;
+  return { replayed, remaining: wanted.length - replayed, ...(leftOut > 0 && { leftOut }) };
 }
 
 /** A misspelled field must not replay everything. */

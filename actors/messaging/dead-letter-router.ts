@@ -6,7 +6,7 @@ import { type DeadMark, entryMemory, entryRoom } from "../../mailbox/journal-ent
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
 import type { DeadLetterSink, Hooks } from "../hooks.ts";
-import { DeadLetterCode, STORED_LETTER } from "../sending/dead-letter-code.ts";
+import { ABANDONED_LETTER, DeadLetterCode, STORED_LETTER } from "../sending/dead-letter-code.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { GATEWAY_IDS } from "./gateway.ts";
 import type { ReplyRouter, ReplyRouterParts } from "./reply-router.ts";
@@ -189,6 +189,10 @@ export class DeadLetterRouter implements DeadLetterSink {
     const { view, ports } = this.#thread;
     const flags = Frame.flags(words, at);
     const carried = (flags & (CARRIED | FrameFlag.REFERENCE)) !== 0 ? 0 : Frame.payload(words, at);
+    const deadlineMs = Frame.deadlineMs(doubles, at);
+    const isAbandoned =
+      Frame.kind(words, at) === FrameKind.ASK &&
+      (code === DeadLetterCode.EXPIRED || (deadlineMs !== 0 && deadlineMs <= this.#thread.nowMs));
     const header: Header = {
       kind: FrameKind.DEAD_LETTER,
       priority: Frame.priority(words, at),
@@ -202,7 +206,7 @@ export class DeadLetterRouter implements DeadLetterSink {
       deadlineMs: this.#thread.nowMs,
       release: Frame.release(doubles, at),
       payload: carried,
-      hash: isStored ? STORED_LETTER : 0,
+      hash: isStored ? STORED_LETTER : isAbandoned ? ABANDONED_LETTER : 0,
     };
     const from = Frame.dataByte(at);
     const write = (to: FrameMemory, word: number): void => {

@@ -20,3 +20,5 @@ export const DeadLetterCode = {
 
 /** In `hash` of a DEAD_LETTER frame: the journal stores the letter, and `createdMs` holds its origin. */
 export const STORED_LETTER = 1;
+/** In `hash` of a DEAD_LETTER frame: an ask whose caller was told that it timed out or was aborted. */
+export const ABANDONED_LETTER = 2;

@@ -250,6 +250,8 @@ export interface DeadLetter {
   readonly message: unknown;
   /** Present when the message was durable: the letter is stored, and is listed again after a restart, with a new id. */
   readonly durable?: true;
+  /** Present when the caller was told that this call timed out or was aborted, and so may have repeated it. */
+  readonly callerGaveUp?: true;
   /** If a workflow failed: the id of its run, which a replay of this letter continues. */
   readonly run?: string;
   /** For a signal that its run has not received: the id of that run, which alone a replay of this letter can reach. */
@@ -283,8 +285,9 @@ export interface DeadLetters {
    */
   replay(id: number, node?: string): Promise<boolean>;
   /**
-   * Replays the dead letters that match a filter, oldest first, and at most `limit` (default: all). `remaining` counts
-   * the letters that stay in the list. Rejects with InvalidOptionError, or as `replay` does.
+   * Replays the dead letters that match a filter, oldest first, and at most `limit` (default: all). Unless the filter
+   * has a `reason`, it leaves out the calls whose caller was told that they timed out or were aborted, and `leftOut`
+   * counts them. `remaining` counts the other letters that stay in the list. Rejects with InvalidOptionError, or as `replay` does.
    */
   replayAll(filter?: {
     readonly reason?: DeadLetterReason;
@@ -292,7 +295,7 @@ export interface DeadLetters {
     readonly target?: string;
     readonly node?: string;
     readonly limit?: number;
-  }): Promise<{ readonly replayed: number; readonly remaining: number }>;
+  }): Promise<{ readonly replayed: number; readonly remaining: number; readonly leftOut?: number }>;
 }
 
 export interface AgentFilter {

@@ -16,7 +16,13 @@ import {
 import { wholeNumber } from "../../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../../reports/silent-nodes.ts";
 import { ConsoleError } from "../../terminal/exit.ts";
-import { formatCount, formatDuration, formatMoment, formatNumber } from "../../terminal/format.ts";
+import {
+  formatCount,
+  formatDuration,
+  formatMoment,
+  formatNumber,
+  present,
+} from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { tableOf } from "../../terminal/table.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
@@ -35,7 +41,8 @@ export const deadLettersCommand: MeshCommand = meshCommand({
   help: "List, count or replay messages that could not be delivered.",
   details:
     "Without an id, replay resends the dead letters that match --reason, --target and --node, or --all of them, " +
-    "oldest first. Exit code 1 if any of them remains. List them first with the same filter.",
+    "oldest first. Without --reason, it leaves out calls whose caller was told that they timed out or were aborted. " +
+    "Exit code 1 if any other remains. List them first with the same filter.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), summary, or replay with an id or a filter"),
     id: argument(wholeNumber(0, Number.MAX_SAFE_INTEGER).optional(), "the dead letter to replay"),
@@ -125,11 +132,15 @@ function renderOutcome(outcome: Outcome, style: Style): string {
   if ("summary" in outcome)
     return renderSilence(renderSummary(outcome.summary, style), outcome, style);
   if ("counts" in outcome) {
-    const { replayed, remaining } = outcome.counts;
-    const done = `${formatCount(replayed, "dead letter")} replayed`;
-    return remaining === 0
-      ? done
-      : `${done}; ${style.red(`${formatNumber(remaining)} more in the list`)}`;
+    const { replayed, remaining, leftOut } = outcome.counts;
+    return present([
+      `${formatCount(replayed, "dead letter")} replayed`,
+      remaining > 0 && style.red(`${formatNumber(remaining)} more in the list`),
+      leftOut !== undefined &&
+        style.yellow(
+          `${formatCount(leftOut, "call")} left out: each timed out or was aborted, so its caller may have repeated it. To replay one, name its id or --reason`,
+        ),
+    ]).join("; ");
   }
   return outcome.accepted
     ? `dead letter ${outcome.replayed}: ${style.green("accepted")}`

@@ -17,7 +17,7 @@ type Value = readonly [name: string, bytes: Uint8Array];
  */
 export function postgresHandoffs(
   query: (text: string, values: PgValue[]) => Promise<readonly PgRow[]>,
-): Pick<SharedRecords, "keep" | "kept"> {
+): Pick<SharedRecords, "keep" | "kept" | "discardKept"> {
   const writes = new BatchQueue<BatchedRequest<Value, boolean>>(
     (batch) => answerBatch(batch, writeAll),
     {
@@ -48,7 +48,15 @@ export function postgresHandoffs(
     return names.map((name) => found.get(name));
   }
 
+  async function discardKept(isObsolete: (name: string) => boolean): Promise<void> {
+    const rows = (await query(SQL.handoffNames, [])).filter(({ name }) => isObsolete(String(name)));
+    if (rows.length === 0) return;
+    const columns = ["name", "version"].map((column) => rows.map((row) => String(row[column])));
+    await query(SQL.discard, columns);
+  }
+
   return {
+    discardKept,
     keep: (name, bytes) =>
       new Promise((resolve) =>
         writes.push({ request: [name, bytes], resolve, reject: () => resolve(false) }),

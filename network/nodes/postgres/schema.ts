@@ -97,7 +97,7 @@ type Statement =
   | ("mesh" | "register" | "setOwner" | "clear" | "move")
   | ("secret" | "addSecret" | "deleteSecret")
   | ("beginMark" | "hasMark" | "raiseMark")
-  | ("records" | "setRecord" | "handoffNames" | "logs" | "setEntries")
+  | ("records" | "setRecord" | "handoffNames" | "discard" | "logs" | "setEntries")
   | ("write" | "changes" | "keep" | "kept" | "append" | "last" | "entries" | "forget");
 
 /** Each write of a running node is one statement, so that a node that is cut off or paused never keeps a lock. */
@@ -129,7 +129,9 @@ export const SQL: Readonly<Record<Statement, string>> = {
   raiseMark: raiseMark(2),
   records: `SELECT key, revision, value FROM ${NODES}.records WHERE mesh = $1 AND key LIKE $2`,
   setRecord: `UPDATE ${NODES}.records SET value = $3 WHERE mesh = $1 AND key = $2`,
-  handoffNames: `SELECT name FROM ${HANDOFFS}`,
+  /** A row's `xmin` changes whenever the row is written. */
+  handoffNames: `SELECT name, xmin::text AS version FROM ${HANDOFFS}`,
+  discard: `DELETE FROM ${HANDOFFS} AND (name, xmin::text) IN (SELECT * FROM unnest($2::text[], $3::text[]))`,
   logs: `
     SELECT log, count(*) AS entries, ${NOW_MS} - max(written_ms) AS idle_ms
     FROM ${NODES}.log_entries WHERE mesh = $1 GROUP BY log`,

@@ -110,6 +110,11 @@ function storedForm({ payload: _, sent, ...message }: UnfinishedMessage): object
   return { ...message, sent: sent.slice(0, MAX_SENDS) };
 }
 
+/** The sector of a stored manifest or part, by its name. */
+export function sectorOfPart(name: string): number {
+  return Number.parseInt(name, 10) - 1;
+}
+
 function nameOf(sector: number, part: number): string {
   return `${sector + 1}.${part}`;
 }

@@ -13,6 +13,7 @@ import { type Handoff, HandoffState, isEmpty, StatesMissingError } from "./hando
 import type { JournalReplicator } from "./journal-replicator.ts";
 import { LocalJournal } from "./local-journal.ts";
 import { LostMessages } from "./lost-messages.ts";
+import { ObsoleteHandoffs } from "./obsolete-handoffs.ts";
 import { OrphanedJournals } from "./orphaned-journals.ts";
 import { handoffOf, returnSectors, targetsOf } from "./sector-return.ts";
 
@@ -61,6 +62,9 @@ export class SectorStates {
   readonly #ports: SectorStatesPorts;
   readonly #handoff: HandoffState;
   readonly #orphans: OrphanedJournals;
+  readonly #obsolete: ObsoleteHandoffs;
+  /** Sectors whose handoff this node has begun to store since they last started here. */
+  readonly #leaving = new Set<number>();
   /** This node's journal and its replication; undefined without a data directory. */
   readonly journal: LocalJournal | undefined;
   /** By sector: states that this node has released and no node has started from yet. */
@@ -85,6 +89,13 @@ export class SectorStates {
     };
     this.#handoff = new HandoffState(bus);
     this.#orphans = new OrphanedJournals({ ...ports, isNeeded });
+    this.#obsolete = new ObsoleteHandoffs({
+      ...ports,
+      isSettled: (sector) =>
+        leases.holds(sector) &&
+        !this.#leaving.has(sector) &&
+        leases.statesOf(sector) === this.#copy?.name,
+    });
     this.journal =
       tail &&
       new LocalJournal({
@@ -219,6 +230,7 @@ export class SectorStates {
   /** Called several times per lease. */
   poll(): void {
     this.#prefetchLogs();
+    this.#obsolete.poll();
     this.journal?.poll(this.outdated.size === 0);
   }
 
@@ -270,7 +282,10 @@ export class SectorStates {
     if (!holds()) return false;
     this.#left.delete(sector);
     await this.#logSaveFailure(this.#disk?.set(sector, { epoch: leases.epochOf(sector) }));
-    return this.#recordStates(sector, () => this.#copy?.name, holds);
+    if (!(await this.#recordStates(sector, () => this.#copy?.name, holds))) return false;
+    this.#leaving.delete(sector);
+    this.#obsolete.schedule();
+    return true;
   }
 
   /** Resolves when this node's disk has the sector's states, or when the node no longer `holds` the sector. */
@@ -342,7 +357,11 @@ export class SectorStates {
     await endpoint.flushed();
     const trial = { chunks: await endpoint.migration.currentStates(sector), finished: [] };
     if (isEmpty(trial)) return true;
-    return clock.nowMs() < leases.validUntilMs && this.#handoff.leave(sector, TRIAL_EPOCH, trial);
+    if (clock.nowMs() >= leases.validUntilMs) return false;
+    const isStored = await this.#handoff.leave(sector, TRIAL_EPOCH, trial);
+    // The sector stays, so no next holder deletes the parts that were stored.
+    if (!isStored) this.#obsolete.schedule();
+    return isStored;
   }
 
   /**
@@ -356,6 +375,7 @@ export class SectorStates {
   ): Promise<number | undefined> {
     const { leases, clock } = this.#ports;
     const epoch = leases.epochOf(sector);
+    this.#leaving.add(sector);
     const { finished = [], interrupted = [] } = (await this.journal?.progressOf(sector)) ?? {};
     const left: Handoff = {
       chunks,

@@ -4,7 +4,7 @@
  */
 
 import type { LetterOwners } from "../../../actors/inspection/dead-letters.ts";
-import type { LetterFilter } from "../../../actors/inspection/replay-all.ts";
+import type { LetterFilter, MatchedLetter } from "../../../actors/inspection/replay-all.ts";
 import type { AskOptions, TellOptions } from "../../../api/actor/context.ts";
 import type { ReceiptStatus } from "../../../api/actor/receipt.ts";
 import type { RefusalReason } from "../../../api/actor/refusal.ts";
@@ -54,7 +54,7 @@ export interface Calls {
   hear(name: string, message: unknown): void;
   replay(id: number): boolean;
   /** One page of the node's letters that match, by rising id. */
-  "letters.match"(filter: LetterFilter, afterId: number): [id: number, atMs: number][];
+  "letters.match"(filter: LetterFilter, afterId: number): MatchedLetter[];
   "letters.delete"(owners: LetterOwners): number;
   kill: Mesh["kill"];
   inspect: Mesh["inspect"];

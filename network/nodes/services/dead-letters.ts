@@ -1,17 +1,27 @@
-import { type DeadLetterStore, isOwner } from "../../../actors/inspection/dead-letters.ts";
+import {
+  type DeadLetterStore,
+  isOwner,
+  type LetterOwners,
+} from "../../../actors/inspection/dead-letters.ts";
 import {
   type LetterFilter,
   type LetterRef,
+  type MatchedLetter,
   replayAll,
 } from "../../../actors/inspection/replay-all.ts";
 import { isSelected } from "../../../actors/thread/addresses.ts";
+import { MeshError } from "../../../api/actor/errors.ts";
 import type { DeadLetters } from "../../../api/mesh/mesh-api.ts";
 import type { NamedClient } from "../../../named/client.ts";
+import { realPause } from "../../../platform/scheduler.ts";
 import { type Gossip, sumCounts } from "../gateway/gossip.ts";
 import type { NodeClient } from "./node-client.ts";
 
 /** Letters in one answer to `letters.match`. */
 const PAGE = 10_000;
+/** How often a deletion is tried while dead letters move between nodes, and the pause between two attempts, ms. */
+const DELETE_ATTEMPTS = 100;
+const RETRY_MS = 100;
 
 /** The dead letters of all nodes, each labelled with its node. `replayOwn` replays one of this node's. */
 export function distributedDeadLetters(
@@ -28,7 +38,10 @@ export function distributedDeadLetters(
         .filter(({ id }) => id > afterId)
         .slice(-PAGE)
         .reverse()
-        .map(({ id, atMs }): [number, number] => [id, atMs]),
+        .map(
+          ({ id, atMs, callerGaveUp }): MatchedLetter =>
+            callerGaveUp ? [id, atMs, true] : [id, atMs],
+        ),
   });
 
   async function matchOn(node: string, filter: LetterFilter): Promise<LetterRef[]> {
@@ -36,7 +49,13 @@ export function distributedDeadLetters(
     const found: LetterRef[] = [];
     for (;;) {
       const page = await nodes.ask(node, "letters.match", [filter, found.at(-1)?.id ?? 0]);
-      for (const [id, atMs] of page) found.push({ id, node, atMs: atMs - (clockOffsetMs ?? 0) });
+      for (const [id, atMs, callerGaveUp] of page)
+        found.push({
+          id,
+          node,
+          atMs: atMs - (clockOffsetMs ?? 0),
+          ...(callerGaveUp && { callerGaveUp }),
+        });
       if (page.length < PAGE) return found;
     }
   }
@@ -96,16 +115,42 @@ export function shareLetterDeletion(
 ): void {
   nodes.handle({ "letters.delete": (owners) => named.deleteLetters(owners) });
   named.deadLetters = letters;
+
+  /** Releases up to 0.4.0 do not know the request, which matters only if they have such a letter. */
+  function matters(node: string, error: MeshError, owners: LetterOwners): boolean {
+    if (error.code !== "MESH_QUESTION") return true;
+    const listed = letters().list({ limit: Number.MAX_SAFE_INTEGER });
+    return listed.some((each) => each.node === node && isOwner(owners, each.target));
+  }
+
+  function isStaying(node: string): boolean {
+    return nodes.joined
+      .status()
+      .nodes.some(({ name, state }) => name === node && state === "alive");
+  }
+
+  // The letters of a node that stops or is lost move to another node, which may be this one.
   named.deleteLettersElsewhere = async (owners) => {
     let count = 0;
-    for (const { node, value = 0, error } of await nodes.askOthers("letters.delete", [owners])) {
-      count += value;
-      if (error === undefined) continue;
-      // Releases up to 0.4.0 do not know the request, which matters only if they have such a letter.
-      const listed = letters().list({ limit: Number.MAX_SAFE_INTEGER });
-      const hasSome = listed.some((each) => each.node === node && isOwner(owners, each.target));
-      if (error.code !== "MESH_QUESTION" || hasSome) throw error;
+    for (let attempt = 1; ; attempt++) {
+      const wereMoving = nodes.joined.orphanedJournals.length > 0;
+      let failure: MeshError | undefined;
+      for (const { node, value = 0, error } of await nodes.askOthers("letters.delete", [owners])) {
+        count += value;
+        if (error === undefined || !matters(node, error, owners)) continue;
+        if (isStaying(node)) throw error;
+        failure = error;
+      }
+      if (!wereMoving && failure === undefined) return count + (await named.deleteLetters(owners));
+      if (attempt === DELETE_ATTEMPTS)
+        throw (
+          failure ??
+          new MeshError(
+            "MESH_NODE_SILENT",
+            "no node has taken over the dead letters of a lost node yet",
+          )
+        );
+      await realPause(RETRY_MS);
     }
-    return count;
   };
 }

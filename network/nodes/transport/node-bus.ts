@@ -48,6 +48,11 @@ export interface SharedRecords {
   /** The value stored under a name; undefined if there is none. Rejects if the store is unavailable. */
   kept(name: string): Promise<Uint8Array | undefined>;
   /**
+   * Lists the stored values, and then deletes those that `isObsolete` accepts, unless they were stored again meanwhile.
+   * Rejects if the store is unavailable.
+   */
+  discardKept?: ((isObsolete: (name: string) => boolean) => Promise<void>) | undefined;
+  /**
    * Appends an entry if the log's last entry is number `after`. Pass 0 for an empty log, or undefined to append
    * unconditionally. The result's `revision` is the new entry's number.
    */

@@ -275,6 +275,7 @@ export function signedBus(ports: SignedBusPorts): NodeBus {
       return undefined;
     },
 
+    discardKept: bus.discardKept,
     forget: (log, before) => bus.forget(log, before),
     idleLogs: async (idleMs) => bus.idleLogs?.(idleMs) ?? [],
     stopWaiting: () => bus.stopWaiting?.(),
