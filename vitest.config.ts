@@ -1,5 +1,6 @@
 import type { TestProjectInlineConfiguration, ViteUserConfig } from "vitest/config";
-import { LongestFirst } from "./test/support/longest-first.ts";
+import { LongestFirst } from "./.ci/longest-first.ts";
+import { RepeatReporter } from "./.ci/reporter.ts";
 
 /** They load the machine, but need only Node. */
 const INTEGRATION = [
@@ -38,6 +39,7 @@ const config: ViteUserConfig = {
     ],
     // Tests spend much of their time waiting, so three workers keep two cores busy.
     maxWorkers: 3,
+    reporters: ["default", new RepeatReporter()],
     sequence: { sequencer: LongestFirst },
     projects: [
       {

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What `.ci/run` and `.ci/release-check` share: timed steps, and the installation of the programs that tests need.
+# What the scripts of this directory share: timed steps, and the installation of the programs that tests need.
 # Set TIME_LIMIT, in seconds, before sourcing this file. That overall limit turns a hang into a failure.
 set -euo pipefail
 exec </dev/null
@@ -15,9 +15,18 @@ deadline=$((SECONDS + TIME_LIMIT))
 # Everything that is installed outside the clone and the system's packages. It is removed at the end.
 tools=$(mktemp -d)
 
+# reporter.ts adds a command for each test file that fails.
+export MESH_REPEAT_FILE=$tools/repeat
+
+# print_file HEADING FILE: prints both, unless the file is empty.
+print_file() {
+  if [[ -s $2 ]]; then echo "== $1" && cat "$2"; fi
+}
+
 finish() {
-  echo "== the time of each step"
-  cat "$tools/times" || true
+  print_file "the time of each step" "$tools/times"
+  print_file "these steps have failed" "$tools/failed"
+  print_file "to repeat a failed test file" "$MESH_REPEAT_FILE"
   rm -rf "$tools"
 }
 trap finish EXIT
@@ -26,21 +35,43 @@ trap finish EXIT
 step() {
   local limit=$1 left=$((deadline - SECONDS)) from=$SECONDS status=0
   shift
+  local name=$*
+  # A shard names hundreds of files.
+  if ((${#name} > 160)); then name="${name:0:160}..."; fi
+  name=${runtime:+$runtime: }$name
   if ((left < 1)); then
-    echo "== no time left for: $*" >&2
+    echo "no time left for: $name" | tee -a "$tools/failed" >&2
     return 124
   fi
-  echo "== $*"
+  echo "== $name"
   timeout --kill-after=10 "$((limit < left ? limit : left))" "$@" || status=$?
-  printf '%6d s  %s\n' "$((SECONDS - from))" "${runtime:+$runtime: }$*" >>"$tools/times"
+  printf '%6d s  %s\n' "$((SECONDS - from))" "$name" >>"$tools/times"
   if ((status == 0)); then
-    echo "== passed in $((SECONDS - from)) s: $*"
+    echo "== passed in $((SECONDS - from)) s: $name"
+    return 0
   elif ((status == 124 || status == 137)); then
-    echo "== stopped after $((SECONDS - from)) s: $*" >&2
+    echo "== stopped after $((SECONDS - from)) s: $name" >&2
   else
-    echo "== failed with $status after $((SECONDS - from)) s: $*" >&2
+    echo "== failed with $status after $((SECONDS - from)) s: $name" >&2
   fi
+  echo "$name" >>"$tools/failed"
   return "$status"
+}
+
+has_failed=0
+
+# check COMMAND...: runs a step. If it fails, the script continues, and fails at `conclude`.
+check() {
+  "$@" || has_failed=1
+}
+
+# Ends the script with the result of all checks.
+conclude() {
+  if ((has_failed)); then exit 1; fi
+  # An installation that succeeded when it was retried is no failure.
+  rm -f "$tools/failed"
+  echo "== all passed in $SECONDS s"
+  exit 0
 }
 
 install() {
@@ -123,6 +154,28 @@ install_bun_and_deno() {
 }
 export PATH="$tools/node_modules/.bin:$PATH"
 
+# ruff and mypy, in an environment that is not on the PATH, so that the tests still use the machine's Python.
+install_python_tools() {
+  step 120 python3 -m venv "$tools/python"
+  step 240 "$tools/python/bin/pip" install --quiet --disable-pip-version-check --requirement .ci/python-tools.txt
+}
+
+# Known vulnerabilities in dependencies are reported but do not fail the run: some registries do not support audits,
+# and a new advisory is not caused by the change under test.
+report_vulnerabilities() {
+  echo "== npm run audit"
+  timeout --kill-after=10 60 npm run audit ||
+    echo "== it found high ones, or has no answer from this registry: see above"
+}
+
+# Types, linters and the package's manifest. It requires `install_python_tools`.
+check_source() {
+  check step 180 npm run typecheck
+  check step 120 npm run lint
+  PATH="$tools/python/bin:$PATH" check step 120 npm run lint:python
+  check step 120 npx --no-install publint --strict
+}
+
 # on_node MAJOR LIMIT COMMAND...: a step with that Node first on the PATH.
 on_node() {
   local major=$1 runtime
@@ -133,7 +186,6 @@ on_node() {
     echo "== expected Node $major, but found $runtime" >&2
     return 1
   fi
-  echo "== on $runtime"
   step "$@"
 }
 
