@@ -269,7 +269,9 @@ export class Repl {
       this.#dialogue.noted(asked, data);
     };
     // A program that reads JSON types commands, and cannot answer questions.
-    const reason = this.#frontEnd.json ? undefined : reasonToConfirm(typed, line);
+    const reason = this.#frontEnd.json
+      ? undefined
+      : (reasonToConfirm(typed, line) ?? this.#questionOf(typed));
     try {
       if (reason !== undefined) return await this.#confirm(asked, line, reason);
       return await perform(configured, { ...typed, form, signal, reach, onData });
@@ -281,6 +283,13 @@ export class Repl {
       if (!isUnknown || form !== "page" || !this.#dialogue.saysElse(line)) throw error;
       return this.#dialogue.take(line);
     }
+  }
+
+  #questionOf({ command, invocation: { args, help } }: TypedLine): string | undefined {
+    const mayAsk = this.interactive && command.needs === "mesh" && !help;
+    return mayAsk && command.changesWith(args)
+      ? command.question?.(args, this.#line.size)
+      : undefined;
   }
 
   /** Parses a typed command. Returns undefined for natural language; throws UsageError if the line is neither. */

@@ -22,10 +22,13 @@ import type { WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
+import { wallNowMs } from "../platform/clock.ts";
 import { withinMs } from "../platform/promises.ts";
 import { afterMicrotasks } from "../platform/scheduler.ts";
 import { warnOfOrphans } from "./admin/orphans.ts";
 import { agentRanking } from "./admin/ranking.ts";
+import { ResetCopies } from "./admin/reset-copies.ts";
+import { copiesMatching } from "./admin/reset-files.ts";
 import { type RunAdminParts, runAdmin } from "./admin/run-admin.ts";
 import { ArgumentSender } from "./arguments/argument-sender.ts";
 import { ArgumentStore } from "./arguments/argument-store.ts";
@@ -112,6 +115,9 @@ export class NamedClient implements NamedAgents {
   readonly compact: AgentTransfer["compact"];
   /** Deletes dead letters on the other nodes, and resolves to their number. The node layer sets it. */
   deleteLettersElsewhere: (owners: LetterOwners) => Promise<number> = async () => 0;
+  /** Like {@link eraseCopies}, on the other nodes. The node layer sets it. */
+  eraseCopiesElsewhere: (kind: string, where: object) => Promise<number> = async () => 0;
+  readonly resets: ResetCopies;
   /** The dead letters of all nodes. The node layer replaces it. */
   deadLetters: RunAdminParts["deadLetters"] = () => this.#parts.main.deadLetterStore;
   readonly #disk: NamedClientOptions["disk"];
@@ -190,10 +196,18 @@ export class NamedClient implements NamedAgents {
       disk: options.disk,
       deleteLetters: async (owners) =>
         (await this.deleteLetters(owners)) + (await this.deleteLettersElsewhere(owners)),
+      eraseCopies: async (kind, where) =>
+        (await this.eraseCopies(kind, where)) + (await this.eraseCopiesElsewhere(kind, where)),
       argumentsRemoved: () => this.#argumentStore.settled(),
       stopping: this.#stopping.signal,
     });
     this.#disk = options.disk;
+    this.resets = new ResetCopies({
+      ...parts,
+      directory: options.disk?.dataDir,
+      importUnchanged: transfer.importUnchanged,
+      wallMs: () => wallNowMs(parts.main.thread.ports.clock),
+    });
     this.export = transfer.export;
     this.import = transfer.import;
     this.destroy = transfer.destroy;
@@ -301,6 +315,7 @@ export class NamedClient implements NamedAgents {
     if (request.type === "fetch result")
       return this.#parts.fetchResult(request.target, request.reply);
     if (request.type === "arguments") return this.#argumentStore.serve(request);
+    if (request.type === "copy reset") return this.resets.copy(request);
     if (request.type === "raised tiers") return this.#replication?.sendRaisedTiers();
     if (request.type === "await delivery") return this.#awaitDelivery(request);
     if (request.type === "deliver") this.#readAnswers();
@@ -344,7 +359,9 @@ export class NamedClient implements NamedAgents {
    */
   async deleteLetters(owners: LetterOwners): Promise<number> {
     const { main, store } = this.#parts;
-    const erased = await main.conflicts.quarantine.erase((agent) => isOwner(owners, agent));
+    const isErased = (agent: string): boolean => isOwner(owners, agent);
+    const erased =
+      (await main.conflicts.quarantine.erase(isErased)) + (await this.resets.erase(isErased));
     const calls = main.deadLetterStore.deleteOf(owners);
     if (calls.length === 0) return erased;
     // The journal gets the deletions when main's cycle commits.
@@ -352,6 +369,11 @@ export class NamedClient implements NamedAgents {
     await this.#disk?.flushJournal();
     await removeArgumentsOf(store, calls);
     return erased + calls.length;
+  }
+
+  /** Erases this node's copies of the reset agents that matched `where`, and resolves to their number. */
+  eraseCopies(kind: string, where: object): Promise<number> {
+    return this.resets.erase(copiesMatching(kind, where));
   }
 
   /** Ends this process's subscriptions, watches and transfers, and suspends its waiting runs. Call it while the mesh still takes calls. */

@@ -11,10 +11,12 @@ import { type ClassWarning, classWarner } from "./state/stored-classes.ts";
 import type { StoreAccess } from "./stores/store.ts";
 import { type StoreRequest, serveStore } from "./stores/store-rpc.ts";
 import { type BlockingReport, blockingLogger } from "./turns/blocking-actions.ts";
+import type { CopyResetRequest } from "./turns/state-resets.ts";
 
 /** The requests that `NamedClient.serve` answers. */
 export type ClientRequest =
   | ArgumentRequest
+  | CopyResetRequest
   | DeliveryRequest
   | GroupRequest
   | EventRequest

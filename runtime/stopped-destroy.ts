@@ -2,6 +2,7 @@
 
 import { isOwner, type LetterOwners } from "../actors/inspection/dead-letters.ts";
 import type { DestroyOptions } from "../api/named/transfer.ts";
+import { copiesMatching, ResetFiles } from "../named/admin/reset-files.ts";
 import { removeArgumentsOf } from "../named/transfer/call-arguments.ts";
 import type { TransferPorts } from "../named/transfer/ports.ts";
 import { PAGE_AGENTS } from "../named/transfer/selection.ts";
@@ -13,7 +14,8 @@ import { openLog } from "../supervisors/conflicts/store/log-client.ts";
 
 /**
  * Like `AgentTransfer.destroy`, and also deletes the agents' waiting calls. The next start would otherwise create the
- * agents again, and repeat the steps of their open runs, whose histories are gone. Their quarantined data is erased.
+ * agents again, and repeat the steps of their open runs, whose histories are gone. Their quarantined data is erased,
+ * and so are the copies that `restart` has made of them.
  */
 export async function destroyStopped(
   ports: TransferPorts,
@@ -33,6 +35,12 @@ export async function destroyStopped(
     () => systemClock.nowMs(),
   );
 
+  const resets = new ResetFiles(dataDir);
+
+  async function eraseCopies(kind: string, where: object): Promise<number> {
+    return (await resets.erase(copiesMatching(kind, where))).length;
+  }
+
   async function destroy(name: string): Promise<boolean> {
     if (!calls.has(name)) return ports.destroy(name);
     withCalls.add(name);
@@ -44,11 +52,15 @@ export async function destroyStopped(
     const candidates = "names" in owners ? owners.names : [...calls.keys()];
     const names = candidates.filter((name) => calls.has(name) && isOwner(owners, name));
     for (const name of names) withCalls.add(name);
-    return erased.length + names.flatMap(callsOf).length;
+    const copies = await resets.erase((agent) => isOwner(owners, agent));
+    return erased.length + copies.length + names.flatMap(callsOf).length;
   }
 
   try {
-    return await agentTransfer({ ...ports, destroy, deleteLetters }).destroy(selection, options);
+    return await agentTransfer({ ...ports, destroy, deleteLetters, eraseCopies }).destroy(
+      selection,
+      options,
+    );
   } finally {
     const names = [...withCalls];
     const deleted = names.flatMap(callsOf);

@@ -6,6 +6,9 @@ export interface RestartOptions {
    * Undo a restart of the same address, by its `resetId`: the agents that it reset restart with the states they had
    * before. The copies are in the workers' memory, so they end with the worker; each worker keeps those of its last
    * 100 restarts, up to `custodyBytes` in all. Rejects with MESH_NO_RESET when they are gone.
+   *
+   * With a `dataDir`, named agents can also be restored for a day after those copies are gone, as after a restart of
+   * the process. Agents that have changed since their reset are then left as they are, and listed in `skipped`.
    */
   readonly restore?: string;
 }
@@ -19,4 +22,6 @@ export interface RestartResult {
   readonly resetId?: string;
   /** Stored states that `restore` brought back. */
   readonly statesRestored?: number;
+  /** The named agents that `restore` left as they are, because they have changed since. Absent if there are none. */
+  readonly skipped?: readonly string[];
 }

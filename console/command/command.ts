@@ -30,7 +30,7 @@ import {
   targetOf,
 } from "./blast-radius.ts";
 import type { FrontEnd } from "./front-end.ts";
-import type { CommandStreams, MeshConnection } from "./mesh-connection.ts";
+import type { CommandStreams, MeshConnection, Size } from "./mesh-connection.ts";
 import { forNamedAgents } from "./named-arguments.ts";
 import { flagOption } from "./parameters.ts";
 import { schemaOf, type ValueType } from "./values.ts";
@@ -152,6 +152,8 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
   readonly asksFirst?: boolean;
   /** So does the command line. Both run it at once with its argument `yes`. It needs its own `dryRun`. */
   readonly needsYes?: boolean;
+  /** What a person at a terminal has to confirm, as a sentence; undefined if nothing. A script is never asked. */
+  readonly question?: (args: Arguments<P>, size: Size) => string | undefined;
   /** The mesh stops after it; a console in another process waits for that. */
   readonly endsMesh?: (args: Record<string, unknown>) => boolean;
   /** For a read-only command that shows more than the role observe may see. */

@@ -122,6 +122,7 @@ function performOnMesh(
 export function sizeOf(mesh: Mesh): Size {
   const { sectors, startingClusters: clustersPerSector, agentsPerCluster } = mesh.topology;
   const kinds = mesh.named?.kinds.map(({ name }) => name);
+  const remoteKinds = [...(mesh.devices?.kinds.keys() ?? [])];
   const workers = mesh.status().workers.length;
   const services = [...(mesh.devices?.kinds.values() ?? [])].flatMap(({ name, http }) =>
     Object.keys(http?.members ?? {}).map((key) => `${name}:${key}`),
@@ -132,6 +133,7 @@ export function sizeOf(mesh: Mesh): Size {
     agentsPerCluster,
     workers,
     ...(kinds && { kinds }),
+    ...(remoteKinds.length > 0 && { remoteKinds }),
     ...(services.length > 0 && { services }),
   };
 }

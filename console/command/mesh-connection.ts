@@ -6,6 +6,8 @@ export interface Size {
   readonly workers: number;
   /** The names of its kinds; absent if it has none. */
   readonly kinds?: readonly string[];
+  /** Those of the kinds whose agents are devices or services; absent if it has none. */
+  readonly remoteKinds?: readonly string[];
   /** The names of its services, as `kind:key`; absent if it has none. */
   readonly services?: readonly string[];
 }

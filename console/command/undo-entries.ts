@@ -4,14 +4,9 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { withoutSecrets } from "../operator/audit-entry.ts";
 import type { Step } from "../operator/step-digest.ts";
+import { typedAddress } from "../terminal/names.ts";
 import type { MeshCommand } from "./command.ts";
-
-/** One change, and its inverse where it has one. */
-export interface UndoEntry extends Step {
-  readonly inverse?: Step | undefined;
-  /** Changes confirmed together share this id and are undone together. */
-  readonly order?: string | undefined;
-}
+import { isCopiedReset, readUndoEntries, type UndoEntry, writeUndoEntries } from "./stored-undo.ts";
 
 /** Changes remembered for each mesh. */
 const MAX_CHANGES = 100;
@@ -21,17 +16,19 @@ const inFlight = new WeakMap<Mesh, Set<Step>>();
 
 /** In a multi-node mesh the history is shared, so a change can be undone from any node. */
 function undoEntriesOf(mesh: Mesh): readonly UndoEntry[] {
-  return (
-    (mesh.nodes?.changes as readonly UndoEntry[] | undefined) ?? undoEntriesOfMesh.get(mesh) ?? []
-  );
+  const { nodes, dataDir } = mesh;
+  if (nodes !== undefined) return nodes.changes as readonly UndoEntry[];
+  return getOrCreate(undoEntriesOfMesh, mesh, () => (dataDir ? readUndoEntries(dataDir) : []));
 }
 
 async function rewrite(
   mesh: Mesh,
   change: (entries: readonly UndoEntry[]) => readonly UndoEntry[],
 ): Promise<void> {
-  if (mesh.nodes === undefined) undoEntriesOfMesh.set(mesh, change(undoEntriesOf(mesh)));
-  else await mesh.nodes.rewriteChanges((entries) => change(entries as readonly UndoEntry[]));
+  if (mesh.nodes !== undefined)
+    return mesh.nodes.rewriteChanges((entries) => change(entries as readonly UndoEntry[]));
+  undoEntriesOfMesh.set(mesh, change(undoEntriesOf(mesh)));
+  if (mesh.dataDir !== undefined) writeUndoEntries(mesh.dataDir, undoEntriesOf(mesh));
 }
 
 /**
@@ -108,8 +105,20 @@ export function lastUndoEntries(mesh: Mesh): readonly UndoEntry[] {
       "nothing has been changed from a console of this mesh",
     );
   if (last.every(({ inverse }) => inverse == null))
-    throw new MeshError("CONSOLE_NO_INVERSE", `undo: ${last[0].command} cannot be undone`);
+    throw new MeshError(
+      "CONSOLE_NO_INVERSE",
+      `undo: ${last[0].command} cannot be undone${earlierReset(mesh)}`,
+    );
   return last;
+}
+
+/** Names the last reset that can still be restored, because its id is shown nowhere else. */
+function earlierReset(mesh: Mesh): string {
+  const { dataDir } = mesh;
+  const reset = dataDir && undoEntriesOf(mesh).findLast((entry) => isCopiedReset(dataDir, entry));
+  if (!reset) return "";
+  const { address, restore } = (reset.inverse as Step).args;
+  return `. An earlier restart can: restart ${typedAddress(String(address))} --restore ${restore}`;
 }
 
 /** Like {@link lastUndoEntries}, but removes the changes from the history. The caller runs their inverses. */

@@ -16,7 +16,6 @@ import type { AgentDetails, StoredFacts } from "../../api/named/named-agents.ts"
 import type { Incident } from "../../api/services/incident-api.ts";
 import type { RestartOptions, RestartResult } from "../../api/services/restart-api.ts";
 import type { Why } from "../../api/services/why-api.ts";
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { addressOf, sectorAddress } from "../../coordination/topology/address.ts";
 import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
 import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts";
@@ -31,7 +30,6 @@ import { StateCodec } from "../state/state-codec.ts";
 import { agentDamaged, isDamaged } from "../stores/damage.ts";
 import { KEEP_ROWS } from "../stores/row-writes.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
-import { MAX_RESETS } from "../turns/state-resets.ts";
 import { detailsOf } from "./agent-details.ts";
 
 /** How many agents of a kind are restarted concurrently. */
@@ -60,15 +58,28 @@ export function namedAdmin(
 ): Pick<ActorAccess, "inspect" | "why" | "restart" | "kill"> {
   const { view, client, devices, rows, status, incidentsOf, assertNotFrozen } = parts;
   const codec = new StateCodec();
-  /** For each recent reset, by its id: the names of the agents that it reset. `undo` needs them. */
-  const resets = new Map<string, readonly string[]>();
+  const { resets } = client;
 
+  /** A worker's own copy replaces whatever its agent has now. The export serves once that copy is gone. */
   async function undo(address: string, resetId: string): Promise<RestartResult> {
     const isMeant = (name: string): boolean => [name, `${kindOfName(name)}:*`].includes(address);
-    const names = resets.get(resetId)?.filter(isMeant) ?? [];
-    const restored = await countOf(names, (name) => send([name, UNDO_RESET, resetId]));
-    if (restored > 0 && restored === names.length)
-      return { restarted: restored, statesRestored: restored };
+    const names = resets.namesOf(resetId).filter(isMeant);
+    const done = new Set<string>();
+    await countOf(names, async (name) => {
+      if (await send([name, UNDO_RESET, resetId])) done.add(name);
+      return done.has(name);
+    });
+    const exported = await resets.restore(resetId, (name) => isMeant(name) && !done.has(name));
+    const { skipped } = exported;
+    const restored = done.size + exported.restored.length;
+    // The export lacks only agents that had stored nothing.
+    const isComplete = resets.isExported(resetId) || restored === names.length;
+    if (restored + skipped.length > 0 && isComplete)
+      return {
+        restarted: restored,
+        statesRestored: restored,
+        ...(skipped.length > 0 && { skipped }),
+      };
     throw new MeshError(
       "MESH_NO_RESET",
       `restore: no states of ${JSON.stringify(resetId)} are kept for ${address}: the id is wrong, or the ` +
@@ -297,15 +308,15 @@ export function namedAdmin(
       const restarted = await countOf(names, (each) => restartRow(each));
       if (order.verb !== "restart" || names.length === 0 || isRemote(name)) return { restarted };
       const resetId = `reset-${randomUUID().slice(0, 13)}`;
-      setNewest(resets, resetId, names, MAX_RESETS);
-      const statesReset = await countOf(names, (each) => send([each, RESET, resetId])).catch(
-        (cause) => {
-          const text = `${thrownMessage(cause, 500)}; the reset id is ${resetId}`;
-          throw new MeshError(cause instanceof MeshError ? cause.code : "MESH_REQUEST", text, {
-            cause,
-          });
-        },
-      );
+      resets.begin(resetId, names);
+      const statesReset = await countOf(names, (each) =>
+        send([each, RESET, resetId, resets.hasFiles]),
+      ).catch((cause) => {
+        const text = `${thrownMessage(cause, 500)}; the reset id is ${resetId}`;
+        throw new MeshError(cause instanceof MeshError ? cause.code : "MESH_REQUEST", text, {
+          cause,
+        });
+      });
       return { restarted: names.length, statesReset, resetId };
     },
   };

@@ -99,6 +99,10 @@ class Destruction {
     for await (const names of selectedNames({ ...ports, find }, this.#selection, this.#options))
       await this.#destroyPage(names.filter((name) => !runs.has(name)));
     await this.#destroyAfterRuns(runs);
+    // An agent that `restart` has reset no longer matches, but its copy does.
+    await this.#erase([this.#selection], () =>
+      ports.eraseCopies?.(this.#selection, this.#options.where as object),
+    );
   }
 
   /** A deletion waits for its agent's run, and then tests the condition. */
@@ -138,19 +142,27 @@ class Destruction {
     onProgress?.(this.#count);
   }
 
-  /** Resolves to their number; undefined after a failure. */
-  async #deleteLetters(owners: LetterOwners): Promise<number | undefined> {
+  #deleteLetters(owners: LetterOwners): Promise<number | undefined> {
+    const names = "names" in owners ? owners.names : [owners.kind];
+    return this.#erase(names, () => this.#ports.deleteLetters?.(owners));
+  }
+
+  /** Resolves to the number of erased items; undefined after a failure, which it records for `names`. */
+  async #erase(
+    names: readonly string[],
+    erase: () => Promise<number> | undefined,
+  ): Promise<number | undefined> {
     try {
-      const erased = (await this.#ports.deleteLetters?.(owners)) ?? 0;
+      const erased = (await erase()) ?? 0;
       this.#erased += erased;
       if (erased > 0) this.#options.onErased?.(this.#erased);
       return erased;
     } catch (error) {
-      for (const name of "names" in owners ? owners.names : [owners.kind])
+      for (const name of names)
         this.#fail(
           name,
           error,
-          "it is destroyed, but may still have dead letters; destroy it again: ",
+          "it is destroyed, but may still have dead letters or copies; destroy it again: ",
         );
       return undefined;
     }

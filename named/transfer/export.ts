@@ -32,8 +32,18 @@ const SCHEDULE_ROWS = encodeScalar(SCHEDULE_TABLE);
 const tagged = (value: unknown): string => encodeValue(value, Number.POSITIVE_INFINITY);
 
 /** See `AgentTransfer.export`. */
-export async function* exportAgents(
+export function exportAgents(
   ports: TransferPorts,
+  selection: string | undefined,
+  options: ExportOptions,
+): AsyncGenerator<string> {
+  return exportNames(ports, selectedNames(ports, selection, options), selection, options);
+}
+
+/** Exports these pages of agents as the store has them. A damaged agent is left out, unless it is the whole `selection`. */
+export async function* exportNames(
+  ports: Pick<TransferPorts, "store" | "codec" | "directory">,
+  pages: AsyncIterable<readonly string[]> | Iterable<readonly string[]>,
   selection: string | undefined,
   options: ExportOptions,
 ): AsyncGenerator<string> {
@@ -41,7 +51,7 @@ export async function* exportAgents(
   const progress = { agents: 0, rows: 0, withRuns: 0 };
   const damaged: string[] = [];
   using copies = new AgentCopies(store);
-  for await (const names of selectedNames(ports, selection, options)) {
+  for await (const names of pages) {
     for await (const stored of loadEach(store, names)) {
       options.signal?.throwIfAborted();
       if (stored === undefined) continue;

@@ -24,9 +24,10 @@ export interface ImportedAgent {
 
 /**
  * What an import does with an agent that already exists: "create" refuses it, "replace" overwrites it if it is
- * unchanged since the export, and "force" always overwrites it.
+ * unchanged since the export, and "force" always overwrites it. "restore" overwrites it if it has only what a new agent
+ * has, and works only in a running mesh.
  */
-export type ImportMode = "create" | "replace" | "force";
+export type ImportMode = "create" | "replace" | "force" | "restore";
 
 /** Why a line cannot be imported. */
 export interface LineProblem {
@@ -60,8 +61,10 @@ export interface TransferPorts {
   write(agent: ImportedAgent, pages: Iterable<Uint8Array>, mode: ImportMode): Promise<boolean>;
   /** Resolves to whether the agent existed and was destroyed. One that no longer matches `where` is kept. */
   destroy(name: string, where?: object): Promise<boolean>;
-  /** Deletes the dead letters of calls to these agents, with their large arguments, and resolves to their number. Only `destroy` needs it. */
+  /** Deletes the dead letters of calls to these agents, with their large arguments, and their other copies. Resolves to their number. Only `destroy` needs it. */
   deleteLetters?(owners: LetterOwners): Promise<number>;
+  /** Erases the copies that `restart` has made of agents that matched `where`, and resolves to their number. */
+  eraseCopies?(kind: string, where: object): Promise<number>;
   /** Whether a kind is one of devices or services. Absent for a stopped data directory. */
   isRemote?(kind: string): boolean;
   /** Only in a running mesh: whether a run may end before a call that waits for it times out. */

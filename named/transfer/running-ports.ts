@@ -18,6 +18,7 @@ import { type Caller, outlineIn } from "../calls/stubs.ts";
 import type { MainParts } from "../main.ts";
 import { findAgents } from "../queries/finder.ts";
 import { deletionOf } from "./destroy.ts";
+import { importAgents } from "./import.ts";
 import { PARCELS, type Parcel, removeParcel } from "./parcels.ts";
 import type { LineProblem, TransferPorts } from "./ports.ts";
 import { agentTransfer } from "./transfer.ts";
@@ -32,7 +33,7 @@ const PAGE_MS = 1000;
 /** What {@link runningTransfer} needs besides main's parts. */
 export interface RunningTransferParts
   extends MainParts,
-    Required<Pick<TransferPorts, "deleteLetters">> {
+    Required<Pick<TransferPorts, "deleteLetters" | "eraseCopies">> {
   /** Resolves when the large arguments of finished calls have left the store. */
   argumentsRemoved(): Promise<void>;
   readonly ask: Caller["ask"];
@@ -43,8 +44,14 @@ export interface RunningTransferParts
   readonly stopping: AbortSignal;
 }
 
+/** The transfers of a running mesh. */
+export interface RunningTransfer extends AgentTransfer {
+  /** Imports the agents that are absent or have only what a new agent has, and resolves to the names of the others. */
+  importUnchanged(lines: readonly string[]): Promise<readonly string[]>;
+}
+
 /** Makes the `AgentTransfer` of a running mesh. */
-export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
+export function runningTransfer(parts: RunningTransferParts): RunningTransfer {
   const { main, store, codec } = parts;
   const { view, plan } = main.thread;
   const { topology } = view;
@@ -174,10 +181,25 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
         : (await call([name, DESTROY, where], CALL_TIMEOUT_MS)) === true;
     },
     deleteLetters: parts.deleteLetters,
+    eraseCopies: parts.eraseCopies,
     isRemote: (kind) => parts.kinds().some(({ name, remote }) => name === kind && remote),
     mayEndSoon: ({ status, wakeMs = 0 }) =>
       status === "open" && wakeMs < wallNowMs(main.thread.ports.clock) + CALL_TIMEOUT_MS,
     compactJournal: async () => parts.disk?.compactJournal(),
   };
-  return agentTransfer(ports);
+
+  async function importUnchanged(lines: readonly string[]): Promise<readonly string[]> {
+    const skipped: string[] = [];
+    // No agent has this revision, so one that is not as new is refused, also by a node of release 0.5.0.
+    const write: TransferPorts["write"] = (agent, pages) =>
+      ports.write({ ...agent, revision: -1 }, pages, "restore").catch((error) => {
+        if (Object(error).code !== "MESH_IMPORT") throw error;
+        skipped.push(agent.name);
+        return false;
+      });
+    await importAgents({ ...ports, write }, lines, { replace: true, force: true });
+    return skipped;
+  }
+
+  return { ...agentTransfer(ports), importUnchanged };
 }

@@ -1,8 +1,10 @@
 /** A worker's part of an import and of `destroy`. */
 
+import { isDeepStrictEqual } from "node:util";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
+import type { Table } from "../../api/named/tables.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { meets, parseWhere } from "../queries/conditions.ts";
 import { decodeFields } from "../queries/fields.ts";
@@ -92,7 +94,8 @@ async function importAgent(
   const { activation, kind } = transaction;
   const agent = codec.decode(await openParcel(store, head)) as ImportedAgent;
   const { exists, revision } = activation;
-  const conflict = exists ? conflictOf(agent, revision, mode) : undefined;
+  const isOverwritten = !exists || (mode === "restore" && (await isAsNew(parts, transaction, ctx)));
+  const conflict = isOverwritten ? undefined : conflictOf(agent, revision, mode);
   if (conflict !== undefined) throw new MeshError("MESH_IMPORT", conflict);
   const state = migratedState(codec, kind, agent);
   if (activation.rows !== undefined && writeBehind.isBehind(activation))
@@ -111,6 +114,21 @@ async function importAgent(
     writeBehind.save(activation);
   });
   return stage === undefined ? exists : { exists };
+}
+
+/** Any call creates an agent again after its reset, even one that changes nothing. */
+async function isAsNew(
+  { codec }: Parts,
+  { activation, kind, schedule }: Transaction,
+  ctx: KindContext,
+): Promise<boolean> {
+  const [state, initial] = [ctx.state, kind.definition.state(activation.key)].map((each) =>
+    codec.decode(codec.copyOf(each, "state")),
+  );
+  if (!isDeepStrictEqual(state, initial) || schedule.calls.length > 0) return false;
+  for (const table of Object.values<Table>(ctx.tables))
+    if ((await table.list({ limit: 1 })).length > 0) return false;
+  return true;
 }
 
 /** Deals with the agent's staged rows at the start of a turn. Rejects with MESH_STORE, or as a commit does. */

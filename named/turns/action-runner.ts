@@ -82,7 +82,7 @@ export class ActionRunner implements TurnSteps {
   constructor(parts: RunnerParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
-    this.#findReset = stateResets(parts.codec);
+    this.#findReset = stateResets(parts);
     this.#operations = new OperationTurns(parts);
     this.#awaitUpgrade = upgradeWaits(parts);
     this.#outcomes = new ActionOutcomes(parts, this);

@@ -1,6 +1,7 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { Table } from "../../api/named/tables.ts";
+import type { Activation } from "../activation.ts";
 import { RESET, UNDO_RESET } from "../calls/protocol.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { withRuns } from "../runs/stored/records.ts";
@@ -35,6 +36,20 @@ function listsOf(ctx: KindContext): Promise<Lists> {
   return Promise.all(Object.values<Table>(ctx.tables).map((table) => table.list()));
 }
 
+/** Asks main to export an agent from the store, before the reset with this id. */
+export interface CopyResetRequest {
+  readonly type: "copy reset";
+  readonly id: string;
+  readonly name: string;
+}
+
+/** Dependencies of {@link stateResets}. */
+export interface StateResetParts {
+  readonly codec: StateCodec;
+  readonly writeBehind: { flush(agents: Iterable<Activation>): Promise<void> };
+  readonly callMain: (request: CopyResetRequest) => Promise<unknown>;
+}
+
 /** The built-in action of this name for one transaction; undefined if there is none. */
 export type FindReset = (action: unknown, transaction: Transaction) => ActionFunction | undefined;
 
@@ -42,7 +57,7 @@ export type FindReset = (action: unknown, transaction: Transaction) => ActionFun
  * Resets named agents, and keeps copies for an undo. A reset is a transaction that destroys the agent, because merely
  * dropping the row's snapshot would bring back an older state from the store.
  */
-export function stateResets(codec: StateCodec): FindReset {
+export function stateResets({ codec, writeBehind, callMain }: StateResetParts): FindReset {
   /** The copies, by reset id and then by agent name. The oldest reset is first. */
   const resets = new Map<unknown, Map<string, Copy>>();
   let keptBytes = 0;
@@ -50,12 +65,18 @@ export function stateResets(codec: StateCodec): FindReset {
   async function reset(
     ctx: KindContext,
     id: unknown,
+    needsExport: boolean,
     { activation }: Transaction,
   ): Promise<boolean> {
     const rows = codec.copyOf(await listsOf(ctx), "tables");
     if (rows.length > MAX_ROW_BYTES) {
       const text = `${activation.name} was not reset, because its tables exceed ${MAX_ROW_BYTES} bytes, which is the most that an undo can restore; use ctx.destroy() in an action`;
       throw new MeshError("MESH_TABLE_LIMIT", text);
+    }
+    // Within the turn, so that no call falls between the export and the reset.
+    if (needsExport) {
+      await writeBehind.flush([activation]);
+      await callMain({ type: "copy reset", id: String(id), name: activation.name });
     }
     const copies = resets.get(id) ?? new Map<string, Copy>();
     const { tracked, record, schedule } = activation;
@@ -88,7 +109,8 @@ export function stateResets(codec: StateCodec): FindReset {
   }
 
   return function find(action, transaction) {
-    if (action === RESET) return (ctx, id) => reset(ctx, id, transaction);
+    if (action === RESET)
+      return (ctx, id, needsExport) => reset(ctx, id, needsExport === true, transaction);
     if (action === UNDO_RESET) return (ctx, id) => undo(ctx, id, transaction);
     return undefined;
   };

@@ -20,6 +20,11 @@ export function backupsOf(dataDir: string): string {
   return join(dataDir, "backups");
 }
 
+/** The directory with the copies that `restart` makes of the agents that it resets. */
+export function resetsOf(dataDir: string): string {
+  return join(dataDir, "resets");
+}
+
 /** The temporary directory of a restore, inside a data directory. It remains only if the restore did not finish. */
 export const RESTORE_PART = "restore.part";
 

@@ -5,6 +5,7 @@ import { meshCommandNamed } from "../../command/line.ts";
 import { flagOption } from "../../command/parameters.ts";
 import { lastUndoEntries, remember, takeLastUndoEntries } from "../../command/undo-entries.ts";
 import { writtenCommand } from "../../command/written-command.ts";
+import { renderSkipped } from "../../reports/skipped-agents.ts";
 import { formatCount } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 
@@ -71,7 +72,8 @@ function renderUndone({ dryRun, undone, by, kept }: Undone, style: Style): strin
     ? [`Would undo ${what}:${how}${ways.length === 1 ? "; " : "\n"}nothing was done`]
     : [`${what} undone:${how}`];
   const stays = kept.map((each) => `${each} stays: it cannot be undone`);
-  return [...lines, ...stays, ...(dryRun ? metBy(by) : [])].join("\n");
+  const skipped = by.flatMap(({ data }) => renderSkipped(Object(data), style));
+  return [...lines, ...skipped, ...stays, ...(dryRun ? metBy(by) : [])].join("\n");
 }
 
 /** The dry runs' notes on in-flight operations, deduplicated because several inverses may affect the same ones. */

@@ -38,7 +38,7 @@ const CHUNK_CHARACTERS = 256 * 1024;
 /** What each line of an export ends in. */
 const LINE_END = "}\n";
 /** The directories in a data directory that hold earlier copies of its agents. */
-const COPIES = /^(backups|frozen|forks|journal\.aside-\d+)$/;
+const COPIES = /^(backups|frozen|forks|resets|journal\.aside-\d+)$/;
 
 const KINDS: Parameter<string | undefined> = {
   ...textOption(
@@ -284,7 +284,7 @@ export const destroyCommand: MeshCommand = dataCommand({
     present([
       `${dryRun ? "Would destroy" : "Destroyed"} ${formatCount(agents, "agent")} (${escapeControls(selection)})`,
       erased !== undefined &&
-        `Erased ${formatCount(erased, "item")} (undelivered calls, or quarantined data of conflicts)`,
+        `Erased ${formatCount(erased, "item")} (undelivered calls, quarantined data of conflicts, or copies for undo)`,
       erased !== undefined &&
         agents === 0 &&
         "No state was stored. A device or service stays in the mesh.",

@@ -102,8 +102,24 @@ export function distributedActors(
 
     restart(address, options = {}) {
       const child = remoteActor(address);
-      if (child === undefined) return actors.restart(address, options);
-      return nodes.ask(child.node, "child.restart", [child.address, options]);
+      const result = nodes.askOwner(child?.node, "child.restart", [
+        child?.address ?? address,
+        options,
+      ]);
+      if (options.restore === undefined || !address.includes(":")) return result;
+      // The export is on the node that made the reset, which may no longer run the agent.
+      return result.catch(async (error) => {
+        if (error.code !== "MESH_NO_RESET") throw error;
+        for (const node of [nodes.name, ...nodes.others]) {
+          if (node === (child?.node ?? nodes.name)) continue;
+          try {
+            return await nodes.askOwner(node, "child.restart", [address, options]);
+          } catch (other) {
+            if (Object(other).code !== "MESH_NO_RESET") throw other;
+          }
+        }
+        throw error;
+      });
     },
 
     kill(target) {

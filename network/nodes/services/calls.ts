@@ -56,6 +56,7 @@ export interface Calls {
   /** One page of the node's letters that match, by rising id. */
   "letters.match"(filter: LetterFilter, afterId: number): MatchedLetter[];
   "letters.delete"(owners: LetterOwners): number;
+  "resets.erase"(kind: string, where: object): number;
   kill: Mesh["kill"];
   inspect: Mesh["inspect"];
   why: Mesh["why"];

@@ -107,14 +107,24 @@ export function distributedDeadLetters(
   return letters;
 }
 
-/** Lets `destroy` and `runs` remove their agents' dead letters on every node. `letters` lists those of all nodes. */
+/** Lets `destroy` and `runs` remove their agents' dead letters and copies on every node. `letters` lists those of all nodes. */
 export function shareLetterDeletion(
   named: NamedClient,
   nodes: NodeClient,
   letters: () => DeadLetters,
 ): void {
   nodes.handle({ "letters.delete": (owners) => named.deleteLetters(owners) });
+  nodes.handle({ "resets.erase": (kind, where) => named.eraseCopies(kind, where) });
   named.deadLetters = letters;
+  named.eraseCopiesElsewhere = async (kind, where) => {
+    let count = 0;
+    for (const { node, value = 0, error } of await nodes.askOthers("resets.erase", [kind, where])) {
+      // Releases up to 0.5.0 neither know the request nor make copies.
+      if (error !== undefined && error.code !== "MESH_QUESTION" && isStaying(node)) throw error;
+      count += value;
+    }
+    return count;
+  };
 
   /** Releases up to 0.4.0 do not know the request, which matters only if they have such a letter. */
   function matters(node: string, error: MeshError, owners: LetterOwners): boolean {

@@ -1,0 +1,101 @@
+import { existsSync } from "node:fs";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { getOrCreate, setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { batched } from "../../platform/batch-queue.ts";
+import type { TransferPorts } from "../transfer/ports.ts";
+import { type CopyResetRequest, MAX_RESETS } from "../turns/state-resets.ts";
+import { type CopyFilter, type ResetCopy, ResetFiles } from "./reset-files.ts";
+
+/** Dependencies of {@link ResetCopies}. */
+export interface ResetCopiesParts extends Pick<TransferPorts, "store" | "codec" | "directory"> {
+  /** Imports the agents that are absent or as new, and resolves to the names of the others. */
+  importUnchanged(lines: readonly string[]): Promise<readonly string[]>;
+  /** In ms since the epoch. */
+  wallMs(): number;
+}
+
+/**
+ * What main keeps for undoing resets: which agents the workers have copies of, and with a data directory, an export of
+ * them that outlives the process.
+ */
+export class ResetCopies {
+  readonly #parts: ResetCopiesParts;
+  readonly #files: ResetFiles | undefined;
+  /** For each recent reset, by its id: the names of its agents. */
+  readonly #names = new Map<string, readonly string[]>();
+
+  constructor(parts: ResetCopiesParts) {
+    this.#parts = parts;
+    this.#files = parts.directory === undefined ? undefined : new ResetFiles(parts.directory);
+  }
+
+  /** Whether workers have to ask for a {@link copy} before each reset. */
+  get hasFiles(): boolean {
+    return this.#files !== undefined;
+  }
+
+  /** Whether the data directory has the export of this reset. */
+  isExported(id: string): boolean {
+    return this.#files !== undefined && existsSync(this.#files.pathOf(id));
+  }
+
+  /** Notes the agents of a reset that begins. */
+  begin(id: string, names: readonly string[]): void {
+    setNewest(this.#names, id, names, MAX_RESETS);
+  }
+
+  /** The agents of a reset of this process. */
+  namesOf(id: string): readonly string[] {
+    return this.#names.get(id) ?? [];
+  }
+
+  /** Exports an agent from the store while its reset holds its turn. Rejects with MESH_STORE, or as an export does. */
+  readonly copy: (request: CopyResetRequest) => Promise<undefined> = batched(async (requests) => {
+    const { exportNames } = await import("../transfer/export.ts");
+    const byReset = new Map<string, ResetCopy[]>();
+    for (const { id, name } of requests) {
+      const { fields } = (await this.#parts.store.load([name]))[0] ?? {};
+      const lines: string[] = [];
+      for await (const line of exportNames(this.#parts, [[name]], name, {})) lines.push(line);
+      getOrCreate(byReset, id, () => []).push({ name, fields, lines });
+    }
+    for (const [id, copies] of byReset)
+      await this.#files?.add(id, copies).catch((cause) => {
+        const text = `the agent was not reset, because its copy could not be written to ${this.#files?.pathOf(id)}: ${thrownMessage(cause, 200)}`;
+        throw new MeshError("MESH_STORE", text, { cause });
+      });
+    return requests.map(() => undefined);
+  });
+
+  /** Restores the wanted agents from a reset's export, except those that have changed since. Rejects as an import does. */
+  async restore(
+    id: string,
+    isWanted: (name: string) => boolean,
+  ): Promise<{ readonly restored: readonly string[]; readonly skipped: readonly string[] }> {
+    await this.removeExpired();
+    const agents = [...((await this.#files?.read(id)) ?? [])].filter(([name]) => isWanted(name));
+    if (agents.length === 0) return { restored: [], skipped: [] };
+    const skipped = new Set(
+      await this.#parts.importUnchanged(agents.flatMap(([, lines]) => lines)),
+    );
+    const restored = agents.flatMap(([name]) => (skipped.has(name) ? [] : name));
+    return { restored, skipped: [...skipped].sort() };
+  }
+
+  /** Keeps every undo from bringing back the chosen agents. Resolves to the number that had a copy on disk. */
+  async erase(isChosen: CopyFilter): Promise<number> {
+    const erased = new Set(await this.#files?.erase(isChosen));
+    for (const [id, names] of this.#names)
+      this.#names.set(
+        id,
+        names.filter((name) => !erased.has(name) && !isChosen(name, undefined)),
+      );
+    return erased.size;
+  }
+
+  /** Deletes the exports that are a day old. */
+  async removeExpired(): Promise<void> {
+    await this.#files?.removeExpired(this.#parts.wallMs());
+  }
+}
