@@ -1,5 +1,6 @@
 import { idle } from "./capacity/idle.ts";
 import { spawn } from "./capacity/spawn.ts";
+import { watchServices } from "./capacity/watch-services.ts";
 import { chatLimited, chatToken, chatTokenAfterTool } from "./chat/index.ts";
 import { CLIENTS } from "./clients/index.ts";
 import { firstPaint } from "./console/first-paint.ts";
@@ -69,6 +70,7 @@ export const BENCHES: readonly Bench[] = [
   freeze,
   arrival,
   idle,
+  watchServices,
   watched,
   firstPaint,
 ];

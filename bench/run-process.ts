@@ -9,7 +9,7 @@ import { OVERVIEW } from "./overview.ts";
 
 const USAGE = `Usage: npm run bench -- [NAME… | --all] [--smoke] [--runs N] [--json | --markdown]
                               [--traces DIR] [--tuning] [--against DIR] [--peers DIR] [--accounts N]
-                              [--url URL] [--model NAME] [--help]
+                              [--max-active N] [--url URL] [--model NAME] [--help]
 
 Without a name, runs an overview without peers, in about a minute: heartbeats, mailboxes, calls, durable calls and a
 cascade. Ctrl-C keeps the rows that are finished.
@@ -23,6 +23,7 @@ cascade. Ctrl-C keeps the rows that are finished.
   --against D the bench named.start also measures the built clone in D
   --peers D   stored-actors also measures workerd, Rivet and Restate, from D; npm run bench:peers sets it
   --accounts N  the number of accounts in load.transfers (default: 100,000)
+  --max-active N  the option maxActive in load.transfers (default: that of a mesh)
   --url URL   the OpenAI-compatible server of swarm.server, such as http://127.0.0.1:8080/v1 (default: a mock)
   --model M   the name of its model (default: local)
   --json      one line of JSON a metric on stdout
@@ -101,6 +102,7 @@ function parse(args: readonly string[]): Options | string {
         peers: { type: "string" },
         // Read by load/transfers.ts.
         accounts: { type: "string" },
+        "max-active": { type: "string" },
         // Read by models/real-server.ts.
         url: { type: "string" },
         model: { type: "string" },
@@ -116,6 +118,8 @@ function parse(args: readonly string[]): Options | string {
     if (!Number.isInteger(runs) || runs < 1) return `--runs must be a whole number: ${values.runs}`;
     if (!/^[1-9]\d+$/.test(values.accounts ?? "10"))
       return `--accounts must be a whole number of at least 10: ${values.accounts}`;
+    if (!/^[1-9]\d*$/.test(values["max-active"] ?? "1"))
+      return `--max-active must be a whole number: ${values["max-active"]}`;
     if (values.url !== undefined && !(/^https?:/.test(values.url) && URL.canParse(values.url)))
       return "--url must be an HTTP URL, such as http://127.0.0.1:8080/v1";
     if (values.url !== undefined && !benches.includes(realServer))

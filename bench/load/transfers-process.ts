@@ -14,6 +14,7 @@ import { inLanes } from "./lanes.ts";
 export interface TransfersQuestion {
   readonly accounts: number;
   readonly dataDir: string;
+  readonly maxActive?: number;
   readonly postgresUrl?: string;
 }
 
@@ -23,7 +24,7 @@ export interface TransfersReport {
   readonly peakBytes: number;
 }
 
-const { accounts, dataDir, postgresUrl } = question<TransfersQuestion>();
+const { accounts, dataDir, maxActive, postgresUrl } = question<TransfersQuestion>();
 const server = createServer();
 
 /** Each of these resolves to a function that sums the balances. */
@@ -32,6 +33,7 @@ async function serveMesh(): Promise<() => Promise<number>> {
   const mesh = await createMesh<typeof kinds>({
     kinds: moduleUrl("load/kinds"),
     dataDir,
+    ...(maxActive !== undefined && { maxActive }),
     log: "silent",
   });
   async function creditAll(amount: number): Promise<number> {

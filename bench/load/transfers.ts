@@ -8,6 +8,7 @@ import { connectMesh } from "../../client/index.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../../test/support/postgres-server.ts";
 import { withDirectory } from "../capacity/directory.ts";
 import { argument, type Bench, type Measured, parameter } from "../harness/harness.ts";
+import { usageOf } from "../harness/process-usage.ts";
 import { moduleUrl } from "../harness/threads.ts";
 import type * as kinds from "./kinds.ts";
 import type { TransfersQuestion, TransfersReport } from "./transfers-process.ts";
@@ -16,6 +17,7 @@ const ACCOUNTS = parameter("load.transfers accounts", {
   smoke: 200,
   full: Number(argument("--accounts") ?? 100_000),
 });
+const MAX_ACTIVE = argument("--max-active");
 const TIMED_MS = parameter("load.transfers timed ms", { smoke: 1_000, full: 15_000 });
 const OUTSTANDING = 128;
 /** The exponent of Zipf's law by which hot accounts are drawn. */
@@ -47,20 +49,44 @@ function accountDrawer(exponent: number): () => number {
   };
 }
 
-/** Transfers a second, after a warm-up of a third of the timed period. */
-async function rateOf(client: Client, draw: () => number): Promise<number> {
-  const fromMs = performance.now() + TIMED_MS / 3;
+/** Makes transfers for `durationMs`, and returns their number. */
+async function transferFor(
+  client: Client,
+  draw: () => number,
+  durationMs: number,
+): Promise<number> {
+  const endMs = performance.now() + durationMs;
   let transfers = 0;
   const lane = async (): Promise<void> => {
-    while (performance.now() < fromMs + TIMED_MS) {
+    while (performance.now() < endMs) {
       const [payer, payee] = [draw(), draw()];
       if (payer === payee) continue;
       await client.transfer(payer, payee);
-      if (performance.now() > fromMs) transfers++;
+      transfers++;
     }
   };
   await Promise.all(Array.from({ length: OUTSTANDING }, lane));
-  return (1000 * transfers) / (performance.now() - fromMs);
+  return transfers;
+}
+
+/** The rate, and the server's cost of one transfer. */
+interface Cost {
+  readonly perSecond: number;
+  readonly coreMs: number;
+  readonly writtenBytes: number;
+}
+
+/** Measures after a warm-up of a third of the timed period. */
+async function costOf(client: Client, server: ChildProcess, draw: () => number): Promise<Cost> {
+  await transferFor(client, draw, TIMED_MS / 3);
+  const [fromMs, before] = [performance.now(), usageOf(server.pid)];
+  const transfers = await transferFor(client, draw, TIMED_MS);
+  const after = usageOf(server.pid);
+  return {
+    perSecond: (1000 * transfers) / (performance.now() - fromMs),
+    coreMs: (after.coreMs - before.coreMs) / transfers,
+    writtenBytes: (after.writtenBytes - before.writtenBytes) / transfers,
+  };
 }
 
 async function nextMessage<T>(child: ChildProcess, exited: Promise<unknown>): Promise<T> {
@@ -74,20 +100,29 @@ function measure(
   connect: (port: number) => Promise<Client>,
 ): Promise<void> {
   return withDirectory(async (dataDir) => {
-    const asked: TransfersQuestion = { accounts: ACCOUNTS, dataDir, ...database };
+    const asked: TransfersQuestion = {
+      accounts: ACCOUNTS,
+      dataDir,
+      ...(MAX_ACTIVE !== undefined && { maxActive: Number(MAX_ACTIVE) }),
+      ...database,
+    };
     const child = fork(moduleUrl("load/transfers-process"), [JSON.stringify(asked)]);
     const exited = once(child, "exit");
     try {
       const client = await connect(await nextMessage<number>(child, exited));
-      measured("even", await rateOf(client, accountDrawer(0)));
-      measured("hot", await rateOf(client, accountDrawer(HOT_EXPONENT)));
+      const even = await costOf(client, child, accountDrawer(0));
+      measured("even", even.perSecond);
+      measured("hot", (await costOf(client, child, accountDrawer(HOT_EXPONENT))).perSecond);
       await client.close();
       await sleep(SETTLE_MS);
       child.send("report");
       const { total, peakBytes } = await nextMessage<TransfersReport>(child, exited);
       assert.equal(total, ACCOUNTS);
-      // PostgreSQL's own processes would be missing from the peer's figure.
-      if (database.postgresUrl === undefined) measured("peak", peakBytes / 2 ** 20);
+      // PostgreSQL's own processes would be missing from the peer's figures.
+      if (database.postgresUrl !== undefined) return;
+      measured("peak", peakBytes / 2 ** 20);
+      measured("cpu", 1000 * even.coreMs);
+      measured("written", even.writtenBytes);
     } finally {
       child.kill("SIGKILL");
       await exited;
@@ -124,7 +159,7 @@ async function onPostgres(measured: Measured): Promise<void> {
   }
 }
 
-/** It needs PostgreSQL. */
+/** It needs Linux and PostgreSQL. */
 export const transfers: Bench = {
   name: "load.transfers",
   question:
@@ -133,6 +168,8 @@ export const transfers: Bench = {
     even: { unit: "1/s", better: "more" },
     hot: { unit: "1/s", better: "more" },
     peak: { unit: "MiB", better: "less", goal: 500 },
+    cpu: { unit: "µs", better: "less" },
+    written: { unit: "B", better: "less" },
   },
   ours: (measured) => measure(measured, {}, meshClient),
   peers: { "Node with PostgreSQL": onPostgres },
