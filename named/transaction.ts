@@ -121,6 +121,8 @@ export class Transaction {
   largeArguments: Map<string, Uint8Array | undefined> | undefined = undefined;
   rowWrites: RowWrites | undefined = undefined;
   rowWriteCount = 0;
+  /** The record's new results of clients' calls (`recent-results.ts`); undefined if they are unchanged. */
+  recentResults: Uint8Array | undefined = undefined;
   /** Undefined until the action reads a table outside its steps. */
   tableReads: TableReads | undefined = undefined;
   /** How many of the action and its steps are about to get the result of a read, or still react to one. */
@@ -296,7 +298,8 @@ export class Transaction {
 
   /** Whether the action has changed, sent and emitted nothing so far. */
   isUnchanged(codec: StateCodec): boolean {
-    const change = this.newSchedule ?? this.sends ?? this.rowWrites ?? this.events;
+    const change =
+      this.newSchedule ?? this.sends ?? this.rowWrites ?? this.events ?? this.recentResults;
     return !this.isDestroying && change === undefined && !this.hasChangedState(codec);
   }
 

@@ -120,6 +120,12 @@ export class NameTable {
     return this.peersAvoidNames;
   }
 
+  /** False while a node of version 0.5.0 or earlier has joined, which cannot read a record with the results of calls. */
+  get peersReadRecentResults(): boolean {
+    const protocol = this.#words[this.#words.length - 1];
+    return protocol === 0 || protocol > 5;
+  }
+
   /** Sets the lowest `protocol` among the nodes. It is the last word, and 0 without nodes. */
   setPeerProtocol(protocol: number): void {
     this.#words[this.#words.length - 1] = protocol;

@@ -10,9 +10,9 @@ import type { KindOutline } from "../../api/named/named-agents.ts";
 const RUNTIME = "#runtime";
 /**
  * Raise this whenever a release stores something for named agents that the previous release cannot continue in the
- * same way. Releases up to 0.3.0 publish no such number.
+ * same way. Releases up to 0.3.0 publish no such number. 2 adds records with the results of clients' calls.
  */
-const RUNTIME_FORMAT = 1;
+const RUNTIME_FORMAT = 2;
 
 /** The entry of a node whose kinds have signals. Other code would continue a run without its signals. */
 const SIGNALS = "#signals";

@@ -21,6 +21,17 @@ export interface TimedTicket extends CallTicket {
   readonly sentMs?: number;
 }
 
+/**
+ * The time by which a call judges what has expired, ms since the epoch. That is when it was sent, not the present. Calls
+ * that waited in a frozen mesh or a backup then still find the results of their earlier copies.
+ */
+export function sentMsOf({ sentMs }: TimedTicket, nowMs: number): number {
+  return Math.min(sentMs ?? nowMs, nowMs);
+}
+
+/** Rows that a commit deletes or reuses. */
+type Freed = [SessionResults, ResultRow][];
+
 /** Each entry is its row, followed by its numbers. */
 type SessionText = [id: string, settled: number, usedMs: number, entries: number[][]];
 
@@ -40,7 +51,8 @@ export interface Booking {
 }
 
 /**
- * An in-memory index of the table in which an agent stores the results of clients' calls, to answer resends.
+ * An in-memory index of the table in which an agent stores the results of clients' calls, to answer resends. It has those
+ * that do not fit into the record (`recent-results.ts`).
  *
  * A client "settles" a call when it will no longer resend that call. A new call reuses the row of a settled call, so a
  * client that awaits each call keeps rewriting one row, which never has to reach the store. Each commit includes all
@@ -123,17 +135,42 @@ export class TicketBook {
     const own = this.#sessions.get(ticket.session);
     const newest = own?.entries.at(-1) as ResultRow;
     const earlier = own !== undefined && newest.last > ticket.settled ? own.packed : "";
-    const freed: [SessionResults, ResultRow][] = [];
+    const freed: Freed = [];
     if (own !== undefined && own.entries[0].last <= ticket.settled) {
       if (earlier === "") freed.push([own, own.entries[0]]);
     } else if (own !== undefined && own.count >= MAX_UNSETTLED) {
       const text = `this client has ${MAX_UNSETTLED} unfinished calls to one agent, which is the limit; await the earlier calls first`;
       throw new MeshError("MESH_CLIENT_LIMIT", text);
     }
+    const forgottenMs = this.#addExpired(freed, sentMsOf(ticket, nowMs), own);
+    const expired = freed.map((each) => each[1].row);
+    const row = earlier === "" ? (expired.shift() ?? this.#lastRow + 1) : newest.row;
+    const confirm = (): void => {
+      this.#drop(freed, own);
+      this.forgottenMs = forgottenMs;
+      this.add(row, ticket, nowMs, packed && earlier + packed);
+    };
+    const settled = Math.max(own?.settled ?? 0, ticket.settled);
+    return { row, earlier, settled, expired, forgottenMs, confirm };
+  }
+
+  /**
+   * The expired rows that a call deletes if its own result needs no row. Undefined if it has to write one anyway, because
+   * only a row can keep {@link forgottenMs}.
+   */
+  purge(sentMs: number): Pick<Booking, "expired" | "confirm"> | undefined {
+    const freed: Freed = [];
+    const forgottenMs = this.#addExpired(freed, sentMs, undefined);
+    if (freed.length > 0 && forgottenMs > 0) return undefined;
+    return {
+      expired: freed.map((each) => each[1].row),
+      confirm: () => this.#drop(freed, undefined),
+    };
+  }
+
+  /** Adds a few rows of expired sessions other than `own`. Returns the value of {@link forgottenMs} without them. */
+  #addExpired(freed: Freed, sentMs: number, own: SessionResults | undefined): number {
     let { forgottenMs } = this;
-    // Judge expiry by when the call was sent, not by the present time. Calls that waited in a frozen mesh or a backup
-    // then still find the results of their earlier copies.
-    const sentMs = Math.min(ticket.sentMs ?? nowMs, nowMs);
     for (const session of this.#sessions.values()) {
       // A client resends only within one resend window. A one-way call has no deadline and may arrive late, so its
       // session is kept for a second window.
@@ -144,17 +181,13 @@ export class TicketBook {
       if (isOneWay) forgottenMs = Math.max(forgottenMs, lastCopyMs);
       for (const entry of session.entries) if (freed.push([session, entry]) > PURGED) break;
     }
-    const expired = freed.map((each) => each[1].row);
-    const row = earlier === "" ? (expired.shift() ?? this.#lastRow + 1) : newest.row;
-    const confirm = (): void => {
-      for (const [session] of freed) {
-        session.dropOldest();
-        if (session !== own && session.entries.length === 0) this.#sessions.delete(session.id);
-      }
-      this.forgottenMs = forgottenMs;
-      this.add(row, ticket, nowMs, packed && earlier + packed);
-    };
-    const settled = Math.max(own?.settled ?? 0, ticket.settled);
-    return { row, earlier, settled, expired, forgottenMs, confirm };
+    return forgottenMs;
+  }
+
+  #drop(freed: Freed, own: SessionResults | undefined): void {
+    for (const [session] of freed) {
+      session.dropOldest();
+      if (session !== own && session.entries.length === 0) this.#sessions.delete(session.id);
+    }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Calls that a client may resend after a reconnect. Each result is kept in a hidden table of the agent until the client
- * has received it.
+ * Calls that a client may resend after a reconnect. Each result is kept until the client has received it: in the
+ * agent's record if there is room, and otherwise in a hidden table.
  */
 
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
@@ -12,15 +12,25 @@ import type { KindContext } from "../../api/named/kind-context.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
 import type { ActionFunction } from "../catalog.ts";
+import { resultsIn } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { ActionScope } from "../tables/action-scope.ts";
 import { AgentTable } from "../tables/agent-table.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import { startInRunQueue } from "./queued-start.ts";
-import { MAX_PACKED_LENGTH, TicketBook, type TimedTicket } from "./ticket-book.ts";
+import {
+  keptBeside,
+  MAX_RECENT_RESULT_BYTES,
+  type RecentResult,
+  readRecent,
+  writeRecent,
+} from "./recent-results.ts";
+import { MAX_PACKED_LENGTH, sentMsOf, TicketBook, type TimedTicket } from "./ticket-book.ts";
 
 const TABLE = "#tickets";
+
+type Parts = Pick<WorkerParts, "thread" | "codec" | "store">;
 
 interface TicketRow extends CallTicket {
   readonly atMs: number;
@@ -53,24 +63,6 @@ function resultIn(codec: StateCodec, row: TicketRow | undefined, number: number)
   return packed === undefined ? row?.result : codec.decode(Buffer.from(packed, "base64"));
 }
 
-/**
- * Throws if the call may be a resend whose stored result has already been deleted, because running it could repeat it.
- * A replayed dead letter has no `sentMs`, and is never refused.
- */
-function refuseIfLate(book: TicketBook, ticket: TimedTicket, isOneWay: boolean): void {
-  const { sentMs } = ticket;
-  if (!isOneWay && book.isSettled(ticket))
-    throw new MeshError(
-      "MESH_TIMEOUT",
-      "the call was not run, because its client no longer waits for the result",
-    );
-  if (isOneWay && sentMs !== undefined && (book.isSettled(ticket) || sentMs < book.forgottenMs))
-    throw new MeshError(
-      "MESH_CALL_UNCERTAIN",
-      "this one-way call arrived so late that its agent cannot tell whether an earlier copy has run; check the agent's state, and replay the call if none has",
-    );
-}
-
 async function readBook(table: AgentTable<number, TicketRow>): Promise<TicketBook> {
   const rows = await table.list();
   const book = new TicketBook();
@@ -82,10 +74,14 @@ async function readBook(table: AgentTable<number, TicketRow>): Promise<TicketBoo
   return book;
 }
 
-/** The agent's book, unless it has to be read from the agent's table. */
-function bookInMemory({ tickets, rows }: Activation): TicketBook | undefined {
-  if (typeof tickets === "string") return TicketBook.fromText(tickets);
-  return tickets ?? (rows === undefined ? new TicketBook() : undefined);
+/** The agent's book, if it is in memory. */
+function bookInMemory(activation: Activation): TicketBook | undefined {
+  const { tickets } = activation;
+  return typeof tickets === "string" ? TicketBook.fromText(tickets) : tickets;
+}
+
+function recentOf({ record }: Activation): RecentResult[] {
+  return readRecent(record && resultsIn(record));
 }
 
 /** Whether the call with this ticket has committed. Rejects with MESH_STORE. */
@@ -94,6 +90,9 @@ export async function hasTicket(
   activation: Activation,
   ticket: CallTicket,
 ): Promise<boolean> {
+  const { session, number } = ticket;
+  if (recentOf(activation).some((each) => each.session === session && each.number === number))
+    return true;
   if (activation.rows === undefined) return false;
   const book =
     bookInMemory(activation) ?? (await readBook(new AgentTable(parts, { activation }, TABLE)));
@@ -102,51 +101,153 @@ export async function hasTicket(
 
 /** Wraps `action` so that it runs once for `ticket`: a resent call returns the stored result. */
 export function onceByTicket(
-  parts: Pick<WorkerParts, "thread" | "codec" | "store">,
+  parts: Parts,
   transaction: Transaction,
   ticket: CallTicket,
   isOneWay: boolean,
   action: ActionFunction,
 ): ActionFunction {
-  const { activation } = transaction;
-  const table = new AgentTable<number, TicketRow>(
-    parts,
-    new ActionScope(parts.thread, transaction),
-    TABLE,
-  );
+  return (ctx, ...args) =>
+    new TicketedCall(parts, transaction, ticket, isOneWay).run(action, ctx, args);
+}
 
-  const once = (book: TicketBook, ctx: KindContext, args: unknown[]): unknown => {
-    activation.tickets = book;
-    const known = book.rowOf(ticket);
+/** One delivery of a call with a ticket. */
+class TicketedCall {
+  readonly #parts: Parts;
+  readonly #transaction: Transaction;
+  readonly #isOneWay: boolean;
+  /** Once a one-way call is known to be new, this is its ticket in the session for one-way calls. */
+  #ticket: TimedTicket;
+  /** Undefined while the agent has no rows, so that most agents need no book. */
+  #book: TicketBook | undefined = undefined;
+
+  constructor(parts: Parts, transaction: Transaction, ticket: CallTicket, isOneWay: boolean) {
+    this.#parts = parts;
+    this.#transaction = transaction;
+    this.#ticket = ticket;
+    this.#isOneWay = isOneWay;
+  }
+
+  run(action: ActionFunction, ctx: KindContext, args: unknown[]): unknown {
+    const { activation } = this.#transaction;
+    this.#book = bookInMemory(activation);
+    if (this.#book !== undefined || activation.rows === undefined)
+      return this.#once(action, ctx, args);
+    return readBook(this.#table()).then((book) => {
+      this.#book = book;
+      return startInRunQueue(this.#parts.thread, this.#transaction, () =>
+        this.#once(action, ctx, args),
+      );
+    });
+  }
+
+  #once(action: ActionFunction, ctx: KindContext, args: unknown[]): unknown {
+    const { codec } = this.#parts;
+    const { activation, run } = this.#transaction;
+    const { session, number } = this.#ticket;
+    activation.tickets = this.#book;
+    const recent = recentOf(activation);
+    const latest = recent.find((each) => each.session === session);
+    // A copy, because the result may keep views of its bytes, and the next commit overwrites the record.
+    if (latest?.number === number) return codec.decode(Buffer.from(latest.result));
+    const known = this.#book?.rowOf(this.#ticket);
     if (known !== undefined)
-      return table.get(known).then((row) => resultIn(parts.codec, row, ticket.number));
-    const own = isOneWay ? book.oneWay(ticket) : ticket;
-    const { run } = transaction;
-    if (run === undefined || run.isRepeat) refuseIfLate(book, own, isOneWay);
-    const { session, number } = own;
-    const store = (result: unknown): unknown => {
-      if (isRefusal(result) || isConflict(result)) return result;
-      // A call that changed nothing is safe to run again, so its result is not stored.
-      if (transaction.hasOnlyRead(parts.codec)) return result;
-      const atMs = wallNowMs(ctx.clock);
-      const kept = isOneWay ? undefined : result;
-      const packed = own.settled < number - 1 ? pack(parts.codec, number, kept) : "";
-      const { row, earlier, settled, expired, forgottenMs, confirm } = book.book(own, packed, atMs);
-      for (const old of expired) table.delete(old);
-      const stored = { session, number, settled, atMs, result: kept, earlier };
-      table.set(row, forgottenMs === 0 ? stored : { ...stored, forgottenMs });
-      if (!transaction.isDestroying) transaction.onCommit = confirm;
-      return result;
-    };
+      return this.#table()
+        .get(known)
+        .then((row) => resultIn(codec, row, number));
+    if (this.#isOneWay) this.#ticket = this.#openBook().oneWay(this.#ticket);
+    if (run === undefined || run.isRepeat) this.#refuseIfLate(latest);
     const result = action(ctx, ...args);
-    return isThenable(result) ? result.then(store) : store(result);
-  };
+    return isThenable(result)
+      ? result.then((value) => this.#store(value, recent, ctx))
+      : this.#store(result, recent, ctx);
+  }
 
-  return (ctx, ...args) => {
-    const known = bookInMemory(activation);
-    if (known !== undefined) return once(known, ctx, args);
-    return readBook(table).then((book) =>
-      startInRunQueue(parts.thread, transaction, () => once(book, ctx, args)),
+  /**
+   * Throws if the call may be a resend whose stored result has already been deleted, because running it could repeat it.
+   * A replayed dead letter has no `sentMs`, and is never refused.
+   */
+  #refuseIfLate(latest: RecentResult | undefined): void {
+    const { number, sentMs } = this.#ticket;
+    const isSettled = this.#book?.isSettled(this.#ticket) === true;
+    if (!this.#isOneWay && (isSettled || number <= (latest?.settled ?? 0)))
+      throw new MeshError(
+        "MESH_TIMEOUT",
+        "the call was not run, because its client no longer waits for the result",
+      );
+    if (
+      this.#isOneWay &&
+      sentMs !== undefined &&
+      (isSettled || sentMs < this.#openBook().forgottenMs)
+    )
+      throw new MeshError(
+        "MESH_CALL_UNCERTAIN",
+        "this one-way call arrived so late that its agent cannot tell whether an earlier copy has run; check the agent's state, and replay the call if none has",
+      );
+  }
+
+  #store(result: unknown, recent: readonly RecentResult[], ctx: KindContext): unknown {
+    if (isRefusal(result) || isConflict(result)) return result;
+    // A call that changed nothing is safe to run again, so its result is not stored.
+    if (this.#transaction.hasOnlyRead(this.#parts.codec)) return result;
+    const atMs = wallNowMs(ctx.clock);
+    if (!this.#storeInRecord(result, recent, atMs))
+      this.#storeInTable(this.#isOneWay ? undefined : result, atMs);
+    return result;
+  }
+
+  /** Returns false, and changes nothing, if the result needs a row. */
+  #storeInRecord(value: unknown, recent: readonly RecentResult[], atMs: number): boolean {
+    const transaction = this.#transaction;
+    const { codec, thread } = this.#parts;
+    // A run or a destroyed agent may commit rows in place of its record's contents.
+    if (this.#isOneWay || transaction.run !== undefined || transaction.isDestroying) return false;
+    if (thread.view.names?.peersReadRecentResults === false) return false;
+    const sentMs = sentMsOf(this.#ticket, atMs);
+    const entries = keptBeside(recent, this.#ticket, sentMs);
+    if (entries === undefined) return false;
+    const purge = this.#book?.purge(sentMs);
+    if (this.#book !== undefined && purge === undefined) return false;
+    const length = codec.encode(value, "result");
+    if (length > MAX_RECENT_RESULT_BYTES) return false;
+    const { session, number, settled } = this.#ticket;
+    entries.push({ session, number, settled, atMs, result: codec.view(length) });
+    transaction.recentResults = writeRecent(entries);
+    if (purge !== undefined && purge.expired.length > 0) {
+      const table = this.#table();
+      for (const row of purge.expired) table.delete(row);
+      transaction.whenCommitted(purge.confirm);
+    }
+    return true;
+  }
+
+  #storeInTable(result: unknown, atMs: number): void {
+    const ticket = this.#ticket;
+    const { session, number } = ticket;
+    const packed = ticket.settled < number - 1 ? pack(this.#parts.codec, number, result) : "";
+    const { row, earlier, settled, expired, forgottenMs, confirm } = this.#openBook().book(
+      ticket,
+      packed,
+      atMs,
     );
-  };
+    const table = this.#table();
+    for (const old of expired) table.delete(old);
+    const stored = { session, number, settled, atMs, result, earlier };
+    table.set(row, forgottenMs === 0 ? stored : { ...stored, forgottenMs });
+    if (!this.#transaction.isDestroying) this.#transaction.onCommit = confirm;
+  }
+
+  #openBook(): TicketBook {
+    this.#book ??= new TicketBook();
+    this.#transaction.activation.tickets = this.#book;
+    return this.#book;
+  }
+
+  #table(): AgentTable<number, TicketRow> {
+    return new AgentTable(
+      this.#parts,
+      new ActionScope(this.#parts.thread, this.#transaction),
+      TABLE,
+    );
+  }
 }

@@ -14,6 +14,7 @@ import {
   ownCopy,
   type RecordHead,
   readHead,
+  resultsIn,
   rowsIn,
   scheduleIn,
   withoutRowWrites,
@@ -48,6 +49,8 @@ const NOTHING = new Uint8Array(0);
 /** Gives activations their records: from the row's snapshot, the store, a migration, or the kind's `state`. */
 export class Loader {
   readonly unreadable: UnreadableAgents = new UnreadableAgents();
+  /** Called for each agent that is loaded from the cache. */
+  onReload: (() => void) | undefined = undefined;
   readonly #parts: Parts;
   readonly #codec: StateCodec;
   readonly #profiles: Profiles;
@@ -123,6 +126,7 @@ export class Loader {
     activation.rows?.trim(revision);
     if (cached.tickets !== "") activation.tickets = cached.tickets;
     this.#profiles.apply(activation.row, cached.profile);
+    this.onReload?.();
     activation.isLoaded = true;
     return true;
   }
@@ -218,7 +222,13 @@ export class Loader {
     }
     const bytes = this.#codec.view(this.#codec.encode(state, "state"));
     activation.setRecord(
-      createRecord({ ...head, version }, scheduleIn(record), bytes, rowsIn(record)),
+      createRecord(
+        { ...head, version },
+        scheduleIn(record),
+        bytes,
+        rowsIn(record),
+        resultsIn(record),
+      ),
     );
     activation.rollBack();
     activation.mustCommit = true;

@@ -141,6 +141,11 @@ export class MemoryBudget {
     return surplus;
   }
 
+  /** Whether twice as many agents like these would fit. It weighs them all. */
+  hasRoomForTwice(activations: Iterable<Activation>): boolean {
+    return 2 * totalWeight([...activations]) <= this.maxBytes;
+  }
+
   /**
    * Whether the budget is still exceeded, by agents that could not be unloaded at the last weighing, or by a {@link
    * backlog}.

@@ -13,6 +13,7 @@ import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
 import type { Loader } from "./loader.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
+import { ReloadAdvice } from "./reload-advice.ts";
 
 /**
  * Sweeps in each idle period. One timer sweeps all agents, because a timer for each agent would keep the thread awake.
@@ -93,6 +94,11 @@ export class Unloader implements TimerTarget {
     this.#parts = parts;
     this.#thread = parts.thread;
     this.#loans = new ReserveLoans(parts.thread);
+    const { loader, memory, directory } = parts;
+    const advice = new ReloadAdvice(parts.thread, () =>
+      memory.hasRoomForTwice(directory.activations),
+    );
+    loader.onReload = () => advice.noteReload();
     const idleMs = Math.min(...parts.catalog.entries.map((kind) => kind.idleMs));
     this.#sweepMs = Math.min(HORIZON_MS / 2, Math.max(MIN_SWEEP_MS, idleMs / SWEEPS_PER_IDLE));
   }

@@ -5,7 +5,7 @@
  */
 
 import { applyEdits, type Edit } from "../../api/protocol/edits.ts";
-import { createRecord, readHead, rowsIn, scheduleIn } from "./record.ts";
+import { createRecord, readHead, resultsIn, rowsIn, scheduleIn } from "./record.ts";
 import type { StateCodec } from "./state-codec.ts";
 
 /**
@@ -52,5 +52,11 @@ export function patchedState(
 
 /** A copy of a patched record with the whole `state` in place of its patches. */
 export function withState(record: Buffer, state: Uint8Array): Buffer {
-  return createRecord(readHead(record), scheduleIn(record), state, rowsIn(record));
+  return createRecord(
+    readHead(record),
+    scheduleIn(record),
+    state,
+    rowsIn(record),
+    resultsIn(record),
+  );
 }

@@ -1,7 +1,17 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { appendWrites, CLEAR_ROWS, KEEP_ROWS } from "../stores/row-writes.ts";
-import { createRecord, withoutRowWrites } from "./record.ts";
+import {
+  bodyWithoutRows,
+  createRecord,
+  resultsIn,
+  rowsIn,
+  scheduleIn,
+  stateAt,
+  withBody,
+  withoutBody,
+  withoutRowWrites,
+} from "./record.ts";
 
 test("a record without its row writes equals one that was made without them", () => {
   const head = { name: "café:1", version: 2, revision: 7, dueMs: 99 };
@@ -14,6 +24,30 @@ test("a record without its row writes equals one that was made without them", ()
       expect(withoutRowWrites(createRecord(head, schedule, state, written))).toEqual(
         createRecord(head, schedule, state, written && KEEP_ROWS),
       );
+    }),
+  );
+});
+
+test("each part of a record is read back, also from a body without its rows", () => {
+  const head = { name: "café:1", version: 2, revision: 7, dueMs: 99 };
+  const rows = appendWrites(KEEP_ROWS, [["key", new Uint8Array(1000)]]);
+  const results = fc.option(fc.uint8Array(), { nil: undefined });
+  const partsOf = (record) =>
+    [scheduleIn(record), resultsIn(record), record.subarray(stateAt(record))].map(
+      (part) => part && new Uint8Array(part),
+    );
+  fc.assert(
+    fc.property(fc.uint8Array(), results, fc.uint8Array(), (schedule, kept, state) => {
+      const record = createRecord(head, schedule, state, rows, kept);
+      const trimmed = withBody(withoutBody(record), bodyWithoutRows(record));
+      for (const each of [
+        record,
+        trimmed,
+        withoutRowWrites(record),
+        createRecord(head, schedule, state, undefined, kept),
+      ])
+        expect(partsOf(each)).toEqual([schedule, kept, state]);
+      expect([...rowsIn(record)]).toEqual([...rows]);
     }),
   );
 });

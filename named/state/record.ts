@@ -16,11 +16,15 @@
  * u32 length of the writes that it had, because its header, which the journal may have too, still counts them.
  *
  * Formats 3 and 4 are those two with patches in place of the state (`patches.ts`). The store never has them.
+ *
+ * Formats 5 to 8 are formats 1 to 4 with the results of clients' latest calls (`idempotency/recent-results.ts`). Those
+ * follow the schedule, and end with their length as a u16. `schedule bytes` includes both.
  */
 const FORMAT = 1;
-/** Added to the format number if the record has table row writes (`WITH_ROWS`), and if it has patches (`PATCHED`). */
-const [WITH_ROWS, PATCHED] = [1, 2];
-const LAST_FORMAT = FORMAT + WITH_ROWS + PATCHED;
+/** Added to the format number if the record has table row writes, patches, and results. */
+const [WITH_ROWS, PATCHED, WITH_RESULTS] = [1, 2, 4];
+const LAST_FORMAT = FORMAT + WITH_ROWS + PATCHED + WITH_RESULTS;
+const RESULTS_LENGTH_BYTES = 2;
 const ROWS_LENGTH_BYTES = 4;
 const TRIMMED_BYTES = 2 * ROWS_LENGTH_BYTES;
 /** An empty list of row writes. */
@@ -103,24 +107,32 @@ export function createRecord(
   schedule: Uint8Array,
   state: Uint8Array | undefined,
   rows?: Uint8Array,
+  results?: Uint8Array,
   isPatches = false,
 ): Buffer {
   const nameBytes = Buffer.byteLength(name);
   const rowsBytes = rows === undefined ? 0 : ROWS_LENGTH_BYTES + rows.length;
-  const stateAt = HEADER_BYTES + nameBytes + rowsBytes + schedule.length;
+  const resultsBytes = results === undefined ? 0 : results.length + RESULTS_LENGTH_BYTES;
+  const scheduleAt = HEADER_BYTES + nameBytes + rowsBytes;
+  const stateAt = scheduleAt + schedule.length + resultsBytes;
   // Do not use Node's buffer pool: a long-lived record would keep a whole pool slab from being freed.
   const record = Buffer.allocUnsafeSlow(stateAt + (state?.length ?? 0));
   record[0] = FORMAT + (rows === undefined ? 0 : WITH_ROWS) + (isPatches ? PATCHED : 0);
+  if (results !== undefined) record[0] += WITH_RESULTS;
   record[FLAGS_AT] = state === undefined ? DESTROYED : 0;
   record.writeUInt16LE(nameBytes, NAME_BYTES_AT);
   record.writeUInt32LE(version, VERSION_AT);
   setRevision(record, revision);
   record.writeDoubleLE(dueMs, DUE_AT);
-  record.writeUInt32LE(rowsBytes + schedule.length, SCHEDULE_BYTES_AT);
+  record.writeUInt32LE(rowsBytes + schedule.length + resultsBytes, SCHEDULE_BYTES_AT);
   record.write(name, HEADER_BYTES);
   if (rows !== undefined)
     record.set(rows, record.writeUInt32LE(rows.length, HEADER_BYTES + nameBytes));
-  record.set(schedule, stateAt - schedule.length);
+  record.set(schedule, scheduleAt);
+  if (results !== undefined) {
+    record.set(results, stateAt - resultsBytes);
+    record.writeUInt16LE(results.length, stateAt - RESULTS_LENGTH_BYTES);
+  }
   if (state !== undefined) record.set(state, stateAt);
   return record;
 }
@@ -169,7 +181,7 @@ export function hasRows(record: Uint8Array): boolean {
 
 /** Whether a record has patches in place of its state. */
 export function isPatched(record: Uint8Array): boolean {
-  return record[0] >= FORMAT + PATCHED && record[0] <= LAST_FORMAT;
+  return isKnownFormat(record) && ((record[0] - FORMAT) & PATCHED) !== 0;
 }
 
 /** A view of the row writes in a whole record; undefined unless it {@link hasRows}. */
@@ -190,12 +202,34 @@ export function overwriteRows(record: Buffer, rows: Uint8Array): void {
 
 /** A view of the schedule in a whole record. */
 export function scheduleIn(record: Buffer): Buffer {
-  return record.subarray(scheduleAt(record), stateAt(record));
+  return record.subarray(scheduleAt(record), resultsAt(record));
 }
 
 /** Whether a whole record has a schedule. */
 export function hasSchedule(record: Buffer): boolean {
-  return scheduleAt(record) < stateAt(record);
+  return scheduleAt(record) < resultsAt(record);
+}
+
+/** The length of {@link resultsIn}, bytes; −1 if the record has none. */
+export function resultBytesIn(record: Buffer): number {
+  if (((record[0] - FORMAT) & WITH_RESULTS) === 0) return -1;
+  return record.readUInt16LE(stateAt(record) - RESULTS_LENGTH_BYTES);
+}
+
+/** A view of the results of clients' latest calls in a whole record; undefined if it has none. */
+export function resultsIn(record: Buffer): Buffer | undefined {
+  if (resultBytesIn(record) < 0) return undefined;
+  return record.subarray(resultsAt(record), stateAt(record) - RESULTS_LENGTH_BYTES);
+}
+
+/** Replaces the results of a whole record in place, by others of the same length. */
+export function overwriteResults(record: Buffer, results: Uint8Array): void {
+  record.set(results, resultsAt(record));
+}
+
+function resultsAt(record: Buffer): number {
+  const length = resultBytesIn(record);
+  return length < 0 ? stateAt(record) : stateAt(record) - RESULTS_LENGTH_BYTES - length;
 }
 
 function scheduleAt(record: Buffer): number {
@@ -249,12 +283,15 @@ export function withBody(head: Uint8Array, body: Uint8Array): Buffer {
   const rest = record.subarray(head.length + TRIMMED_BYTES);
   const rowBytes = record.readUInt32LE(head.length + ROWS_LENGTH_BYTES);
   const scheduleBytes = record.readUInt32LE(SCHEDULE_BYTES_AT) - ROWS_LENGTH_BYTES - rowBytes;
-  return createRecord(
+  const whole = createRecord(
     readHead(head),
     rest.subarray(0, scheduleBytes),
     rest.subarray(scheduleBytes),
     NO_WRITES,
   );
+  // Any results were copied along with the schedule.
+  whole[0] = head[0];
+  return whole;
 }
 
 /**

@@ -5,7 +5,7 @@ import type { KindEntry } from "../catalog.ts";
 import { completed } from "../loading/whole-record.ts";
 import { readSchedule, SCHEDULE_TABLE } from "../schedules/schedule-rows.ts";
 import { dueOf, NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";
-import { createRecord, hasRows, readHead, stateAt } from "../state/record.ts";
+import { createRecord, hasRows, readHead, resultsIn, stateAt } from "../state/record.ts";
 import { appendWrites, KEEP_ROWS, type RowWrite } from "../stores/row-writes.ts";
 import type { StoredAgent } from "../stores/store.ts";
 import type { ImportedAgent, TransferPorts } from "./ports.ts";
@@ -57,7 +57,12 @@ export async function importStopped(
     const encoded = schedule === NO_SCHEDULE ? NOTHING : codec.copyOf(schedule, "schedule");
     const rows = writes && appendWrites(KEEP_ROWS, [...writes, ...scheduleRows.splice(0)]);
     await parts.save(
-      storedOf(name, revision, head.dueMs, createRecord(head, encoded, state, rows)),
+      storedOf(
+        name,
+        revision,
+        head.dueMs,
+        createRecord(head, encoded, state, rows, record && resultsIn(record)),
+      ),
     );
   }
 

@@ -17,8 +17,11 @@ import {
   hasRows,
   isPatched,
   MAX_STATE_BYTES,
+  overwriteResults,
   overwriteRows,
   resized,
+  resultBytesIn,
+  resultsIn,
   rowBytesIn,
   setRevision,
   stateAt,
@@ -155,7 +158,8 @@ export class Committer implements SnapshotListener {
       isDestroying ||
       newSchedule !== undefined ||
       activation.mustCommit ||
-      transaction.rowWrites !== undefined;
+      transaction.rowWrites !== undefined ||
+      transaction.recentResults !== undefined;
     let isChanged = isRewritten;
     const tracked = !isDestroying && (hasState || isRewritten) ? activation.track() : undefined;
     if (tracked !== undefined) {
@@ -247,18 +251,20 @@ export class Committer implements SnapshotListener {
     schedule: Uint8Array,
     length: number | undefined,
   ): CommitResult {
-    const { activation, kind, newSchedule } = transaction;
+    const { activation, kind, newSchedule, recentResults, isDestroying } = transaction;
     const { name } = activation;
     checkSize(name, "state", length ?? 0);
     const rows = nextRows(transaction);
     const before = activation.record as Buffer;
     const keepsLayout =
-      rows !== undefined &&
       length !== undefined &&
+      !isDestroying &&
       newSchedule === undefined &&
-      rowBytesIn(before) === rows.length;
+      rowBytesIn(before) === (rows?.length ?? -1) &&
+      (recentResults === undefined || resultBytesIn(before) === recentResults.length);
     if (keepsLayout && this.#fits(transaction, stateAt(before) + length)) {
-      overwriteRows(before, rows);
+      if (rows !== undefined) overwriteRows(before, rows);
+      if (recentResults !== undefined) overwriteResults(before, recentResults);
       return this.#overwriteState(transaction, length);
     }
     const head = {
@@ -272,6 +278,7 @@ export class Committer implements SnapshotListener {
       schedule,
       length === undefined ? length : this.#codec.view(length),
       rows,
+      isDestroying ? undefined : (recentResults ?? resultsIn(before)),
     );
     return this.#commitRecord(transaction, record);
   }
@@ -284,14 +291,16 @@ export class Committer implements SnapshotListener {
     const before = activation.record as Buffer;
     const schedule = this.#scheduleOf(transaction);
     const rows = nextRows(transaction);
-    const room = this.#maxSnapshotBytes - MAX_HEAD_BYTES - schedule.length - (rows?.length ?? 0);
+    const results = transaction.recentResults ?? resultsIn(before);
+    const otherBytes = schedule.length + (rows?.length ?? 0) + (results?.length ?? 0);
+    const room = this.#maxSnapshotBytes - MAX_HEAD_BYTES - otherBytes;
     const patches = this.#mayUseNewFormats ? tracked?.patched(stateChange, room) : undefined;
     const state = patches ?? tracked?.whole(stateChange) ?? before.subarray(stateAt(before));
     checkSize(name, "state", state.length);
     transaction.tracked = tracked;
     const dueMs = dueAfter(activation, newSchedule);
     const head = { name, version: kind.version, revision: revision + 1, dueMs };
-    return createRecord(head, schedule, state, rows, patches !== undefined);
+    return createRecord(head, schedule, state, rows, results, patches !== undefined);
   }
 
   #commitRecord(transaction: Transaction, record: Buffer): CommitResult {
