@@ -1,6 +1,6 @@
 /** An answer from its scheduling to its commit. */
 import { isRefusal } from "../api/actor/refusal.ts";
-import type { AiPort, FailedRun } from "../api/named/ai-port.ts";
+import { type AiPort, BUILT_IN, type FailedRun } from "../api/named/ai-port.ts";
 import type { CallOrigin } from "../api/named/kind-context.ts";
 import { logFailure, publicTextOf } from "./failures.ts";
 import { completed, storable } from "./final-message.ts";
@@ -215,7 +215,8 @@ async function storeAnswer(
     }
   };
   // The step keeps a stop from interrupting `onAnswer`. It changes the schedule, so a replay runs it again.
-  await ctx.step("onAnswer", storeAndTell, { cancellable: false });
+  const options = { cancellable: false, [BUILT_IN]: true };
+  await ctx.step("onAnswer", storeAndTell, options);
 }
 
 async function scheduleNextAnswer(ctx: ThreadContext): Promise<void> {

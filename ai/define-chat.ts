@@ -1,6 +1,7 @@
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import { refuse } from "../api/actor/refusal.ts";
 import type { PlainAction } from "../api/named/action-types.ts";
+import { BUILT_IN } from "../api/named/ai-port.ts";
 import { type ActionsOf, defineKind, type Kind } from "../api/named/kind.ts";
 import type { Declarations, KindContext } from "../api/named/kind-context.ts";
 import type { IndexFields } from "../api/named/queries.ts";
@@ -181,6 +182,7 @@ export function defineChat(
       answer(keepingChat(withoutUser(ctx)), answering, id),
     [ABANDON]: (ctx: ThreadContext) => abandonAnswer(keepingChat(withoutUser(ctx)), answering),
   };
+  for (const action of Object.values(ownActions)) Object.assign(action, { [BUILT_IN]: true });
   const ownTables = { messages: table(), messageIds: table(), messageFiles: table() };
   return defineKind({
     ...rest,

@@ -2,6 +2,7 @@
 import { getToolName, isToolUIPart, type ToolSet, type UIMessage } from "./sdk.ts";
 
 type Part = UIMessage["parts"][number];
+type Metadata = NonNullable<Extract<Part, { type: "text" }>["providerMetadata"]>;
 
 /** The error of a tool call that has not begun. */
 export const NOT_RUN = "The tool was not run.";
@@ -70,13 +71,28 @@ function mayHaveRun(part: Part): boolean {
 /** The parts of a request that was cut off. Their ids refer to a response that the provider has not kept. */
 export function asCutOff(parts: readonly Part[]): Part[] {
   return parts.flatMap((part): Part[] => {
-    if (part.type === "text" || part.type === "reasoning")
-      return part.text.trim() === "" ? [] : [{ type: part.type, text: part.text, state: "done" }];
+    if (part.type === "text" || part.type === "reasoning") {
+      const { type, text, state } = part;
+      const metadata = withoutItemIds(part.providerMetadata);
+      // The provider would take half a summary for the whole chat before it.
+      const isHalfSummary = state === "streaming" && metadata?.anthropic?.type === "compaction";
+      if (text.trim() === "" || isHalfSummary) return [];
+      return [{ type, text, state: "done", ...(metadata && { providerMetadata: metadata }) }];
+    }
     if (!isToolUIPart(part)) return part.type === "custom" ? [] : [part];
     if (isOpen(part)) return [];
-    const { callProviderMetadata: _, resultProviderMetadata: __, ...plain } = Object(part);
-    return [part.providerExecuted ? { ...plain, callProviderMetadata: CUT_REQUEST } : plain];
+    const { callProviderMetadata, resultProviderMetadata: _, ...plain } = Object(part);
+    const metadata = part.providerExecuted ? CUT_REQUEST : withoutItemIds(callProviderMetadata);
+    return [metadata === undefined ? plain : { ...plain, callProviderMetadata: metadata }];
   });
+}
+
+/** The rest is needed in later requests: it may mark a text as a summary, or have the signature of the model's reasoning. */
+function withoutItemIds(metadata: Metadata | undefined): Metadata | undefined {
+  const kept = Object.entries(metadata ?? {})
+    .map(([provider, { itemId: _, ...fields }]) => [provider, fields] as const)
+    .filter(([, fields]) => Object.keys(fields).length > 0);
+  return kept.length > 0 ? Object.fromEntries(kept) : undefined;
 }
 
 /** Whether a part of a prompt is one that only the page may get. */

@@ -1,6 +1,6 @@
 /** Runs the steps of one loop of the AI SDK, and ends that loop when its run is interrupted. */
 import { InvalidOptionError } from "../api/actor/errors.ts";
-import type { AiPort } from "../api/named/ai-port.ts";
+import { type AiPort, BUILT_IN } from "../api/named/ai-port.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
 import type { StepContext, StepOptions } from "../api/named/steps.ts";
 import { logFailure } from "./failures.ts";
@@ -81,7 +81,8 @@ export class StepRunner {
     if (this.#endsBetweenSteps && options.cancellable !== false)
       this.#actionSignal?.addEventListener("abort", this.#onInterrupted);
     try {
-      return await this.#ctx.step(name, run, options);
+      const builtIn = { ...options, [BUILT_IN]: true };
+      return await this.#ctx.step(name, run, builtIn);
     } catch (error) {
       if (this.isInterruption(error)) this.abort(error);
       throw error;

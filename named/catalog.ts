@@ -2,6 +2,7 @@ import { isKindName, MAX_KIND_BYTES } from "../actors/thread/names.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { RefusalError } from "../api/actor/refusal.ts";
 import { isConflict } from "../api/actor/result.ts";
+import { BUILT_IN } from "../api/named/ai-port.ts";
 import { ConflictError } from "../api/named/conflict-error.ts";
 import { isGenerator, isKind, type Kind } from "../api/named/kind.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
@@ -13,11 +14,14 @@ import { ActionCounters } from "./action-counters.ts";
 import { streamNeedsReader } from "./calls/stream-reader.ts";
 import { type KindIndex, kindIndexOf } from "./queries/fields.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
+import { digestOf } from "./runs/stored/records.ts";
 import { issuesText, plainIssues } from "./schema-issues.ts";
 import type { StateCodec } from "./state/state-codec.ts";
 
 const DEFAULT_IDLE_MS = 60_000;
 const DEFAULT_DEADLINE_MS = 300_000;
+/** Every run stores one. */
+const CODE_HASH_LENGTH = 8;
 
 /** An action as the runtime calls it. */
 export type ActionFunction = (ctx: KindContext, ...args: unknown[]) => unknown;
@@ -43,6 +47,8 @@ export interface KindEntry {
   readonly actions: ReadonlyMap<string, ActionFunction>;
   /** Every action exactly as it was passed to `defineKind`. */
   readonly sources: ReadonlyMap<string, object>;
+  /** A short hash of the text of each action that can be a run, unless this package has written that action. */
+  readonly codeHashes: ReadonlyMap<string, string>;
   readonly counters: Map<string, ActionCounters>;
   readonly streams: ReadonlyMap<string, ActionFunction>;
   /** The `read` actions, which take a `ReadContext`; undefined if the kind has none. */
@@ -119,6 +125,7 @@ function entryOf(
   const interrupts = new Map<string, (input: unknown) => unknown>();
   const reads = new Map<string, ActionFunction>();
   const phases = new Map<string, Phases>();
+  const codeHashes = new Map<string, string>();
   const events = Object.keys(definition.events ?? {});
   const tables = Object.keys(definition.tables ?? {});
   const usualState = sampleState(definition, codec);
@@ -155,6 +162,8 @@ function entryOf(
       interrupts.set(action, (given) => check?.(undefined as never, given));
     }
     if (parts.read !== undefined) reads.set(action, run);
+    else if (!stream && !(BUILT_IN in value))
+      codeHashes.set(action, digestOf(`${first} ${act}`).slice(0, CODE_HASH_LENGTH));
     if (stream) {
       streams.set(action, run);
       actions.set(action, () => Promise.reject(streamNeedsReader(name, action)));
@@ -182,6 +191,7 @@ function entryOf(
     deadlineMs,
     actions,
     sources: new Map(Object.entries(given)),
+    codeHashes,
     counters: new Map(Array.from(actions.keys(), (action) => [action, new ActionCounters()])),
     streams,
     phases,

@@ -101,6 +101,7 @@ export class NamedHost implements NamedRouter {
       this.#parts.callMain({ type: "restarted", sectors }).catch(() => {});
     this.#parts.unloader.watch(false);
     this.#parts.wakeups.rescan();
+    this.#parts.codeScan.start(sectors);
     for (const index of this.#parts.indexes.values()) index.start();
   }
 
@@ -115,6 +116,7 @@ export class NamedHost implements NamedRouter {
   #restore(row: number, snapshot: Uint8Array): Activation {
     const activation = this.#init(row);
     this.#parts.loader.restore(activation, snapshot);
+    this.#parts.addedFields.check(activation, true);
     this.#parts.committer.watchDisk(activation);
     this.#parts.wakeups.arm(activation);
     return activation;

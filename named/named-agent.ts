@@ -13,7 +13,7 @@ import type { ThreadLimits } from "./llm/limited-request.ts";
 import type { ModelPorts } from "./llm/thread-model.ts";
 import { MAIN_BEHAVIOR, type ModelCode, type NamedModuleOptions } from "./module-options.ts";
 import { bypassMain, remoteStore, type StoreCall } from "./stores/store-rpc.ts";
-import type { StateInspector } from "./turns/action-outcomes.ts";
+import type { TestChecks } from "./worker-components.ts";
 
 let imported: object | undefined;
 let importedModel: ModelCode | undefined;
@@ -63,7 +63,7 @@ export function namedBehavior(
   host: AgentHost & ModelPorts & { readonly callStore?: StoreCall },
   { remoteKinds, llm }: Partial<NamedModuleOptions> = {},
   modelCode?: ModelCode,
-  inspectState?: StateInspector,
+  checks?: TestChecks,
 ): Behavior {
   if (host.thread === 0) return MAIN_BEHAVIOR;
   const model = llm && modelCode?.openThreadModel(llm, host);
@@ -87,6 +87,6 @@ export function namedBehavior(
     store,
     table,
     callMain,
-    inspectState,
+    ...checks,
   }).behavior;
 }

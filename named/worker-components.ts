@@ -2,6 +2,7 @@ import { NameTable } from "../actors/thread/name-table.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { activeAgentBytes } from "../platform/heap.ts";
 import type { Activation } from "./activation.ts";
+import { CodeScan } from "./admin/code-scan.ts";
 import { CallTiers } from "./admission/call-tiers.ts";
 import { LoadQueue } from "./admission/load-queue.ts";
 import { RootQueue } from "./admission/root-queue.ts";
@@ -17,12 +18,14 @@ import { SubscriptionActions } from "./events/subscription-actions.ts";
 import { KindLeases } from "./groups/listing.ts";
 import type { ThreadLimits } from "./llm/limited-request.ts";
 import type { ThreadModel } from "./llm/thread-model.ts";
+import { AddedFields } from "./loading/added-fields.ts";
 import { LoadHooks } from "./loading/load-hooks.ts";
 import { Loader } from "./loading/loader.ts";
 import { MemoryBudget } from "./loading/memory-budget.ts";
 import { Profiles } from "./loading/profiles.ts";
 import { Unloader } from "./loading/unloader.ts";
 import type { MainRequest } from "./main-requests.ts";
+import { type MistakeListener, Mistakes } from "./mistakes.ts";
 import { IndexBuilder } from "./queries/index-builder.ts";
 import { ConcurrentReads } from "./reads/concurrent-reads.ts";
 import { AgentProgress } from "./reads/progress.ts";
@@ -51,8 +54,15 @@ import { WatchHost } from "./watches/watch-host.ts";
 import type { WorkerParts } from "./worker-parts.ts";
 import { WriteBehind } from "./write-behind.ts";
 
+/** What only a test mesh sets. */
+export interface TestChecks {
+  readonly inspectState?: StateInspector | undefined;
+  /** Set in a strict one, which also suspends runs as soon as it can. */
+  readonly onMistake?: MistakeListener | undefined;
+}
+
 /** What one worker needs to run named agents. */
-export interface NamedHostOptions {
+export interface NamedHostOptions extends TestChecks {
   /** The exports of the kinds' module, or any object of kinds by name; undefined if there are only remote kinds. */
   readonly kinds: object | undefined;
   /** The kinds of devices. They require `callMain`, and a `table` that is `withConnectionTableBytes` long. */
@@ -66,7 +76,6 @@ export interface NamedHostOptions {
   readonly table: SharedArrayBuffer;
   /** Without it, `ctx.all` and `ctx.delegate` reject. */
   readonly callMain?: (request: MainRequest) => Promise<unknown>;
-  readonly inspectState?: StateInspector | undefined;
 }
 
 async function noMain(): Promise<never> {
@@ -86,6 +95,7 @@ export interface WorkerComponents extends WorkerParts, RunnerParts {
   readonly lists: ListHost;
   readonly interrupts: Interrupts;
   readonly suspensions: Suspensions;
+  readonly codeScan: CodeScan;
 }
 
 /** Builds the components of one worker. A component uses those that are built after it only through callbacks. */
@@ -97,7 +107,7 @@ export function buildComponents(
 ): WorkerComponents {
   const { plan, view, ports } = thread;
   const { store, model, inspectState, remoteKinds = [], callMain = noMain } = options;
-  const { modelLimits = noMain } = options;
+  const { modelLimits = noMain, onMistake } = options;
   const outline = catalog.entries.map((kind) => kind.outline);
   const table = new NameTable(options.table, view.topology);
   table.publish(outline);
@@ -157,6 +167,8 @@ export function buildComponents(
     onLocal: (agent) => watches.onLocal(agent),
   };
   const loadHooks = new LoadHooks(base);
+  const mistakes = new Mistakes(ports.log, onMistake);
+  const addedFields = new AddedFields(codec, mistakes);
   const loader = new Loader(base, profiles, memory, loads);
   const wakeups = new Wakeups(base);
   const contentsOf = storedContents(base);
@@ -200,6 +212,7 @@ export function buildComponents(
     ...base,
     interrupts,
     memory,
+    isEager: onMistake !== undefined,
     hasStreams: (activation) => streams.has(activation),
   });
   const subscriptions = new SubscriptionActions({ ...base, committer }, events);
@@ -221,6 +234,7 @@ export function buildComponents(
     memory,
     committer,
     errors,
+    mistakes,
     events,
     onRun,
     onLongWait,
@@ -244,6 +258,7 @@ export function buildComponents(
   return {
     ...contextParts,
     loader,
+    addedFields,
     loads,
     loadHooks,
     reads,
@@ -261,5 +276,6 @@ export function buildComponents(
     lists,
     earlyCalls,
     signals,
+    codeScan: new CodeScan(runParts),
   };
 }

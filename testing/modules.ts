@@ -3,6 +3,7 @@ import type { Clock, Log } from "../api/actor/ports.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
 import * as model from "../named/llm/thread-model.ts";
 import { type MainServers, mainServer } from "../named/main-requests.ts";
+import type { MistakeListener } from "../named/mistakes.ts";
 import { type NamedModuleOptions, namedBytes } from "../named/module-options.ts";
 import { namedBehavior } from "../named/named-agent.ts";
 import type { AgentStore } from "../named/stores/store.ts";
@@ -17,16 +18,17 @@ interface ModulePorts {
   readonly time: Clock;
   readonly log: Log;
   readonly store: AgentStore;
+  readonly onMistake?: MistakeListener | undefined;
 }
 
 /** The user's definitions as the modules of a mesh, in the order of `settings.modules`. `servers` answer named agents. */
 export function mainModules(
   { agent, kinds }: Code,
-  { settings, time: clock, log, store }: ModulePorts,
+  { settings, time: clock, log, store, onMistake }: ModulePorts,
   servers: Omit<MainServers, "store">,
 ): readonly MainModule[] {
   const { topology, workers, moduleOptions } = settings;
-  const modules = [agent, kinds && namedModule(kinds, store, servers)].filter(
+  const modules = [agent, kinds && namedModule(kinds, store, servers, onMistake)].filter(
     (each) => each !== undefined,
   );
   const call = (): Promise<never> =>
@@ -43,13 +45,14 @@ function namedModule(
   kinds: object,
   store: AgentStore,
   servers: Omit<MainServers, "store">,
+  onMistake: MistakeListener | undefined,
 ): AgentModule {
-  const check = sharedObjectCheck();
+  const checks = { inspectState: sharedObjectCheck(), onMistake };
   return {
     sharedBytes: (options, topology, threads) =>
       namedBytes(options as NamedModuleOptions, topology, threads, model),
     createAgent: (options, host) =>
-      namedBehavior(kinds, host, options as NamedModuleOptions, model, check),
+      namedBehavior(kinds, host, options as NamedModuleOptions, model, checks),
     attend: model.attendWithModel(mainServer({ ...servers, store })),
   };
 }

@@ -40,6 +40,7 @@ const OPTIONS: readonly string[] = [
   "startMs",
   "realWaitMs",
   "faults",
+  "strict",
   "llm",
   "clients",
   ...MESH_OPTIONS,
@@ -75,6 +76,7 @@ export interface TestSettings {
   readonly startMs: number;
   readonly realWaitMs: number;
   readonly faults: FaultMixName;
+  readonly strict: boolean;
   readonly clients: NonNullable<TestMeshOptions["clients"]>;
   readonly model: ScriptedModel | undefined;
 }
@@ -91,7 +93,8 @@ export function readTestOptions(options: TestMeshOptions & Definitions): TestSet
   if (!Number.isInteger(startMs) || startMs < 1 || startMs >= LATEST_MS)
     throw new InvalidOptionError("startMs", startMs, "a whole number of ms since 1970, above 0");
   checkDuration("realWaitMs", realWaitMs);
-  const { clients = {} } = options;
+  const { clients = {}, strict = false } = options;
+  if (typeof strict !== "boolean") throw new InvalidOptionError("strict", strict, "true or false");
   checkOptions(clients, POLICY_RULES);
   if (options.remoteKinds && !code.kinds)
     throw new InvalidOptionError("kinds", code.kinds, "kinds too, with remoteKinds");
@@ -117,7 +120,7 @@ export function readTestOptions(options: TestMeshOptions & Definitions): TestSet
       topology: { spawnCapacity: SPAWN_CAPACITY, ...(options.topology ?? TOPOLOGY) },
     }),
   });
-  return { code, mesh, seed, startMs, realWaitMs, faults, model, clients };
+  return { code, mesh, seed, startMs, realWaitMs, faults, strict, model, clients };
 }
 
 /** Checks `kinds` and `agent`. Throws InvalidOptionError. */

@@ -68,6 +68,12 @@ export interface TestMeshOptions
    * process crashes too, as with `crash()`. Default `"none"`.
    */
   readonly faults?: FaultMixName;
+  /**
+   * Suspends each run as soon as it can be, so that every long wait is followed by a replay. After a warning of a mistake
+   * in a workflow or a state, other than MESH_CODE_CHANGED, the next `advance`, `settle` or `stop` rejects with that code
+   * and text, whatever `log` says. Default false.
+   */
+  readonly strict?: boolean;
 }
 
 /** What a test mesh has in addition to `Mesh`. */

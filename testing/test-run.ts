@@ -4,6 +4,7 @@ import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";
 import type { ClientPort } from "../api/named/client-port.ts";
 import type { WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
 import { isOccupiedAtStart } from "../coordination/topology/topology.ts";
+import type { MistakeCode } from "../named/mistakes.ts";
 import { configureKinds } from "../named/named-agent.ts";
 import { MemoryStore } from "../named/stores/memory-store.ts";
 import { LocalWatches } from "../named/watches/local-watches.ts";
@@ -56,6 +57,8 @@ export class TestRun {
   readonly #subscriptions = new Set<Subscription>();
   /** They outlast a process. */
   readonly #watches: LocalWatches;
+  /** In a strict mesh, the warnings that have not failed the test yet: their codes, by text. */
+  readonly #mistakes = new Map<string, MistakeCode>();
   #code: Code;
   #process!: VirtualProcess;
   #starts = 0;
@@ -64,7 +67,7 @@ export class TestRun {
 
   /** Throws InvalidOptionError. */
   constructor(given: TestSettings) {
-    const { code, mesh: options, seed, startMs, realWaitMs, faults, model } = given;
+    const { code, mesh: options, seed, startMs, realWaitMs, faults, strict, model } = given;
     const settings = readOptions(options);
     const time = new VirtualTime(startMs, 0);
     const trace = new EventTrace();
@@ -84,6 +87,7 @@ export class TestRun {
       store: new MemoryStore(),
       slowDisk: mix.slowDisk,
       model,
+      onMistake: strict ? (mistake, text) => this.#onMistake(mistake, text) : undefined,
     };
     const remoteKinds = withJoinTokens(readRemoteKinds(options), undefined);
     if (remoteKinds.size > 0) this.machine.openDevices = virtualDevices(this.machine, remoteKinds);
@@ -130,6 +134,7 @@ export class TestRun {
         checkDuration("ms", ms);
         if (this.#isEnded) throw new MeshStoppedError();
         await this.#driver.pass(ms);
+        this.#throwMistakes();
       },
       settle: (timeoutMs?: number) => this.settle(timeoutMs),
       connect: (options: TestClientOptions = {}) => this.#network.connect(options),
@@ -211,10 +216,24 @@ export class TestRun {
   async settle(timeoutMs: number = SETTLE_MS): Promise<void> {
     checkDuration("timeoutMs", timeoutMs);
     await this.#driver.pass(timeoutMs, () => this.#process.isIdle && this.#network.isIdle);
+    this.#throwMistakes();
     if (this.#process.isIdle) return;
     const { inFlight } = this.#process.status().messages;
     const text = `settle: after ${timeoutMs} ms of virtual time, messages are still in flight (${inFlight})`;
     throw new MeshError("MESH_TIMEOUT", text);
+  }
+
+  #onMistake(code: MistakeCode, text: string): void {
+    // A test may deploy changed code on purpose, to see that its runs continue.
+    if (code !== "MESH_CODE_CHANGED") this.#mistakes.set(text, code);
+  }
+
+  #throwMistakes(): void {
+    const [code] = this.#mistakes.values();
+    if (code === undefined) return;
+    const text = [...this.#mistakes.keys()].join("\n");
+    this.#mistakes.clear();
+    throw new MeshError(code, text);
   }
 
   #on(event: keyof MeshEvents, listener: (detail: unknown) => void): () => void {
@@ -265,10 +284,11 @@ export class TestRun {
     return this.mesh;
   }
 
-  #end(deadlineMs: number = DRAIN_MS): Promise<void> {
+  async #end(deadlineMs: number = DRAIN_MS): Promise<void> {
     this.#isEnded = true;
     this.#watches.closeAll();
-    return this.#stop(deadlineMs);
+    await this.#stop(deadlineMs);
+    this.#throwMistakes();
   }
 
   #stop(deadlineMs: number): Promise<void> {

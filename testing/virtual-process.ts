@@ -13,6 +13,7 @@ import { rowOfRef } from "../coordination/registry/child-ref.ts";
 import { addressOf } from "../coordination/topology/address.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
 import { NamedClient } from "../named/client.ts";
+import type { MistakeListener } from "../named/mistakes.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import type { HubParts, LocalDevices } from "../network/devices/hub/hub.ts";
 import type { Pause, Scheduler } from "../platform/scheduler.ts";
@@ -59,6 +60,8 @@ export interface Machine {
   readonly store: AgentStore;
   readonly slowDisk: boolean;
   readonly model: ScriptedModel | undefined;
+  /** Set in a strict mesh. */
+  readonly onMistake?: MistakeListener | undefined;
   /** With `remoteKinds`: makes the hub of each process. */
   openDevices?: (
     main: MainServices,

@@ -6,6 +6,12 @@
  */
 export const CHANGES_NOTHING: unique symbol = Symbol.for("mesh-30k.changes-nothing");
 
+/**
+ * Marks the options of a step, or an action, that `mesh-30k/ai` has written. The program cannot change those, so they
+ * cause no warning.
+ */
+export const BUILT_IN: unique symbol = Symbol.for("mesh-30k.built-in");
+
 /** What has one limit on requests, and one pause. */
 export interface ModelTarget {
   /** The origin of the model's URL, or else the name of its provider. */

@@ -44,7 +44,7 @@ export interface SubscribeOptions {
 export interface Subscription extends AsyncDisposable {
   /**
    * Ends the subscription. Resolves when `onUnsubscribe` has run, or the agent proved unreachable. The handlers get all
-   * events up to then.
+   * events up to then. It waits at most 2 s for a run that sleeps, or awaits a signal or a child; the hook then runs later.
    */
   close(): Promise<void>;
 }

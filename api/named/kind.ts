@@ -41,7 +41,7 @@ export interface Kind<
   Fields = unknown,
   Signals = unknown,
 > {
-  /** Creates the state of a new agent. */
+  /** Creates the state of a new agent. `defineKind` defaults it to an empty object. */
   readonly state: (key: string) => State;
   readonly actions: Actions;
   /**
@@ -112,6 +112,13 @@ export interface Kind<
    */
   // biome-ignore lint/suspicious/noExplicitAny: the types of earlier versions no longer exist
   readonly migrate?: (old: any, from: number) => NoInfer<State>;
+}
+
+/** What {@link defineKind} takes: a {@link Kind} whose `state` is optional. */
+export interface KindDefinition<State, Actions, Tables, Events, Fields, Signals>
+  extends Omit<Kind<State, Actions, Tables, Events, Fields, Signals>, "state"> {
+  /** Creates the state of a new agent. A workflow that only changes other agents needs none. */
+  readonly state?: (key: string) => State;
 }
 
 /** An action: a function of the context and the caller's arguments. `Name` is the union of the kind's actions. */
@@ -204,7 +211,7 @@ export function defineKind<
   Signals = unknown,
 >(
   // `Scheduled` is `Actions` again. An action whose result comes from `ctx.schedule` fixes it too early, as unknown.
-  definition: { readonly actions: Scheduled } & Kind<
+  definition: { readonly actions: Scheduled } & KindDefinition<
     State,
     Actions &
       Record<Name, unknown> &
@@ -230,10 +237,17 @@ export function defineKind<
   Fields,
   Signals
 >;
-export function defineKind(definition: Kind): Kind {
+export function defineKind(definition: Partial<Kind>): Kind {
   if (typeof definition !== "object" || definition === null)
-    throw invalid("definition", definition, "an object with `state` and `actions`");
-  const { state, actions, idleMs = 0, deadlineMs = 1, version = 1, migrate } = definition;
+    throw invalid("definition", definition, "an object with `actions`");
+  const {
+    state = () => ({}),
+    actions,
+    idleMs = 0,
+    deadlineMs = 1,
+    version = 1,
+    migrate,
+  } = definition;
   const unknown = Object.keys(definition).find((field) => !FIELDS.includes(field));
   if (unknown !== undefined) throw invalid("field", unknown, `one of ${FIELDS.join(", ")}`);
   if (typeof state !== "function")
@@ -263,7 +277,7 @@ export function defineKind(definition: Kind): Kind {
       definition.allow,
       "a function that is not async; await in the allow of attachMesh",
     );
-  return Object.defineProperty({ ...definition }, BRAND, { value: true });
+  return Object.defineProperty({ ...definition, state, actions }, BRAND, { value: true });
 }
 
 /** Whether a value was made by {@link defineKind}. */

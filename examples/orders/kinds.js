@@ -1,6 +1,6 @@
-// An order reserves stock and charges a card. A large one then waits for a person, and is refunded after two days.
+// A checkout reserves stock and charges a card. A large one then waits for a person, and is refunded after two days.
 // The customer can cancel until it is shipped. The numbers are those of the rules in docs/workflows.md.
-import { defineKind, refuse, table } from "mesh-30k";
+import { defineKind, signal, table } from "mesh-30k";
 import { payments } from "./payments.js";
 
 const APPROVAL_FROM_CENTS = 50_000;
@@ -29,47 +29,74 @@ export const stock = defineKind({
   },
 });
 
+/** Has the data. Its actions never wait, so each status commits at once. */
 export const order = defineKind({
-  state: () => ({ status: "new", item: "", cents: 0, changes: 0 }),
+  state: () => ({ status: "new", cents: 0, changes: 0 }),
   tables: { history: table() },
-  index: ({ status, cents }) => ({ status, cents }),
+  // An order that was only read has no fields, and so stays out of lists.
+  index: ({ status, cents }) => (status === "new" ? {} : { status, cents }),
   actions: {
-    /** Call it with an `idempotencyKey`. It goes on if its caller times out or the process dies (1). */
-    async place(ctx, item, cents) {
-      if (ctx.state.status !== "new") return ctx.state.status;
-      Object.assign(ctx.state, { item, cents });
-      try {
-        // The history has this answer, so a replay reserves nothing more (2).
-        if (!(await ctx.get(stock, item).reserve(ctx.key))) return setStatus(ctx, "sold out");
-        await ctx.step("charge", (step) => charge(step, ctx.key, cents), PERSISTENT);
-      } catch (error) {
-        if (error instanceof Declined) return end(ctx, "declined");
-        // Cancelled, perhaps just after the provider had charged (7). Once the refund begins, no retry charges (3).
-        return refund(ctx, "cancelled");
-      }
-      if (cents < APPROVAL_FROM_CENTS) return end(ctx, "shipped");
-      ctx.schedule.after(APPROVAL_MS, "expire");
-      return setStatus(ctx, "awaiting approval");
+    /** Returns false if the order has been placed or cancelled before. */
+    open(ctx, cents) {
+      if (ctx.state.status !== "new") return false;
+      ctx.state.cents = cents;
+      setStatus(ctx, "placed");
+      return true;
     },
-    approve(ctx) {
-      if (ctx.state.status !== "awaiting approval")
-        return refuse("NOT_WAITING", `the order is ${ctx.state.status}`);
-      return end(ctx, "shipped");
+    cancelIfNew(ctx) {
+      if (ctx.state.status === "new") setStatus(ctx, "cancelled");
     },
-    /** An approval that comes during the refund waits for it, also through a crash (1). */
-    expire: (ctx) => refund(ctx, "refunded"),
-    /** Interrupts a `place` that is still charging, which then refunds. */
-    cancel: {
-      interrupts: true,
-      run(ctx) {
-        if (ctx.state.status === "new") return setStatus(ctx, "cancelled");
-        if (ctx.state.status === "awaiting approval") return refund(ctx, "cancelled");
-        return ctx.state.status;
-      },
-    },
+    setStatus,
+    status: { read: (ctx) => ctx.state.status },
     history: { read: async (ctx) => (await ctx.tables.history.list()).map(([, status]) => status) },
   },
 });
+
+function setStatus(ctx, status) {
+  ctx.state.status = status;
+  ctx.tables.history.set(++ctx.state.changes, status);
+}
+
+/** The workflow of the order with the same key. It has no state. */
+export const checkout = defineKind({
+  signals: { approved: signal() },
+  actions: {
+    /** Call it one-way. It continues if the process dies (1). */
+    async run(ctx, item, cents) {
+      const own = ctx.get(order, ctx.key);
+      if (!(await ctx.step("open", () => own.open(cents), UNCANCELLABLE))) return;
+      const status = await fulfil(ctx, item, cents).catch((error) =>
+        error instanceof Declined ? "declined" : "cancelled",
+      );
+      // A cancellation may come just after the provider has charged (7). Once the refund begins, no retry charges (3).
+      if (status === "cancelled" || status === "refunded")
+        await ctx.step("refund", (step) => refund(step, ctx.key), {
+          ...PERSISTENT,
+          ...UNCANCELLABLE,
+        });
+      const close = async () => {
+        await ctx.get(stock, item).release(ctx.key, status === "shipped");
+        await own.setStatus(status);
+      };
+      await ctx.step("close", close, UNCANCELLABLE);
+    },
+    /** Interrupts the run, which then refunds. */
+    cancel: { interrupts: true, run: (ctx) => ctx.get(order, ctx.key).cancelIfNew() },
+  },
+});
+
+/** Resolves with the order's last status. */
+async function fulfil(ctx, item, cents) {
+  // The history has this answer, so a replay reserves nothing more (2).
+  if (!(await ctx.get(stock, item).reserve(ctx.key))) return "sold out";
+  await ctx.step("charge", (step) => charge(step, ctx.key, cents), PERSISTENT);
+  if (cents < APPROVAL_FROM_CENTS) return "shipped";
+  await ctx.get(order, ctx.key).setStatus("awaiting approval");
+  return (await ctx.receive("approved", { timeoutMs: APPROVAL_MS })) ? "shipped" : "refunded";
+}
+
+/** A cancellation waits for such a step, and for the calls in it. */
+const UNCANCELLABLE = { cancellable: false };
 
 /** Waits out an outage of the provider. */
 const PERSISTENT = {
@@ -84,20 +111,6 @@ async function charge({ id, signal }, order, cents) {
   if (isDeclined) throw new Declined("the card was declined");
 }
 
-async function refund(ctx, status) {
-  const send = ({ id, signal }) => payments.refund({ idempotencyKey: id, order: ctx.key, signal });
-  await ctx.step("refund", send, { ...PERSISTENT, cancellable: false });
-  return end(ctx, status);
-}
-
-function end(ctx, status) {
-  ctx.schedule.cancel("expire");
-  ctx.get(stock, ctx.state.item, { oneWay: true }).release(ctx.key, status === "shipped");
-  return setStatus(ctx, status);
-}
-
-function setStatus(ctx, status) {
-  ctx.state.status = status;
-  ctx.tables.history.set(++ctx.state.changes, status);
-  return status;
+function refund({ id, signal }, order) {
+  return payments.refund({ idempotencyKey: id, order, signal });
 }

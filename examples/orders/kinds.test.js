@@ -8,14 +8,14 @@ import { payments } from "./payments.js";
 const DAY_MS = 86_400_000;
 
 const ENDINGS = {
-  approved: ["awaiting approval", "shipped"],
-  "never approved": ["awaiting approval", "refunded"],
-  "cancelled while it is charged": ["cancelled"],
+  approved: ["placed", "awaiting approval", "shipped"],
+  "never approved": ["placed", "awaiting approval", "refunded"],
+  "cancelled while it is charged": ["placed", "cancelled"],
 };
 
 for (const [ending, history] of Object.entries(ENDINGS)) {
   test(`an order that is ${ending} is paid once or refunded`, async (t) => {
-    const mesh = await testMesh({ kinds, log: "silent", realWaitMs: 1 });
+    const mesh = await testMesh({ kinds, strict: true, log: "silent", realWaitMs: 1 });
     payments.charges.clear();
     payments.refunded.clear();
     for (const method of ["charge", "refund"]) {
@@ -35,13 +35,13 @@ for (const [ending, history] of Object.entries(ENDINGS)) {
     };
     const order = mesh.get("order", "o-1");
     await mesh.get("stock", "desk").add(5);
-    const checkout = mesh.get("order", "o-1", { idempotencyKey: "checkout", timeoutMs: 50 });
-    await assert.rejects(checkout.place("desk", 80_000), { code: "MESH_TIMEOUT" });
+    const checkout = mesh.get("checkout", "o-1", { oneWay: true });
+    await checkout.run("desk", 80_000);
     await crash(1);
     await mesh.advance(100);
-    if (history[0] === "cancelled") await mesh.get("order", "o-1", { oneWay: true }).cancel();
+    if (history[1] === "cancelled") await checkout.cancel();
     await crash(2);
-    if (ending === "approved") await order.approve();
+    if (ending === "approved") await checkout.approved();
     await mesh.advance(2 * DAY_MS);
     await crash(3);
 

@@ -188,11 +188,18 @@ export class EventHub {
   }
 
   /** Returns the position of the subscription's last event. */
-  async #unsubscribe(feed: Feed, id: string, hub: string | null): Promise<number> {
+  async #unsubscribe(
+    feed: Feed,
+    id: string,
+    hub: string | null,
+    isAwaited = false,
+  ): Promise<number> {
     try {
       return (await this.#ports.call(feed.agent, { mustExist: true }, UNSUBSCRIBE, [
         id,
         hub,
+        false,
+        isAwaited,
       ])) as number;
     } catch (error) {
       if (isMissing(feed, error)) return 0;
@@ -251,7 +258,7 @@ export class EventHub {
     if (member.state === "joining" || member.state === "behind") member.listener = undefined;
     member.state = "closing";
     try {
-      const last = await this.#unsubscribe(feed, member.id, member.hub);
+      const last = await this.#unsubscribe(feed, member.id, member.hub, failures === 0);
       await feed.until(() => !member.listener || feed.position >= last || this.#isClosed);
       feed.end(member);
     } catch {

@@ -8,6 +8,7 @@
 export const SUBSCRIBE = "\0subscribe";
 /**
  * Built-in action that ends a subscription. It takes the subscription's id, and the id of its hub or null for any hub.
+ * A third argument skips `onUnsubscribe`, and a fourth says that `close()` waits for the answer.
  */
 export const UNSUBSCRIBE = "\0unsubscribe";
 /** Built-in scheduled action: ends the subscriptions of hubs that are gone, and sends the others a heartbeat. */

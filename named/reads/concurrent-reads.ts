@@ -20,6 +20,7 @@ import type { LargeResults } from "../calls/large-results.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { type JoinRequest, SUBSCRIBE, UNSUBSCRIBE } from "../events/notices.ts";
 import type { SubscriptionActions } from "../events/subscription-actions.ts";
+import { ClosingSubscriptions } from "../runs/waiting/closing-subscriptions.ts";
 import type { EarlyCalls } from "../runs/waiting/early-calls.ts";
 import { entriesOf } from "../runs/waiting/waiting-calls.ts";
 import { thawed } from "../thread.ts";
@@ -63,9 +64,11 @@ type Parts = Pick<
 export class ConcurrentReads {
   readonly #parts: Parts;
   readonly #agents = new WeakMap<Activation, AgentReads>();
+  readonly #closing: ClosingSubscriptions;
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.#closing = new ClosingSubscriptions(parts.thread);
   }
 
   /** Answers a newly arrived call at once if possible. Returns false if the call has to go into the mailbox. */
@@ -87,6 +90,7 @@ export class ConcurrentReads {
     if (isLeaving) {
       if (mailboxes.depth[activation.row] === 0) reads.leaving.clear();
       reads.leaving.add(argumentsOf(call)[0]);
+      this.#closing.watch(activation);
       if (!this.#mayPass(slot, activation, message)) return false;
     }
     if (this.#mayRun(activation, reads) && this.#passesNow(activation, message)) {
@@ -118,7 +122,12 @@ export class ConcurrentReads {
   /** Ends the subscriptions that were closed before the agent's run began a long wait. */
   onLongWait(activation: Activation): void {
     const reads = this.#agents.get(activation);
-    if (!reads?.leaving.size || activation.kind?.definition.onUnsubscribe !== undefined) return;
+    if (activation.kind?.definition.onUnsubscribe !== undefined) {
+      // Such a call may be what has woken the run.
+      if (this.#parts.thread.mailboxes.depth[activation.row] > 0) this.#closing.watch(activation);
+      return;
+    }
+    if (!reads?.leaving.size) return;
     for (const entry of entriesOf(this.#parts.thread, activation.row).slice(0, MAX_READS))
       if (!isOverflowed(entry)) reads.queued.add(entry);
     this.release(activation);

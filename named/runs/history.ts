@@ -41,6 +41,8 @@ export interface Supervision {
    * ended. If not, the run calls `continue` when it has.
    */
   mayInterrupt(): boolean;
+  /** Called before the action gets an outcome that no earlier attempt had. */
+  onNewOutcome(): void;
   /** Called when the action has all outcomes so far, and waits. */
   onWaiting(): void;
   /** Whether the action listens to `ctx.signal`, and so notices an interruption even if it awaits no operation. */
@@ -411,6 +413,7 @@ export class RunHistory {
     else if (!this.#settled[0].isWriting) {
       const wait = this.#settled.shift() as Wait;
       this.#isLatestReplayed = false;
+      this.#supervision?.onNewOutcome();
       this.#handOver(wait.entry as Entry, wait, wait.deliver as () => void);
     }
   }

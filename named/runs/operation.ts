@@ -12,6 +12,8 @@ export interface Operation {
   request?(): string;
   /** If true, an interruption of the run waits until this operation has ended. */
   readonly isUncancellable?: boolean;
+  /** Whether this package has written the step, so that it causes no warning. */
+  readonly isBuiltIn?: boolean;
   /** Called in a run, before the operation starts. Adds to the entry what must be on disk by then. */
   prepare?(entry: Entry): void;
   /** Called if the operation is matched with an entry of an earlier attempt. */

@@ -13,15 +13,15 @@ export class OrderedScope extends ActionScope {
     this.#transaction = transaction;
   }
 
-  readMemory(): Promise<void> {
-    return currentReads(this.#transaction).add();
+  readMemory(onOvertaken: () => void): Promise<void> {
+    return currentReads(this.#transaction).add(undefined, onOvertaken);
   }
 
   onRead(key: ByteString, value: Uint8Array | undefined): void {
     this.#transaction.run?.changes?.onRowRead(key, value);
   }
 
-  override readStore<T>(read: () => Promise<T>): Promise<T> {
-    return currentReads(this.#transaction).add(super.readStore(read));
+  override readStore<T>(read: () => Promise<T>, onOvertaken?: () => void): Promise<T> {
+    return currentReads(this.#transaction).add(super.readStore(read), onOvertaken);
   }
 }

@@ -9,6 +9,7 @@ import { wallNowMs } from "../../platform/clock.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
 import { argumentsDigest } from "../idempotency/keyed-calls.ts";
+import type { Mistakes } from "../mistakes.ts";
 import type { ScheduleEntry } from "../schedules/schedule-table.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { isOneWay } from "../stores/store-outages.ts";
@@ -20,6 +21,13 @@ import { Departures } from "./departures.ts";
 import { RunHistory } from "./history.ts";
 import type { Operation, Wait } from "./operation.ts";
 import { rollBack } from "./rollback.ts";
+import {
+  checkCode,
+  checkHeldBack,
+  checkReplayedState,
+  reportDroppedStep,
+  stateDigestOf,
+} from "./run-mistakes.ts";
 import { RunSignals } from "./signals.ts";
 import { keyOf, originOf } from "./stored/kept-runs.ts";
 import {
@@ -50,6 +58,7 @@ export const firstDates: WeakMap<Transaction, number> = new WeakMap();
 /** The dependencies of {@link Run}. */
 export interface RunParts extends LogParts {
   readonly errors: StoredErrors;
+  readonly mistakes: Mistakes;
   readonly events: RunChanges["events"];
   /** Called when an action has become a run. */
   readonly onRun: (run: Run) => void;
@@ -129,6 +138,8 @@ export class Run {
   #onDeparture: ((error: MeshError) => void) | undefined;
   /** In a resumed run, the steps that have had a history in this attempt. */
   #entered: Set<Entry> | undefined;
+  /** The record of a suspended run, until its replay has reached the same wait. */
+  #suspended: RunRecord | undefined;
   #id: string | undefined;
   #log: RunLog | undefined;
   #stepChanges: RunChanges | undefined;
@@ -167,6 +178,7 @@ export class Run {
         departUnrepeatable: ({ name }, error) => this.#departUnrepeatable(name, error),
         mayInterrupt: () => this.uncancellableSteps === 0 && this.children.stopAll(),
         onInterrupted: (isFinal) => this.#onInterrupted(isFinal),
+        onNewOutcome: () => this.#checkReplay(),
         onWaiting: () => this.hasLongWait && parts.suspensions.watch(this),
         isListening: () => getEventListeners(cell.signal, "abort").length > 0,
         abortSignal: (error) => void (cell.signal.aborted || cell.more.controller?.abort(error)),
@@ -195,6 +207,10 @@ export class Run {
 
   get codec(): StateCodec {
     return this.#parts.codec;
+  }
+
+  get mistakes(): Mistakes {
+    return this.#parts.mistakes;
   }
 
   get events(): RunParts["events"] {
@@ -304,6 +320,8 @@ export class Run {
   /** Continues a stored run. */
   resume({ record }: StoredRun): void {
     this.#openLog();
+    checkCode(this.mistakes, this.transaction, record);
+    if (record.status === "open" && record.wakeMs !== undefined) this.#suspended = record;
     // The run was woken early. Store that, so that after a crash it does not stay suspended until its old wake time.
     if ((record.wakeMs ?? 0) > this.wallMs()) void this.flushSoon();
     // Set this before `#becomeRun` scans the mailbox, which again has the interrupting call that cancelled the run.
@@ -770,6 +788,7 @@ export class Run {
       format: RUN_FORMAT,
       id: this.id,
       action,
+      codeHash: transaction.kind.codeHashes.get(action),
       status: "open",
       failures: 0,
       entries: 0,
@@ -859,9 +878,11 @@ export class Run {
     this.history.close();
     this.#end();
     for (const wait of [...this.#flushing.splice(0), ...this.#starts.splice(0)]) {
-      const { startLate } = wait.operation;
+      const { startLate, type, name, isBuiltIn } = wait.operation;
       if (this.departure !== undefined) continue;
       if (startLate === undefined) {
+        // After a failure it may have been awaited, as in `Promise.all`.
+        if (type === "step" && !isBuiltIn && !hasFailed) reportDroppedStep(this, name);
         wait.promise.catch(() => {});
         wait.history.settle(wait, true, this.transaction.endedError());
         continue;
@@ -877,9 +898,21 @@ export class Run {
    * Ends an idle attempt without settling what the action awaits. The action never continues, and is garbage-collected.
    */
   abandon(): void {
+    const { kind, action } = this.transaction;
+    this.#checkReplay();
+    checkHeldBack(this);
+    const codeHash = kind.codeHashes.get(action);
+    const digest = stateDigestOf(this);
+    const waitState = digest === undefined ? digest : ([kind.version, this.size, digest] as const);
+    if (waitState ?? this.stored) this.amend({ codeHash, waitState });
     this.history.suspend();
     this.#end();
     this.transaction.cell.extras?.timers?.rejectSleeps(SUSPENDED);
+  }
+
+  #checkReplay(): void {
+    if (this.#suspended !== undefined) checkReplayedState(this, this.#suspended);
+    this.#suspended = undefined;
   }
 
   #end(): void {

@@ -3,7 +3,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { CHANGES_NOTHING } from "../../api/named/ai-port.ts";
+import { BUILT_IN, CHANGES_NOTHING } from "../../api/named/ai-port.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { RunningStep, StepContext, StepOptions } from "../../api/named/steps.ts";
 import { backOffMs } from "../../platform/back-off.ts";
@@ -22,6 +22,7 @@ import {
 import type { RunHistory } from "./history.ts";
 import type { Operation, Wait } from "./operation.ts";
 import type { Run } from "./run.ts";
+import { reportChangingStep } from "./run-mistakes.ts";
 import { idleUntil } from "./sleeps.ts";
 import { AttemptContext } from "./step-context.ts";
 import { checkStep } from "./step-options.ts";
@@ -66,7 +67,10 @@ export function currentHistory(run: Run): RunHistory {
 export function currentReads(transaction: Transaction): TableReads {
   const scope = entered === 0 ? undefined : current.getStore();
   const reader = scope?.run.transaction === transaction ? scope : transaction;
-  reader.tableReads ??= new TableReads(transaction);
+  // What the action changes after its read must not count as the change of a step that is running.
+  const beforeResults = (): void =>
+    (transaction.run as Run | undefined)?.changes?.onOutcome(undefined);
+  reader.tableReads ??= new TableReads(transaction, reader === scope ? undefined : beforeResults);
   return reader.tableReads;
 }
 
@@ -94,6 +98,7 @@ export function step(
     type: "step",
     name,
     site,
+    isBuiltIn: BUILT_IN in options,
     isUncancellable: options.cancellable === false,
     start: (wait) => attempts(run, site, wait, work, options, StepPromise.isAwaited(promise)),
   };
@@ -175,6 +180,7 @@ async function attempts(
     }
   } finally {
     run.running.delete(shown);
+    if (changes.hasChanged && !wait.operation.isBuiltIn) reportChangingStep(run, name);
     if (wait.operation.isUncancellable && --run.uncancellableSteps === 0) run.continueSoon();
   }
 }

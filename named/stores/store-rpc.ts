@@ -73,6 +73,7 @@ export function remoteStore(call: StoreCall): StoreAccess {
     loadBody: method("loadBody"),
     rows: method("rows"),
     reindex: method("reindex"),
+    scanIndex: method("scanIndex"),
     countIndex: method("countIndex"),
     names: method("names"),
     counts: method("counts"),

@@ -78,6 +78,8 @@ export interface StoreAccess {
   rows(name: string, range: KeyRange): Promise<Uint8Array>;
   /** Replaces the `fields` of those agents that still have the same record. */
   reindex(agents: readonly StoredAgent[]): Promise<void>;
+  /** A range of the index: see `stores/index-entries.ts`. */
+  scanIndex(range: KeyRange): Promise<readonly IndexHit[]>;
   /** The number of index entries in a range, up to its limit. */
   countIndex(range: KeyRange): Promise<number>;
   /** Up to `limit` names of a kind that follow `after`, in the store's order of names. */
@@ -102,8 +104,6 @@ export interface StoreAccess {
 export interface AgentStore extends StoreAccess {
   /** Like `names`, but with the size of each agent. */
   sizes(kind: string, after: string | undefined, limit: number): Promise<readonly AgentSize[]>;
-  /** A range of the index: see `stores/index-entries.ts`. */
-  scanIndex(range: KeyRange): Promise<readonly IndexHit[]>;
   /**
    * Durably replaces each record that equals its `expected`, and resolves to whether each swap took effect. Any node
    * may call this, without a fence. Of several swaps of one name, at most the first takes effect.

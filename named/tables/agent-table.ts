@@ -26,10 +26,10 @@ export interface TableScope {
   writeRow?(key: ByteString, value: Uint8Array | undefined): void;
   /** Called for each row that a read returns, or does not find. */
   onRead?(key: ByteString, value: Uint8Array | undefined): void;
-  /** Resolves when a read of a row in memory may end. */
-  readMemory?(): Promise<void>;
+  /** Resolves when a read of a row in memory may end. For `onOvertaken`, see `TableReads.add`. */
+  readMemory?(onOvertaken: () => void): Promise<void>;
   /** Runs a read of the store, and decides whether to repeat one that fails. */
-  readStore?<T>(read: () => Promise<T>): Promise<T>;
+  readStore?<T>(read: () => Promise<T>, onOvertaken?: () => void): Promise<T>;
 }
 
 /** The encoded key prefix of each table name. Table names are declared in code, so this cache stays small. */
@@ -75,10 +75,18 @@ export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
     const { name, rows } = activation;
     const writes = rowWrites?.has(from) ? rowWrites : rows?.writes;
     let value = writes?.get(from);
+    // A branch that has read earlier continues first, and this read must see its write. But a write that comes right
+    // after this call, as in `const old = get(key); set(key, value)`, is later than the read.
+    const ownWrite = this.#ownWrite(from);
+    let seesLaterWrite = false;
+    const onOvertaken = (): void => {
+      seesLaterWrite = this.#ownWrite(from) === ownWrite;
+    };
     if (snapshot !== undefined) value = await snapshot.get(from);
     else if (rows?.isComplete === false && !writes?.has(from))
-      value = await this.#read(() => storedRow(this.#parts.store, name, from));
-    else if (this.#scope.readMemory) await this.#scope.readMemory();
+      value = await this.#read(() => storedRow(this.#parts.store, name, from), onOvertaken);
+    else if (this.#scope.readMemory) await this.#scope.readMemory(onOvertaken);
+    if (seesLaterWrite && this.#scope.rowWrites?.has(from)) value = this.#scope.rowWrites.get(from);
     this.#scope.onRead?.(from, value);
     return value && (this.#parts.codec.decode(value) as Value);
   }
@@ -110,8 +118,14 @@ export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
     ]);
   }
 
-  #read<T>(read: () => Promise<T>): Promise<T> {
-    return this.#scope.readStore?.(read) ?? read();
+  /** The transaction's write of a row: undefined for a deletion, and null if there is none. */
+  #ownWrite(key: ByteString): Uint8Array | undefined | null {
+    const { rowWrites } = this.#scope;
+    return rowWrites?.has(key) ? rowWrites.get(key) : null;
+  }
+
+  #read<T>(read: () => Promise<T>, onOvertaken?: () => void): Promise<T> {
+    return this.#scope.readStore?.(read, onOvertaken) ?? read();
   }
 
   #write(key: Key, value: Uint8Array | undefined): void {

@@ -24,6 +24,7 @@ import { UNSUBSCRIBE } from "../events/notices.ts";
 import type { SubscriptionActions } from "../events/subscription-actions.ts";
 import { onceByKey } from "../idempotency/keyed-calls.ts";
 import { onceByTicket } from "../idempotency/ticketed-calls.ts";
+import type { AddedFields } from "../loading/added-fields.ts";
 import type { LoadHooks } from "../loading/load-hooks.ts";
 import type { Loader } from "../loading/loader.ts";
 import { CommittedContext, runRead } from "../reads/read-context.ts";
@@ -54,6 +55,7 @@ const LOGGED_LOADS = 10;
 /** The dependencies of {@link ActionRunner}. */
 export interface RunnerParts extends OutcomeParts {
   readonly loader: Loader;
+  readonly addedFields: AddedFields;
   readonly loads: LoadQueue;
   readonly loadHooks: LoadHooks;
   readonly wakeups: Wakeups;
@@ -150,6 +152,7 @@ export class ActionRunner implements TurnSteps {
       try {
         await this.#parts.loader.load(activation, kind, permit);
         this.#parts.loader.unreadable.delete(kind, activation.name);
+        this.#parts.addedFields.check(activation, false);
       } catch (error) {
         if (error instanceof MeshError && error.code === "MESH_STATE_UNREADABLE")
           this.#parts.loader.unreadable.add(kind, activation.name, error.message);

@@ -93,6 +93,8 @@ test("a change runs the query again only when it opens a gap at the limit, and t
   const top = await mesh.watchFind("thread", { owner: "ada" }, { orderBy: "rank", limit: 3 });
   const after = top.value[2];
   const next = await mesh.watchFind("thread", {}, { orderBy: "rank", limit: 2, after });
+  // Each worker scans for open runs soon after the start.
+  await mesh.advance(1000);
   const scans = vi.spyOn(mesh.named.store, "scanIndex");
   await set(-1);
   await set(1, { owner: "bob" });

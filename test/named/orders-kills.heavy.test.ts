@@ -30,19 +30,17 @@ const FILES = {
     const stock = mesh.get("stock", "desk");
     await mesh.get("stock", "desk", { idempotencyKey: "delivery" }).add(100);
     const histories = await Promise.all(Array.from({ length: ${ORDERS} }, async (_, i) => {
-      const get = (idempotencyKey) => mesh.get("order", "o" + i, { idempotencyKey, timeoutMs: 40 });
-      const placed = persist(() => get("checkout").place("desk", [100, 80_000, 80_000, 2e6][i % 4]));
+      const get = (idempotencyKey, options = { timeoutMs: 40 }) => mesh.get("checkout", "o" + i, { idempotencyKey, ...options });
+      await get("checkout", { oneWay: true }).run("desk", [100, 80_000, 80_000, 2e6][i % 4]);
       if (i % 5 === 0) await sleep(30).then(() => persist(() => get("cancel").cancel()));
-      await placed;
-      if (i % 4 === 1) await persist(() => get("approve").approve());
       for (const order = mesh.get("order", "o" + i); ; await sleep(20)) {
         const history = await order.history();
-        if (history.at(-1) !== "awaiting approval") return history;
+        const status = history.at(-1) ?? "placed";
+        if (status !== "placed" && status !== "awaiting approval") return history;
+        if (status !== "placed" && i % 4 === 1) await persist(() => get("approve").approved());
       }
     }));
-    const shipped = histories.filter((history) => history.at(-1) === "shipped").length;
-    // Stock is returned by one-way calls.
-    while ((await stock.count()) < 100 - shipped) await sleep(20);
+    while ((await mesh.named.runs.list({ status: "open" })).length > 0) await sleep(20);
     console.log(JSON.stringify({ histories, left: await stock.count(), runs: await mesh.named.runs.list() }));
     await mesh.stop();`,
 };
@@ -85,7 +83,7 @@ test("each order is paid once or refunded", { timeout: 240_000 }, async () => {
     const charges = [...payments.charges.values()].filter(({ order }) => order === `o${i}`);
     const paid = payments.refunded.has(`o${i}`) ? 0 : charges.length;
     expect(charges.length, `o${i}`).toBeLessThanOrEqual(1);
-    expect([history.length <= 2, paid], `o${i}`).toEqual([
+    expect([history.length <= 3, paid], `o${i}`).toEqual([
       true,
       Number(history.at(-1) === "shipped"),
     ]);

@@ -33,7 +33,57 @@ const FLOWS = {
     await Promise.all([1, 2].map((key) => stock.get(key).then(() => ended.push(key))));
     return ended;
   },
+  async "two branches that update a row"(ctx) {
+    return [await UPDATES["a later branch sees an earlier one's write"][0](ctx.tables.stock)];
+  },
 };
+
+/** Each program, and its result if the row 1 had the value 10. */
+const UPDATES = {
+  "a later branch sees an earlier one's write": [
+    async (rows) => {
+      const add = async (n) => {
+        for (let i = 0; i < 3 * n; i++) await null;
+        rows.set(1, ((await rows.get(1)) ?? 0) + 2 ** n);
+      };
+      await Promise.all([0, 1, 2].map(add));
+      return rows.get(1);
+    },
+    17,
+  ],
+  "a read does not see the write after it": [
+    async (rows) => {
+      const earlier = rows.get(2);
+      await null;
+      const old = rows.get(1);
+      rows.set(1, 99);
+      return earlier.then(() => old);
+    },
+    10,
+  ],
+  "reads that begin together do not see each other's writes": [
+    async (rows) => {
+      const [two, one] = [rows.get(2), rows.get(1)];
+      rows.set(1, (await two) ?? 0);
+      return one;
+    },
+    10,
+  ],
+};
+
+test.each(Object.keys(UPDATES))("%s, in memory and in the store", async (name) => {
+  const [program, expected] = UPDATES[name];
+  const actions = { fill: (ctx) => ctx.tables.stock.set(1, 10) };
+  const { mesh, job } = await start((ctx) => program(ctx.tables.stock), {
+    definition: { ...definition, actions },
+  });
+  for (const idleMs of [0, 10_000]) {
+    await job.fill();
+    await mesh.advance(idleMs);
+    if (idleMs > 0) await mesh.redeploy();
+    expect(await job.work()).toBe(expected);
+  }
+});
 
 test.each(Object.keys(FLOWS))("%s end in the same order in a replay", async (name) => {
   const attempts = [];

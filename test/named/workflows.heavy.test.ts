@@ -18,6 +18,7 @@ test.each([0, 1, 2])(
       kinds,
       seed: FIRST_SEED * 3 + run,
       faults: "storm",
+      strict: true,
       log: "silent",
     });
     const persist = (call) =>
@@ -28,13 +29,13 @@ test.each([0, 1, 2])(
     payments.refunded.clear();
     await persist(() => mesh.get("stock", "desk", { idempotencyKey: "fill" }).add(100));
     for (let i = 0; i < 60; i++) {
-      const order = mesh.get("order", `o${i}`, { idempotencyKey: "checkout", oneWay: true });
-      await persist(() => order.place("desk", [100, 80_000, 2e6][i % 3]));
+      const checkout = mesh.get("checkout", `o${i}`, { idempotencyKey: "checkout", oneWay: true });
+      await persist(() => checkout.run("desk", [100, 80_000, 2e6][i % 3]));
       await mesh.advance(i % 7);
     }
     await mesh.endFaults();
     await mesh.advance(3 * 86_400_000);
-    const lengths = { shipped: 1, declined: 1, refunded: 2 };
+    const lengths = { shipped: 2, declined: 2, refunded: 3 };
     for (const [status, length] of Object.entries(lengths)) {
       const { values } = await mesh.all("order", { where: { status } }).history();
       expect([...values.values()].map((history) => history.length)).toEqual(Array(20).fill(length));

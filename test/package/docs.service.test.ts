@@ -321,6 +321,7 @@ describe("docs", () => {
           if (hasNoNamespaces && said.includes("agent.isolation: ")) return;
           assert.equal(code, 0, `${page}: ${name}\n${said}`);
           assert.equal(out, expected, `${page}: ${name}`);
+          assert.notMatch(said, /"level":40.*"code":"MESH_/, `${page}: ${name}`);
         });
         await Promise.all(runs);
       });

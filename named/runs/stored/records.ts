@@ -112,6 +112,10 @@ export interface RunRecord {
    * continue such a run.
    */
   readonly isCompensationCut?: boolean | undefined;
+  /** The hash of the action's code at the run's start or latest suspension. */
+  readonly codeHash?: string | undefined;
+  /** At that suspension: the kind's version, `entries`, and a digest of the live state, if the action had used it. */
+  readonly waitState?: readonly [version: number, entries: number, digest: string] | undefined;
   /** The ids of scheduled calls that a failure has left to the run's next attempt, ascending. */
   readonly scheduleIds?: readonly IdRange[] | undefined;
 }

@@ -5,6 +5,7 @@ import { FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { CONTROL_COMMAND, Command, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import { isOverflowed } from "../../../mailbox/overflow-store.ts";
+import { afterMicrotasks } from "../../../platform/scheduler.ts";
 import type { Activation } from "../../activation.ts";
 import { fieldsOf, headerOf } from "../../calls/call-header.ts";
 import { Verb } from "../../calls/protocol.ts";
@@ -51,6 +52,8 @@ export interface SuspensionParts extends Pick<WorkerParts, "thread" | "directory
    * may refer to state that a suspension would roll back.
    */
   hasStreams(activation: Activation): boolean;
+  /** Whether to suspend each run as soon as that is possible, as a strict test mesh does. */
+  readonly isEager: boolean;
   readonly interrupts: Pick<Interrupts, "hasHit">;
   readonly memory: { noteWritingRun(change: 1 | -1): void };
 }
@@ -95,7 +98,7 @@ export class Suspensions {
     const cancelTimer = thread.later(idleMs, () => this.#onIdle(run));
     this.#waiting.set(run, { bytes, cancelTimer });
     this.#waitingBytes += bytes;
-    if (this.#isStopping || this.#isShortOfRows()) this.suspendAll();
+    if (this.#isStopping || this.#parts.isEager || this.#isShortOfRows()) this.suspendAll();
     for (const oldest of this.#waiting.keys()) {
       if (this.#waitingBytes <= MAX_WAITING_BYTES) break;
       this.#trySoon(oldest);
@@ -169,8 +172,16 @@ export class Suspensions {
    * timers, so a burst would otherwise begin runs faster than it suspends them, and hold them all in memory.
    */
   #trySoon(run: Run): void {
-    const { thread, memory } = this.#parts;
+    const { thread, memory, isEager } = this.#parts;
     this.forget(run);
+    if (isEager) {
+      // A timer would need virtual time to pass, and the test's next call would come first.
+      afterMicrotasks(() => {
+        if (!run.transaction.isOver) this.#try(run);
+        run.nudge();
+      });
+      return;
+    }
     const cancelTimer = thread.later(0, () => this.#try(run));
     memory.noteWritingRun(1);
     this.#due.set(run, () => {

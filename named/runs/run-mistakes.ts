@@ -1,0 +1,101 @@
+/** Checks a run for the mistakes that `docs/workflows.md` lists. */
+import { isDeepStrictEqual } from "node:util";
+import { attempt, isPlainObject } from "../../coordination/primitives/values.ts";
+import type { MistakeSite, Mistakes } from "../mistakes.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import type { Transaction } from "../transaction.ts";
+import { digestOf, type Entry, hasChanges, type RunRecord } from "./stored/records.ts";
+
+/** What this file needs of a `Run`. */
+export interface CheckedRun {
+  readonly transaction: Transaction;
+  readonly codec: StateCodec;
+  readonly mistakes: Mistakes;
+  readonly entries: readonly Entry[];
+}
+
+/** Call it when a step has ended that has changed the transaction. */
+export function reportChangingStep({ mistakes, transaction }: CheckedRun, name: string): void {
+  const problem =
+    `changes its state, rows, schedule, events or one-way calls inside the step ${JSON.stringify(name)}, ` +
+    "so a replay runs that step again, with its outside effects, even if it has succeeded; return a value from the step, and make the change after it";
+  mistakes.report("MESH_STEP_CHANGES", transaction, problem);
+}
+
+/** Call it when an action has returned before its step has begun. */
+export function reportDroppedStep({ mistakes, transaction }: CheckedRun, name: string): void {
+  const problem = `ended before its step ${JSON.stringify(name)} had begun, so that step never runs; await it`;
+  mistakes.report("MESH_STEP_NOT_AWAITED", transaction, problem);
+}
+
+/** Warns if an open run's action no longer has the code that the run last had. Releases up to 0.5.0 stored no hash. */
+export function checkCode(
+  mistakes: Mistakes,
+  { kind, activation }: Pick<Transaction, "kind"> & Pick<MistakeSite, "activation">,
+  { status, action, codeHash }: RunRecord,
+): void {
+  if (status !== "open" || codeHash === undefined || codeHash === kind.codeHashes.get(action))
+    return;
+  const problem =
+    `has open runs that began with other code, such as that of ${activation.name}. If a step or call before their wait was added, ` +
+    "renamed or removed, they fail when they continue; then deploy the earlier code again, and put the new workflow into a new action";
+  mistakes.report("MESH_CODE_CHANGED", { kind, action, activation }, problem);
+}
+
+/** Call it when a run is suspended, before its changes are dropped. */
+export function checkHeldBack({ mistakes, transaction }: CheckedRun): void {
+  const { sends, events, volatile, hasState, kind } = transaction;
+  const mayHold = (sends ?? events ?? volatile) !== undefined || (hasState && kind.fields);
+  if (!mayHold || mistakes.has("MESH_HELD_BACK", transaction)) return;
+  const emitted = [events?.events, events?.unheard, volatile?.events].flatMap((it) => it ?? []);
+  const call = sends?.find(({ isTuple }) => isTuple)?.message as unknown[] | undefined;
+  const fields = changedIndexFields(transaction);
+  const held = [
+    sends?.length && `a one-way ${call === undefined ? "message" : `call of ${call[0]}`}`,
+    emitted.length > 0 && `the event ${emitted[0].name}`,
+    fields.length > 0 && `the new ${fields.join(", ")} in its index`,
+  ].filter(Boolean);
+  if (held.length === 0) return;
+  const problem =
+    `waits while it holds back ${held.join(" and ")}, because a run commits only at its end; ` +
+    "give the workflow a kind of its own, and let it change other agents by awaited calls";
+  mistakes.report("MESH_HELD_BACK", transaction, problem);
+}
+
+function changedIndexFields({ hasState, kind: { fields }, activation }: Transaction): string[] {
+  if (!hasState || fields === undefined) return [];
+  // The commit reports an `index` that throws.
+  const fieldsOf = (state: unknown): unknown => attempt(() => JSON.parse(fields.encode(state)));
+  return changedFields(fieldsOf(activation.committedState()), fieldsOf(activation.state));
+}
+
+function changedFields(before: unknown, after: unknown): string[] {
+  if (!isPlainObject(before) || !isPlainObject(after)) return [];
+  const fields = Object.keys({ ...before, ...after });
+  return fields.filter((field) => !isDeepStrictEqual(before[field], after[field]));
+}
+
+/** A digest of the live state. Undefined if the action has not used the state, or that cannot be encoded yet. */
+export function stateDigestOf({ transaction, codec }: CheckedRun): string | undefined {
+  if (!transaction.hasState) return undefined;
+  return attempt(() => digestOf(codec.view(codec.encode(transaction.activation.state, "state"))));
+}
+
+/** Call it when the replay of a suspended run has reached the wait at which `record` was stored. */
+export function checkReplayedState(run: CheckedRun, record: RunRecord): void {
+  const { mistakes, transaction } = run;
+  const { kind, action, activation } = transaction;
+  const [version, entries, digest] = record.waitState ?? [];
+  // An earlier release keeps the digest of an earlier wait.
+  if (version !== kind.version || entries !== record.entries) return;
+  if (record.codeHash !== kind.codeHashes.get(action) || record.codeHash === undefined) return;
+  if (mistakes.has("MESH_REPLAY_DIFFERS", transaction) || stateDigestOf(run) === digest) return;
+  // Such a step may have changed the state since the wait, and has its own warning.
+  if (run.entries.some(hasChanges)) return;
+  const fields = changedFields(activation.committedState(), activation.state);
+  const where = fields.length > 0 ? ` (it has changed ${fields.join(", ")})` : "";
+  const problem =
+    `has reached the same wait with another state in a replay${where}; ` +
+    "make random values and read outside data inside a step, and read the date with ctx.now()";
+  mistakes.report("MESH_REPLAY_DIFFERS", transaction, problem);
+}

@@ -1,0 +1,175 @@
+// The warnings of a program's mistakes, and `strict`.
+import { randomUUID } from "node:crypto";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { defineKind, event, signal } from "../../dist/index.js";
+import { testMesh } from "../../dist/testing/index.js";
+import { account, down } from "../support/runs.ts";
+
+const DAY_MS = 86_400_000;
+
+const kindsOf = (work, definition = {}) => ({
+  account,
+  job: defineKind({
+    state: () => ({ status: "new", note: "" }),
+    index: ({ status }) => ({ status }),
+    events: { said: event() },
+    signals: { go: signal() },
+    ...definition,
+    actions: { work, note: (ctx) => ctx.state.note, ...definition.actions },
+  }),
+});
+
+/** A mesh that logs warnings, and their codes so far. */
+async function logging(kinds, options = {}) {
+  const mesh = await testMesh({ kinds, workers: 1, ...options });
+  onTestFinished(() => mesh.stop());
+  return { mesh, codes: () => JSON.stringify(mesh.logs()).match(/MESH_\w+/g) ?? [] };
+}
+
+async function play(mesh, key = "a") {
+  await mesh.get("job", key, { oneWay: true }).work();
+  await mesh.get("job", key).go().catch(String);
+  await mesh.advance(5000);
+}
+
+const waitAfter = (change) => async (ctx) => {
+  await change(ctx);
+  await ctx.sleep(2000);
+};
+
+const MISTAKES = [
+  ["MESH_STEP_CHANGES", 'step "pay"', (ctx) => ctx.step("pay", () => (ctx.state.note = "paid"))],
+  ["MESH_STEP_CHANGES", 'step "tell"', (ctx) => ctx.step("tell", () => ctx.emit("said"))],
+  ["MESH_HELD_BACK", "the new status", waitAfter((ctx) => (ctx.state.status = "waiting"))],
+  ["MESH_HELD_BACK", "the event said", waitAfter((ctx) => ctx.emit("said"))],
+  [
+    "MESH_HELD_BACK",
+    "call of account:b",
+    waitAfter((ctx) => ctx.get(account, "b", { oneWay: true }).debit(1)),
+  ],
+  ["MESH_REPLAY_DIFFERS", "changed note", waitAfter((ctx) => (ctx.state.note = randomUUID()))],
+  ["MESH_STEP_NOT_AWAITED", 'step "mail"', (ctx) => void ctx.step("mail", () => {})],
+];
+
+describe.each(MISTAKES)("%s names %s", (code, subject, work) => {
+  test("and fails a strict test once, even if the log is silent", async () => {
+    const mesh = await testMesh({ kinds: kindsOf(work), strict: true, log: "silent" });
+    const message = expect.stringMatching(new RegExp(`^job\\.work .*${subject}`));
+    await mesh.get("job", "a", { oneWay: true }).work();
+    await expect(mesh.advance(5000)).rejects.toMatchObject({ code, message });
+    await mesh.stop();
+  });
+});
+
+test("a warning is logged once for all agents, and changes no result", async () => {
+  const { mesh, codes } = await logging(kindsOf(MISTAKES[0][2]));
+  for (const key of ["a", "b"]) expect(await mesh.get("job", key).work()).toBe("paid");
+  await mesh.settle();
+  expect(codes()).toEqual(["MESH_STEP_CHANGES"]);
+});
+
+test.each(["settle", "stop"])("%s rejects too", async (control) => {
+  const mesh = await testMesh({ kinds: kindsOf(MISTAKES[0][2]), strict: true, log: "silent" });
+  await mesh.get("job", "a").work();
+  await expect(mesh[control]()).rejects.toMatchObject({ code: "MESH_STEP_CHANGES" });
+});
+
+const CORRECT = {
+  async "keeps a step's random value and the date in its state"(ctx) {
+    ctx.state.note = [await ctx.step("id", () => randomUUID()), ctx.now()];
+    await ctx.sleep(2000);
+    ctx.state.note.push(await ctx.receive("go"), ctx.now());
+    await ctx.sleep(2000);
+    ctx.state.status = "done";
+    ctx.emit("said");
+  },
+  async "changes its state while a step waits for its retry"(ctx) {
+    const retried = ({ attempt }) => (attempt < 2 ? down() : "ok");
+    const count = async () => {
+      for (let i = 0; i < 2; i++) ctx.state.note += await ctx.sleep(1500);
+    };
+    await Promise.all([ctx.step("call", retried, { attempts: 2, backoffMs: 4000 }), count()]);
+  },
+  async "fails before an awaited step has begun"(ctx) {
+    await Promise.all([ctx.step("mail", () => {}), down()]);
+  },
+};
+
+test.each(Object.keys(CORRECT))("a run that %s causes no warning", async (name) => {
+  await using mesh = await testMesh({ kinds: kindsOf(CORRECT[name]), strict: true, log: "silent" });
+  await expect(play(mesh)).resolves.toBeUndefined();
+});
+
+test.each([
+  [true, 2],
+  [false, 1],
+])("with strict: %s, a run that waits briefly has %i attempts", async (strict, attempts) => {
+  const work = vi.fn((ctx) => ctx.receive("go"));
+  await using mesh = await testMesh({ kinds: kindsOf(work), strict });
+  await play(mesh);
+  expect(work).toHaveBeenCalledTimes(attempts);
+  expect(await mesh.named.runs.list()).toEqual([]);
+});
+
+describe("a deploy", () => {
+  const before = async (ctx) => {
+    ctx.state.note = "old";
+    await ctx.receive("go");
+    await ctx.receive("go");
+  };
+  const after = async (ctx) => {
+    ctx.state.note = "new";
+    await ctx.receive("go");
+    await ctx.receive("go");
+  };
+
+  test("of a changed action warns while its runs wait, and fails no strict test", async () => {
+    const { mesh, codes } = await logging(kindsOf(before), { strict: true });
+    const deploy = async (work) => {
+      await mesh.redeploy({ kinds: kindsOf(work) });
+      await mesh.advance(1000);
+    };
+    await mesh.get("job", "a", { oneWay: true }).work();
+    await deploy(before);
+    expect(codes()).toEqual([]);
+    await deploy(after);
+    expect(codes()).toEqual(["MESH_CODE_CHANGED"]);
+    // The run has followed the new code to its next wait, so later starts are silent.
+    await mesh.get("job", "a").go();
+    await mesh.advance(DAY_MS);
+    await deploy(after);
+    expect(codes()).toEqual(["MESH_CODE_CHANGED"]);
+  });
+
+  const wider = { state: () => ({ status: "new", note: "", cents: 0, optional: undefined }) };
+  const byKey = { state: (key) => ({ status: "new", note: "", ...(key === "b" && { b: 1 }) }) };
+  test.each([
+    ["an added field warns", wider, ["MESH_FIELD_MISSING"]],
+    [
+      "a migration does not",
+      { ...wider, version: 2, migrate: (old) => ({ ...old, cents: 0 }) },
+      [],
+    ],
+    ["a field of another key does not", byKey, []],
+  ])("with %s", async (_, definition, expected) => {
+    const work = (ctx, more) => void Object.assign(ctx.state, { note: "used" }, more);
+    const { mesh, codes } = await logging(kindsOf(work));
+    await mesh.get("job", "b").work({ b: 1 });
+    await mesh.get("job", "a").work();
+    await mesh.redeploy({ kinds: kindsOf(work, definition) });
+    for (const key of ["b", "a"]) expect(await mesh.get("job", key).note()).toBe("used");
+    expect(codes()).toEqual(expected);
+  });
+});
+
+test("an index without fields keeps an agent that was only read out of a list", async () => {
+  const index = ({ status }) => (status === "new" ? {} : { status });
+  const work = (ctx) => void Object.assign(ctx.state, { status: "open" });
+  await using mesh = await testMesh({ kinds: kindsOf(work, { index }) });
+  await mesh.get("job", "read").note();
+  await mesh.get("job", "used").work();
+  await mesh.advance(DAY_MS);
+  const keys = [];
+  for await (const { key } of mesh.find("job", {}, { orderBy: "status" })) keys.push(key);
+  expect(keys).toEqual(["used"]);
+});
