@@ -13,16 +13,18 @@ test("a worker's model is told of its mistakes", async () => {
       return { json: { weather: "unknown", euros: 300 } };
     },
   ];
-  const mesh = await testMesh({ kinds, llm: { script } });
+  const mesh = await testMesh({ kinds, strict: true, llm: { script } });
   const report = await mesh.get("worker", "oslo").research({ city: "Oslo", nights: 2 });
   assert.deepEqual(report, { city: "Oslo", weather: "unknown", euros: 300 });
+  await mesh.stop();
 });
 
 test("the planner recommends the cheaper city, although one worker fails", async () => {
-  const mesh = await testMesh({ kinds, llm: { script: mockModel } });
+  const mesh = await testMesh({ kinds, strict: true, llm: { script: mockModel } });
   const question = "2 nights in Oslo, in Atlantis or in Lisbon?";
   let text = "";
   for await (const event of mesh.get("planner", "trip").plan(question))
     if (event.type === "text") text += event.text;
   assert.equal(text, "Go to Lisbon: sunny, 24 °C, and the hotel costs 180 euros.");
+  await mesh.stop();
 });

@@ -5,7 +5,7 @@ import { testMesh } from "mesh-30k/testing";
 import * as kinds from "./kinds.js";
 
 test("a payment waits for its approval, also through a crash", async () => {
-  const mesh = await testMesh({ kinds });
+  const mesh = await testMesh({ kinds, strict: true });
   const thread = mesh.get("thread", "ada.1", { user: { id: "ada" } });
   const payment = async () => {
     while ((await thread.view()).status !== "ready") await mesh.advance(100);
@@ -17,9 +17,12 @@ test("a payment waits for its approval, also through a crash", async () => {
   await mesh.crash();
   await thread.approve({ id: (await payment()).approval.id, approved: true });
   assert.equal((await payment()).output, "paid 20 euros");
+  await mesh.stop();
 });
 
 test("only its owner can use a thread", async () => {
-  const eve = await (await testMesh({ kinds })).connect({ user: { id: "eve" } });
+  const mesh = await testMesh({ kinds, strict: true });
+  const eve = await mesh.connect({ user: { id: "eve" } });
   await assert.rejects(eve.get("thread", "ada.1").view(), { code: "MESH_FORBIDDEN" });
+  await mesh.stop();
 });
