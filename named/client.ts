@@ -412,8 +412,9 @@ export class NamedClient implements NamedAgents {
     return (await reply.catch(() => {})) ?? {};
   }
 
-  /** Logs stored data that the kinds no longer cover, and deletes expired arguments. Call it once the mesh runs. Never rejects. */
+  /** Logs stored data that the kinds no longer cover, and deletes expired arguments and copies. Call it once the mesh runs. Never rejects. */
   async checkStore(): Promise<void> {
+    this.resets.expireUntil(this.#stopping.signal, this.#parts.main.thread.ports.log);
     await Promise.all([warnOfOrphans(this.#parts), this.#argumentStore.sweep()]);
   }
 

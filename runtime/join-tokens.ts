@@ -54,7 +54,8 @@ function newToken(): string {
   return randomBytes(TOKEN_BYTES).toString("hex");
 }
 
-function storedToken(path: string): string {
+/** Reads a token's file, or creates it. Throws an error that names the file. */
+export function storedToken(path: string): string {
   if (!existsSync(path)) makeFile(path, Buffer.from(`${newToken()}\n`));
   const token = decodeTextFile(readFileSync(path), path).trim();
   if (token !== "") return token;

@@ -81,7 +81,10 @@ export interface BackupStatus {
     | undefined;
   /** Only with the option `backups`: its directory, and when the next backup is due. */
   readonly schedule?: { readonly to: string; readonly dueMs: number } | undefined;
-  /** Why the latest scheduled backup failed or was incomplete; absent once one has succeeded. */
+  /**
+   * Why the latest scheduled backup failed or was incomplete; absent once one has succeeded. It begins with `backups.to:`
+   * if none has failed yet, but this node cannot write that directory.
+   */
   readonly failure?: string | undefined;
 }
 

@@ -55,7 +55,7 @@ function withoutStop(command: Command): Command {
       throw new ConsoleError(
         "CONSOLE_EMBEDDED",
         `${command.name}: this mesh belongs to the program in process ${process.pid}; ` +
-          `stop that program, such as with: kill ${process.pid}`,
+          `${command.name === "backup" ? "for a final backup, run freeze and backup, and then " : ""}stop that program, such as with: kill ${process.pid}`,
       );
     },
   };

@@ -22,8 +22,12 @@ export interface StoredCredentials {
   readonly own: Credentials;
 }
 
-const operatorsPath = (dataDir: string): string => join(dataDir, "operators", "operators.json");
-const breakGlassPath = (dataDir: string): string => join(dataDir, "operators", "break-glass.json");
+/** Where a data directory has its operators. */
+export const operatorsPath = (dataDir: string): string =>
+  join(dataDir, "operators", "operators.json");
+/** Where it has its break-glass secret. */
+export const breakGlassPath = (dataDir: string): string =>
+  join(dataDir, "operators", "break-glass.json");
 
 /** Throws CONSOLE_OPERATORS or CONSOLE_BREAK_GLASS for a damaged file: damage must not disable authentication. */
 export function readCredentials(dataDir: string): StoredCredentials {
@@ -55,7 +59,8 @@ export function writeCredentials(
   else rmSync(breakGlassPath(dataDir), { force: true });
 }
 
-function readOperators(path: string): { operators: readonly Operator[]; isCopy: boolean } {
+/** Throws CONSOLE_OPERATORS for a damaged file. */
+export function readOperators(path: string): { operators: readonly Operator[]; isCopy: boolean } {
   const invalid = (why: string): Error => new ConsoleError("CONSOLE_OPERATORS", `${path}: ${why}`);
   let document: unknown;
   try {
@@ -71,7 +76,10 @@ function readOperators(path: string): { operators: readonly Operator[]; isCopy: 
   throw invalid("expected operators, got something else");
 }
 
-function readBreakGlass(path: string): { breakGlass: SealedSecret; isCopy: boolean } | undefined {
+/** Throws CONSOLE_BREAK_GLASS for a damaged file. */
+export function readBreakGlass(
+  path: string,
+): { breakGlass: SealedSecret; isCopy: boolean } | undefined {
   const text = attempt(() => readIfPresent(path), "");
   if (text === undefined) return undefined;
   const { salt, nonce, sealed, lastStep, isCopy } = attempt(() => JSON.parse(text)) ?? {};

@@ -15,13 +15,13 @@ import { type KeptCopies, keptCopies } from "./kept-copies.ts";
 
 /**
  * Asks for attention if the last backup has damaged agents, or if a scheduled one has failed, is an hour late or is gone.
- * Without a schedule, it does so if no backup is under a day old.
+ * Without a schedule, it does so if no backup is under a day old, unless the mesh is in PostgreSQL.
  */
 export async function backupLine(
   mesh: Mesh,
   nowMs: number,
 ): Promise<CheckLine<"ok" | "attention">> {
-  const { uptimeMs, backups: { last, schedule, failure } = {} } = mesh.status();
+  const { uptimeMs, nodes, backups: { last, schedule, failure } = {} } = mesh.status();
   const copies = await keptCopies(mesh.dataDir);
   if (copies === undefined && last === undefined) {
     const found =
@@ -35,7 +35,9 @@ export async function backupLine(
   );
   // Without any backup, measure from the start, so that a mesh under a day old gets no warning.
   const ageMs = newestMs > 0 ? nowMs - newestMs : uptimeMs;
-  const isLate = schedule === undefined ? ageMs > DAY_MS : nowMs > schedule.dueMs + HOUR_MS;
+  const isLeftToDatabase = schedule === undefined && nodes?.sharedStore === "postgres";
+  const isLate =
+    schedule === undefined ? ageMs > DAY_MS && !isLeftToDatabase : nowMs > schedule.dueMs + HOUR_MS;
   // The nodes share the record of a backup, but not the disk that has it.
   const isOnOwnDisk = schedule?.to.startsWith(`${mesh.dataDir}${sep}`) === true;
   const isExpected = isOnOwnDisk || (schedule && last?.path.startsWith(schedule.to + sep));
@@ -44,7 +46,10 @@ export async function backupLine(
     isGone &&
       "the last backup is gone: set backups.to to a disk that lasts, and check that it is mounted",
     last?.hasDamage && "the last backup has damaged agents",
-    failure && `the scheduled backup failed: ${failure}`,
+    failure?.startsWith("backups.to:")
+      ? failure
+      : failure && `the scheduled backup failed: ${failure}`,
+    isLeftToDatabase && "the data is in PostgreSQL, whose backups the mesh cannot see",
     last && `the last is ${formatDuration(Math.max(0, nowMs - last.takenMs))} old, in ${last.path}`,
     last && isOnSameDisk(last.path, mesh.dataDir) && "that is the data directory's disk",
     schedule && describeNext(schedule.dueMs - nowMs),

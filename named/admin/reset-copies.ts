@@ -1,11 +1,17 @@
 import { existsSync } from "node:fs";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
 import { getOrCreate, setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { batched } from "../../platform/batch-queue.ts";
+import { logFailure } from "../../platform/log-failure.ts";
+import { startTicker } from "../../platform/ticker.ts";
 import type { TransferPorts } from "../transfer/ports.ts";
 import { type CopyResetRequest, MAX_RESETS } from "../turns/state-resets.ts";
 import { type CopyFilter, type ResetCopy, ResetFiles } from "./reset-files.ts";
+
+/** How often expired exports are looked for, ms. */
+const EXPIRY_MS = 60_000;
 
 /** Dependencies of {@link ResetCopies}. */
 export interface ResetCopiesParts extends Pick<TransferPorts, "store" | "codec" | "directory"> {
@@ -73,7 +79,7 @@ export class ResetCopies {
     id: string,
     isWanted: (name: string) => boolean,
   ): Promise<{ readonly restored: readonly string[]; readonly skipped: readonly string[] }> {
-    await this.removeExpired();
+    await this.#removeExpired();
     const agents = [...((await this.#files?.read(id)) ?? [])].filter(([name]) => isWanted(name));
     if (agents.length === 0) return { restored: [], skipped: [] };
     const skipped = new Set(
@@ -94,8 +100,22 @@ export class ResetCopies {
     return erased.size;
   }
 
-  /** Deletes the exports that are a day old. */
-  async removeExpired(): Promise<void> {
+  /** Deletes the exports that are a day old, now and regularly until `stopping` aborts. */
+  expireUntil(stopping: AbortSignal, log: Log): void {
+    if (this.#files === undefined || stopping.aborted) return;
+    const expire = (): void =>
+      void this.#removeExpired().catch(
+        logFailure(log, "warn", "could not delete old files in resets/"),
+      );
+    stopping.addEventListener(
+      "abort",
+      startTicker(() => EXPIRY_MS, expire),
+      { once: true },
+    );
+    expire();
+  }
+
+  async #removeExpired(): Promise<void> {
     await this.#files?.removeExpired(this.#parts.wallMs());
   }
 }

@@ -2,13 +2,13 @@
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { openSqlite } from "../../platform/databases/sqlite.ts";
+import { isStructural, StructureError } from "../../platform/databases/sqlite-damage.ts";
 import { isDamaged } from "./damage.ts";
 import { FIRST_ROWS } from "./dump.ts";
 import { entriesOf } from "./index-entries.ts";
 import { blobOf, rangeAfter } from "./ordered-keys.ts";
 import { readWrites } from "./row-writes.ts";
 import { dumpSteps } from "./sqlite-dump.ts";
-import { isStructural, StructureError } from "./sqlite-errors.ts";
 import { SqliteReader } from "./sqlite-reader.ts";
 import { FORMAT, KEY_OF, NO_CHECKSUM, readFormat } from "./sqlite-schema.ts";
 import { RESERVED_PREFIX, type StoredAgent } from "./store.ts";

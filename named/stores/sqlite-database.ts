@@ -11,6 +11,7 @@ import {
   type SqliteDatabase,
   transaction,
 } from "../../platform/databases/sqlite.ts";
+import { isStructural } from "../../platform/databases/sqlite-damage.ts";
 import { syncDirectory } from "../../platform/files/atomic-write.ts";
 import { memoryLimitBytes } from "../../platform/heap.ts";
 import { SerialTasks } from "../../platform/promises.ts";
@@ -27,7 +28,7 @@ import { agentOfSwap, hasSameRecord, matchSwaps } from "./rows.ts";
 import { readCommits } from "./sqlite-commits.ts";
 import { compactedPath, replaceStore, SqliteCompaction } from "./sqlite-compaction.ts";
 import { dumpSteps } from "./sqlite-dump.ts";
-import { isStructural, storeDamaged } from "./sqlite-errors.ts";
+import { storeDamaged } from "./sqlite-errors.ts";
 import { damagedAgent, SqliteReader } from "./sqlite-reader.ts";
 import { rebuildStore } from "./sqlite-rebuild.ts";
 import { FORMAT, INCREMENTAL, migrate, readFormat } from "./sqlite-schema.ts";

@@ -4,13 +4,13 @@ import {
   type SqliteDatabase,
   type SqliteValue,
 } from "../../platform/databases/sqlite.ts";
+import { StructureError } from "../../platform/databases/sqlite-damage.ts";
 import { DAMAGED } from "./damage.ts";
 import type { IndexHit } from "./index-entries.ts";
 import { blobOf, byteStringOf, type KeyRange, rangeAfter } from "./ordered-keys.ts";
 import { KEEP_ROWS, pageLength, type Row } from "./row-writes.ts";
 import { agentOfRow, bytesOf, hitOfRow, kindRange, pageOf, sizeOfRow, textOf } from "./rows.ts";
 import { agentChecksum, headChecksum, matches, valueChecksum } from "./sqlite-checksums.ts";
-import { StructureError } from "./sqlite-errors.ts";
 import {
   byFirstIndex,
   bySecondIndex,

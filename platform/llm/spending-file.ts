@@ -22,28 +22,16 @@ export function openSpendingFile(
   budget: BudgetTree,
 ): () => Promise<void> {
   const purses = limitedPurses(budget);
-  let written = "";
+  const stored = readSpendingFile(path);
+  let written = stored?.text ?? "";
   /** By purse. */
-  const used = read();
+  const used = stored?.period === period ? stored.used : {};
   const writes = new SerialTasks();
   /** The write that has not begun, which all callers share. */
   let next: Promise<void> | undefined;
 
   function limitOf(purse: number): number {
     return Math.floor(budget.limitOf(purse) as number);
-  }
-
-  function read(): Record<string, number> {
-    try {
-      written = readFileSync(path, "utf8");
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return {};
-      throw unusable((error as Error).message);
-    }
-    const { version, period: label, used } = fieldsOf(parseJson(written));
-    if (version !== VERSION || !isRecord(used) || !Object.values(used).every(Number.isFinite))
-      throw unusable("it is damaged or from a newer release; delete it to count from zero");
-    return label === period ? (used as Record<string, number>) : {};
   }
 
   /** Asynchronous, unlike `replaceFile`, because main does this for each request. */
@@ -60,10 +48,6 @@ export function openSpendingFile(
     written = text;
   }
 
-  function unusable(why: string): MeshError {
-    return new MeshError("MESH_LLM_SPENDING", `budget: cannot use ${path}: ${why}`);
-  }
-
   for (const purse of purses) {
     budget.setElsewhere(purse, used[purse] ?? 0);
     budget.put(purse, limitOf(purse) - (used[purse] ?? 0));
@@ -71,8 +55,31 @@ export function openSpendingFile(
   return function save(): Promise<void> {
     next ??= writes.run(() => {
       next = undefined;
-      return write().catch((error) => Promise.reject(unusable(error.message)));
+      return write().catch((error) => Promise.reject(unusable(path, error.message)));
     });
     return next;
   };
+}
+
+/** Undefined if there is no such file. Throws MESH_LLM_SPENDING. */
+export function readSpendingFile(
+  path: string,
+):
+  | { readonly text: string; readonly period: unknown; readonly used: Record<string, number> }
+  | undefined {
+  let text: string;
+  try {
+    text = readFileSync(path, "utf8");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw unusable(path, (error as Error).message);
+  }
+  const { version, period, used } = fieldsOf(parseJson(text));
+  if (version !== VERSION || !isRecord(used) || !Object.values(used).every(Number.isFinite))
+    throw unusable(path, "it is damaged or from a newer release; delete it to count from zero");
+  return { text, period, used: used as Record<string, number> };
+}
+
+function unusable(path: string, why: string): MeshError {
+  return new MeshError("MESH_LLM_SPENDING", `budget: cannot use ${path}: ${why}`);
 }

@@ -20,7 +20,7 @@ export class BackedUpMesh extends ThreadedMesh {
     await super.start(onProgress);
     // Several nodes store a restored backup's agents as they join. A single node's journal has done this already.
     endLoadingRestore(this.dataDir);
-    this.#backups.start();
+    await this.#backups.start();
   }
 
   override backup(options?: BackupOptions): Promise<BackupResult> {

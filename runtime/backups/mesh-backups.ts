@@ -16,12 +16,13 @@ import { checkOptions } from "../../client/options.ts";
 import { systemClock, wallNowMs } from "../../platform/clock.ts";
 import { backupsOf } from "../../platform/files/data-paths.ts";
 import { closeChunks } from "../../platform/files/file-chunks.ts";
-import { withDeadline } from "../../platform/promises.ts";
+import { withDeadline, withinMs } from "../../platform/promises.ts";
 import { startTicker } from "../../platform/ticker.ts";
 import type { BackupPlan } from "../config/backup-plan.ts";
 import type { Settings } from "../config/options.ts";
 import { type BackupRecords, localBackupRecords } from "./backup-record.ts";
 import { BackupScheduler } from "./backup-scheduler.ts";
+import { assertWritable } from "./writable-directory.ts";
 
 const OPTIONS: Parameters<typeof checkOptions>[1] = {
   to: ["the path of a directory", (value) => typeof value === "string" && value !== ""],
@@ -30,6 +31,10 @@ const OPTIONS: Parameters<typeof checkOptions>[1] = {
 
 /** How often the schedule is compared with the clock, which may be set at any time, ms. */
 const TICK_MS = 1000;
+/** A directory that cannot be written is tested again after this many ticks. */
+const TICKS_PER_PROBE = 10;
+/** How long a start waits for that test, ms. A network disk may hang. */
+const PROBE_MS = 1000;
 /** Longest wait at a stop, ms. Its deadline may be infinite, but a timer cannot be. */
 const MAX_STOP_MS = 86_400_000;
 
@@ -44,6 +49,8 @@ export class MeshBackups {
   readonly #scheduler: BackupScheduler | undefined;
   readonly #running = new Set<Promise<unknown>>();
   #stopTicker: (() => void) | undefined;
+  /** Why the schedule's directory cannot be written. */
+  #unwritable: string | undefined;
   #isStopping = false;
   /** The stop did not wait any longer. */
   #isAbandoned = false;
@@ -91,16 +98,36 @@ export class MeshBackups {
   status(): BackupStatus | undefined {
     const { last, failure } = this.#records.backupRecord;
     if (this.#plan === undefined || this.#scheduler === undefined) return last && { last };
-    return { last, failure, schedule: { to: this.#plan.to, dueMs: this.#scheduler.dueMs } };
+    const schedule = { to: this.#plan.to, dueMs: this.#scheduler.dueMs };
+    return { last, failure: failure ?? this.#unwritable, schedule };
   }
 
-  /** Follows the schedule from now on, if there is one. */
-  start(): void {
+  /** Follows the schedule from now on, if there is one. Warns if its directory cannot be written. */
+  async start(): Promise<void> {
     const scheduler = this.#scheduler;
     if (scheduler === undefined || this.#isStopping) return;
-    const tick = (): void => void this.#track(scheduler.tick());
+    let ticks = 0;
+    const tick = (): void => {
+      void this.#track(scheduler.tick());
+      if (this.#unwritable !== undefined && ++ticks % TICKS_PER_PROBE === 0) void this.#probe();
+    };
     this.#stopTicker = startTicker(() => TICK_MS, tick);
     tick();
+    await withinMs(this.#probe(), PROBE_MS);
+  }
+
+  /** Otherwise a wrong path would show only when the first backup is due. */
+  async #probe(): Promise<void> {
+    const { to } = this.#plan as BackupPlan;
+    try {
+      await assertWritable(to);
+      this.#unwritable = undefined;
+    } catch (error) {
+      const text = `backups.to: ${to} cannot be written (${Object(error).code}); fix its path, owner or mount`;
+      if (this.#unwritable === undefined)
+        process.emitWarning(text, { code: "MESH_BACKUPS_UNWRITABLE" });
+      this.#unwritable = text;
+    }
   }
 
   /** Refuses further backups. If some are under way, resolves when they have ended, or abandons them after `limitMs`. */

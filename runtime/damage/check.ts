@@ -1,4 +1,4 @@
-/** `check`: reads the whole journal and store of a data directory. */
+/** `check`: reads the whole journal and store of a data directory, and the other files that a start needs. */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
@@ -13,6 +13,7 @@ import { whileLocked } from "../../platform/locks/directory-lock.ts";
 import { DamagedJournal, journalFault } from "../../storage/journal/damaged-journal.ts";
 import { isOfNodes, sqlitePathOf } from "../agent-store.ts";
 import { journalBehind } from "./journal-behind.ts";
+import { checkStartFiles, type DamageContext } from "./start-files.ts";
 
 /** What `check` has found. */
 export interface CheckReport extends StoreContents {
@@ -31,8 +32,12 @@ const JOURNAL_READS = 3;
 export async function checkRunning(
   dataDir: string,
   store: AgentStore | undefined,
+  context: DamageContext,
 ): Promise<CheckReport> {
-  const problems = labelled("journal", runningJournalFault(dataDir));
+  const problems = [
+    ...labelled("journal", runningJournalFault(dataDir)),
+    ...(await checkStartFiles(dataDir, context)),
+  ];
   if (store === undefined || isOfNodes(dataDir))
     return { ...NO_CONTENTS, hasStore: false, problems };
   const sqlite = store as SqliteStore;
@@ -62,10 +67,13 @@ function runningJournalFault(dataDir: string): string | undefined {
 }
 
 /** Checks a stopped mesh, and repairs nothing. Rejects with MESH_DATA_IN_USE, MESH_STORE or MESH_STORE_FULL. */
-export function checkStopped(dataDir: string): Promise<CheckReport> {
+export function checkStopped(dataDir: string, context: DamageContext): Promise<CheckReport> {
   return whileLocked(join(dataDir, JOURNAL_LOCK), async () => {
     const journal = new DamagedJournal(dataDir);
-    const problems = labelled("journal", journalFault(dataDir));
+    const problems = [
+      ...labelled("journal", journalFault(dataDir)),
+      ...(await checkStartFiles(dataDir, context)),
+    ];
     if (!needsStore(dataDir, journal)) return { ...NO_CONTENTS, hasStore: false, problems };
     const path = sqlitePathOf(dataDir);
     const loss = existsSync(path) ? readCommits(path, journal.storeCommits).loss : "it is missing";

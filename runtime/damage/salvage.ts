@@ -18,6 +18,7 @@ import { isOfNodes, sqlitePathOf } from "../agent-store.ts";
 import { contentsOfCopy, labelled, needsStore } from "./check.ts";
 import { journalBehind } from "./journal-behind.ts";
 import { deleteDamaged, nameOfSnapshot, saveSnapshots } from "./salvaged-agents.ts";
+import { type DamageContext, removeDamagedStartFiles } from "./start-files.ts";
 
 /** What `salvage` has copied, and what it could not. */
 export interface SalvageReport {
@@ -41,7 +42,11 @@ const NOT_COPIED =
  * Fills the empty directory `to`, and changes nothing in `dataDir`. Rejects with MESH_DATA_IN_USE, with MESH_UNSUPPORTED
  * for one of several nodes, or with the error of a write.
  */
-export async function salvage(dataDir: string, to: string): Promise<SalvageReport> {
+export async function salvage(
+  dataDir: string,
+  to: string,
+  context: DamageContext,
+): Promise<SalvageReport> {
   if (isOfNodes(dataDir))
     throw new MeshError(
       "MESH_UNSUPPORTED",
@@ -53,6 +58,7 @@ export async function salvage(dataDir: string, to: string): Promise<SalvageRepor
     const problems = [
       ...labelled("journal", journalFault(dataDir)),
       ...copyOtherFiles(dataDir, to),
+      ...(await removeDamagedStartFiles(to, dataDir, context)),
     ];
     mkdirSync(join(to, JOURNAL_DIRECTORY), { recursive: true, mode: 0o700 });
     const progress = new StoreProgress();

@@ -11,6 +11,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { MeshError } from "../../api/actor/errors.ts";
 import { replaceFile, syncDirectory } from "../../platform/files/atomic-write.ts";
 
 /** The journal's subdirectory in a data directory. */
@@ -50,6 +51,26 @@ export interface JournalFolder extends JournalFiles {
   part(name: string, offset: number, length: number): Uint8Array | undefined;
   /** Replaces a file atomically. Returns when the new bytes are on disk. */
   replace(name: string, bytes: Uint8Array): void;
+}
+
+/**
+ * Reads one of the small files that a node has next to its journal; undefined if it is missing. Throws
+ * MESH_JOURNAL_CORRUPT if it cannot be read, or `parse` throws.
+ */
+export function readNodeFile<T>(
+  files: JournalReader,
+  name: string,
+  parse: (bytes: Uint8Array) => T,
+): T | undefined {
+  if (!files.list().includes(name)) return undefined;
+  try {
+    return parse(files.read(name));
+  } catch (cause) {
+    // A running node may have just removed it.
+    if (Object(cause).code === "ENOENT") return undefined;
+    const text = `${JOURNAL_DIRECTORY}/${name} in the data directory is damaged; start this node with a new data directory`;
+    throw new MeshError("MESH_JOURNAL_CORRUPT", text, { cause });
+  }
 }
 
 /** Opens a journal directory on the real file system, creating it if necessary. */

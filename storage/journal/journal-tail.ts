@@ -5,7 +5,7 @@ import {
   JOURNAL_RETAINS,
 } from "../../mailbox/layout.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { JournalFolder, JournalReader } from "./journal-files.ts";
+import { type JournalFolder, type JournalReader, readNodeFile } from "./journal-files.ts";
 import { segmentName, segmentNumbers } from "./journal-segments.ts";
 import type { JournalWritten } from "./journal-worker.ts";
 import type { JournalPlace } from "./journal-writer.ts";
@@ -18,7 +18,7 @@ export interface JournalPart extends JournalPlace {
 }
 
 /** A marker file that exists while the journal is ahead of its replicas. It holds the replicated position, if known. */
-const ALONE = "alone";
+export const ALONE = "alone";
 /** The pause before a marker that could not be written is tried again, ms. */
 const RETRY_MS = 250;
 
@@ -62,8 +62,7 @@ export class JournalTail {
     this.#end = { ...end, batches: 0 };
     this.wasAlone = files.list().includes(ALONE);
     this.#isMarked = this.wasAlone;
-    const mark = this.wasAlone ? new TextDecoder().decode(files.read(ALONE)) : "";
-    this.copiedUpTo = mark === "" ? undefined : (JSON.parse(mark) as JournalPlace);
+    this.copiedUpTo = readAloneMark(files);
     Atomics.store(control, JOURNAL_COPIED, EVERYTHING);
   }
 
@@ -156,6 +155,13 @@ export class JournalTail {
   get isConfirmed(): boolean {
     return this.#isConfirmed;
   }
+}
+
+/** The replicated position in the marker file, if it has one. Throws MESH_JOURNAL_CORRUPT. */
+export function readAloneMark(files: JournalReader): JournalPlace | undefined {
+  return readNodeFile(files, ALONE, (bytes) =>
+    bytes.length === 0 ? undefined : JSON.parse(new TextDecoder().decode(bytes)),
+  );
 }
 
 /** For the writer: whether its last batch has been copied, or needs no copy. */

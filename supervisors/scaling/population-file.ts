@@ -1,4 +1,6 @@
 import { join } from "node:path";
+import { MeshError } from "../../api/actor/errors.ts";
+import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
 import { isSameSize } from "../../coordination/topology/spawn-capacity.ts";
 import type { TopologySize } from "../../coordination/topology/topology.ts";
 import { readIfPresent, replaceFile } from "../../platform/files/atomic-write.ts";
@@ -38,6 +40,12 @@ export class PopulationFile {
 
   #read(): { readonly size: TopologySize; readonly agents: Runs } | undefined {
     const text = readIfPresent(this.#path);
-    return text === undefined ? undefined : JSON.parse(text);
+    if (text === undefined) return undefined;
+    const { size, agents } = Object(parseJson(text));
+    if (isRecord(size) && Array.isArray(agents)) return { size: size as never, agents };
+    throw new MeshError(
+      "MESH_JOURNAL_CORRUPT",
+      `${this.#path} is damaged; copy what is intact into a new directory (mesh-30k salvage --to DIR)`,
+    );
   }
 }

@@ -32,3 +32,23 @@ export const order = defineKind({
     },
   },
 });
+
+const ledger = {
+  state: () => ({ balance: 0, ids: [] }),
+  allow: () => true,
+  actions: {
+    read: { read: (ctx) => ctx.state },
+    pay(ctx, to, amount, id) {
+      ctx.state.balance -= amount;
+      ctx.state.ids.push(id);
+      ctx.get("payee", to, { oneWay: true }).receive(amount, id);
+    },
+    receive(ctx, amount, id) {
+      ctx.state.balance += amount;
+      ctx.state.ids.push(id);
+    },
+  },
+};
+
+export const payer = defineKind({ ...ledger, idleMs: 200 });
+export const payee = defineKind({ ...ledger, idleMs: 600_000 });

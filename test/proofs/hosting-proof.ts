@@ -6,6 +6,7 @@ import { HostedTraffic } from "../support/hosted-traffic.ts";
 import { HostingPlatform, PATIENCE_MS } from "../support/hosting-platform.ts";
 import { pause, randomOf, until } from "../support/mesh.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
+import { returnDatabase } from "./database-restores.ts";
 import { count, type Proof } from "./proof.ts";
 
 const EVENTS = ["deploy", "kill", "scale to zero", "kill all", "database restart"];
@@ -87,6 +88,28 @@ export async function host(
   return traffic.counts;
 }
 
+/** The proof's row for the returns of the database to an earlier moment. */
+async function restores(random: () => number, tell: (line: string) => void) {
+  const fault =
+    "the database returned to a dump while one and two nodes are stopped, and to a base backup while they run";
+  const postgres = await PostgresServer.start();
+  try {
+    let ledgers = 0;
+    for (const how of ["dump", "base backup"] as const)
+      for (const nodes of [1, 2]) {
+        tell(`${how}, with ${count(nodes, "running")}`);
+        ledgers += await returnDatabase(postgres, how, nodes, random);
+      }
+    const outcome =
+      "each added up, and equalled that of a new node on the backup; running nodes exited with 1";
+    return { fault, count: count(ledgers, "ledgers, on old and new disks"), outcome, holds: true };
+  } catch (error) {
+    return { fault, count: "not counted", outcome: error.message, holds: false };
+  } finally {
+    await postgres.stop();
+  }
+}
+
 export const hosting: Proof = {
   name: "hosting",
   question:
@@ -100,6 +123,7 @@ export const hosting: Proof = {
       .sort(([a], [b]) => a - b)
       .map(([, event]) => event);
     const fault = `${events.length} overlapping deploys, kills, scalings to zero and database restarts, with changing options`;
+    const restored = await restores(random, tell);
     const postgres = await PostgresServer.start();
     try {
       const { calls, runs, schedules, letters } = await host(postgres, events, seed, { tell });
@@ -111,9 +135,9 @@ export const hosting: Proof = {
       ];
       const outcome =
         "0 lost, 0 twice; none failed or was overtaken in a deploy; the device and the inbox stayed";
-      return [{ fault, count: counts.join(", "), outcome, holds: true }];
+      return [{ fault, count: counts.join(", "), outcome, holds: true }, restored];
     } catch (error) {
-      return [{ fault, count: "not counted", outcome: error.message, holds: false }];
+      return [{ fault, count: "not counted", outcome: error.message, holds: false }, restored];
     } finally {
       await postgres.stop();
     }

@@ -57,8 +57,8 @@ export class HostingPlatform {
   }
 
   /** Starts an instance with these further options of `createMesh`. Rejects with its output if it exits instead. */
-  async start(options = {}, variables = {}) {
-    const [home, port] = [mkdtempSync(join(this.#root, "instance-")), await freePort()];
+  async start(options = {}, variables = {}, home = mkdtempSync(join(this.#root, "instance-"))) {
+    const port = await freePort();
     const child = fork(join(this.#app, "server.js"), [JSON.stringify(options)], {
       cwd: home,
       env: { HOME: home, PORT: String(port), DATABASE_URL: this.#url.href, ...variables },
@@ -66,6 +66,7 @@ export class HostingPlatform {
       stdio: ["ignore", "ignore", "pipe", "ipc"],
     });
     const instance = new HostedInstance(child, `http://127.0.0.1:${port}`);
+    instance.home = home;
     this.#started.push(instance);
     await instance.ready();
     this.serving.push(instance);
@@ -106,6 +107,8 @@ class HostedInstance {
   output = "";
   /** What `hosted-operator.mjs` reports at the start. */
   facts;
+  /** Its disk. */
+  home: string;
   readonly requests = new Set();
   readonly #child;
   readonly #origin: string;
@@ -167,8 +170,13 @@ class HostedInstance {
     return request;
   }
 
-  async end(signal: string): Promise<number | null> {
+  /** Resolves with its exit code. */
+  get exited(): Promise<number | null> {
+    return this.#closed.then(([code]) => code);
+  }
+
+  end(signal: string): Promise<number | null> {
     this.#child.kill(signal);
-    return (await this.#closed)[0];
+    return this.exited;
   }
 }

@@ -1,5 +1,5 @@
 // A real PostgreSQL server for one test, on a free local port. Its data directory is removed with the test.
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import {
   appendFileSync,
   chmodSync,
@@ -56,6 +56,7 @@ export class PostgresServer {
   readonly #folder: string;
   readonly #user = otherUser();
   #process: ChildProcess | undefined;
+  #backups = 0;
 
   readonly #durable: boolean;
 
@@ -149,6 +150,34 @@ export class PostgresServer {
     }
     await gone;
     this.#process = undefined;
+  }
+
+  /** Dumps the database with `pg_dump`. The result restores it, into a new empty database of the same name. */
+  dump(database = "postgres"): () => void {
+    const file = join(this.#folder, `dump-${++this.#backups}`);
+    this.#runTool("pg_dump", "-d", this.url(database), "-Fc", "-f", file);
+    return () => {
+      this.sql(`DROP DATABASE ${database} WITH (FORCE)`, "template1");
+      this.sql(`CREATE DATABASE ${database}`, "template1");
+      this.#runTool("pg_restore", "-d", this.url(database), file);
+    };
+  }
+
+  /** Takes a base backup. The result returns the server to it in place, as a provider's restore does. */
+  baseBackup(): () => Promise<void> {
+    const backup = join(this.#folder, `base-${++this.#backups}`);
+    this.#runTool("pg_basebackup", "-d", this.url(), "-D", backup, "-c", "fast", "-N");
+    return async () => {
+      await this.kill();
+      rmSync(this.#data, { recursive: true, force: true, maxRetries: 5 });
+      execFileSync("cp", ["-a", backup, this.#data]);
+      await this.run();
+    };
+  }
+
+  #runTool(name: string, ...args: string[]): void {
+    const env = { ...process.env, PGPASSWORD: OWNER_PASSWORD };
+    execFileSync(join(this.#bin, name), args, { ...this.#user, cwd: this.#folder, env });
   }
 
   /** The path of the server's client program. */

@@ -8,6 +8,7 @@ import type { NamedClient } from "../../../named/client.ts";
 import type { DamagedAgent } from "../../../named/stores/sqlite-check.ts";
 import type { CheckReport } from "../../../runtime/damage/check.ts";
 import type { SalvageReport } from "../../../runtime/damage/salvage.ts";
+import type { DamageContext } from "../../../runtime/damage/start-files.ts";
 import { recordedKindsPath, recordKindsPath } from "../../../runtime/kinds-path.ts";
 import { pendingSnapshot } from "../../../storage/pending-restore.ts";
 import {
@@ -20,6 +21,13 @@ import { dataFolder } from "../../command/front-end.ts";
 import { directoryOption } from "../../command/parameters.ts";
 import { beforeProcessEnds } from "../../command/stop-signals.ts";
 import { text } from "../../command/values.ts";
+import { tokenFromFile } from "../../http/http-token.ts";
+import {
+  breakGlassPath,
+  operatorsPath,
+  readBreakGlass,
+  readOperators,
+} from "../../operator/credential-files.ts";
 import { ConsoleError, NoMeshError } from "../../terminal/exit.ts";
 import { formatCount, present } from "../../terminal/format.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
@@ -31,6 +39,7 @@ export const checkCommand: MeshCommand = meshCommand({
   name: "check",
   help: "Read the whole journal and store, and list the damaged agents.",
   details:
+    "It also reads the other files that can stop a start. " +
     "Exits with 1 if it finds damage. Works on a running mesh, and on the data directory of a stopped one. A running " +
     "mesh rebuilds its store if a page or an index is damaged. With several nodes, it reads only this node's journal.",
   parameters: {},
@@ -44,11 +53,15 @@ export const checkCommand: MeshCommand = meshCommand({
         "check: this mesh has no data directory, so it has no files to check",
       );
     const { checkRunning } = await import("../../../runtime/damage/check.ts");
-    return checkRunning(mesh.dataDir, (mesh.named as NamedClient | undefined)?.store);
+    const store = (mesh.named as NamedClient | undefined)?.store;
+    return checkRunning(mesh.dataDir, store, await contextOf(process.env));
   },
-  async withoutMesh(dataDir) {
+  async withoutMesh(dataDir, _args, { env }) {
     assertUsed(dataDir);
-    return (await import("../../../runtime/damage/check.ts")).checkStopped(dataDir);
+    return (await import("../../../runtime/damage/check.ts")).checkStopped(
+      dataDir,
+      await contextOf(env),
+    );
   },
   failed: hasDamage,
   render(report, style) {
@@ -75,7 +88,8 @@ export const salvageCommand: FrontEndCommand = frontEndCommand({
   help: "Copy what is intact in a damaged data directory into a new one, and list what is lost.",
   details:
     "The mesh must be stopped. It runs no action, and does not change the damaged directory. An agent that has lost " +
-    "its state is left out, and one that has lost rows keeps the rest. Backups, frozen files and forks are not copied.",
+    "its state is left out, and one that has lost rows keeps the rest. Another damaged file is left out, and " +
+    "named. Backups, frozen files and forks are not copied.",
   parameters: {
     to: {
       schema: text("the path of a directory"),
@@ -102,7 +116,7 @@ export const salvageCommand: FrontEndCommand = frontEndCommand({
     await fillDirectory(to, {
       beforeEnd: (cleanUp) => beforeProcessEnds(frontEnd, cleanUp),
       async write(part) {
-        report = await salvage(dataDir, part);
+        report = await salvage(dataDir, part, await contextOf(frontEnd.env));
       },
     });
     const kinds = recordedKindsPath(dataDir);
@@ -125,6 +139,18 @@ export const salvageCommand: FrontEndCommand = frontEndCommand({
       "Start the mesh with the new data directory",
     ]).join("\n"),
 });
+
+async function contextOf(env: DamageContext["env"]): Promise<DamageContext> {
+  const { singleFile } = await import("../../../runtime/damage/start-files.ts");
+  const readToken = (path: string): string => tokenFromFile(path, "client-token-file");
+  const noOperators = "no operator is enrolled; invite them again before others can reach the mesh";
+  const consoleFiles = [
+    singleFile(operatorsPath(""), readOperators, noOperators),
+    singleFile(breakGlassPath(""), readBreakGlass, "run operators break-glass again"),
+    singleFile("client.token", readToken, "clients need the new token"),
+  ];
+  return { env, consoleFiles };
+}
 
 function hasDamage({ damaged, problems }: CheckReport): boolean {
   return damaged.length + problems.length > 0;

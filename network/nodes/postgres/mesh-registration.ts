@@ -8,7 +8,11 @@ import type { Log } from "../../../api/actor/ports.ts";
 import type { SharedStoreKind } from "../../../api/mesh/node-api.ts";
 import { SQL as AGENTS_SQL } from "../../../named/stores/postgres-queries.ts";
 import type { PgRow, PgValue } from "../../../platform/databases/postgres.ts";
-import type { JournalFolder } from "../../../storage/journal/journal-files.ts";
+import {
+  type JournalFolder,
+  type JournalReader,
+  readNodeFile,
+} from "../../../storage/journal/journal-files.ts";
 import { migrate, schemaVersion } from "../../../supervisors/conflicts/store/postgres-schema.ts";
 import type { StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { SECTORS_FILE } from "../replication/disk-sectors.ts";
@@ -43,6 +47,15 @@ export interface Application extends Applicant {
   readonly log: Log;
 }
 
+/** The id of the mesh that a data directory belongs to, if any. Throws MESH_JOURNAL_CORRUPT. */
+export function readMeshId(files: JournalReader): string | undefined {
+  return readNodeFile(files, ID_FILE, (bytes) => {
+    const id = Buffer.from(bytes).toString();
+    if (!/^[0-9a-f-]{36}$/.test(id)) throw new Error("expected a UUID");
+    return id;
+  });
+}
+
 /** Creates or checks the row, and resolves with the mesh's shared store. Rejects with MESH_OTHER_MESH or MESH_STORE. */
 export function registerMesh(node: Application): Promise<SharedStoreKind> {
   return MeshDatabase.use(node.plan, node.mesh, (database) => register(node, database));
@@ -65,9 +78,7 @@ async function register(node: Application, database: MeshDatabase): Promise<Shar
   const owner = ownerOf(signer);
   const query = database.query.bind(database);
   /** The mesh id that is stored in this node's data directory, if any. */
-  const ownId = files?.list().includes(ID_FILE)
-    ? Buffer.from(files.read(ID_FILE)).toString()
-    : undefined;
+  const ownId = files && readMeshId(files);
 
   /**
    * Creates or migrates the schema for nodes, and returns whether it exists. If the database role may not create it,

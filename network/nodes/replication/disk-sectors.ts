@@ -3,7 +3,11 @@ import type { TopologySize } from "../../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
-import type { JournalFolder } from "../../../storage/journal/journal-files.ts";
+import {
+  type JournalFolder,
+  type JournalReader,
+  readNodeFile,
+} from "../../../storage/journal/journal-files.ts";
 import type { Handoff } from "./handoff-state.ts";
 
 /** A sector's entry on this node's disk. */
@@ -18,6 +22,17 @@ export interface DiskSector {
 export const SECTORS_FILE = "sectors";
 /** Delay for batching writes, ms. Sectors usually move many at a time. */
 const TOGETHER_MS = 10;
+
+/** What the file has; undefined without one. Throws MESH_JOURNAL_CORRUPT. */
+export function readSectorsFile(
+  files: JournalReader,
+): { readonly size: TopologySize; readonly sectors: [number, DiskSector][] } | undefined {
+  return readNodeFile(files, SECTORS_FILE, (bytes) => {
+    const stored = PayloadCodec.forwarding().decodeBytes(bytes);
+    const [size, sectors] = stored as [TopologySize, [number, DiskSector][]];
+    return { size, sectors: [...sectors] };
+  });
+}
 
 /**
  * Records which sectors have state on this node's disk, and from which epoch. Lets a mesh recover when the server lost
@@ -71,13 +86,8 @@ export class DiskSectors {
   }
 
   #read(): readonly (readonly [number, DiskSector])[] {
-    if (!this.#directory.list().includes(SECTORS_FILE)) return [];
-    const bytes = this.#directory.read(SECTORS_FILE);
-    const [size, sectors] = this.#codec.decodeBytes(bytes) as [
-      TopologySize,
-      [number, DiskSector][],
-    ];
-    if (!isSameSize(size, this.#size)) return [];
+    const { size, sectors = [] } = readSectorsFile(this.#directory) ?? {};
+    if (size === undefined || !isSameSize(size, this.#size)) return [];
     // Earlier versions stored `left` as a plain array of state chunks.
     return sectors.map(([sector, { epoch, left }]) => [
       sector,

@@ -1,5 +1,6 @@
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { pauseOn } from "../../../platform/promises.ts";
+import { type JournalReader, readNodeFile } from "../../../storage/journal/journal-files.ts";
 import type { JournalPart } from "../../../storage/journal/journal-tail.ts";
 import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -30,7 +31,7 @@ export type LogRecord =
  * File in the journal directory that records which log is current. It keeps a restart from rereading earlier logs,
  * whose open messages may have come back to this node since.
  */
-const NOTE = "log";
+export const NOTE = "log";
 
 interface Noted {
   readonly generation: number;
@@ -105,10 +106,7 @@ export class JournalReplicator {
 
   constructor(ports: JournalReplicatorPorts) {
     this.#ports = ports;
-    const { files } = ports.tail;
-    const noted: Noted = files.list().includes(NOTE)
-      ? JSON.parse(new TextDecoder().decode(files.read(NOTE)))
-      : { generation: 0, isEntered: false };
+    const noted = readNoted(ports.tail.files);
     this.#generation = noted.generation;
     this.wasEntered = noted.isEntered;
     ports.tail.grown = () => void this.replicate();
@@ -354,6 +352,12 @@ export class JournalReplicator {
     // A later entry would be a seal, meaning that another node is reading the log.
     if (last?.number === this.#last) await bus.forget(this.name, this.#last + 1);
   }
+}
+
+/** Which log is current. Throws MESH_JOURNAL_CORRUPT. */
+export function readNoted(files: JournalReader): Noted {
+  const noted = readNodeFile(files, NOTE, (bytes) => JSON.parse(new TextDecoder().decode(bytes)));
+  return noted ?? { generation: 0, isEntered: false };
 }
 
 /** Whether one journal position precedes another. */

@@ -18,7 +18,8 @@ import { randomSecret, seal } from "./sealed-file.ts";
 
 type SignerPaths = Readonly<Record<"folder" | "sealed" | "publicKey", string>>;
 
-function pathsIn(dataDir: string): SignerPaths {
+/** Where a data directory has its log signer. */
+export function logSignerPaths(dataDir: string): SignerPaths {
   const folder = join(dataDir, "audit");
   return {
     folder,
@@ -42,7 +43,7 @@ export function logSigner(dataDir: string, env: KeyEnvironment): Signer {
 /** Like {@link logSigner}, and also reports whether the conflict log must be signed. */
 export function openLogSigner(dataDir: string, env: KeyEnvironment): OpenedSigner {
   makeLogSigner(dataDir, env);
-  const paths = pathsIn(dataDir);
+  const paths = logSignerPaths(dataDir);
   const { plain, purpose } = openSeed(paths, env);
   const signer = signerOf(plain);
   // Restore the public key: an attacker with write access to the directory could have replaced it.
@@ -51,9 +52,14 @@ export function openLogSigner(dataDir: string, env: KeyEnvironment): OpenedSigne
   return { signer, hasConflicts: purpose === CONFLICTS_TOO };
 }
 
+/** Throws MESH_KEYS or MESH_KEYS_SEALED unless the directory's signer can be opened. Changes nothing. */
+export function checkLogSigner(dataDir: string, env: KeyEnvironment): void {
+  openSeed(logSignerPaths(dataDir), env);
+}
+
 /** Records that the conflict log must be signed by this directory's signer from now on. */
 export function sealForConflicts(dataDir: string, env: KeyEnvironment): void {
-  const paths = pathsIn(dataDir);
+  const paths = logSignerPaths(dataDir);
   const { plain, secret } = openSeed(paths, env);
   replaceFile(paths.sealed, seal(plain, secret, CONFLICTS_TOO));
 }
@@ -77,7 +83,7 @@ function openSeed({ folder, sealed: path }: SignerPaths, env: KeyEnvironment): U
  * has been set since, the signer and all other sealed files in the directory are resealed with it.
  */
 export function makeLogSigner(dataDir: string, env: KeyEnvironment): void {
-  const { folder, sealed } = pathsIn(dataDir);
+  const { folder, sealed } = logSignerPaths(dataDir);
   sealByPassphrase(dataDir, env);
   if (!existsSync(sealed))
     makeFile(sealed, seal(randomSecret(), newSealSecret(folder, env), AUDIT_ALONE));
@@ -85,7 +91,7 @@ export function makeLogSigner(dataDir: string, env: KeyEnvironment): void {
 
 /** The public key stored next to the signer; undefined if it is missing or has the wrong length. */
 export function logSignerKey(dataDir: string): Uint8Array | undefined {
-  const { publicKey } = pathsIn(dataDir);
+  const { publicKey } = logSignerPaths(dataDir);
   if (!existsSync(publicKey)) return undefined;
   const bytes = new Uint8Array(readFileSync(publicKey));
   return bytes.length === PUBLIC_KEY_BYTES ? bytes : undefined;

@@ -9,7 +9,8 @@ import { onThreadMessage } from "../../../platform/thread-messages.ts";
 /** Input of the copy thread. */
 export interface CopyTask {
   readonly dataDir: string;
-  readonly into: string;
+  /** Undefined only verifies the log. */
+  readonly into: string | undefined;
 }
 
 /**
@@ -20,13 +21,21 @@ export interface CopyTask {
  */
 export async function copyLog(dataDir: string, into: string): Promise<number | undefined> {
   if (!existsSync(logFiles(dataDir).log)) return undefined;
+  return runThread({ dataDir, into }, "the conflict log could not be copied");
+}
+
+/** Reads all pages of a data directory's conflict log, and verifies its chain. Rejects with MESH_CONFLICT_LOG. */
+export async function checkLog(dataDir: string): Promise<void> {
+  await runThread({ dataDir, into: undefined }, `${logFiles(dataDir).log} is damaged`);
+}
+
+function runThread(workerData: CopyTask, failure: string): Promise<number> {
   const url = codeUrl("supervisors/conflicts/store/log-copy-thread.ts");
-  const workerData: CopyTask = { dataDir, into };
   prepareSqliteThread();
   const worker = new Worker(url, { workerData, execArgv: loaderFlags() });
   return new Promise((resolve, reject) => {
     const fail = (fault: string): void =>
-      reject(new MeshError("MESH_CONFLICT_LOG", `the conflict log could not be copied: ${fault}`));
+      reject(new MeshError("MESH_CONFLICT_LOG", `${failure}: ${fault}`));
     onThreadMessage(worker, resolve);
     worker.once("error", (error: Error) => fail(error.message));
     worker.once("exit", (code) => fail(`its thread exited with code ${code}`));

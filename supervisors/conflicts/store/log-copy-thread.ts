@@ -1,6 +1,7 @@
-/** Copies the conflict log and verifies the copy, for `log-copier.ts`. Posts the number of entries, or throws. */
+/** Verifies the conflict log, or a copy that it makes, for `log-copier.ts`. Posts the number of entries, or throws. */
 import { closeSync, copyFileSync, existsSync, openSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
+import type { Verification } from "../../../api/services/conflict-log.ts";
 import { openSqlite } from "../../../platform/databases/sqlite.ts";
 import { logFiles } from "../../../platform/files/data-paths.ts";
 import type { CopyTask } from "./log-copier.ts";
@@ -8,8 +9,9 @@ import { SqliteLog } from "./sqlite-log.ts";
 
 const { dataDir, into } = workerData as CopyTask;
 const from = logFiles(dataDir);
-const to = logFiles(into);
-try {
+
+function copyTo(directory: string): void {
+  const to = logFiles(directory);
   // Copy the anchor first: a log may be longer than its anchor says, but never shorter.
   if (existsSync(from.anchor)) copyFileSync(from.anchor, to.anchor);
   // Create the file here, because SQLite would make it world-readable.
@@ -21,9 +23,21 @@ try {
   } finally {
     db.close();
   }
-  const copied = new SqliteLog(into, { toRead: true });
-  const { ok, entries, fault } = copied.verify();
-  copied.close();
+}
+
+try {
+  if (into !== undefined) copyTo(into);
+  // Opening a missing log would create it.
+  else if (!existsSync(from.log)) throw new Error("it is missing");
+  const log = new SqliteLog(into ?? dataDir, { toRead: true });
+  let verification: Verification;
+  try {
+    if (into === undefined) log.checkFiles();
+    verification = log.verify();
+  } finally {
+    log.close();
+  }
+  const { ok, entries, fault } = verification;
   if (!ok) throw new Error(fault);
   parentPort?.postMessage(entries);
 } catch (error) {

@@ -1,6 +1,7 @@
 /** The thread that owns the conflict log, so that no other thread waits for a disk or server. See `log-client.ts`. */
 
 import { parentPort, workerData } from "node:worker_threads";
+import { MeshError } from "../../../api/actor/errors.ts";
 import { type ConflictLog, promised } from "../../../api/services/conflict-log.ts";
 import { closePort } from "../../../platform/databases/close-port.ts";
 import type {
@@ -8,6 +9,8 @@ import type {
   DatabaseRequest,
 } from "../../../platform/databases/database-thread.ts";
 import { passwordFromPort } from "../../../platform/databases/postgres-password.ts";
+import { isStructural } from "../../../platform/databases/sqlite-damage.ts";
+import { logFiles } from "../../../platform/files/data-paths.ts";
 import type { LogThreadData, OpenedLog } from "./log-client.ts";
 import { SqliteLog } from "./sqlite-log.ts";
 
@@ -38,13 +41,23 @@ async function open(): Promise<OpenLog> {
   return { log, node: log.node };
 }
 
+/** SQLite's errors do not say which file is damaged. */
+function withFile(error: unknown): unknown {
+  if (store !== undefined || !isStructural(error)) return error;
+  return new MeshError(
+    "MESH_CONFLICT_LOG",
+    `${logFiles(String(dataDir)).log} is damaged: ${error.message}. Copy what is intact into a new directory ` +
+      "(mesh-30k salvage --to DIR), or move this file and conflicts.head away to start a new log",
+  );
+}
+
 port.on("message", async ({ id, method, args }: DatabaseRequest<keyof ConflictLog | "open">) => {
   try {
     opening ??= open();
     const { log, ...opened } = await opening;
     send({ id, value: method === "open" ? opened : await Reflect.apply(log[method], log, args) });
   } catch (error) {
-    const { code, message } = error as { code?: unknown; message?: unknown };
+    const { code, message } = withFile(error) as { code?: unknown; message?: unknown };
     send({
       id,
       error: String(message),

@@ -288,6 +288,15 @@ export class SqliteLog extends SqlLog<false> implements ConflictFile {
     return fault === undefined ? { ok: true, ...found } : { ok: false, fault, ...found };
   }
 
+  /** Throws for damage that {@link verify} does not see: to an index, or to the schema. */
+  checkFiles(): void {
+    const { integrity_check: found } = this.#sql("PRAGMA integrity_check(1)").get() ?? {};
+    if (found !== "ok") throw new Error(String(found).replaceAll("\n", " "));
+    this.#db.exec(
+      "SELECT seq, hash, body, kind, conflict_id, at_ms, agent, item_id FROM log LIMIT 0",
+    );
+  }
+
   /** Passes each entry to `add` in order, until it returns false. */
   #follow(add: (seq: number, body: string, hash: string, signature: unknown) => boolean): void {
     const signature = this.#hasSignatures() ? "signature" : "NULL AS signature";
