@@ -38,6 +38,8 @@ if (METRICS_PORT)
 
 for (const signal of ["SIGINT", "SIGTERM"])
   process.once(signal, () => mesh.stop().then(() => process.exit()));
+// After a restore of the database, the supervisor has to start this process again.
+mesh.on("outage", (outage) => outage?.needsRestart && process.exit(1));
 await notifyReady();
 const { port } = server.address() as AddressInfo;
 console.log(`Open http://127.0.0.1:${port}/ in two windows`);
