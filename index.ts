@@ -188,6 +188,7 @@ export * from "./api/named/tables.ts";
 export type * from "./api/named/transfer.ts";
 export type * from "./api/named/watches.ts";
 export type { CloseReason } from "./api/protocol/frames.ts";
+export type * from "./api/services/alert-api.ts";
 export type * from "./api/services/backlog-api.ts";
 export type * from "./api/services/circuit-api.ts";
 export type * from "./api/services/conflict-api.ts";

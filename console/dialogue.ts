@@ -66,6 +66,9 @@ const BETWEEN = /(?:\s*[;,]\s*(?:and\s+)?(?:then\s+)?|\s+and\s+then\s+|\s+and\s+
 const AS_TYPED = /["'`]|\s--|\b(?:sector|worker)-\d/;
 /** A command whose first argument is `kind:key`. It is meant as typed, whatever words its key has. */
 const NAMED_ARGUMENT = /^\S+\s+(?:\$?['"])?[\p{L}_$][\p{L}\p{N}_$-]*:(?!\s)/u;
+/** A question about the night, and how far back its answer goes, ms. */
+const OVERNIGHT = /\b(?:overnight|night|asleep|slept)\b/i;
+const NIGHT_MS = 12 * 3_600_000;
 /** Maximum number of agents named in an offer. */
 const MAX_NAMED = 10;
 
@@ -417,7 +420,12 @@ export class Dialogue {
   }
 
   #read(sentence: string): Understanding {
-    return this.#standIns.read(sentence, (said) => understand(said, this.#ports.commands));
+    const { commands, services = [] } = this.#ports;
+    const meaning = this.#standIns.read(sentence, (said) => understand(said, commands));
+    // The grammar knows nothing of the mesh. With services, their outages answer this better than the daily check.
+    if (services.length === 0 || meaning.command !== "health" || !OVERNIGHT.test(sentence))
+      return meaning;
+    return { ...meaning, command: "outages", arguments: { since: NIGHT_MS } };
   }
 
   #understood(sentence: string): Understanding | undefined {

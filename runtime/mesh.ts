@@ -4,7 +4,7 @@ import { withOpenCircuits } from "../actors/inspection/open-circuits.ts";
 import { resolve } from "../actors/resolve.ts";
 import type { MeshPlan } from "../actors/thread/memory.ts";
 import { MeshError, MeshStoppedError } from "../api/actor/errors.ts";
-import type { Mesh, MeshOptions, MeshStatus } from "../api/mesh/mesh-api.ts";
+import type { Mesh, MeshEvents, MeshOptions, MeshStatus } from "../api/mesh/mesh-api.ts";
 import type { MeshServices } from "../api/mesh/mesh-services.ts";
 import type { Devices } from "../api/named/device-access.ts";
 import type { LogEntry } from "../api/services/log-api.ts";
@@ -31,6 +31,7 @@ import type { openTrustService, TrustService } from "../platform/trust/authority
 import { systemDebugger } from "../platform/worker-stack.ts";
 import type { MeshJournal } from "../storage/journal/journal.ts";
 import { checkRestored, unrestoredStatus } from "../storage/restore-check.ts";
+import type { AlertBoard } from "../supervisors/alerts/alert-board.ts";
 import { Watchdog } from "../supervisors/watchdog.ts";
 import { withdrawConsents } from "./approvals.ts";
 import { planMesh } from "./config/mesh-plan.ts";
@@ -38,6 +39,7 @@ import type { Settings } from "./config/options.ts";
 import { drain, haltMain } from "./drain.ts";
 import { localServices } from "./local-services.ts";
 import { MainServices } from "./main-services.ts";
+import { openAlerts } from "./mesh-alerts.ts";
 import { MeshFacade } from "./mesh-facade.ts";
 import type { MainModule } from "./modules/behavior-modules.ts";
 import { ModuleVersions } from "./modules/module-versions.ts";
@@ -87,6 +89,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   readonly journal: MeshJournal | undefined;
   readonly named: NamedClient | undefined;
   readonly devices: Devices | undefined;
+  readonly alerts: AlertBoard;
   readonly #aborts: AbortReports | undefined;
   readonly #localDevices: LocalDevices | undefined;
   readonly #deviceParts: DeviceParts | undefined;
@@ -166,6 +169,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       },
     });
     this.#mainServices = main;
+    this.alerts = openAlerts(settings.webhooks, main.listeners, log);
     trust?.nodes.revoked.lead(main.dispatcher.view.routes);
     const { workerSupervisor, conflicts, nodes: endpoint } = main;
     this.audits = conflicts.audits;
@@ -317,7 +321,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     main.resumePending();
     void this.named?.checkStore();
     await this.nodes?.matchFrozenState();
-    await this.#deviceParts?.openBridges();
+    await this.#deviceParts?.openBridges(this.alerts, this.#services.reports.listAgents);
   }
 
   status(of: "mesh" | "node" = "mesh"): MeshStatus {
@@ -332,6 +336,14 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     };
     if (of === "node") return withOpenCircuits(own, this.#mainServices.guards.circuits);
     return withOpenCircuits(this.#services.reports.meshStatus(own), this.circuits);
+  }
+
+  override on<E extends keyof MeshEvents>(
+    event: E,
+    listener: (detail: MeshEvents[E]) => void,
+  ): () => void {
+    if (event === "alert") queueMicrotask(() => this.alerts.replayUnheard());
+    return super.on(event, listener);
   }
 
   logs(): readonly LogEntry[] {
@@ -351,6 +363,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     const heldCalls = this.named?.sendHeldCalls(deadlineMs / 2);
     if (heldCalls !== undefined) await heldCalls;
     const leftMs = heldCalls === undefined ? deadlineMs : Math.max(0, endMs - systemClock.nowMs());
+    this.alerts.close();
     this.#pool.beginStop();
     this.named?.beginStop();
     this.#localDevices?.beginStop();

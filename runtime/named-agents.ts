@@ -48,7 +48,7 @@ export async function openNamed(
   let nodes: MainServices["nodes"];
   const store = await openStore(settings, options, journal, () => nodes?.isCopied() ?? true);
   const devices = await joining
-    ?.prepareDevices(options, settings.dataDir, store, own.shared)
+    ?.prepareDevices(options, settings.dataDir, store, own.shared, remoteKinds)
     .catch(async (error) => {
       await store.close();
       throw error;

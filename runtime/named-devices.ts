@@ -1,11 +1,12 @@
 /** Main's side of devices. Loaded only by a mesh with `remoteKinds`. */
 
 import type { Log } from "../api/actor/ports.ts";
-import type { MeshEvents, MeshOptions } from "../api/mesh/mesh-api.ts";
+import type { Mesh, MeshEvents, MeshOptions } from "../api/mesh/mesh-api.ts";
 import type { Devices } from "../api/named/device-access.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
 import type { GrowingCapabilityTable } from "../coordination/registry/capability.ts";
 import type { NamedClient } from "../named/client.ts";
+import type { RemoteKindSettings } from "../named/remote/protocol.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import { DeviceDirectory } from "../network/devices/device-directory.ts";
 import { AbortReports } from "../network/devices/hub/abort-reports.ts";
@@ -13,9 +14,11 @@ import { LocalDevices } from "../network/devices/hub/hub.ts";
 import type { NodeLayerPorts } from "../network/nodes/node-layer.ts";
 import { systemClock } from "../platform/clock.ts";
 import { type Scheduler, systemLater } from "../platform/scheduler.ts";
+import type { AlertSink } from "../supervisors/alerts/alert-board.ts";
 import { readRemoteKinds } from "./config/remote-kinds.ts";
 import { needsStoredToken, withJoinTokens } from "./join-tokens.ts";
 import type { MainServices } from "./main-services.ts";
+import { isUnderMaintenance, servicesOf } from "./named-services.ts";
 
 /** The parts that serve a mesh's devices. Call the methods in this order. */
 export interface DeviceParts {
@@ -32,19 +35,21 @@ export interface DeviceParts {
   /** Checks the remote kinds, and on several nodes lets devices join through NATS. Returns what ends that. */
   listen(log: Log): Promise<(() => Promise<void>) | undefined>;
   /** Lets MQTT devices join, and probes the services. Call it once the mesh runs. Rejects with MESH_MQTT. */
-  openBridges(): Promise<void>;
+  openBridges(alerts: AlertSink, listAgents: Mesh["listAgents"]): Promise<void>;
   /** Answers a worker's request about devices. */
   readonly serve: (...request: Parameters<LocalDevices["serve"]>) => unknown;
   /** The connections of the join endpoint; undefined until it is open. */
   connections(): ReturnType<Devices["endpoint"]["status"]> | undefined;
 }
 
-/** Prepares for the devices of `options.remoteKinds`. `shared` is the memory of the named rows' module. */
+/** Prepares for the devices of `options.remoteKinds`. `shared` is the memory of the named rows' module, and `workerKinds` is
+ * what each new worker is told of the kinds. */
 export async function prepareDevices(
   options: MeshOptions,
   dataDir: string | undefined,
   store: AgentStore,
   shared: SharedArrayBuffer,
+  workerKinds: readonly RemoteKindSettings[],
 ): Promise<DeviceParts> {
   const plans = readRemoteKinds(options);
   const kinds = withJoinTokens(plans, dataDir);
@@ -54,11 +59,15 @@ export async function prepareDevices(
   let local: LocalDevices;
   let opened: ReturnType<DeviceDirectory["openDevices"]>;
   let log: Log;
+  let mainServices: MainServices;
+  let listedCapabilities: readonly string[];
 
   return {
     directory,
     connect(main, named, capabilities) {
       log = main.thread.ports.log;
+      mainServices = main;
+      listedCapabilities = [...capabilities.names];
       if (main.route.names !== undefined)
         main.route.names.membersOf = (kind) => {
           const members = kinds.get(kind)?.http?.members;
@@ -79,7 +88,16 @@ export async function prepareDevices(
     openRelay: (nodes, endpoint) => relay?.distributedDevices({ local, nodes, endpoint, ...time }),
     open(hub, log) {
       opened = directory.openDevices(hub, log);
-      return opened;
+      if (plans.every(({ http }) => http === undefined)) return opened;
+      const parts = {
+        directory,
+        hub: local,
+        main: mainServices,
+        kinds,
+        workerKinds,
+        listedCapabilities,
+      };
+      return Object.assign(opened, { services: servicesOf(parts) });
     },
     async listen(log) {
       local.twins.check(kinds.values());
@@ -91,7 +109,19 @@ export async function prepareDevices(
       const { listenOnNats } = await import("../network/devices/open-nats.ts");
       return listenOnNats(options.nodes, opened.endpoint, log);
     },
-    openBridges: () => directory.openBridges(local, log, options.from !== undefined),
+    openBridges(alerts, listAgents) {
+      const { statusReader, operations } = mainServices;
+      const opening = directory.openBridges(local, {
+        log,
+        alerts,
+        listAgents: options.nodes && listAgents,
+        isRestored: options.from !== undefined,
+        isUnderMaintenance: (name) => isUnderMaintenance(mainServices, name),
+        recovered: (ms) => operations.scores.recovered(systemClock.nowMs(), ms, "agent"),
+      });
+      statusReader.services = directory.services;
+      return opening;
+    },
     serve: (request) => local.serve(request),
     connections: () => opened?.endpoint.status(),
   };

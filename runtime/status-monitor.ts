@@ -66,7 +66,10 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
       // A free row is capacity. Otherwise one quarantined agent would be an outage while few others are loaded.
       const free = countFreeNamedRows(thread.view);
       // But no free row stands in for a device or a service.
-      const unreachable = agents.offline > 0 ? countExpectedInactive(thread.view).unreachable : 0;
+      const unreachable =
+        agents.offline > 0
+          ? countExpectedInactive(thread.view).unreachable - statusReader.countUnprobed()
+          : 0;
       const reachable = Math.max(0, 1 - unreachable / Math.max(1, agents.total));
       const availability = Math.min(reachable, (agents.active + free) / (agents.total + free));
       scores.tick(clock.nowMs(), availability, messages.conflicts);

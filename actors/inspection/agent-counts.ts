@@ -45,15 +45,24 @@ export function countIsolated(view: ThreadView): number {
   return isolated;
 }
 
-/** Counts the sectors in which too few agents run. An agent whose device is offline runs all the same. */
-export function countFailingSectors(view: ThreadView): number {
+/**
+ * Counts the sectors in which too few agents run. An agent whose device is offline runs all the same, unless
+ * `isDownService` is true for its row.
+ */
+export function countFailingSectors(
+  view: ThreadView,
+  isDownService?: (row: number) => boolean,
+): number {
   const { registry, topology } = view;
   let failing = 0;
   for (let sector = 0; sector < topology.sectors; sector++) {
     const named = namedRowsOf(topology, sector);
     let [running, members] = [0, 0];
     for (let row = sector * topology.agentsPerSector; row < named.to; row++) {
-      const state = row < named.from ? reportedState(registry, row) : registry.state[row];
+      const reported = reportedState(registry, row);
+      const isExcused =
+        row >= named.from && reported !== registry.state[row] && !isDownService?.(row);
+      const state = isExcused ? registry.state[row] : reported;
       if (state === ACTIVE) running++;
       if (state === ACTIVE || isMember(view, row)) members++;
     }

@@ -55,6 +55,7 @@ import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { MeshPlan, ThreadView } from "../thread/memory.ts";
 import { countAgents, countFailingSectors } from "./agent-counts.ts";
+import type { ProbedHealth, ServiceWatch } from "./service-watch.ts";
 import { StateTimes } from "./state-times.ts";
 
 /** A turn shown as "blocked" has run longer than this, ms. */
@@ -67,6 +68,8 @@ export interface WorkerRestarts {
 
 /** Reads a mesh's status from shared memory, so it works even when the threads do not answer. */
 export class StatusReader {
+  /** Set once the mesh probes its services. */
+  services: ServiceWatch | undefined;
   readonly #plan: MeshPlan;
   readonly #view: ThreadView;
   readonly #workers: WorkerRestarts;
@@ -76,6 +79,7 @@ export class StatusReader {
   readonly #stateTimes: StateTimes;
   readonly #peers: Peers;
   readonly #counts = new Float64Array(COUNT_COUNT);
+  #hasOnlyServices: boolean | undefined;
 
   constructor({ plan, view, ports }: ThreadContext, workers: WorkerRestarts, peers: Peers) {
     this.#peers = peers;
@@ -99,11 +103,14 @@ export class StatusReader {
     const { topology } = this.#view;
     const accounted =
       sums[Count.HANDLED] + sums[Count.EXPIRED] + sums[Count.DEAD_LETTERED] + sums[Count.IN_FLIGHT];
-    const { agents, byThread } = this.#countAgents();
-    const isRecounted = topology.named > 0 && stats.sectorsDegraded > 0;
-    const failing = isRecounted
-      ? Math.min(stats.sectorsDegraded, countFailingSectors(this.#view))
-      : 0;
+    const { agents: counted, byThread } = this.#countAgents();
+    const unprobed = counted.offline > 0 ? this.countUnprobed() : 0;
+    const agents = {
+      ...counted,
+      total: counted.total - unprobed,
+      offline: counted.offline - unprobed,
+    };
+    const failing = topology.named > 0 ? this.#countFailingSectors(agents.offline, stats) : 0;
     const workers = byThread.slice(1).map((members, i) => this.#worker(i + 1, members));
     return {
       agents,
@@ -136,6 +143,42 @@ export class StatusReader {
       uptimeMs: this.#clock.nowMs() - this.#startedMs,
       state,
     };
+  }
+
+  /** The services that have a row, but are neither up nor down yet. No count of agents includes them. */
+  countUnprobed(): number {
+    const { names, registry } = this.#view;
+    let count = 0;
+    for (const name of this.services?.notDown() ?? []) {
+      const row = names?.rowOf(name) ?? -1;
+      if (row >= 0 && downReason(registry, row) === "unreachable") count++;
+    }
+    return count;
+  }
+
+  /** Whether a row has a service that is unreachable only because it has not been probed yet. */
+  isUnprobed(row: number): boolean {
+    if (this.services === undefined) return false;
+    return (
+      downReason(this.#view.registry, row) === "unreachable" && this.#probed(row)?.isDown === false
+    );
+  }
+
+  /** Undefined unless the row has a service of this node. */
+  #probed(row: number): ProbedHealth | undefined {
+    const name = this.services && this.#view.names?.nameOf(row);
+    return name === undefined ? undefined : this.services?.healthOf(name);
+  }
+
+  #countFailingSectors(offline: number, { sectorsDegraded }: GlobalStats): number {
+    const { names, placement } = this.#view;
+    if (this.services === undefined || offline === 0)
+      return sectorsDegraded > 0 ? Math.min(sectorsDegraded, countFailingSectors(this.#view)) : 0;
+    // The rows of other nodes have no names here, so a service can be told from a device only if there are no devices.
+    this.#hasOnlyServices ??= names?.outline.every(({ remote, http }) => !remote || http) === true;
+    return countFailingSectors(this.#view, (row) =>
+      placement[row] === 0 ? this.#hasOnlyServices === true : this.#probed(row)?.isDown === true,
+    );
   }
 
   /** Messages in custody or in transit, mesh-wide, as of the last commits. */
@@ -276,30 +319,31 @@ export class StatusReader {
     capabilities: CapabilityTable,
     candidates: Iterable<number>,
   ): readonly ListedAgent[] {
-    const { registry, routes } = this.#view;
+    const { routes } = this.#view;
     return this.#find(filter, capabilities, candidates).map((row) => ({
       ...this.#row(row, capabilities),
       ...this.healthOf(row),
       isAvoided: routes.isAvoided(row, SKIP_MARKS | FROZEN_MARKS),
-      isMeasured: totalDelayOf(registry, row) !== undefined,
-      isProcessingMeasured: (registry.flags[row] & FLAG_PROCESSING_MEASURED) !== 0,
     }));
   }
 
   healthOf(row: number): AgentHealth {
     const { registry, lastErrors } = this.#view;
-    const down = downReason(registry, row);
+    const down = this.isUnprobed(row) ? "starting" : downReason(registry, row);
+    const { isDown, downSinceMs, ...probed } = this.#probed(row) ?? {};
     return {
+      ...probed,
       ...defined({ downReason: down, lastError: lastErrors.of(row) }),
       ...(down === undefined && lastErrors.isFailing(row) && { isFailing: true as const }),
-      stateSinceMs: this.#stateTimes.sinceMs(row, this.#clock.nowMs()),
+      stateSinceMs: downSinceMs ?? this.#stateTimes.sinceMs(row, this.#clock.nowMs()),
     };
   }
 
-  /** The `health` member of a report on one agent; empty if the agent is up and has had no error. */
+  /** The `health` member of a report on one agent; empty if the agent is up and nothing is amiss. */
   troubleOf(row: number): { readonly health?: AgentHealth } {
     const health = this.healthOf(row);
-    return health.downReason === undefined && health.lastError === undefined ? {} : { health };
+    const { stateSinceMs, ...trouble } = health;
+    return Object.keys(trouble).length === 0 ? {} : { health };
   }
 
   #find(
@@ -312,7 +356,9 @@ export class StatusReader {
       remoteSigns.hasRemote[row] === 1 || downReason(registry, row) === "unreachable";
     const found = [...candidates].filter(
       (row) =>
-        matches(filter, registry, capabilities, row) && (filter.remote !== true || isRemote(row)),
+        matches(filter, registry, capabilities, row) &&
+        (filter.state === undefined || !this.isUnprobed(row)) &&
+        (filter.remote !== true || isRemote(row)),
     );
     if (filter.slow === true || filter.worst === true) {
       const nowMs = this.#clock.nowMs();
@@ -320,7 +366,7 @@ export class StatusReader {
       const ranks = new Float64Array(registry.state.length);
       for (const row of found) {
         const delayMs = totalDelayOf(registry, row) ?? -1;
-        const isDown = downReason(registry, row) !== undefined;
+        const isDown = downReason(registry, row) !== undefined && !this.isUnprobed(row);
         ranks[row] = filter.worst
           ? severityOf(isDown, nowMs - lastErrors.timeOf(row), delayMs, lastErrors.isFailing(row))
           : delayMs;
@@ -330,11 +376,23 @@ export class StatusReader {
     return found.slice(0, filter.limit ?? 100);
   }
 
-  #row(index: number, capabilities: CapabilityTable): AgentImpedance {
+  #row(
+    index: number,
+    capabilities: CapabilityTable,
+  ): AgentImpedance & Pick<ListedAgent, "isMeasured" | "isProcessingMeasured"> {
     const { registry, topology, names } = this.#view;
-    const row = readRow(registry, topology, capabilities, index, this.#lasting.of(index));
+    const row = {
+      ...readRow(registry, topology, capabilities, index, this.#lasting.of(index)),
+      isMeasured: totalDelayOf(registry, index) !== undefined,
+      isProcessingMeasured: (registry.flags[index] & FLAG_PROCESSING_MEASURED) !== 0,
+    };
     const name = names?.nameOf(index);
-    return name === undefined ? row : { ...row, agentId: name };
+    if (name === undefined) return row;
+    return {
+      ...row,
+      agentId: name,
+      ...(this.isUnprobed(index) && { operationalState: "unknown" }),
+    };
   }
 }
 

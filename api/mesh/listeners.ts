@@ -10,6 +10,11 @@ export class Listeners<Events> {
     return () => set.delete(listener as (detail: never) => void);
   }
 
+  /** Whether the event has a listener. */
+  has(event: keyof Events): boolean {
+    return (this.#listeners.get(event)?.size ?? 0) > 0;
+  }
+
   emit<E extends keyof Events>(event: E, detail: Events[E]): void {
     for (const listener of this.#listeners.get(event) ?? []) {
       try {

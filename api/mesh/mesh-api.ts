@@ -23,6 +23,7 @@ import type { TickAccess } from "../named/every.ts";
 import type { NamedAccess, UntypedKinds } from "../named/handle.ts";
 import type { NamedAgents, NamedInspection } from "../named/named-agents.ts";
 import type { WatchAccess } from "../named/watches.ts";
+import type { Alert, Alerts, AlertWebhook } from "../services/alert-api.ts";
 import type { BacklogStatus } from "../services/backlog-api.ts";
 import type {
   BreakerOptions,
@@ -380,6 +381,11 @@ export interface MeshEvents {
   reload: ReloadResult;
   /** A threat was detected, contained or lifted, or has ended. */
   threat: Threat;
+  /**
+   * A service of this node has gone down, has come back or is given up, or a check of `health` has begun or ceased to
+   * fail. A listener also gets the latest alerts from before there was any.
+   */
+  alert: Alert;
 }
 
 /** A running mesh. `await using mesh = await createMesh(…)` stops it at the end of the block. */
@@ -395,6 +401,8 @@ export interface Mesh extends AsyncDisposable {
   readonly named?: NamedAgents | undefined;
   /** The mesh's remote kinds with their join tokens, and the keys of its devices; absent without `remoteKinds`. */
   readonly devices?: Devices | undefined;
+  /** This node's alerts; absent in a simulated mesh. */
+  readonly alerts?: Alerts | undefined;
   /** The mesh-wide status, on any node. With `node`, only this node's counts, for callers that sum over nodes. */
   status(of?: "mesh" | "node"): MeshStatus;
   stats(): GlobalStats;
@@ -722,6 +730,8 @@ export interface MeshOptions {
    * missed is made at the next start. Of several nodes, one makes it. Requires `dataDir`.
    */
   readonly backups?: BackupSchedule | undefined;
+  /** Webhooks that get this node's alerts, such as `[{ url: { env: "SLACK_URL" } }]`. Each gets at most one message in 10 s. */
+  readonly alerts?: readonly AlertWebhook[] | undefined;
   /**
    * How long a start waits for another process to release `dataDir` before it fails with MESH_DATA_IN_USE, ms. Default
    * 0; under pm2, 60,000.

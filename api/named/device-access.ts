@@ -1,6 +1,7 @@
 /** How devices get into a mesh: their keys, and their connections. */
 import type { CloseReason } from "../protocol/frames.ts";
 import type { DeviceClock, DeviceHub } from "./devices.ts";
+import type { Services } from "./services.ts";
 
 /** The enrolled key of a device. */
 export interface DeviceKey {
@@ -128,6 +129,8 @@ export interface Devices extends DeviceHub {
   readonly keys: DeviceKeys;
   readonly tags: DeviceTags;
   readonly endpoint: DeviceEndpoint;
+  /** Absent unless a kind has `http`. */
+  readonly services?: Services | undefined;
   /** The devices of all kinds with `mqtt`, whichever node serves them. */
   listMqtt(): Promise<MqttDeviceStatus[]>;
 }

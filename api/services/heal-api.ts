@@ -24,7 +24,7 @@ export type HealProblem =
 /**
  * What `heal` does about a problem. `none`: an operator must decide. `leave-open`: the breaker is above the healed
  * target (heal its own address to close it), or is held open for a threat (lift the threat). `check-remote`: the fault
- * is outside the mesh, which uses the device or service again once it answers.
+ * is outside the mesh, which has no restart command for it, and uses the device or service again once it answers.
  */
 export type HealRemedy =
   | "restart"
@@ -69,7 +69,7 @@ export interface HealResult {
   /** The first 1,000 problems; `found` counts all. */
   readonly plan: readonly HealFinding[];
   readonly found: number;
-  /** Stopped or offline agents that were restarted. */
+  /** Stopped or offline agents, and services, that were restarted. */
   readonly restarted: number;
   /** Quarantined agents that were replaced by a new incarnation with a clean failure record. */
   readonly replaced: number;

@@ -210,7 +210,7 @@ export const restartCommand: MeshCommand = meshCommand({
   render: ({ address, restarted, statesReset = 0, statesRestored, resetId, isRemote }, style) => {
     const done = `${address}: ${style.green(`${formatCount(restarted, "agent")} restarted`)}`;
     if (isRemote)
-      return `${done} in the mesh only. The mesh cannot restart a device or service itself; see status ${typedAddress(address)}`;
+      return `${done} in the mesh only. This cannot restart a device or service itself; heal ${typedAddress(address)} runs the restart command of a service that is down`;
     if (statesRestored !== undefined)
       return `${done}, ${formatCount(statesRestored, "stored state")} restored`;
     if (statesReset === 0) return done;

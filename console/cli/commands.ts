@@ -14,6 +14,7 @@ import { devicesCommand } from "../catalog/devices-command.ts";
 import { inboxCommand } from "../catalog/inbox-command.ts";
 import { initCommand } from "../catalog/init-command.ts";
 import { broadcastCommand, tellCommand } from "../catalog/message-commands.ts";
+import { alertsCommand } from "../catalog/observe/alerts-command.ts";
 import { browseCommand } from "../catalog/observe/browse-command.ts";
 import { deadLettersCommand } from "../catalog/observe/dead-letter-commands.ts";
 import { findCommand } from "../catalog/observe/find-command.ts";
@@ -22,6 +23,7 @@ import { historyCommand } from "../catalog/observe/history-command.ts";
 import { incidentCommand } from "../catalog/observe/incident-command.ts";
 import { kpisCommand } from "../catalog/observe/kpis-command.ts";
 import { logsCommand } from "../catalog/observe/logs-command.ts";
+import { outagesCommand } from "../catalog/observe/outages-command.ts";
 import { runsCommand } from "../catalog/observe/runs-command.ts";
 import { statusCommand, topCommand, treeCommand } from "../catalog/observe/status-commands.ts";
 import { traceCommand } from "../catalog/observe/trace-command.ts";
@@ -83,6 +85,8 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
   "See how it is doing": [
     statusCommand,
     healthCommand,
+    alertsCommand,
+    outagesCommand,
     topCommand,
     watchCommand,
     agentsCommand,

@@ -115,7 +115,8 @@ function processFrontEnd(): FrontEnd {
     json: false,
     data: undefined,
     // Imported lazily, because only `start` needs the runtime.
-    createMesh: async (options) => (await import("../../runtime/start-mesh.ts")).startMesh(options),
+    createMesh: async (options) =>
+      (await import("./start-checked-mesh.ts")).startCheckedMesh(options),
     askModel,
     exit: (code) => process.exit(code),
   };

@@ -16,6 +16,7 @@ import {
 } from "../../api/mesh/node-api.ts";
 import type { RestartType } from "../../api/mesh/supervision.ts";
 import type { RemoteKindOptions } from "../../api/named/devices.ts";
+import type { AlertWebhook } from "../../api/services/alert-api.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../api/services/trust-api.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
 import { splitCamelCase } from "../../coordination/primitives/values.ts";
@@ -36,6 +37,7 @@ import {
   hostName,
   httpUrl,
   listenAddress,
+  optionsList,
   optionsObject,
   remoteKinds,
   text,
@@ -90,6 +92,7 @@ export interface Settings {
   readonly tokenRole: Role | "none" | undefined;
   readonly socketRole: Role | undefined;
   readonly backups: BackupSchedule | undefined;
+  readonly alerts: readonly AlertWebhook[] | undefined;
   readonly dataWait: number | undefined;
   readonly drain: number;
   readonly heartbeat: number | undefined;
@@ -280,6 +283,14 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "options",
     optionsObject("a schedule of backups, such as { to, cron, keep }"),
   ),
+  alerts: {
+    ...setting(
+      'webhooks that get alerts, as JSON: [{"url":"https://ntfy.example/lab","format":"text"}]',
+      "webhooks",
+      optionsList("a list of webhooks, such as [{ url, format, headers }]"),
+    ),
+    isSecret: true,
+  },
   dataWait: time(
     0,
     DAY_MS,
@@ -444,6 +455,7 @@ export const NOT_SHARED: readonly (keyof Settings)[] = [
   "join",
   "logFile",
   "backups",
+  "alerts",
 ];
 
 /** `logFile` as a flag without its dashes and as a key of mesh.yaml: `log-file`. */

@@ -301,9 +301,23 @@ function remoteKindOptions(given: unknown): unknown {
     return options;
   const members = Object.entries(options.http.members).map(([key, member]) => [
     key,
-    withCamelCaseKeys(member),
+    serviceOptions(member),
   ]);
-  return { ...options, http: { ...options.http, members: Object.fromEntries(members) } };
+  const http = { ...Object(serviceOptions(options.http)), members: Object.fromEntries(members) };
+  return { ...options, http };
+}
+
+/** In a file, `startup: 60s` and `probe-timeout: 10s` stand for the options that end in `Ms`. */
+function serviceOptions(given: unknown): unknown {
+  const options = withCamelCaseKeys(given);
+  if (!isRecord(options)) return options;
+  const entries = Object.entries(options).map(([key, each]) =>
+    key === "startup" || key === "probeTimeout"
+      ? // A value without a unit stays text, which the mesh refuses.
+        [`${key}Ms`, readDuration(String(each)) ?? String(each)]
+      : [key, each],
+  );
+  return Object.fromEntries(entries);
 }
 
 function withCamelCaseKeys(options: unknown): unknown {
@@ -321,6 +335,14 @@ export function optionsObject(expected: string): ValueType<object> {
   return value(expected, { type: ["object", "string"] }, (raw): object | undefined => {
     const options = typeof raw === "string" ? parseJson(raw) : raw;
     return isRecord(options) ? options : undefined;
+  });
+}
+
+/** Reads a list of objects of options, or its JSON text. The mesh validates them. */
+export function optionsList(expected: string): ValueType<readonly object[]> {
+  return value(expected, { type: ["array", "string"] }, (raw): object[] | undefined => {
+    const list = typeof raw === "string" ? parseJson(raw) : raw;
+    return Array.isArray(list) && list.every(isRecord) ? list : undefined;
   });
 }
 

@@ -2,7 +2,11 @@
 
 import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
 import type { TaskRefusal } from "../../api/operation/delegation.ts";
-import type { AgentHealth } from "../../coordination/registry/agent-health.ts";
+import {
+  type AgentHealth,
+  describeRestartEnd,
+  type ServiceRestart,
+} from "../../coordination/registry/agent-health.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
 import { formatDuration, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
 import { NAME, shownAddress, typedAddress } from "../terminal/names.ts";
@@ -35,6 +39,8 @@ export interface Concern {
   /** The evidence, in words. */
   readonly what: string;
   readonly isAvoided: boolean;
+  /** How many agents were found with this problem, including those that the list leaves out. */
+  readonly alike: number;
 }
 
 /** Whether an agent is slow, and slower than it usually is. */
@@ -75,6 +81,12 @@ export function describeDown({ downReason, stateSinceMs, lastError }: AgentHealt
   return `${downReason} since ${formatMoment(stateSinceMs)}${error}`;
 }
 
+/** A service's latest restart, and how its command has ended. */
+export function describeRestart(restart: ServiceRestart): string {
+  const by = restart.isManual ? " by heal" : "";
+  return `${formatMoment(restart.atMs)}${by}, ${describeRestartEnd(restart)}`;
+}
+
 /** The agents of the mesh, or of a selection, whose device or service does not answer. */
 export async function unreachableAgents(mesh: Mesh, within?: string): Promise<ListedAgent[]> {
   const limit = mesh.status().agents.offline;
@@ -92,6 +104,7 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
   const { agents, stalled } = mesh.status();
   if (mesh.named === undefined && agents.offline === 0) return [];
   const scope = { ...(within !== undefined && { within }), limit: MAX_CONCERNS };
+  const down = agents.offline + agents.quarantined;
   const stuck = new Map<string, string>();
   for (const { address, sinceMs } of stalled?.agents ?? [])
     stuck.set(address, `has finished no message for ${formatDuration(sinceMs)}`);
@@ -105,12 +118,12 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
     .filter((address) => NAME.test(address))
     .slice(0, MAX_CONCERNS);
   const [worst, slowest, ...waiting] = await Promise.all([
-    mesh.listAgents({ ...scope, worst: true }),
+    mesh.listAgents({ ...scope, worst: true, limit: down + MAX_CONCERNS }),
     mesh.listAgents({ ...scope, slow: true, state: "active" }),
     ...names.map((name) => mesh.listAgents({ within: name })),
   ]);
 
-  const concerns = new Map<string, Concern>();
+  const concerns = new Map<string, Omit<Concern, "alike">>();
   const add = (row: ListedAgent, problem: Concern["problem"], what: string): void => {
     const { agentId: address, isAvoided } = row;
     const isReported = problem === "unreachable" || NAME.test(address);
@@ -118,7 +131,9 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
       concerns.set(address, { address, problem, what, isAvoided });
   };
   for (const row of worst) {
-    if (row.downReason === "unreachable") add(row, "unreachable", `is ${describeDown(row)}`);
+    const givenUp = row.isGivenUp ? "; its restarts have not helped" : "";
+    if (row.downReason === "unreachable")
+      add(row, "unreachable", `is ${describeDown(row)}${givenUp}`);
     else if (row.downReason === "quarantined" || row.downReason === "stopped")
       add(row, "failed", `is ${describeDown(row)}`);
     else if (row.isFailing) add(row, "failing", describeFailing(row));
@@ -130,7 +145,11 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
   }
   for (const row of slowest.filter(isUnusuallySlow).filter(isSlowInTime))
     add(row, "slow", `is slower than usual, at ${formatMs(delayOf(row))} a message`);
-  return [...concerns.values()].slice(0, MAX_CONCERNS);
+  const all = [...concerns.values()];
+  return all.slice(0, MAX_CONCERNS).map((concern) => ({
+    ...concern,
+    alike: all.filter(({ problem }) => problem === concern.problem).length,
+  }));
 }
 
 function isWithin(row: ListedAgent, within: string | undefined): boolean {
@@ -142,12 +161,14 @@ function isWithin(row: ListedAgent, within: string | undefined): boolean {
 /** What to do about the worst concern; null if there is none. */
 export function recommendationFor(concerns: readonly Concern[]): string | null {
   if (concerns.length === 0) return null;
-  const [{ address, problem }] = concerns;
-  const others = concerns.filter((each) => each.problem === problem).length - 1;
-  const subject = `${shownAddress(address)}${others === 0 ? "" : ` and ${formatNumber(others)} more`}`;
+  const [{ address, problem, alike }] = concerns;
+  const others = alike - 1;
+  // All agents that are down were examined, but only some of the others.
+  const isPartial = alike >= MAX_CONCERNS && problem !== "unreachable" && problem !== "failed";
+  const subject = `${shownAddress(address)}${others === 0 ? "" : ` and ${isPartial ? "at least " : ""}${formatNumber(others)} more`}`;
   switch (problem) {
     case "unreachable":
-      return `Check the process, power and network of ${subject}. The mesh cannot restart a device or service, and uses it again once it answers.`;
+      return `Check the process, power and network of ${subject}. The mesh uses a device or service again once it answers, and restarts only a service that has a restart command.`;
     case "failed":
       return `Heal ${subject} (heal ${others === 0 ? typedAddress(address) : "auto"}).`;
     case "failing":

@@ -3,7 +3,7 @@
  * the workers' counters, the conflict log and the data directory, and never queries an agent.
  */
 
-import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { ListedAgent, Mesh, MeshStatus } from "../../api/mesh/mesh-api.ts";
 import type { KindActivity } from "../../api/named/named-agents.ts";
 import type { RecordedConflict } from "../../api/services/conflict-api.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
@@ -25,6 +25,7 @@ import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { backupLine } from "./backup-health.ts";
 import { trippedCircuits } from "./barriers.ts";
 import { describeDown, describeFailing, failingAgents, unreachableAgents } from "./concerns.ts";
+import { failedRunLines } from "./failed-runs.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 import { describeOutage } from "./silent-nodes.ts";
 import { statusDocument } from "./status.ts";
@@ -85,9 +86,10 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     ...nodeLines(mesh),
     ...backlogLines(mesh),
     ...(activity === undefined ? [] : [...actionLines(activity), ...unreadableLines(activity)]),
+    ...(await failedRunLines(mesh, true).catch(unknownRuns)),
     ...modelLines(mesh),
-    ...journalLines(mesh),
-    ...storeLines(mesh, nowMs),
+    ...journalLines(mesh.status()),
+    ...storeLines(mesh.status(), nowMs),
     ...localAgentLines(mesh),
     ...(await damageLines(mesh)),
     ...storedStateLines(mesh, nowMs),
@@ -99,6 +101,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     workerLine(mesh, nowMs),
     ...impedanceLines(surveyImpedance(mesh)),
     await backupLine(mesh, nowMs),
+    ...webhookLines(mesh),
   ];
   const urgent = (["critical", "attention"] as const).map((grade) =>
     lines.filter((line) => line.grade === grade),
@@ -177,7 +180,7 @@ function sickestSector(mesh: Mesh): string | undefined {
 }
 
 /** A threat stays open until an operator lifts it, even if the mesh has contained it. */
-function threatLine(mesh: Mesh): HealthLine {
+export function threatLine(mesh: Mesh): HealthLine {
   const open = mesh.threats.list().filter(({ state }) => state === "open");
   if (open.length === 0) return checkLine("threats", "ok", "none open");
   const named = open.slice(0, NAMED).map(({ kind, subject }) => `${kind} from ${subject}`);
@@ -340,17 +343,33 @@ function unreadableLines(activity: readonly KindActivity[]): readonly HealthLine
   return [checkLine("unreadable states", "critical", found, `incident ${typedAddress(agents[0])}`)];
 }
 
+function unknownRuns({ message }: Error): readonly HealthLine[] {
+  return [checkLine("failed runs", "attention", `unknown: ${firstLine(message)}`, "runs")];
+}
+
+/** Empty for a mesh without webhooks. */
+function webhookLines({ alerts }: Mesh): readonly HealthLine[] {
+  const webhooks = alerts?.webhooks() ?? [];
+  if (webhooks.length === 0) return [];
+  const failing = webhooks.flatMap(({ name, failure, waiting }) =>
+    failure === undefined
+      ? []
+      : `${name} fails, with ${formatNumber(waiting)} waiting: ${firstLine(failure)}`,
+  );
+  if (failing.length === 0) return [checkLine("alerts", "ok", "no delivery has failed")];
+  return [checkLine("alerts", "attention", failing.join("; "), "alerts test")];
+}
+
 /** Empty while the journal is writable. */
-function journalLines(mesh: Mesh): readonly HealthLine[] {
-  const { state, error = "cannot be written" } = mesh.status().journal ?? {};
+export function journalLines({ journal }: MeshStatus): readonly HealthLine[] {
+  const { state, error = "cannot be written" } = journal ?? {};
   return state === "failing"
     ? [checkLine("journal", "critical", error.replace(/^journal: /, ""), "doctor")]
     : [];
 }
 
 /** Empty for a local conflict log that is writable. */
-function storeLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
-  const { store } = mesh.status();
+export function storeLines({ store }: MeshStatus, nowMs: number): readonly HealthLine[] {
   if (store === undefined || (store.reachable && store.kind !== "postgres")) return [];
   const { at = store.kind, trouble, waiting, lost } = store;
   if (trouble === undefined) return [checkLine("store", "ok", `${at} is reachable`)];
@@ -370,7 +389,7 @@ function localAgentLines(mesh: Mesh): readonly HealthLine[] {
 }
 
 /** Empty unless a call or query has met damage in the store that is still there. */
-async function damageLines({ named }: Mesh): Promise<readonly HealthLine[]> {
+export async function damageLines({ named }: Mesh): Promise<readonly HealthLine[]> {
   if (named === undefined) return [];
   const found = await named.damaged().then(
     (names) =>

@@ -13,7 +13,7 @@ import {
   formatNumber,
   formatRatio,
 } from "../terminal/format.ts";
-import { shownState } from "../terminal/row.ts";
+import { shownLatency, shownProcessing, shownState } from "../terminal/row.ts";
 import type { Style } from "../terminal/style.ts";
 import { type Fact, facts } from "../terminal/table.ts";
 import { escapeControls, escapeLines } from "../terminal/text-width.ts";
@@ -116,18 +116,19 @@ function incidentLines(incidents: readonly Incident[], style: Style): string {
 
 function rowFacts(found: InspectionReport, style: Style): Fact[] {
   const row = found.impedance;
-  const { downReason, stateSinceMs } = found.health ?? {};
+  const { downReason, stateSinceMs, probeStatus } = found.health ?? {};
   return [
     ["state", shownState(row.operationalState, found.frozen !== undefined, style)],
     ["down", downReason && `${downReason} since ${formatMoment(stateSinceMs)}`],
+    ["probe status", probeStatus?.toString()],
     ["current message", currentOf(found, style)],
     ["waits on", found.current?.waitsOn.join(" → ") || "nothing"],
     ["queue", `${formatNumber(found.queue.depth)} messages, ${formatBytes(found.queue.bytes)}`],
     ["handled", `${formatNumber(found.handled)}, ${formatNumber(found.failed)} failed`],
     ["restarts", `${formatNumber(found.restarts)}, incarnation ${formatNumber(found.generation)}`],
     ["impedance", `${formatNumber(row.impedanceScore)} of 1,000`],
-    ["latency", formatMs(row.currentLatencyMs)],
-    ["processing", formatMs(row.currentProcessingMs)],
+    ["latency", shownLatency(row)],
+    ["processing", shownProcessing(row)],
     ["reliability", formatRatio(row.reliabilityScore)],
     ["drift", formatRatio(row.driftCoefficient)],
     ["clock", found.clock && clockOf(found.clock)],

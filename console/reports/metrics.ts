@@ -1,7 +1,8 @@
-/** Prometheus metrics of a mesh. The finest labels are the sector and the action, so cardinality does not grow with the agents. */
+/** Prometheus metrics of a mesh. The finest labels are the sector, the action and the service, so cardinality does not grow with the agents. */
 
 import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import type { NodesStatus } from "../../api/mesh/node-api.ts";
+import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { Kpi } from "../../coordination/kpis/kpi.ts";
 import { splitCamelCase } from "../../coordination/primitives/values.ts";
 import { MODES } from "../../coordination/safeguards/operating-mode.ts";
@@ -39,6 +40,7 @@ export function metricsOf(mesh: Mesh, kinds: KindTable = {}): string {
     ...safeguardFamilies(mesh, status),
     ...(nodes && nodeFamilies(nodes)),
     ...kindFamilies(kinds),
+    ...serviceFamilies(mesh),
     ...workerFamilies(workers),
     ...sectorFamilies(mesh),
     ...kpiFamilies(mesh),
@@ -193,6 +195,14 @@ function kindFamilies(kinds: KindTable): Families {
       entries.map(([kind, { stored }]) => [{ kind }, stored ?? undefined]),
     ],
   };
+}
+
+function serviceFamilies({ devices }: Mesh): Families {
+  const states = Array.from(devices?.services?.states() ?? [], ([name, state]) => {
+    const labels = { kind: kindOfName(name), key: keyOfName(name) };
+    return [labels, state === "unknown" ? undefined : state === "up"] as const;
+  });
+  return { mesh_service_up: ["1 while a service that this node probes is up.", states] };
 }
 
 function workerFamilies(workers: readonly WorkerStatus[]): Families {

@@ -12,6 +12,8 @@ import { freezeFinder } from "./barriers.ts";
 import { type Concern, concernLines, concernsOf, recommendationFor } from "./concerns.ts";
 import { renderSilence, type Silence, silenceOfListing } from "./silent-nodes.ts";
 
+const MAX_DOUBTFUL = 5;
+
 /** `status kind:*` and `status kind:key` as JSON prints them. */
 export interface NameReport extends Silence {
   readonly target: string;
@@ -25,6 +27,8 @@ export interface NameReport extends Silence {
   readonly unreadable?: UnreadableStates;
   /** The agent that is up and takes longest for a message; null if none has been measured. */
   readonly slowest: { readonly address: string; readonly delayMs: number } | null;
+  /** The services that count as up although their probes get no 2xx. Absent if there are none. */
+  readonly doubtful?: readonly { readonly address: string; readonly probeStatus: number }[];
   readonly concerns: readonly Concern[];
   readonly recommendation: string | null;
 }
@@ -46,6 +50,9 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
   const up = running.filter(({ downReason }) => downReason === undefined);
   const slowest = up.find(({ isProcessingMeasured }) => isProcessingMeasured);
   const avoided = rows.filter(({ isAvoided }) => isAvoided).length;
+  const doubtful = rows.flatMap(({ agentId: address, probeStatus }) =>
+    probeStatus === undefined ? [] : { address, probeStatus },
+  );
   const concerns = await concernsOf(mesh, target);
   return {
     target,
@@ -54,6 +61,7 @@ export async function nameReport(mesh: Mesh, target: string): Promise<NameReport
     absent,
     ...(unreadable && { unreadable }),
     slowest: slowest ? { address: slowest.agentId, delayMs: delayOf(slowest) } : null,
+    ...(doubtful.length > 0 && { doubtful }),
     concerns,
     recommendation: recommendationFor(concerns),
     ...silence,
@@ -68,6 +76,18 @@ async function unreadableOf(mesh: Mesh, target: string): Promise<UnreadableState
   // The error is that of the first agent.
   const error = found.agents[0] === target ? found.error : "MESH_STATE_UNREADABLE";
   return { agents: [target], error };
+}
+
+function doubtfulLines({ doubtful = [] }: NameReport): string[] {
+  if (doubtful.length === 0) return [];
+  const named = doubtful
+    .slice(0, MAX_DOUBTFUL)
+    .map(({ address, probeStatus }) => `${shownAddress(address)} (${probeStatus})`);
+  const more =
+    doubtful.length > MAX_DOUBTFUL
+      ? ` and ${formatNumber(doubtful.length - MAX_DOUBTFUL)} more`
+      : "";
+  return [`- Counted as up without a 2xx (set expect): ${named.join(", ")}${more}`];
 }
 
 /** Renders the report as a short bulleted summary. */
@@ -93,7 +113,7 @@ export function renderNameReport(report: NameReport, style: Style): string {
     lines.push(`- ${formatNumber(agents.avoided)} routed around (route list)`);
   if (slowest !== null)
     lines.push(`- Slowest: ${shownAddress(slowest.address)}, ${formatMs(slowest.delayMs)}`);
-  lines.push(...concernLines(concerns, style));
+  lines.push(...doubtfulLines(report), ...concernLines(concerns, style));
   const isWhole = agents.active === agents.total + absent && agents.avoided === 0 && !report.silent;
   if (recommendation !== null) lines.push(`Recommendation: ${recommendation}`);
   else if (isWhole && unreadable === undefined) lines.push(styleState("healthy", style));

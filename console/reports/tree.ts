@@ -1,9 +1,9 @@
 /** The tree of the mesh as summaries: what each sector, cluster and agent is doing. */
 import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { formatMs, formatNumber } from "../terminal/format.ts";
+import { formatNumber } from "../terminal/format.ts";
 import { type Branch, outline } from "../terminal/outline.ts";
-import { type AgentRow, className } from "../terminal/row.ts";
+import { type AgentRow, className, shownLatency, shownProcessing } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 
 /** A node of the tree, with the health of its subtree. */
@@ -116,8 +116,8 @@ function work(agent: AgentRow, style: Style): string {
   return [
     agent.isUnclassified ? state : `${state} ${className(agent.agentClass)}`,
     `impedance ${formatNumber(agent.impedanceScore)}`,
-    `latency ${formatMs(agent.currentLatencyMs)}`,
-    `processing ${formatMs(agent.currentProcessingMs)}`,
+    `latency ${shownLatency(agent)}`,
+    `processing ${shownProcessing(agent)}`,
     `queue ${formatNumber(agent.currentQueueDepth)}`,
   ].join(", ");
 }

@@ -1,5 +1,7 @@
 /** Locale-independent formatting of numbers and times for the whole console. */
 
+import { wallClock } from "../../platform/clock.ts";
+
 const MINUTE_MS = 60_000;
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 86_400_000;
@@ -65,16 +67,20 @@ export function formatPercent(share: number | null | undefined): string {
   return isKnown(share) ? `${(share * 100).toFixed(2)}%` : "–";
 }
 
-/** Time of day in UTC, for matching against logs: `14:03:07.123Z`. */
-export function formatMoment(atMs: number | null | undefined): string {
-  if (!isKnown(atMs) || atMs <= 0 || atMs > 8_640_000_000_000_000) return "–";
-  return new Date(atMs).toISOString().slice(11);
+/** Time of day in UTC, for matching against logs: `14:03:07.123Z`. On another day than that of `nowMs`, it has its date. */
+export function formatMoment(
+  atMs: number | null | undefined,
+  nowMs: number = wallClock.nowMs(),
+): string {
+  const dated = formatDay(atMs);
+  const isToday = isKnown(atMs) && Math.floor(atMs / DAY_MS) === Math.floor(nowMs / DAY_MS);
+  return isToday ? dated.slice(dated.indexOf("T") + 1) : dated;
 }
 
-/** Like {@link formatMoment}, with the date. */
+/** Like {@link formatMoment}, always with the date. */
 export function formatDay(atMs: number | null | undefined): string {
-  const moment = formatMoment(atMs);
-  return moment === "–" ? moment : new Date(atMs ?? 0).toISOString();
+  if (!isKnown(atMs) || atMs <= 0 || atMs > 8_640_000_000_000_000) return "–";
+  return new Date(atMs).toISOString();
 }
 
 /** True for a finite number, as opposed to a value that was not measured. */

@@ -28,6 +28,20 @@ export function delayOf(row: AgentRow): number {
   return totalDelayMs(row.currentLatencyMs, row.currentProcessingMs, row.currentQueueDepth);
 }
 
+/** An agent's latency; a dash if it was never measured. */
+export function shownLatency(row: AgentRow): string {
+  return formatMs(row.isMeasured === false ? undefined : row.currentLatencyMs);
+}
+
+/** An agent's processing time; a dash if it was never measured. */
+export function shownProcessing(row: AgentRow): string {
+  return formatMs(row.isProcessingMeasured === false ? undefined : row.currentProcessingMs);
+}
+
+function shownTotal(row: AgentRow): string {
+  return formatMs(row.isProcessingMeasured === false ? undefined : delayOf(row));
+}
+
 /** The columns of a table of agents. */
 export function agentColumns(style: Style): Columns<AgentRow> {
   return {
@@ -35,10 +49,10 @@ export function agentColumns(style: Style): Columns<AgentRow> {
     CLASS: (row) => (row.isUnclassified ? "–" : className(row.agentClass)),
     STATE: (row) => styleState(row.operationalState, style),
     IMPEDANCE: { right: (row) => formatNumber(row.impedanceScore) },
-    LATENCY: { right: (row) => formatMs(row.currentLatencyMs) },
-    PROCESSING: { right: (row) => formatMs(row.currentProcessingMs) },
+    LATENCY: { right: shownLatency },
+    PROCESSING: { right: shownProcessing },
     QUEUE: { right: (row) => formatNumber(row.currentQueueDepth) },
-    TOTAL: { right: (row) => formatMs(delayOf(row)) },
+    TOTAL: { right: shownTotal },
     RELIABILITY: { right: (row) => formatRatio(row.reliabilityScore) },
     DRIFT: { right: (row) => formatRatio(row.driftCoefficient) },
   };
@@ -52,17 +66,20 @@ export function listedColumns(rows: readonly ListedRow[], style: Style): Columns
   const columns: Columns<ListedRow> = {
     ...agentColumns(style),
     STATE: (row) => shownState(row.operationalState, row.isFrozen === true, style),
+    ...(rows.some(({ probeStatus }) => probeStatus !== undefined) && {
+      PROBE: ({ probeStatus }: ListedRow) => `${probeStatus ?? "–"}`,
+    }),
   };
   if (rows.every((row) => row.downReason === undefined && row.lastError === undefined))
     return columns;
-  const time = (msOf: (row: ListedAgent) => number) => ({
-    right: (row: ListedAgent) => (row.downReason === "unreachable" ? "–" : formatMs(msOf(row))),
+  const time = (shown: (row: ListedAgent) => string) => ({
+    right: (row: ListedAgent) => (row.downReason === "unreachable" ? "–" : shown(row)),
   });
   return {
     ...columns,
-    LATENCY: time((row) => row.currentLatencyMs),
-    PROCESSING: time((row) => row.currentProcessingMs),
-    TOTAL: time(delayOf),
+    LATENCY: time(shownLatency),
+    PROCESSING: time(shownProcessing),
+    TOTAL: time(shownTotal),
     DOWN: ({ downReason, stateSinceMs }) =>
       downReason === undefined ? "–" : `${downReason} since ${formatMoment(stateSinceMs)}`,
     "LAST ERROR": ({ lastError }) => escapeControls(lastError?.message ?? "–"),

@@ -6,10 +6,10 @@ import type { Registry } from "./registry.ts";
 /**
  * Why an agent is not up.
  *
- * - `unreachable`: its device or service does not answer. The mesh cannot repair that.
+ * - `unreachable`: its device or service does not answer.
  * - `quarantined`, `stopped`: it stays down until an operator or its supervisor acts.
  * - `restarting`: it has failed or lost its worker, and will be restarted.
- * - `starting`: its `init` has not finished.
+ * - `starting`: its `init` has not finished, or its service has not been probed yet.
  */
 export type DownReason = "unreachable" | "quarantined" | "stopped" | "restarting" | "starting";
 
@@ -37,12 +37,36 @@ export function downReason({ state, presence }: Rows, row: number): DownReason |
 export interface AgentHealth {
   /** Absent while it is up. */
   readonly downReason?: DownReason;
-  /** Since when it has been up or down, ms of the mesh clock, to within a second. At most the time since the start. */
+  /** Since when it has been up or down, ms of the mesh clock, to within a second. Only a service can have been down since before the start. */
   readonly stateSinceMs: number;
   /** Absent if it has had none since it was loaded. It stays after the agent has recovered. */
   readonly lastError?: LastError;
   /** Present if its device or service is reachable, but its recent errors outnumber its other answers by five. */
   readonly isFailing?: true;
+  /** The status of its service's latest probe, if that is no 2xx and counts as good only because `expect` is not set. */
+  readonly probeStatus?: number;
+  /** Its service is still up, but has failed its latest probe. */
+  readonly isSuspect?: true;
+  /** The latest run of its service's restart command. */
+  readonly lastRestart?: ServiceRestart;
+  /** Its service is down, and the mesh has stopped restarting it. */
+  readonly isGivenUp?: true;
+}
+
+/** One run of a service's restart command. Without `exitCode` and `error` it is running, or the mesh died meanwhile. */
+export interface ServiceRestart {
+  /** When it began, ms since the epoch. */
+  readonly atMs: number;
+  readonly exitCode?: number;
+  /** Why it has no exit code: it could not start, or was killed. */
+  readonly error?: string;
+  /** It was run by `heal`, and does not count toward giving the service up. */
+  readonly isManual?: true;
+}
+
+/** How a restart command has ended, such as `exit code 1`. */
+export function describeRestartEnd({ exitCode, error }: Omit<ServiceRestart, "atMs"> = {}): string {
+  return exitCode === undefined ? (error ?? "no exit code yet") : `exit code ${exitCode}`;
 }
 
 /** An error counts as recent for this long, ms. */

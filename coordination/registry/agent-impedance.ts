@@ -22,6 +22,10 @@ export interface AgentImpedance {
   readonly agentClass: ImpedanceClass;
   /** Set for a real service for which the user has chosen no class. Its `agentClass` then says nothing about it. */
   readonly isUnclassified?: true;
+  /** False while its times are only those that its class assumes. */
+  readonly isMeasured?: boolean;
+  /** False until it has handled a message; a probe or heartbeat measures only the latency. */
+  readonly isProcessingMeasured?: boolean;
   /** Whether it is treated as a person. A program is not, even if the default class mix labels it CLASS_F_HUMAN. */
   readonly isPerson: boolean;
   /** Address of the sector; empty for an actor outside any sector. */

@@ -32,6 +32,8 @@ export interface Enrolment {
    * still have a registry row for a while.
    */
   readonly removed: Pick<ReadonlySet<string>, "has" | "size">;
+  /** Services that are listed, but that no task or operation selects, because they take no calls. */
+  readonly watchedOnly?: ReadonlySet<string>;
   /** Only for a kind with `mqtt`, whose devices enrol by a presence message. */
   readonly listMqtt?: () => MqttDeviceStatus[];
 }
@@ -42,6 +44,8 @@ export interface EnrolmentSource {
   enrolmentOf(kind: string): Promise<Enrolment>;
   /** For a kind of services: the keys of the members that have this impedance class. Undefined for any other kind. */
   membersOfClass?(kind: string, impedanceClass: string): ReadonlySet<string> | undefined;
+  /** The {@link Enrolment.watchedOnly} of all kinds. */
+  watchedOnly?(): readonly string[];
 }
 
 /** The enrolled devices of a kind. */
@@ -114,6 +118,11 @@ export class KindSelections implements NamedSelections {
     return this.#kinds().some(({ name, http }) => name === kind && http === true);
   }
 
+  watchedOnlyRows(): number[] {
+    const names = this.#enrolments?.watchedOnly?.() ?? [];
+    return names.map((name) => this.#table.rowOf(name)).filter((row) => row >= 0);
+  }
+
   rowsOfClass(selection: string, isLocal: boolean): number[] {
     return this.#selectionsOfClass(selection).flatMap((each) => {
       const kind = kindOfName(each);
@@ -166,7 +175,7 @@ export class KindSelections implements NamedSelections {
   }
 
   /**
-   * Lists a remote kind with all its enrolled devices. An offline device for which `needsRow` is true gets a registry
+   * Lists a remote kind with all its enrolled devices, apart from those that are only watched. An offline device for which `needsRow` is true gets a registry
    * row if its sector has one to spare, so that the device takes part if it reconnects. Rejects like {@link roster},
    * and with MESH_STORE.
    */
@@ -174,11 +183,12 @@ export class KindSelections implements NamedSelections {
     const enrolment = await this.#enrolments?.enrolmentOf(kind);
     let roster = await this.roster(kind);
     if (enrolment === undefined) return { roster, offline: [] };
+    const isCallable = (name: string): boolean => enrolment.watchedOnly?.has(name) !== true;
     const withoutRow = (active: Roster): string[] => {
       const last = this.#offline.get(enrolment);
       if (last?.roster.sectors.every((each, i) => each === active.sectors[i])) return last.names;
       const listed = new Set(active.names().values());
-      const names = [...enrolment.valid].filter((name) => !listed.has(name));
+      const names = [...enrolment.valid].filter((name) => !listed.has(name) && isCallable(name));
       this.#offline.set(enrolment, { roster: active, names });
       return names;
     };
@@ -191,7 +201,8 @@ export class KindSelections implements NamedSelections {
     }
     this.#removed.set(kind, enrolment.removed);
     const { removed } = enrolment;
-    if (removed.size > 0) roster = roster.without((_, key) => removed.has(`${kind}:${key}`));
+    const isLeftOut = (name: string): boolean => removed.has(name) || !isCallable(name);
+    if (removed.size > 0) roster = roster.without((_, key) => isLeftOut(`${kind}:${key}`));
     return { roster, offline };
   }
 

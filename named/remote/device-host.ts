@@ -20,6 +20,7 @@ import {
   OUTGOING_ITEMS,
   type Outgoing,
   REPORT_ITEMS,
+  type RemoteKindSettings,
   type Reports,
   ReportType,
   type Updates,
@@ -27,7 +28,7 @@ import {
 
 /** The dependencies of {@link deviceHost}. */
 export interface DeviceHostParts
-  extends Pick<WorkerParts, "thread" | "table" | "directory" | "callMain"> {
+  extends Pick<WorkerParts, "thread" | "catalog" | "table" | "directory" | "callMain"> {
   readonly unloader: Pick<Unloader, "makeRoom" | "dismiss">;
   /** The named rows' shared memory. */
   readonly shared: SharedArrayBuffer;
@@ -46,7 +47,7 @@ export interface DeviceHost {
 /** A worker's side of joined agents: polls the hub on main, and applies its updates to rows and turns. */
 export function deviceHost(parts: DeviceHostParts): DeviceHost {
   let readHeartbeats: HeartbeatReader | undefined;
-  const { thread, directory, table, shared, unloader, callMain } = parts;
+  const { thread, catalog, directory, table, shared, unloader, callMain } = parts;
   const connections = new ConnectionTable(shared, thread.view.topology, thread.plan.threads);
   const rows = new DeviceRows(thread, table, connections);
   const messages = new OpenMessages(thread, directory, rows, send);
@@ -87,6 +88,8 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
   function apply(updates: Updates, isFirst: boolean): void {
     for (const name of updates.capabilities) thread.capabilities.add(name);
     if (updates.ring !== undefined) readHeartbeats = heartbeatReader(updates.ring);
+    for (const [kind, members] of updates.members ?? [])
+      (catalog.find(kind)?.remote as RemoteKindSettings).members = members;
     for (const name of updates.joining) {
       const full = directory.ensure(name);
       if (full === undefined) continue;
@@ -98,9 +101,30 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
     const returned = changed.filter((row) => refresh(row));
     restoreBuffers(updates.buffers);
     takeReports(updates.reports);
+    if (updates.members !== undefined) followMembers();
     readHeartbeats?.((batch, length) => rows.absorb(batch, length));
     for (const row of returned) thread.sectorCoordinator.onPresent(row);
     if (updates.isStopping) turns.beginStop();
+  }
+
+  /** After a reload: updates the rows of members, and releases those of removed ones. */
+  function followMembers(): void {
+    for (const activation of directory.activations) {
+      const { name, kind } = activation;
+      if (kind?.remote?.members === undefined) continue;
+      if (memberOf(kind.remote, keyOfName(name))) classify(activation);
+      else turns.retire(activation);
+    }
+  }
+
+  /** Gives a joined agent's row the class and capabilities that the options declare. */
+  function classify({ row, name, kind }: Activation): void {
+    const { registry } = thread.view;
+    const member = memberOf(kind?.remote, keyOfName(name));
+    registry.isUnclassified[row] = member && member.classIndex === undefined ? 1 : 0;
+    const classIndex = (member ?? kind?.remote)?.classIndex ?? registry.class[row];
+    if (classIndex !== registry.class[row]) seedProfile(registry, row, classIndex);
+    if (member) setCapabilities(registry, row, thread.capabilities, member.capabilities);
   }
 
   function takeReports(reports: Reports): void {
@@ -140,17 +164,12 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
 
   return {
     begin(activation: Activation): void {
-      const { row, name, kind } = activation;
+      const { row, kind } = activation;
       turns.abandon(row);
       rows.forget(row);
-      const { registry } = thread.view;
-      registry.isUnclassified[row] = 0;
+      thread.view.registry.isUnclassified[row] = 0;
       if (kind?.outline.remote !== true) return;
-      const member = memberOf(kind.remote, keyOfName(name));
-      if (member && member.classIndex === undefined) registry.isUnclassified[row] = 1;
-      const classIndex = (member ?? kind.remote)?.classIndex ?? registry.class[row];
-      if (classIndex !== registry.class[row]) seedProfile(registry, row, classIndex);
-      if (member) setCapabilities(registry, row, thread.capabilities, member.capabilities);
+      classify(activation);
       // A device's agent has nothing in the store, so there is nothing to load.
       activation.isLoaded = true;
       rows.begin(row);

@@ -123,11 +123,14 @@ export class DeviceTurns implements TimerTarget {
       );
     const unknown = unknownMember(activation);
     if (unknown !== undefined) {
-      // A mistyped name must not be listed as a service that is down.
-      activation.usedMs = Number.NEGATIVE_INFINITY;
-      this.#parts.unloader.dismiss(activation);
+      this.retire(activation);
       return refuse(unknown.code, unknown.message);
     }
+    if (isService && memberOf(activation.kind?.remote, keyOfName(activation.name))?.isWatchedOnly)
+      return refuse(
+        "MESH_UNSUPPORTED",
+        `${activation.name} has a tcp:// URL, so it is only watched and takes no calls`,
+      );
     if (part?.hedges.has(row - part.firstAgent) === true)
       return refuse(
         "MESH_INVALID_OPTION",
@@ -368,6 +371,21 @@ export class DeviceTurns implements TimerTarget {
     if (!this.#ahead.delete(row)) return;
     const { messages } = this.#parts;
     for (const message of messages.aheadOf(row).values()) messages.remove(row, message);
+  }
+
+  /** Fails the waiting turn of a name that is no member, and unloads its agent, so that it is not listed as a service. */
+  retire(activation: Activation): void {
+    const { row, name } = activation;
+    const message = this.#waits[row]?.message;
+    if (message !== undefined && message.sends > 0) message.noteUncertain(`${name} was removed`);
+    else
+      message?.noteFailed({
+        code: "MESH_UNKNOWN_ACTOR",
+        message: `${name} was removed from the members`,
+      });
+    this.check(row);
+    activation.usedMs = Number.NEGATIVE_INFINITY;
+    this.#parts.unloader.dismiss(activation);
   }
 
   /** Call it when the mesh begins to stop. From then on, only durable messages wait for offline devices. */

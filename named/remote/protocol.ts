@@ -14,15 +14,20 @@ export interface RemoteKindSettings {
    * The kind's devices do not announce themselves, so the hub is told about a message even if its device is offline.
    */
   readonly joinsWhenCalled?: boolean | undefined;
-  /** Set for a kind of HTTP services: its members, by key. Their URLs and headers stay on main. */
-  readonly members?: Readonly<Record<string, MemberSettings>> | undefined;
+  /** Set for a kind of HTTP services: its members, by key. Their URLs and headers stay on main. A reload replaces them. */
+  members?: Members | undefined;
 }
+
+/** The services of a kind, by key. */
+export type Members = Readonly<Record<string, MemberSettings>>;
 
 /** What a worker knows of one service. */
 export interface MemberSettings {
   readonly capabilities: readonly string[];
   /** The index of the impedance class that it or its kind declares. */
   readonly classIndex?: number | undefined;
+  /** Its URL is `tcp://`, so it takes no calls. */
+  readonly isWatchedOnly?: true | undefined;
 }
 
 /** A timed request leaves for its service at most this long before T, ms. Until then, it is safe to send it again. */
@@ -85,6 +90,8 @@ export interface Updates {
   /** All capability names of the mesh, by bit. */
   readonly capabilities: readonly string[];
   readonly isStopping: boolean;
+  /** The members of each kind of services; only after a reload. */
+  readonly members: ReadonlyMap<string, Members> | undefined;
   /** The memory of the heartbeat ring; only for a first poll. */
   readonly ring: SharedArrayBuffer | undefined;
 }

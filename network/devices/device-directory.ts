@@ -11,7 +11,7 @@ import { KeyRecords, type KeyStore } from "./key-records.ts";
 import { KeyRegistry } from "./key-registry.ts";
 import { MqttBridge } from "./mqtt/bridge.ts";
 import { ServiceBridge } from "./services/bridge.ts";
-import type { SentRecord } from "./services/sent-requests.ts";
+import { type FleetSurroundings, ServiceFleet } from "./services/fleet.ts";
 
 const MAX_CONNECTIONS = 100_000;
 
@@ -25,6 +25,8 @@ export interface DevicesPorts extends Omit<EnrolmentsPorts, "keys"> {
  * before the hub.
  */
 export class DeviceDirectory {
+  /** Set by {@link openBridges} if a kind has `http`. */
+  services: ServiceFleet | undefined;
   readonly #ports: DevicesPorts;
   readonly #keys: KeyRegistry;
   readonly #enrolled: (kind: string) => Promise<Enrolment>;
@@ -57,6 +59,12 @@ export class DeviceDirectory {
     return bridge instanceof ServiceBridge ? bridge.membersOfClass(impedanceClass) : undefined;
   }
 
+  /** The services that take no calls; see {@link Enrolment.watchedOnly}. */
+  watchedOnly(): string[] {
+    const bridges = [...(this.services?.bridges.values() ?? [])];
+    return bridges.flatMap(({ enrolment }) => [...(enrolment.watchedOnly ?? [])]);
+  }
+
   /** After the hub has closed: resolves when the store knows which requests to services were not sent. Never rejects. */
   async settled(): Promise<void> {
     const services = [...this.#bridges.values()].filter((each) => each instanceof ServiceBridge);
@@ -74,18 +82,19 @@ export class DeviceDirectory {
   }
 
   /** Connects the kinds with `mqtt` or `http` to their brokers and services, until the hub stops. Rejects with MESH_MQTT. */
-  async openBridges(hub: LocalDevices, log: Log, isRestored: boolean): Promise<void> {
+  async openBridges(hub: LocalDevices, surroundings: FleetSurroundings): Promise<void> {
     const records = new KeyRecords(this.#ports.store);
-    const readSent = (name: string) => records.sent<SentRecord>(name);
-    const ports = { ...this.#ports, tags: this.#keys.tags, log, readSent, isRestored };
+    const ports = { ...this.#ports, ...surroundings, tags: this.#keys.tags, records };
     hub.onCalled = (name) => {
       const bridge = this.#bridges.get(kindOfName(name));
       if (bridge instanceof MqttBridge) bridge.presence(keyOfName(name), true);
     };
-    for (const kind of hub.kinds.values()) {
+    for (const kind of hub.kinds.values())
       if (kind.mqtt) this.#bridges.set(kind.name, new MqttBridge(hub, kind, kind.mqtt, ports));
-      if (kind.http) this.#bridges.set(kind.name, new ServiceBridge(hub, kind, ports));
-    }
+    if ([...hub.kinds.values()].some(({ http }) => http))
+      this.services = new ServiceFleet(hub, ports);
+    for (const [kind, bridge] of this.services?.bridges ?? []) this.#bridges.set(kind, bridge);
+    void this.services?.retireRemovedMembers();
     const openings = Array.from(this.#bridges, ([kind, bridge]) => {
       const opening = bridge.open();
       if (bridge instanceof ServiceBridge) this.#probed.set(kind, Promise.allSettled([opening]));

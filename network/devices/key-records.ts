@@ -6,6 +6,7 @@
  *   #:<key>       { address, isRevoked? }   the address that a key belongs to
  *   #tags.lamp:porch   { own, operator }    both together are its index fields
  *   #sent.service:auth   the latest requests to a service: see `services/sent-requests.ts`
+ *   #outages.service:auth   { outages, alarm? }   see `services/outage-log.ts`
  *   #:changed     { mark }                  different after each change by an operator, for other nodes to notice
  */
 
@@ -19,8 +20,9 @@ const FORMAT = 1;
 const KEY_PREFIX = `${RESERVED_PREFIX}:`;
 const TAGS_PREFIX = `${RESERVED_PREFIX}tags.`;
 const SENT_PREFIX = `${RESERVED_PREFIX}sent.`;
+const OUTAGES_PREFIX = `${RESERVED_PREFIX}outages.`;
 /** Far more than the 65,000 addresses of a Zigbee network. */
-const MAX_TAGGED = 1_000_000;
+const MAX_ADDRESSES = 1_000_000;
 const CHANGED = `${KEY_PREFIX}changed`;
 
 /** What {@link KeyRecords} needs of a store. */
@@ -72,6 +74,10 @@ export class KeyRecords {
     return this.#read(SENT_PREFIX + address);
   }
 
+  outages<Outages>(address: string): Promise<Entry<Outages>> {
+    return this.#read(OUTAGES_PREFIX + address);
+  }
+
   changed(): Promise<Entry<{ readonly mark: string }>> {
     return this.#read(CHANGED);
   }
@@ -83,9 +89,18 @@ export class KeyRecords {
   }
 
   /** The addresses of a kind that have tags. */
-  async tagged(kind: string): Promise<string[]> {
-    const names = await this.#store.names(TAGS_PREFIX + kind, undefined, MAX_TAGGED);
-    return names.map((name) => name.slice(TAGS_PREFIX.length));
+  tagged(kind: string): Promise<string[]> {
+    return this.#addressesUnder(TAGS_PREFIX, kind);
+  }
+
+  /** The addresses of a kind that have stored outages. */
+  withOutages(kind: string): Promise<string[]> {
+    return this.#addressesUnder(OUTAGES_PREFIX, kind);
+  }
+
+  async #addressesUnder(prefix: string, kind: string): Promise<string[]> {
+    const names = await this.#store.names(prefix + kind, undefined, MAX_ADDRESSES);
+    return names.map((name) => name.slice(prefix.length));
   }
 
   /** Enrolled devices by kind. */

@@ -12,7 +12,7 @@ export interface Outgoing {
   readonly method: string;
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
-  readonly body?: string | undefined;
+  readonly body?: string | Uint8Array | undefined;
   /**
    * Called when a connection is ready and the request is about to be written. If it returns a promise, nothing is written
    * until that resolves, and nothing at all if it rejects.
@@ -28,7 +28,7 @@ const KEEP_ALIVE_MS = 30_000;
 /** Time allowed for a proxy to open a tunnel, ms. The same as undici allows for connecting. */
 const TUNNEL_MS = 10_000;
 /** Limit on a response's headers, bytes. Cookies and security policies can exceed Node's default of 16 KiB. */
-const MAX_HEADER_BYTES = 256 * 1024;
+export const MAX_HEADER_BYTES: number = 256 * 1024;
 const PROXY_LOGIN_REQUIRED = 407;
 /** Key of the dispatcher that opens no tunnels. */
 const NO_TUNNEL = "";
@@ -37,11 +37,17 @@ const NO_TUNNEL = "";
 export class HttpConnections {
   readonly #perOrigin: number | null;
   readonly #keepAliveMs: number;
+  readonly #insecure: boolean;
   /** By the proxy that they tunnel through; at most one for each proxy variable. */
   readonly #dispatchers = new Map<string, Dispatcher>();
 
-  /** `perOrigin` limits the connections to one server. With a `keepAliveMs` of 0, each request has its own. */
-  constructor(perOrigin: number | undefined, keepAliveMs: number = KEEP_ALIVE_MS) {
+  /** `perOrigin` limits the connections to one server. With a `keepAliveMs` of 0, each request has its own. `insecure` accepts any certificate of a server. */
+  constructor(
+    perOrigin: number | undefined,
+    keepAliveMs: number = KEEP_ALIVE_MS,
+    insecure = false,
+  ) {
+    this.#insecure = insecure;
     this.#keepAliveMs = keepAliveMs;
     this.#perOrigin = perOrigin ?? null;
   }
@@ -107,11 +113,13 @@ export class HttpConnections {
       maxHeaderSize: Math.max(maxHeaderSize, MAX_HEADER_BYTES),
     };
     const token = tunnel && basicLogin(tunnel);
+    const lenient = { rejectUnauthorized: false };
     const dispatcher =
       tunnel === undefined
-        ? new Agent(options)
+        ? new Agent({ ...options, ...(this.#insecure && { connect: lenient }) })
         : new ProxyAgent({
             ...options,
+            ...(this.#insecure && { requestTls: lenient }),
             uri: tunnel.href,
             ...(token !== undefined && { token }),
             clientFactory: (origin, own) => new Pool(origin, { ...own, headersTimeout: TUNNEL_MS }),
@@ -122,11 +130,11 @@ export class HttpConnections {
 }
 
 async function* announced(
-  body: string | undefined,
+  body: Outgoing["body"],
   onSend: NonNullable<Outgoing["onSend"]>,
-): AsyncGenerator<Buffer> {
+): AsyncGenerator<Uint8Array> {
   await onSend();
-  if (body !== undefined) yield Buffer.from(body);
+  if (body !== undefined) yield typeof body === "string" ? Buffer.from(body) : body;
 }
 
 /** Readdresses a request to the proxy, with the target as an absolute URL (RFC 9112, 3.2.2). */

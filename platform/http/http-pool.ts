@@ -14,6 +14,8 @@ export interface PoolBounds {
   readonly maxResponseBytes: number;
   /** How long an idle connection is kept, unless its server announces a time, ms. Default 30,000. 0 keeps none. */
   readonly keepAliveMs?: number;
+  /** Accepts any certificate of a server. Default false. */
+  readonly insecure?: boolean;
   /** Whether a response with this status is a result, and not an error page. Default: {@link carriesResult}. */
   readonly carriesResult?: (status: number) => boolean;
 }
@@ -81,7 +83,11 @@ export class HttpPool {
 
   constructor(bounds: PoolBounds) {
     this.bounds = bounds;
-    this.#connections = new HttpConnections(bounds.connections, bounds.keepAliveMs);
+    this.#connections = new HttpConnections(
+      bounds.connections,
+      bounds.keepAliveMs,
+      bounds.insecure,
+    );
   }
 
   /** Sends a request and reads the whole response. Rejects on timeout or if a result is too long. */
@@ -105,11 +111,14 @@ export class HttpPool {
     }
   }
 
-  /** Resolves to a response's status as soon as its headers arrive. It does not wait for {@link enter}. */
-  async status(outgoing: Outgoing, signal: AbortSignal): Promise<number> {
+  /** Resolves to a response's status and `Location` as soon as its headers arrive. It does not wait for {@link enter}. */
+  async head(
+    outgoing: Outgoing,
+    signal: AbortSignal,
+  ): Promise<{ status: number; location: string | undefined }> {
     const response = await this.#open(outgoing, {}, signal);
     response.finish();
-    return response.status;
+    return { status: response.status, location: response.headers.location?.toString() };
   }
 
   /**

@@ -22,14 +22,28 @@ const UNSENT =
 const CLOSED: ReadonlySet<string> = new Set(["ECONNRESET", "EPIPE", "UND_ERR_SOCKET"]);
 /** Errors of a TLS handshake that a plain HTTP server has answered. */
 const NOT_TLS = ["ERR_SSL_WRONG_VERSION_NUMBER", "ERR_SSL_PACKET_LENGTH_TOO_LONG"];
+/** Errors of a certificate that no trusted CA has signed. */
+const UNTRUSTED = [
+  "DEPTH_ZERO_SELF_SIGNED_CERT",
+  "SELF_SIGNED_CERT_IN_CHAIN",
+  "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
+  "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+];
 const NOT_IMPLEMENTED = 501;
 /** Plain words for the commonest errors of a connection. */
 const PROBLEMS: ReadonlyMap<string, string> = new Map([
   ["ECONNREFUSED", "connection refused"],
   ["UND_ERR_HEADERS_OVERFLOW", "the response's headers are too long"],
+  ["HPE_HEADER_OVERFLOW", "the response's headers are too long"],
+  ["HPE_INVALID_CONSTANT", "the port does not speak HTTP; try tcp://"],
+  ["EPROTO", "the TLS handshake failed; if the port does not speak TLS, try http://"],
   ["ENOTFOUND", "unknown host"],
   ["UND_ERR_CONNECT_TIMEOUT", "connection timed out"],
   ...Array.from(CLOSED, (code): [string, string] => [code, "connection closed"]),
+  ...UNTRUSTED.map((code): [string, string] => [
+    code,
+    "its certificate is not trusted; add its CA to NODE_EXTRA_CA_CERTS",
+  ]),
   ...NOT_TLS.map((code): [string, string] => [code, "the port does not speak TLS; try http://"]),
 ]);
 /** Limits the walk along `cause`, which may be circular. */

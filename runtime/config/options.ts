@@ -30,6 +30,7 @@ import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { readStore, type StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
+import { readWebhooks, type Webhook } from "./alert-webhooks.ts";
 import { type BackupPlan, readBackupPlan } from "./backup-plan.ts";
 import { MAX_CUSTODY_BYTES } from "./custody-size.ts";
 import { defaultWorkers } from "./default-workers.ts";
@@ -52,6 +53,7 @@ export interface Settings
   readonly store: StorePlan | undefined;
   readonly breakers: Partial<BreakerSettings>;
   readonly backups: BackupPlan | undefined;
+  readonly webhooks: readonly Webhook[];
   readonly fresh: boolean;
   readonly dataWaitMs: number;
   readonly control: boolean;
@@ -126,6 +128,7 @@ export function readOptions(options: MeshOptions): Settings {
     store: readStore(options.store, process.env),
     breakers: readBreakers(options.breakers),
     backups: readBackupPlan(options),
+    webhooks: readWebhooks(options),
     dataWaitMs: whole("dataWaitMs", defaultDataWaitMs(), 0, 86_400_000),
     control: oneOf("control", options.control ?? true, [true, false]),
     fresh: oneOf("fresh", options.fresh ?? false, [true, false]),

@@ -74,9 +74,14 @@ export function workerSettingsOf(kind: RemoteKindPlan): RemoteKindSettings {
   };
 }
 
-function memberSettingsOf({ key, capabilities, impedanceClass }: Member): [string, MemberSettings] {
+function memberSettingsOf({
+  key,
+  capabilities,
+  impedanceClass,
+  isTcp,
+}: Member): [string, MemberSettings] {
   const ofClass = impedanceClass && { classIndex: impedanceClassIndex(impedanceClass) };
-  return [key, { capabilities, ...ofClass }];
+  return [key, { capabilities, ...ofClass, ...(isTcp && { isWatchedOnly: true }) }];
 }
 
 /** The capabilities that a kind and its members list. Those of members are sorted, so that their order does not matter. */

@@ -53,6 +53,8 @@ const NAMES: Names<MeshOptions> = {
   dataDir: true,
   store: { url: true, password: true, passwordFile: true, node: true, connections: true },
   backups: { to: true, cron: true, timeZone: true, keep: true },
+  // An unknown name in a webhook is an error.
+  alerts: true,
   fresh: true,
   dataWaitMs: true,
   control: true,

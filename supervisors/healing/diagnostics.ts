@@ -1,3 +1,4 @@
+import type { StatusReader } from "../../actors/inspection/status.ts";
 import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import { addressIn, isName, rowIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
@@ -28,6 +29,7 @@ export const WHOLE_MESH: ReadonlySet<string> = new Set(["auto", "mesh", "orchest
 /** What an examination reads. */
 export interface ExaminationPorts {
   readonly thread: ThreadContext;
+  readonly status: Pick<StatusReader, "services" | "isUnprobed">;
   readonly workers: () => readonly WorkerStatus[];
   readonly deadLetters: DeadLetters;
   readonly circuits: () => MeshCircuits;
@@ -133,8 +135,8 @@ export function diagnose(ports: ExaminationPorts, scope: HealScope): Diagnosis {
   const away = new Set([...replace, ...awaited]);
   const sick: AgentRange[] = [];
   for (const part of scope.ranges.flatMap((range) => splitAtClusters(view.topology, range))) {
-    const found = examineCluster(view, part, away.has(view.placement[part.from]));
-    if (found.some(({ remedy }) => remedy !== "check-remote")) sick.push(part);
+    const found = examineCluster(ports, part, away.has(view.placement[part.from]));
+    if (found.some(({ problem }) => problem !== "unreachable")) sick.push(part);
     findings.push(...found);
   }
   const { circuits, left } = examineBreakers(ports.circuits(), scope);
@@ -154,7 +156,7 @@ export function diagnose(ports: ExaminationPorts, scope: HealScope): Diagnosis {
 
 /** The problems of agents in one cluster. `isAway` means that their worker is down: most come back with it. */
 function examineCluster(
-  view: ThreadView,
+  { thread: { view }, status }: ExaminationPorts,
   { from, to }: AgentRange,
   isAway: boolean,
 ): HealFinding[] {
@@ -167,13 +169,14 @@ function examineCluster(
   }
   for (let agent = from; agent < to; agent++) {
     const state = registry.state[agent];
+    if (status.isUnprobed(agent)) continue;
     if (downReason(registry, agent) === "unreachable") {
       const error = view.lastErrors.of(agent)?.message;
       const subject = addressIn(view, agent);
       findings.push({
         subject,
         problem: "unreachable",
-        remedy: "check-remote",
+        remedy: status.services?.isRestartable(subject) ? "restart" : "check-remote",
         ...defined({ error }),
       });
       continue;

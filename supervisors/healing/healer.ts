@@ -54,6 +54,8 @@ export async function heal(
   const broughtHome: string[] = [];
   const closedCircuits: string[] = [];
   const failed = new Map<string, string>();
+  /** Why the restart of a service has not helped, by name. */
+  const serviceProblems = new Map<string, string>();
   /** Agents that must answer a probe afterwards. */
   const repaired: number[] = [];
   const scope = scopeOf(thread, given);
@@ -72,6 +74,19 @@ export async function heal(
     // Diagnose again: agents of the replaced workers have either recovered or show up now.
     const left = replace.length + awaited.length === 0 ? sick : diagnose(ports, scope).sick;
     for (const range of left) await healRange(range);
+  }
+
+  async function restartServices({ findings }: Diagnosis): Promise<void> {
+    const down = findings.filter(
+      ({ problem, remedy }) => problem === "unreachable" && remedy === "restart",
+    );
+    await Promise.all(
+      down.map(async ({ subject }) => {
+        const { hasRun, problem } = (await ports.status.services?.restart(subject)) ?? {};
+        if (hasRun) restarted++;
+        if (problem !== undefined) serviceProblems.set(subject, problem);
+      }),
+    );
   }
 
   async function replaceWorker(thread: number): Promise<void> {
@@ -180,7 +195,10 @@ export async function heal(
     // Added last, so that these do not keep the other breakers from closing.
     for (const { subject, problem, error } of findings)
       if (problem === "unreachable")
-        failed.set(subject, `is unreachable${error === undefined ? "" : `: ${error}`}`);
+        failed.set(
+          subject,
+          `${serviceProblems.get(subject) ?? "is unreachable"}${error === undefined ? "" : `: ${error}`}`,
+        );
     for (const address of left) {
       const threat = ports.circuits().heldFor(address);
       const hold = threat === undefined ? "" : `, held for ${threat}`;
@@ -213,12 +231,17 @@ export async function heal(
   options.onPlan?.(diagnosis.findings.slice(0, MAX_LISTED));
   if (options.dryRun !== true && diagnosis.findings.length > 0) {
     await act(diagnosis);
+    await restartServices(diagnosis);
     await verify();
   }
   const elapsedMs = clock.nowMs() - startMs;
   const needsRepair = diagnosis.findings.some(({ remedy }) => remedy !== "none");
   const healthy = options.dryRun === true ? !needsRepair : failed.size === 0;
-  if (needsRepair && healthy) recovered(clock.nowMs(), elapsedMs, scopeKind(target));
+  // The end of a service's outage is recorded as a recovery of its own.
+  const isOwnRepair = diagnosis.findings.some(
+    ({ problem, remedy }) => problem !== "unreachable" && remedy !== "none",
+  );
+  if (isOwnRepair && healthy) recovered(clock.nowMs(), elapsedMs, scopeKind(target));
   return {
     target,
     dryRun: options.dryRun === true,

@@ -66,6 +66,8 @@ export interface NamedSelections {
   nameAt(row: number): string | undefined;
   /** Whether the agent in a row is a member of a kind with `http`. */
   isService(row: number): boolean;
+  /** This node's services that take no calls. Those of other nodes are in no selection anyway. */
+  watchedOnlyRows(): number[];
   /** The devices whose kinds name this impedance class; none for any other selection. */
   rowsOfClass(selection: string, isLocal: boolean): number[];
   /** Asks the other nodes for their agents of a selection; undefined if there is nothing to ask. */
@@ -165,7 +167,7 @@ export class Selector {
   withCapabilities(selection: Selection, names: readonly string[]): Int32Array {
     const [low, high] = this.#bitsOf(names);
     const { capabilitiesLow, capabilitiesHigh } = this.#view.registry;
-    const agents = this.#agentsOf(selection);
+    const agents = this.#callable(this.#agentsOf(selection));
     if ((low | high) === 0) return agents;
     return pickAgents(
       agents,
@@ -186,6 +188,13 @@ export class Selector {
     const named = typeof selection === "string" ? this.#capabilities.bitOf(selection) : -1;
     const bits = names.map((name) => this.#capabilities.bitOf(name));
     return named < 0 ? bits : [...bits, named];
+  }
+
+  #callable(agents: Int32Array): Int32Array {
+    const watched = this.#kinds()?.watchedOnlyRows() ?? [];
+    if (watched.length === 0) return agents;
+    const rows = new Set(watched);
+    return pickAgents(agents, (agent) => !rows.has(agent));
   }
 
   /** Do not mutate the result: the list of all agents, the most common selection, is cached. */

@@ -11,7 +11,7 @@ import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";
 import { freezesOf, frozenLine } from "../../reports/barriers.ts";
-import { describePause } from "../../reports/concerns.ts";
+import { describePause, describeRestart } from "../../reports/concerns.ts";
 import {
   formatCount,
   formatDuration,
@@ -136,12 +136,18 @@ function recordLine({ agentClass, agents, finished, meanMs, overdue }: ClassReco
   return `${agentClass}: ${able}, ${formatNumber(finished)} finished${mean}, ${formatNumber(overdue)} overdue`;
 }
 
-function healthLines({ downReason, stateSinceMs, lastError, isFailing }: AgentHealth): string[] {
+function healthLines(health: AgentHealth): string[] {
+  const { downReason, stateSinceMs, lastError, isFailing, probeStatus, lastRestart, isGivenUp } =
+    health;
   return present([
     downReason && `- Down: ${downReason} since ${formatMoment(stateSinceMs)}`,
     isFailing && "- Failing: most of its recent answers were errors",
     lastError &&
       `- Last error, at ${formatMoment(lastError.atMs)}: ${escapeControls(lastError.message)}`,
+    probeStatus !== undefined &&
+      `- Its probe is answered with ${probeStatus}, which counts as up without expect`,
+    lastRestart && `- Last restart: ${escapeControls(describeRestart(lastRestart))}`,
+    isGivenUp && "- Given up: the mesh restarts it no more, but heal does",
   ]);
 }
 

@@ -38,7 +38,8 @@ export const healCommand: MeshCommand = meshCommand({
   details:
     "Restarts stopped and offline agents, replaces quarantined agents and blocked or abandoned workers, returns " +
     "adopted clusters to their own lead, and resets circuit breakers. Each agent must then complete a turn. A " +
-    "device or service that does not answer is reported, because the mesh cannot repair it. Exit code 1 if anything is still unhealthy.",
+    "service that is down gets its restart command at once, unless it is frozen or routed around. A device, or a " +
+    "service without that command, is only reported. Exit code 1 if anything is still unhealthy.",
   parameters: {
     target: {
       schema: text("auto, an address or a worker such as worker-1").optional(),

@@ -1,6 +1,7 @@
 /** `route`: manages the agents and classes that traffic avoids. */
 
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
+import { kindOfName } from "../../../api/named/name.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument, choiceArgument, option, textOption } from "../../command/parameters.ts";
@@ -37,7 +38,7 @@ export const routeCommand: MeshCommand = meshCommand({
   name: "route",
   help: "Route operations, delegations and selections around an agent or class, or stop doing so.",
   details:
-    "Avoided agents keep running. A name stays avoided across unloads and restarts. " +
+    "Avoided agents keep running. A name stays avoided across unloads and restarts. An avoided service gets no restart and no alert. " +
     "allow exits with code 1 if the target was not avoided, or if a conflict still " +
     "keeps it avoided.",
   parameters: {
@@ -65,6 +66,10 @@ export const routeCommand: MeshCommand = meshCommand({
     "route list",
   ],
   changes: ({ action }) => action === "avoid" || action === "allow",
+  warnings: ({ action, target = "" }, { devices }) =>
+    action === "avoid" && target.includes(":") && devices?.kinds.get(kindOfName(target))?.http
+      ? ["it gets no restart and no alert until route allow"]
+      : [],
   check: ({ action = "list", target, capability, reason }, refuse) => {
     if (action !== "list" && target === undefined) refuse(`${action} needs a <target>`, "target");
     const surplus = target ?? capability ?? reason;

@@ -103,7 +103,7 @@ function renderDiff(diff: CutDiff, style: Style): string {
         `message ${sequence} of ${sender ?? "outside"} to ${target} ${change}`,
     ),
   ];
-  const [before, after] = takenMs.map(formatMoment);
+  const [before, after] = takenMs.map((atMs) => formatMoment(atMs));
   return [
     `${before} → ${after}, ${formatNumber(messages.same)} messages in flight in both`,
     table(columns, rows, "no differences", style),

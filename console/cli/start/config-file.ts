@@ -178,6 +178,8 @@ function expectedUnder(key: string, value: unknown, parent: Expected): Expected 
   if (FREE_OPTIONS.has(key)) return "anything";
   const name = camelCase(key);
   if (NAMED_OPTIONS.has(name)) return "names";
+  // The words of a command are texts, but `restart: false` is not.
+  if (name === "restart" && loadYaml().isSeq(value)) return "text";
   // Any other mapping has options, as `{ env: NAME }` for a token does.
   const mayBeText = name === "headers" || !loadYaml().isMap(value);
   return mayBeText && TEXT_OPTIONS.has(name) ? "text" : "option";

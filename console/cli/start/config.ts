@@ -7,6 +7,7 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { didYouMean } from "../../../coordination/nearest.ts";
+import { isRecord } from "../../../coordination/primitives/values.ts";
 import { MAX_AGENTS, shapeFor } from "../../../coordination/topology/shape.ts";
 import { namedTopology } from "../../../runtime/config/named-topology.ts";
 import { TRACE_PATTERNS, traceFilesAmong } from "../../../testing/demo/trace-names.ts";
@@ -86,6 +87,8 @@ export function readConfig(from: ConfigSources): Config {
   settings.data = resolve(from.cwd, String(settings.data));
   const draft = { settings, sources, problems };
   applyKinds(draft);
+  if (from.beside === true)
+    settings.remoteKinds &&= withoutRestarts(settings.remoteKinds as object);
   applyModel(draft, from.env);
   applyTotal(draft);
   checkSize(draft);
@@ -97,9 +100,11 @@ export function readConfig(from: ConfigSources): Config {
   };
 }
 
-/** Formats a value for an environment variable: a list with commas, an object as JSON. */
+/** Formats a value for an environment variable: a list of words with commas, an object or a list of them as JSON. */
 function asText(value: unknown): string {
-  const isObject = typeof value === "object" && !Array.isArray(value);
+  const isObject = Array.isArray(value)
+    ? value.length === 0 || value.some(isRecord)
+    : typeof value === "object";
   return isObject ? JSON.stringify(value) : String(value);
 }
 
@@ -214,6 +219,18 @@ function applyKinds({ settings, sources, problems }: Draft): void {
   Object.assign(settings, { total: undefined, sectors, clusters: 0, agents: agentsPerCluster });
 }
 
+/** The other mesh restarts the services, and two would both do so. */
+function withoutRestarts(remoteKinds: object): object {
+  const without = (options: unknown): unknown =>
+    isRecord(options) && "restart" in options ? { ...options, restart: false } : options;
+  const each = (named: object, change: (options: unknown) => unknown): object =>
+    Object.fromEntries(Object.entries(named).map(([name, options]) => [name, change(options)]));
+  return each(remoteKinds, (kind) => {
+    if (!isRecord(kind) || !isRecord(kind.http) || !isRecord(kind.http.members)) return kind;
+    return { ...kind, http: without({ ...kind.http, members: each(kind.http.members, without) }) };
+  });
+}
+
 /** Completes `llm` from the console's model. Its key goes to no other endpoint. */
 function applyModel({ settings, sources, problems }: Draft, env: NodeJS.ProcessEnv): void {
   const { kinds, llm, llmUrl, llmModel = "default" } = settings as unknown as Settings;
@@ -263,6 +280,11 @@ function checkSize({ settings, sources, problems }: Draft): void {
   }
 }
 
+/** A misspelled `alerts` has URLs, which are secrets. */
+function shownValue(value: unknown): string {
+  return JSON.stringify(value).includes("://") ? "***" : briefly(value);
+}
+
 function readFile(full: string, path: string, problems: string[]): Map<string, Written> {
   const entries = new Map<string, Written>();
   const known = KEYS.flatMap(namesOf).map(flagOf);
@@ -272,7 +294,7 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
     if (!known.includes(key)) {
       const all = `expected one of ${known.join(", ")}`;
       const hint = didYouMean(key, known) || `; ${all}`;
-      problems.push(`${key}: unknown key, got ${key}: ${briefly(value)} (${place})${hint}`);
+      problems.push(`${key}: unknown key, got ${key}: ${shownValue(value)} (${place})${hint}`);
     } else if (value !== null) {
       // A key without a value, such as `workers:`, is ignored.
       entries.set(key, { value, typed, source: place, base: dirname(full) });

@@ -51,6 +51,7 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
       workers: settings.workers,
       heartbeatMs: settings.heartbeat,
       backups: settings.backups,
+      alerts: settings.alerts,
       dataWaitMs: settings.dataWait,
       watchdogMs: settings.watchdog,
       checkpointMs: settings.checkpoint,

@@ -25,6 +25,7 @@ import { loadAllowlist } from "../../operator/authenticator-allowlist.ts";
 import { Authorizer } from "../../operator/authorizer.ts";
 import { type FrontEndName, ownerOf } from "../../operator/role.ts";
 import { isLoopback } from "../../process/listen-address.ts";
+import { keepMemberReload, type MemberReload } from "../../process/member-source.ts";
 import { keepVariables, type Variables } from "../../process/start-variables.ts";
 import { onStopRequest } from "../../process/stop-requests.ts";
 import { Repl } from "../../repl.ts";
@@ -63,6 +64,7 @@ interface Plan {
   readonly clients: ClientPlan | undefined;
   /** The settings as environment variables, for starting a copy of this mesh. */
   readonly variables: Variables;
+  readonly reloadMembers: MemberReload;
   /** The `--run` commands. */
   readonly lines: readonly TypedLine[];
   /** The frozen mesh that this one starts from. */
@@ -192,6 +194,11 @@ export async function runMesh(
       localLine(mesh, frontEnd.commands, { authorizer, caller: ownerOf(face) });
     const repl = settings.repl ? new Repl(frontEnd, lineFor("repl"), model) : undefined;
     const forget = reportEvents(mesh, (message) => (repl ? repl.notice(message) : tell(message)));
+    const forgetAlerts =
+      repl &&
+      mesh.on("alert", ({ state, text }) =>
+        repl.notice(`${state.toUpperCase()}: ${escapeControls(text)}`),
+      );
     const over = new AbortController();
     const ran = runLines(frontEnd, lineFor("run"), plan.lines, over.signal);
     const failed = await untilEnd(mesh, repl, ran, stop).catch((error: unknown) => error);
@@ -201,6 +208,7 @@ export async function runMesh(
     const exitCode = (await ran) > 0 ? EXIT.failure : EXIT.ok;
     repl?.close();
     forget();
+    forgetAlerts?.();
     const status = statusDocument(mesh.status(), await kindsOf(mesh));
     await drainMesh(mesh);
     if (failed !== undefined) throw failed;
@@ -306,6 +314,7 @@ export async function runMesh(
     if (mesh.nodes !== undefined) await authorizer.credentials.share(mesh.nodes.credentials, tell);
     clients?.attach(mesh);
     keepVariables(mesh, plan.variables);
+    keepMemberReload(mesh, plan.reloadMembers);
     onStopRequest(mesh, () => stops.abort(new Error("stopped by the stop command")));
     ready.resolve(mesh);
     authorizer.shareWith(mesh.audits);

@@ -23,7 +23,8 @@ import { ConfigError } from "../../terminal/exit.ts";
 import { keepOwner } from "../data/keep-owner.ts";
 import { reserveFor } from "../data/reserve.ts";
 import type { ClientPlan } from "./client-server.ts";
-import { type Config, readConfig } from "./config.ts";
+import type { Config } from "./config.ts";
+import { ReloadableConfig } from "./reload-members.ts";
 import { readRun } from "./run-lines.ts";
 import { runMesh } from "./running-mesh.ts";
 import { watchKinds } from "./watch-kinds.ts";
@@ -83,7 +84,7 @@ async function start(
 ): Promise<StartOutcome> {
   const { config: file, noRepl, noHttp, fresh, beside, run = [], ...flags } = args;
   const typed = readRun(frontEnd, run as readonly string[]);
-  const config = readConfig({
+  const reloadable = new ReloadableConfig({
     flags: {
       ...flags,
       // --run turns the REPL off.
@@ -95,10 +96,12 @@ async function start(
     file: file as string | undefined,
     beside: beside === true,
   });
+  const config = reloadable.current;
   const { settings, sources, variables } = config;
   const http = httpPlan(settings, sources.http !== "default", typed.length > 0);
   const clients = clientPlan(config);
-  const begin = { fresh: fresh === true, http, clients, variables, lines: typed };
+  const reloadMembers = reloadable.reloadMembers.bind(reloadable);
+  const begin = { fresh: fresh === true, http, clients, variables, reloadMembers, lines: typed };
   // The config file may name another directory than the command line.
   using _ = keepOwner(frontEnd, settings.data);
   const from = await startingCut(settings, begin.fresh);
@@ -108,9 +111,14 @@ async function start(
     return await runMesh(frontEnd, sized, first);
   // The mesh itself watches only agent modules.
   const watched = { ...sized, watch: settings.agent !== undefined };
-  return await watchKinds(frontEnd, settings.kinds, (changed, isFirst) =>
-    runMesh(frontEnd, watched, isFirst ? first : { ...begin, fresh: false }, changed),
-  );
+  return await watchKinds(frontEnd, settings.kinds, (changed, isFirst) => {
+    const {
+      settings: { remoteKinds },
+      variables,
+    } = reloadable.current;
+    const plan = isFirst ? first : { ...begin, fresh: false, variables };
+    return runMesh(frontEnd, { ...watched, remoteKinds }, plan, changed);
+  });
 }
 
 /** The snapshot of `--thaw`, or that of a restored backup. It is read here because it determines the default sizes. */

@@ -1,16 +1,16 @@
 /** Sends webhook notifications: signed, with an idempotency key, retried with backoff, from a bounded queue. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ThreadPorts } from "../../../actors/thread/context.ts";
-import { type BackOff, backOffMs, retryAfterMs } from "../../../platform/back-off.ts";
-import { HttpPool, originOf } from "../../../platform/http/http-pool.ts";
+import { type BackOff, backOffMs } from "../../../platform/back-off.ts";
+import { originOf } from "../../../platform/http/http-pool.ts";
 import { withCollections } from "../../../platform/json-collections.ts";
-import { type WebhookTarget, webhookHeaders } from "../shared/request-signature.ts";
+import type { WebhookTarget } from "../shared/request-signature.ts";
+import { WebhookClient } from "../shared/webhook-client.ts";
 
 /** Maximum notifications in flight. Further ones are dropped and logged. */
 const MAX_NOTICES = 1000;
 const ATTEMPTS = 10;
 const BACK_OFF: BackOff = { firstMs: 500, mostMs: 60_000 };
-const TIMEOUT_MS = 10_000;
 
 /** JSON has no bigints, but a question can contain any value. */
 function withBigints(name: string, value: unknown): unknown {
@@ -23,13 +23,14 @@ type NoticePorts = Pick<ThreadPorts, "clock" | "random" | "log">;
 export class WebhookNotices {
   readonly #target: WebhookTarget;
   readonly #ports: NoticePorts;
-  readonly #pool = new HttpPool({ connections: 4, maxResponseBytes: 65_536 });
+  readonly #client: WebhookClient;
   #inFlight = 0;
   #closed = false;
 
   constructor(target: WebhookTarget, ports: NoticePorts) {
     this.#target = target;
     this.#ports = ports;
+    this.#client = new WebhookClient(target, ports.clock);
   }
 
   /** Sends a notification. The receiver can deduplicate by `id`. */
@@ -46,28 +47,20 @@ export class WebhookNotices {
   /** Abandons the notifications in flight. */
   async close(): Promise<void> {
     this.#closed = true;
-    await this.#pool.close();
+    await this.#client.close();
   }
 
   async #deliver(id: string, body: string): Promise<void> {
-    const { clock, random, log } = this.#ports;
+    const { random, log } = this.#ports;
     const { url } = this.#target;
     let why = "";
     for (let attempt = 1; attempt <= ATTEMPTS && !this.#closed; attempt++) {
-      let askedMs: number | undefined;
-      try {
-        const headers = webhookHeaders(this.#target, id, clock.nowMs(), body);
-        const request = { method: "POST", url, body, timeoutMs: TIMEOUT_MS, headers } as const;
-        const { status, retryAfter } = await this.#pool.send(request);
-        if (status >= 200 && status < 300) return;
-        why = `status ${status}`;
-        askedMs = retryAfterMs(retryAfter, clock.nowMs());
-      } catch (error) {
-        why = (error as Error).message || String((error as NodeJS.ErrnoException).code);
-      }
+      const failure = await this.#client.post(id, body);
+      if (failure === undefined) return;
+      why = failure.why;
       const delayMs = Math.min(
         BACK_OFF.mostMs,
-        askedMs ?? backOffMs(BACK_OFF, attempt, random.next()),
+        failure.retryAfterMs ?? backOffMs(BACK_OFF, attempt, random.next()),
       );
       if (attempt < ATTEMPTS) await sleep(delayMs, undefined, { ref: false });
     }

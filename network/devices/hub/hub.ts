@@ -15,7 +15,11 @@ import { sectorsOfShard } from "../../../coordination/topology/placement.ts";
 import { coordinatorOf } from "../../../coordination/topology/topology.ts";
 import { restoreBuffers } from "../../../named/remote/buffers.ts";
 import { ConnectionTable } from "../../../named/remote/connection-table.ts";
-import { type DeviceRequest, OUTGOING_ITEMS } from "../../../named/remote/protocol.ts";
+import {
+  type DeviceRequest,
+  type Members,
+  OUTGOING_ITEMS,
+} from "../../../named/remote/protocol.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import { unavailable } from "../refusal.ts";
@@ -191,6 +195,12 @@ export class LocalDevices implements DeviceHub {
     await Promise.all(
       names.filter((name) => this.isHere(name)).map((name) => this.ensureRow(name)),
     );
+  }
+
+  /** Tells the workers the new members of each kind of services. Resolves when they know, or take too long. */
+  async setMembers(members: ReadonlyMap<string, Members>): Promise<void> {
+    for (const channel of this.#channels) channel.setMembers(members);
+    await Promise.all(this.#channels.map((channel) => channel.applied()));
   }
 
   /** Records the last error of an agent of this node, for listings. */

@@ -33,6 +33,9 @@ export class WorkerChannel {
   #changed = new Set<number>();
   #reports: Reports = [];
   #lastId: string | undefined;
+  /** The members as of the latest reload, and whether the worker has been sent them. */
+  #members: Updates["members"];
+  #hasMembers = true;
   /** The reports' values that may contain a Buffer. */
   readonly #objects: unknown[] = [];
   /** Settle when the worker has applied the updates that it has not been sent, and those that it has. */
@@ -76,6 +79,12 @@ export class WorkerChannel {
   /** Asks the worker to give an agent a row. */
   join(name: string): void {
     this.#joining.add(name);
+  }
+
+  setMembers(members: Updates["members"]): void {
+    this.#members = members;
+    this.#hasMembers = false;
+    this.wake();
   }
 
   change(row: number): void {
@@ -128,6 +137,7 @@ export class WorkerChannel {
     this.#ring.flush();
     answer({
       ...this.#ports.facts(),
+      members: this.#isFirst || !this.#hasMembers ? this.#members : undefined,
       joining: [...this.#joining],
       changed: [...this.#changed],
       reports: this.#reports,
@@ -136,6 +146,7 @@ export class WorkerChannel {
     });
     this.#answer = undefined;
     this.#isDue = false;
+    this.#hasMembers = true;
     this.#joining = new Set();
     this.#changed = new Set();
     this.#reports = [];

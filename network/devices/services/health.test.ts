@@ -1,12 +1,11 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { systemLater } from "../../../platform/scheduler.ts";
-import { untilAborted } from "../../../platform/until-aborted.ts";
 import { ServiceHealth } from "./health.ts";
 import { readMembers } from "./options.ts";
+import { Workload } from "./workload.ts";
 
 const HEARTBEAT_MS = 5000;
 const HANGS = 3_600_000;
-const [member] = readMembers("service", { http: { members: { auth: "http://127.0.0.1:1" } } });
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -15,29 +14,29 @@ afterEach(() => void vi.useRealTimers());
 async function probed(
   server = { status: 200, delayMs: 10, probes: 0 },
   batches = { join: async () => {} },
+  settings = {},
 ) {
-  const pool = {
-    async status({ onSend }, signal: AbortSignal) {
-      onSend();
-      server.probes++;
-      await untilAborted(new Promise((resolve) => setTimeout(resolve, server.delayMs)), [signal]);
-      return server.status;
-    },
+  const prepareProbe = () => (done) => {
+    const { status, delayMs } = server;
+    server.probes++;
+    return systemLater(delayMs, () => done({ status, location: undefined, roundTripMs: delayMs }));
   };
   const clock = { nowMs: () => Date.now() };
   const ports = {
-    pool,
+    prepareProbe,
     batches,
     clock,
     later: systemLater,
     heartbeatMs: HEARTBEAT_MS,
     spreadMs: 3,
   };
-  const health = new ServiceHealth(member, ports, 0.5, () => {});
+  const http = { ...settings, members: { auth: "http://127.0.0.1:1" } };
+  const workload = new Workload();
+  const health = new ServiceHealth(readMembers("service", { http })[0], workload, ports, 0.5, () => {});
   health.start();
   while (server.probes < 6) await vi.advanceTimersToNextTimerAsync();
   await vi.advanceTimersByTimeAsync(server.delayMs);
-  return { health, server };
+  return { health, server, workload };
 }
 
 const heartbeats = (count: number) => vi.advanceTimersByTimeAsync(count * HEARTBEAT_MS);
@@ -84,4 +83,42 @@ test("a probe waits for a busy thread, and that wait does not count against its 
   batches.join = () => new Promise((resolve) => setTimeout(resolve, 3.5 * HEARTBEAT_MS));
   await heartbeats(10);
   expect([health.state, health.failure, server.probes]).toEqual(["up", undefined, 8]);
+});
+
+test("with expect, only its statuses are good", async () => {
+  const { health, server } = await probed(undefined, undefined, { expect: [200, 503] });
+  server.status = 503;
+  await heartbeats(3);
+  expect(health).toMatchObject({ state: "up", doubtfulStatus: undefined });
+  server.status = 401;
+  await heartbeats(2);
+  expect(health).toMatchObject({ state: "down", failure: "GET / answered 401" });
+});
+
+test("a probe may take longer than a heartbeat if its timeout says so", async () => {
+  const { health, server } = await probed(undefined, undefined, { probeTimeoutMs: 12_000 });
+  server.delayMs = 11_000;
+  await heartbeats(10);
+  expect([health.state, health.failure]).toEqual(["up", undefined]);
+});
+
+test("silence during a request is no evidence, but a bad status is", async () => {
+  const { health, server, workload } = await probed();
+  workload.noteSent();
+  server.delayMs = HANGS;
+  await heartbeats(10);
+  expect([health.state, health.failure]).toEqual(["up", undefined]);
+  Object.assign(server, { status: 502, delayMs: 10 });
+  await heartbeats(2);
+  expect(health.state).toBe("down");
+});
+
+test("after a request has timed out, the next one hides no silence", async () => {
+  const { health, server, workload } = await probed();
+  server.delayMs = HANGS;
+  workload.noteSent();
+  workload.noteEnded(false);
+  workload.noteSent();
+  await heartbeats(3);
+  expect(health.state).toBe("down");
 });

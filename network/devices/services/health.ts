@@ -1,15 +1,17 @@
 import type { Clock } from "../../../api/actor/ports.ts";
-import type { HttpPool } from "../../../platform/http/http-pool.ts";
+import type { ServiceState } from "../../../api/named/services.ts";
+import type { Probe, ProbeAnswer, ProbeTarget } from "../../../platform/http/http-probe.ts";
 import {
   connectionProblem,
   isDownStatus,
   PROBES_UNTIL_DOWN,
-  wasConnectionClosed,
 } from "../../../platform/http/http-retry.ts";
 import type { LoopBatches } from "../../../platform/loop-batches.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { Member } from "./options.ts";
-import { urlUnder } from "./urls.ts";
+import { maskSecrets } from "./secrets.ts";
+import { probeUrlOf, withSlashIfRedirected } from "./urls.ts";
+import type { Workload } from "./workload.ts";
 
 /**
  * The latency comes from this many recent round trips, without the longest ones, which include waits for either side.
@@ -18,15 +20,14 @@ import { urlUnder } from "./urls.ts";
 const [SAMPLES, OUTLIERS] = [5, 3];
 /** The start slows the first probe down, so this many come sooner than a heartbeat: after three spreads, or this many ms. */
 const [QUICK_PROBES, QUICK_SPREADS, MIN_QUICK_MS] = [3, 3, 300];
-/**
- * A probe's time limit is a number of steps of a tenth of a heartbeat. Steps are counted, so that a pause of this thread
- * is not taken for the service's silence. With eight, a service that hangs is down within three heartbeats.
- */
-const [STEPS_PER_HEARTBEAT, TIMEOUT_STEPS] = [10, 8];
+/** A probe's default time limit, as a share of a heartbeat. With it, a service that hangs is down within three heartbeats. */
+const TIMEOUT_SHARE = 0.8;
+/** The time limit is counted in this many steps, so that a pause of this thread is not taken for the service's silence. */
+const TIMEOUT_STEPS = 8;
 
-/** What the services of a kind share. */
-export interface ServicePorts {
-  readonly pool: Pick<HttpPool, "status">;
+/** The dependencies of {@link ServiceHealth}. */
+export interface HealthPorts {
+  readonly prepareProbe: (target: ProbeTarget) => Probe;
   /** Keeps probes from delaying calls on a thread that cannot keep up with them. */
   readonly batches: Pick<LoopBatches, "join">;
   readonly clock: Clock;
@@ -36,41 +37,63 @@ export interface ServicePorts {
   readonly spreadMs: number;
 }
 
-/** A service is `unknown` until its first probe has ended. */
-export type ServiceState = "up" | "down" | "unknown";
+/** A member with what its probes need. */
+interface Target {
+  readonly member: Member;
+  readonly workload: Workload;
+  readonly url: string;
+  readonly probe: Probe;
+  /** The probe of the URL with a slash appended; prepared at the first redirect to it. */
+  slashProbe?: Probe;
+}
+
+/** One probe, from when it is due. */
+interface Attempt {
+  readonly answersBefore: number;
+  abandon: (() => void) | undefined;
+  cancelStep: (() => void) | undefined;
+  steps: number;
+}
 
 /** Probes one service at each heartbeat, to learn whether it is up, and its latency. */
 export class ServiceHealth {
   state: ServiceState = "unknown";
   /** How the latest probe failed, such as `GET /health answered 502`; undefined if it did not. */
   failure: string | undefined;
-  readonly #member: Member;
-  readonly #ports: ServicePorts;
+  /** When the first of the consecutive failed probes ended, ms of the mesh clock. */
+  failingSinceMs = 0;
+  /** The latest probe's status, if that is no 2xx and counts as good only because the member has no `expect`. */
+  doubtfulStatus: number | undefined;
+  /** One way, ms; NaN before the first answer. */
+  latencyMs: number = Number.NaN;
+  readonly #ports: HealthPorts;
   readonly #phase: number;
   readonly #onProbed: (before: ServiceState) => void;
+  #target: Target;
   #roundTripsMs: number[] = [];
   #probes = 0;
   #failures = 0;
   #cancelNext: (() => void) | undefined;
-  #running: AbortController | undefined;
+  #attempt: Attempt | undefined;
 
   /** `phase`, from 0 to 1, spreads the probes of a kind's members over the heartbeat. */
   constructor(
     member: Member,
-    ports: ServicePorts,
+    workload: Workload,
+    ports: HealthPorts,
     phase: number,
     onProbed: (before: ServiceState) => void,
   ) {
-    this.#member = member;
     this.#ports = ports;
     this.#phase = phase;
     this.#onProbed = onProbed;
+    this.#target = this.#targetOf(member, workload);
   }
 
-  /** One way, ms; NaN before the first answer. */
-  get latencyMs(): number {
-    const sorted = this.#roundTripsMs.toSorted((a, b) => a - b);
-    return (sorted[Math.max(0, sorted.length - 1 - OUTLIERS)] ?? Number.NaN) / 2;
+  /** Uses new settings from the next probe on. The state stays until probes change it. */
+  retarget(member: Member, workload: Workload): void {
+    this.#endAttempt();
+    this.#target = this.#targetOf(member, workload);
   }
 
   /** Begins to probe, unless it already does. */
@@ -80,97 +103,127 @@ export class ServiceHealth {
 
   /** Ends the probes, and forgets what they have found. */
   stop(): void {
-    this.#cancelNext?.();
-    this.#running?.abort();
-    this.#cancelNext = this.#running = this.failure = undefined;
+    if (this.#cancelNext === undefined) return;
+    this.#cancelNext();
+    this.#endAttempt();
+    this.#cancelNext = this.failure = this.doubtfulStatus = undefined;
     this.state = "unknown";
+    this.latencyMs = Number.NaN;
     this.#roundTripsMs = [];
     this.#probes = this.#failures = 0;
   }
 
   /** Records a request's round trip, ms. If it is much shorter than the probes', those include work of the service. */
   noteRoundTrip(ms: number): void {
-    if (ms < this.latencyMs) this.#roundTripsMs.fill(ms);
+    if (!(ms < this.latencyMs)) return;
+    this.#roundTripsMs.fill(ms);
+    this.latencyMs = ms / 2;
+  }
+
+  #targetOf(member: Member, workload: Workload): Target {
+    const url = probeUrlOf(member);
+    return { member, workload, url, probe: this.#ports.prepareProbe({ ...member, url }) };
   }
 
   #schedule(): void {
-    this.#cancelNext = this.#ports.later(this.#delayMs(), () => {
-      this.#probes++;
-      this.#schedule();
-      if (this.#running === undefined) void this.#probe();
-    });
+    this.#cancelNext = this.#ports.later(this.#delayMs(), this.#onDue);
   }
+
+  readonly #onDue = (): void => {
+    this.#probes++;
+    this.#schedule();
+    if (this.#attempt !== undefined) return;
+    const answersBefore = this.#target.workload.answers;
+    const attempt: Attempt = { answersBefore, abandon: undefined, cancelStep: undefined, steps: 0 };
+    this.#attempt = attempt;
+    void this.#ports.batches.join().then(() => {
+      if (this.#attempt !== attempt) return;
+      this.#awaitStep(attempt);
+      attempt.abandon = this.#target.probe(this.#onFirstOutcome);
+    });
+  };
 
   #delayMs(): number {
     const { heartbeatMs, spreadMs } = this.#ports;
+    if (this.#probes > QUICK_PROBES) return heartbeatMs;
     const quickMs = Math.min(heartbeatMs, Math.max(MIN_QUICK_MS, QUICK_SPREADS * spreadMs));
     // Where the period grows, the phase spreads the members' probes over the new one.
     const between = (fromMs: number, toMs: number): number =>
       fromMs + this.#phase * (toMs - fromMs);
     if (this.#probes === 0) return between(0, spreadMs);
     if (this.#probes === 1) return between(spreadMs, quickMs);
-    if (this.#probes < QUICK_PROBES) return quickMs;
-    return this.#probes === QUICK_PROBES ? between(quickMs, heartbeatMs) : heartbeatMs;
+    return this.#probes < QUICK_PROBES ? quickMs : between(quickMs, heartbeatMs);
   }
 
-  async #probe(): Promise<void> {
-    const running = new AbortController();
-    this.#running = running;
-    await this.#ports.batches.join();
-    if (running.signal.aborted) return;
-    const cancelTimeout = this.#abortWhenLate(running);
-    const outcome = await this.#request(running.signal)
-      // A healthy server may close a kept connection just as it is used again.
-      .catch((error) =>
-        wasConnectionClosed(error) ? this.#request(running.signal) : Promise.reject(error),
-      )
-      .catch((error) => (running.signal.aborted ? `${error}` : connectionProblem(error)));
-    cancelTimeout();
-    if (this.#running !== running) return;
-    this.#running = undefined;
+  #awaitStep(attempt: Attempt): void {
+    const { member, workload } = this.#target;
+    const timeoutMs = member.probeTimeoutMs ?? TIMEOUT_SHARE * this.#ports.heartbeatMs;
+    attempt.cancelStep = this.#ports.later(timeoutMs / TIMEOUT_STEPS, () => {
+      if (++attempt.steps < TIMEOUT_STEPS) return void this.#awaitStep(attempt);
+      this.#endAttempt();
+      if (!workload.explainsSilence(attempt.answersBefore))
+        this.#failed(`failed: no answer within ${Math.round(timeoutMs)} ms`);
+    });
+  }
+
+  #endAttempt(): void {
+    this.#attempt?.cancelStep?.();
+    this.#attempt?.abandon?.();
+    this.#attempt = undefined;
+  }
+
+  /** Follows a redirect that only appends a slash, unless the member expects that status. */
+  readonly #onFirstOutcome = (outcome: ProbeAnswer | Error): void => {
+    const target = this.#target;
+    const isRedirect = "location" in outcome && outcome.location !== undefined;
+    const url = isRedirect ? withSlashIfRedirected(target.url, outcome, target.member) : undefined;
+    if (url === undefined) return void this.#onOutcome(outcome);
+    target.slashProbe ??= this.#ports.prepareProbe({ ...target.member, url });
+    (this.#attempt as Attempt).abandon = target.slashProbe(this.#onOutcome);
+  };
+
+  readonly #onOutcome = (outcome: ProbeAnswer | Error): void => {
+    const { member, workload } = this.#target;
+    this.#attempt?.cancelStep?.();
+    this.#attempt = undefined;
+    if (!("roundTripMs" in outcome))
+      return void this.#failed(`failed: ${maskSecrets(connectionProblem(outcome), member)}`);
+    workload.noteProbeAnswered();
+    const { status } = outcome;
+    const isGood =
+      status === undefined || (member.expect?.includes(status) ?? !isDownStatus(status));
+    if (isGood) this.#succeeded(outcome);
+    else this.#failed(`answered ${status}`);
+  };
+
+  #succeeded({ status = 0, roundTripMs }: ProbeAnswer): void {
     const before = this.state;
-    if (typeof outcome === "string") this.#failed(`failed: ${outcome}`);
-    else if (isDownStatus(outcome.status)) this.#failed(`answered ${outcome.status}`);
-    else this.#succeeded(outcome.roundTripMs);
+    if (this.#roundTripsMs.push(roundTripMs) > SAMPLES) this.#roundTripsMs.shift();
+    const sorted = this.#roundTripsMs.toSorted(ascending);
+    this.latencyMs = sorted[Math.max(0, sorted.length - 1 - OUTLIERS)] / 2;
+    this.state = "up";
+    this.failure = undefined;
+    this.doubtfulStatus = status >= 300 && !this.#target.member.expect ? status : undefined;
+    this.#failures = 0;
     this.#onProbed(before);
   }
 
-  async #request(signal: AbortSignal): Promise<{ status: number; roundTripMs: number }> {
-    const { pool, clock } = this.#ports;
-    const { url, health, headers } = this.#member;
-    let sentMs = Number.NaN;
-    // The time to connect is left out, because a timed request connects ahead.
-    const onSend = (): void => {
-      sentMs = clock.nowMs();
-    };
-    const request = { method: "GET", url: urlUnder(url, health), headers, onSend };
-    const status = await pool.status(request, signal);
-    return { status, roundTripMs: clock.nowMs() - sentMs };
-  }
-
-  /** Returns a function that cancels the time limit. */
-  #abortWhenLate(running: AbortController): () => void {
-    const { later, heartbeatMs } = this.#ports;
-    const stepMs = heartbeatMs / STEPS_PER_HEARTBEAT;
-    let steps = 0;
-    const step = (): void => {
-      if (++steps < TIMEOUT_STEPS) cancel = later(stepMs, step);
-      else running.abort(`no answer within ${Math.round(steps * stepMs)} ms`);
-    };
-    let cancel = later(stepMs, step);
-    return () => cancel();
-  }
-
-  #succeeded(roundTripMs: number): void {
-    if (this.#roundTripsMs.push(roundTripMs) > SAMPLES) this.#roundTripsMs.shift();
-    this.state = "up";
-    this.failure = undefined;
-    this.#failures = 0;
-  }
-
   #failed(how: string): void {
-    // A query may contain a secret.
-    this.failure = `GET ${this.#member.health.split("?")[0]} ${how}`;
-    if (++this.#failures >= PROBES_UNTIL_DOWN || this.state === "unknown") this.state = "down";
+    const before = this.state;
+    this.failure = `${probeLabelOf(this.#target.member)} ${how}`;
+    this.doubtfulStatus = undefined;
+    if (this.#failures++ === 0) this.failingSinceMs = this.#ports.clock.nowMs();
+    if (this.#failures >= PROBES_UNTIL_DOWN || before === "unknown") this.state = "down";
+    this.#onProbed(before);
   }
+}
+
+function ascending(a: number, b: number): number {
+  return a - b;
+}
+
+/** Names a member's probe in errors. A query may contain a secret, and so may a long segment of the member's own path. */
+function probeLabelOf(member: Member): string {
+  if (member.isTcp) return "TCP connect";
+  return `GET ${member.health?.split("?")[0] ?? maskSecrets(new URL(member.url).pathname, member)}`;
 }

@@ -24,7 +24,9 @@ export interface ServiceRequest {
   readonly label: string;
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
-  readonly body: string | undefined;
+  readonly body: string | Uint8Array | undefined;
+  /** Its argument is bytes, and is sent as JSON because the member has no `content-type`. */
+  readonly hasBytesAsJson: boolean;
 }
 
 /** The request for a delivery; undefined for a cascade without a message. Throws a MeshError if it can have none. */
@@ -35,7 +37,10 @@ export function requestOf(member: Member, delivery: Delivery): ServiceRequest | 
     throw new InvalidOptionError("action", action, ACTION_NAME);
   if (args.length > 1)
     throw new InvalidOptionError("arguments", args.length, "at most one, which is the JSON body");
-  const body = bodyOf(args[0]);
+  const bytes = bytesOf(args[0]);
+  const type = member.headers["content-type"];
+  const isRaw = bytes !== undefined && type !== undefined && !JSON_TYPE.test(type);
+  const body = isRaw ? bytes : bodyOf(args[0]);
   return {
     label: `POST /${action ?? ""}`,
     url: action === undefined ? member.url : urlUnder(member.url, `/${action}`),
@@ -45,7 +50,14 @@ export function requestOf(member: Member, delivery: Delivery): ServiceRequest | 
       "idempotency-key": `"${requestIdOf(delivery)}"`,
     },
     body,
+    hasBytesAsJson: bytes !== undefined && type === undefined,
   };
+}
+
+function bytesOf(argument: unknown): Uint8Array | undefined {
+  if (argument instanceof ArrayBuffer) return new Uint8Array(argument);
+  if (!ArrayBuffer.isView(argument)) return undefined;
+  return new Uint8Array(argument.buffer, argument.byteOffset, argument.byteLength);
 }
 
 /**

@@ -2,7 +2,7 @@
 import { unescape as percentDecode } from "node:querystring";
 import { basicLogin } from "../../../platform/http/http-headers.ts";
 import type { Member } from "./options.ts";
-import { urlUnder } from "./urls.ts";
+import { probeUrlOf } from "./urls.ts";
 
 /** Headers whose values are no secrets, and help to understand an error. */
 const PUBLIC_HEADERS = /^(?:accept(?:-\w+)?|content-type|host|user-agent)$/;
@@ -30,9 +30,10 @@ function patternOf(member: Member): RegExp | undefined {
   return sorted.length === 0 ? undefined : new RegExp(sorted.map(sourceOf).join("|"), "giu");
 }
 
-function secretsOf({ url, health, headers }: Member): string[] {
+function secretsOf(member: Member): string[] {
+  const { url, headers } = member;
   const own = new URL(url);
-  const { searchParams, search } = new URL(urlUnder(url, health));
+  const { searchParams, search } = new URL(probeUrlOf(member));
   const values = Object.entries(headers).flatMap(([name, value]) =>
     PUBLIC_HEADERS.test(name) ? [] : partsOfHeader(name, value),
   );

@@ -1,3 +1,13 @@
+/**
+ * Invariant: a request is written at most once. Only the step from `connecting` to `sent` writes it, no step leads back from
+ * `sent`, and a request that another process or node could repeat is in the store's record before that step.
+ *
+ *   checking ─▶ scheduled ─▶ connecting ─▶ sent ─▶ reported
+ *      ▲▼          ▲            │
+ *     held ────────┴─── held ◀──┘
+ *
+ * A message that is dropped before `sent` loses nothing: the mesh delivers it again, or reports it as not sent.
+ */
 import { thrownMessage } from "../../../api/actor/error-details.ts";
 import type { MeshError } from "../../../api/actor/errors.ts";
 import type {
@@ -16,10 +26,12 @@ import {
   isTooLong,
   wasConnectionClosed,
 } from "../../../platform/http/http-retry.ts";
-import type { ServiceHealth, ServicePorts } from "./health.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { ServiceHealth } from "./health.ts";
 import { outcomeOf, requestOf, type ServiceRequest, tooLongError } from "./messages.ts";
 import type { Member } from "./options.ts";
 import { type Claim, isRepeat, SentRequests, type SentRequestsPorts } from "./sent-requests.ts";
+import type { Workload } from "./workload.ts";
 
 /** Maximum requests of one service that have a connection. Only timed and urgent calls run alongside others. */
 const MAX_SERVICE_REQUESTS = 64;
@@ -33,28 +45,46 @@ const MAX_TIMER_MS = 60_000;
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 /** The dependencies of {@link ServiceSession}. */
-export interface SessionPorts extends ServicePorts, SentRequestsPorts {
-  /** Opens a connection for each request. */
-  readonly postPool: Pick<HttpPool, "send" | "bounds">;
+export interface SessionPorts extends SentRequestsPorts {
+  readonly later: Scheduler;
+  /** A pool that opens a connection for each request. */
+  readonly poolOf: (member: Member) => Pick<HttpPool, "send" | "bounds">;
+  /** Called for each request whose argument is bytes, and is sent as JSON. */
+  readonly onBytesAsJson: (name: string) => void;
   /** How long a request without a deadline may take, ms. */
   readonly idleMs: number;
 }
+
+/** Where a message is on its way to the service. */
+type Phase =
+  /** It may be a repeat, and the record is being asked whether an earlier copy was sent. */
+  | { readonly name: "checking" }
+  /** It waits for the next good probe: the store has failed the check, or it is a one-way call that got no connection. */
+  | { readonly name: "held"; readonly resumesAs: "checking" | "scheduled" }
+  /** It waits until it is time to connect for T. */
+  | { readonly name: "scheduled" }
+  /** It waits for its connection, for its entry in the record, and for T. */
+  | { readonly name: "connecting"; readonly attempt: AbortController }
+  /** Its first byte has been written, so it may have arrived. */
+  | { readonly name: "sent"; readonly attempt: AbortController; readonly sentMs: number };
 
 /** A message that has not been answered. */
 interface Exchange {
   readonly delivery: Delivery;
   readonly request: ServiceRequest;
-  /** Set while it has a connection, or waits for one. */
-  attempt?: AbortController | undefined;
-  /** Undefined until its first byte is written. From then on it may have arrived. */
-  sentMs?: number;
+  /** The member as it was at the delivery. A reload does not redirect a request. */
+  readonly target: SessionTarget;
+  phase: Phase;
+  /** Cancels the timer of its phase. */
   cancelTimer?: (() => void) | undefined;
-  /** It waits for the next good probe: it is a one-way call that got no connection, or the store has failed. */
-  isHeld?: boolean;
-  /** Set until the record has shown that no earlier copy was sent. */
-  isUnchecked: boolean;
   /** Set once it has had a connection, unless no later process or node can repeat it. */
   claim?: Claim | undefined;
+}
+
+/** Where a session's requests go. */
+export interface SessionTarget {
+  readonly member: Member;
+  readonly workload: Workload;
 }
 
 type Report = (link: DeviceLink, id: string) => void;
@@ -64,8 +94,8 @@ export class ServiceSession implements DeviceSession {
   readonly schedules = true;
   /** Set while the service is up and this node serves it. */
   link: DeviceLink | undefined;
+  target: SessionTarget;
   readonly #name: string;
-  readonly #member: Member;
   readonly #health: ServiceHealth;
   readonly #ports: SessionPorts;
   readonly #open = new Map<string, Exchange>();
@@ -75,9 +105,9 @@ export class ServiceSession implements DeviceSession {
   readonly #reports = new Map<string, Report>();
   #attempts = 0;
 
-  constructor(name: string, member: Member, health: ServiceHealth, ports: SessionPorts) {
+  constructor(name: string, target: SessionTarget, health: ServiceHealth, ports: SessionPorts) {
     this.#name = name;
-    this.#member = member;
+    this.target = target;
     this.#health = health;
     this.#ports = ports;
     this.#sent = new SentRequests(name, ports);
@@ -89,7 +119,7 @@ export class ServiceSession implements DeviceSession {
   }
 
   deliver(delivery: Delivery): void {
-    const { link } = this;
+    const { link, target } = this;
     const { id, act, atMs } = delivery;
     if (link === undefined) return;
     if (this.#finished.has(id)) return void this.#repeatReport(id, link);
@@ -98,7 +128,7 @@ export class ServiceSession implements DeviceSession {
     if (report !== undefined) return void report(link, id);
     let request: ServiceRequest | undefined;
     try {
-      request = requestOf(this.#member, delivery);
+      request = requestOf(target.member, delivery);
     } catch (error) {
       const { code, message } = error as MeshError;
       return void link.failed(id, { code, message });
@@ -106,19 +136,20 @@ export class ServiceSession implements DeviceSession {
     if (request === undefined && !act) return void link.ready(id, undefined);
     if (request === undefined) return void link.acted(id, atMs ?? Number.NaN, undefined);
     if (atMs !== undefined) link.ready(id, undefined, 0);
-    if (this.#open.get(id)?.sentMs !== undefined) return;
+    if (this.#open.get(id)?.phase.name === "sent") return;
+    if (request.hasBytesAsJson) this.#ports.onBytesAsJson(this.#name);
     this.#drop(id);
-    const exchange = { delivery, request, isUnchecked: isRepeat(delivery) };
+    const exchange: Exchange = { delivery, request, target, phase: { name: "scheduled" } };
     this.#open.set(id, exchange);
-    this.#connectInTime(exchange);
+    this.#enter(exchange, isRepeat(delivery) ? "checking" : "scheduled");
   }
 
   cancel(id: string): void {
     const exchange = this.#open.get(id);
-    if (exchange?.sentMs === undefined) this.#drop(id);
+    if (exchange?.phase.name !== "sent") this.#drop(id);
     // It is too late for a timed request that has been sent.
     else if (exchange.delivery.atMs !== undefined) return;
-    else exchange.attempt?.abort("its caller stopped waiting");
+    else exchange.phase.attempt.abort("its caller stopped waiting");
     this.link?.cancelled(id);
   }
 
@@ -132,12 +163,13 @@ export class ServiceSession implements DeviceSession {
 
   /** Continues the messages that are held. Call it after a good probe. */
   retryHeld(): void {
-    for (const exchange of this.#open.values()) if (exchange.isHeld) this.#connectInTime(exchange);
+    for (const exchange of this.#open.values())
+      if (exchange.phase.name === "held") this.#enter(exchange, exchange.phase.resumesAs);
   }
 
   /** The service is down, or another node serves it. The mesh delivers the unsent messages again. */
   detach(): void {
-    for (const [id, { sentMs }] of this.#open) if (sentMs === undefined) this.#drop(id);
+    for (const [id, { phase }] of this.#open) if (phase.name !== "sent") this.#drop(id);
     this.link?.detach();
     this.link = undefined;
   }
@@ -151,7 +183,7 @@ export class ServiceSession implements DeviceSession {
   /** Whether an inherited message was sent for a worker that has died since. */
   #wasUnderway(id: string): boolean {
     const exchange = this.#open.get(id);
-    return exchange?.sentMs !== undefined && exchange.delivery.isInherited !== true;
+    return exchange?.phase.name === "sent" && exchange.delivery.isInherited !== true;
   }
 
   #sentBefore(id: string): void {
@@ -172,12 +204,16 @@ export class ServiceSession implements DeviceSession {
     return atMs === undefined ? 0 : atMs - leadMs - this.#ports.clock.nowMs();
   }
 
+  #enter(exchange: Exchange, name: "checking" | "scheduled"): void {
+    exchange.phase = { name };
+    if (name === "checking") void this.#check(exchange);
+    else this.#connectInTime(exchange);
+  }
+
   #connectInTime(exchange: Exchange): void {
     const aheadMs = CONNECT_AHEAD_MS + HANDSHAKE_LATENCIES * this.#health.latencyMs;
     const waitMs = Math.min(this.#writeInMs(exchange) - aheadMs, MAX_TIMER_MS);
-    exchange.isHeld = false;
-    if (exchange.isUnchecked) void this.#check(exchange);
-    else if (waitMs >= 1)
+    if (waitMs >= 1)
       exchange.cancelTimer = this.#ports.later(waitMs, () => this.#connectInTime(exchange));
     else if (this.#attempts < MAX_SERVICE_REQUESTS) void this.#send(exchange, true);
     else this.#notSent(exchange, `${MAX_SERVICE_REQUESTS} earlier requests have no answer yet`);
@@ -188,12 +224,9 @@ export class ServiceSession implements DeviceSession {
     const { id } = exchange.delivery;
     const [result] = await Promise.allSettled([this.#sent.mayHaveArrived(exchange.delivery)]);
     if (this.#open.get(id) !== exchange) return;
-    if (result.status === "rejected") exchange.isHeld = true;
+    if (result.status === "rejected") exchange.phase = { name: "held", resumesAs: "checking" };
     else if (result.value) this.#sentBefore(id);
-    else {
-      exchange.isUnchecked = false;
-      this.#connectInTime(exchange);
-    }
+    else this.#enter(exchange, "scheduled");
   }
 
   /** Records a request that a later process or node may repeat. Aborts the attempt if the request must not be written. */
@@ -212,15 +245,16 @@ export class ServiceSession implements DeviceSession {
 
   async #send(exchange: Exchange, mayReconnect: boolean): Promise<void> {
     const { url, headers, body } = exchange.request;
+    const { member, workload } = exchange.target;
     const attempt = new AbortController();
     const { signal } = attempt;
     const onSend = (): Promise<void> => this.#awaitWrite(exchange, attempt);
-    exchange.attempt = attempt;
+    exchange.phase = { name: "connecting", attempt };
     this.#attempts++;
     let reply: RawHttpReply | undefined;
     let failure: unknown;
     try {
-      reply = await this.#ports.postPool.send({
+      reply = await this.#ports.poolOf(member).send({
         method: "POST",
         url,
         headers,
@@ -236,12 +270,15 @@ export class ServiceSession implements DeviceSession {
     // Nothing may be written for this attempt from now on.
     attempt.abort();
     exchange.cancelTimer?.();
+    // `onSend` may have changed it.
+    const phase = exchange.phase as Phase;
+    if (phase.name === "sent") workload.noteEnded(reply !== undefined);
     if (this.#open.get(exchange.delivery.id) !== exchange) return;
     const cause = reply === undefined ? connectionProblem(failure) : `an early ${reply.status}`;
     const problem = isAborted ? `${signal.reason}` : cause;
-    if (exchange.sentMs !== undefined) {
+    if (phase.name === "sent") {
       if (reply === undefined) this.#unanswered(exchange, failure, problem);
-      else this.#answered(exchange, reply);
+      else this.#answered(exchange, reply, phase.sentMs);
     } else if (mayReconnect && !isAborted && (reply !== undefined || wasConnectionClosed(failure)))
       // The server has ended a connection that was waiting for T.
       void this.#send(exchange, false);
@@ -263,7 +300,8 @@ export class ServiceSession implements DeviceSession {
     const { untilMs } = exchange.delivery;
     if (untilMs !== undefined && nowMs > untilMs) attempt.abort("the message has expired");
     signal.throwIfAborted();
-    exchange.sentMs = nowMs;
+    exchange.phase = { name: "sent", attempt, sentMs: nowMs };
+    exchange.target.workload.noteSent();
     // Many servers stop their work when the connection closes, so a short window of `all` does not close it.
     const limitMs = untilMs === undefined ? idleMs : Math.max(untilMs - nowMs, CALL_TIMEOUT_MS);
     exchange.cancelTimer = later(Math.min(limitMs, MAX_DELAY_MS), () =>
@@ -271,15 +309,15 @@ export class ServiceSession implements DeviceSession {
     );
   }
 
-  #answered(exchange: Exchange, reply: RawHttpReply): void {
-    const { delivery, request, sentMs = 0 } = exchange;
+  #answered(exchange: Exchange, reply: RawHttpReply, sentMs: number): void {
+    const { delivery, request, target } = exchange;
     const { id, act } = delivery;
     const roundTripMs = this.#ports.clock.nowMs() - sentMs;
     this.#health.noteRoundTrip(roundTripMs);
     const { value, error } = outcomeOf(reply, {
       subject: `${this.#name}: ${request.label}`,
-      member: this.#member,
-      maxBytes: this.#ports.postPool.bounds.maxResponseBytes,
+      member: target.member,
+      maxBytes: this.#ports.poolOf(target.member).bounds.maxResponseBytes,
       wallMs: wallNowMs(this.#ports.clock),
     });
     if (error?.notBegun && delivery.requestKey) exchange.claim?.withdraw();
@@ -303,8 +341,10 @@ export class ServiceSession implements DeviceSession {
   #notSent(exchange: Exchange, problem: string): void {
     const { id, isOneWay, untilMs = Number.POSITIVE_INFINITY } = exchange.delivery;
     // No caller could repeat a one-way call, and all those behind it would be lost before the service counts as down.
-    exchange.isHeld = isOneWay === true && this.#ports.clock.nowMs() <= untilMs;
-    if (exchange.isHeld) return;
+    if (isOneWay === true && this.#ports.clock.nowMs() <= untilMs) {
+      exchange.phase = { name: "held", resumesAs: "scheduled" };
+      return;
+    }
     const message = `${this.#name}: ${exchange.request.label} was not sent: ${problem}`;
     this.#fail(id, { code: "MESH_SERVICE_UNAVAILABLE", message, notBegun: true });
   }
@@ -315,8 +355,8 @@ export class ServiceSession implements DeviceSession {
 
   /** `isFinal`: the report also answers later copies of the request. */
   #finish(id: string, report: Report, isFinal = true): void {
-    const { delivery, sentMs } = this.#open.get(id) ?? {};
-    if (isFinal && sentMs !== undefined && delivery?.requestKey !== undefined)
+    const { delivery, phase } = this.#open.get(id) ?? {};
+    if (isFinal && phase?.name === "sent" && delivery?.requestKey !== undefined)
       evictOldest(this.#reports.set(delivery.requestKey.id, report), REMEMBERED_REPORTS);
     this.#drop(id);
     evictOldest(this.#finished.add(id), REMEMBERED_IDS);
@@ -326,9 +366,11 @@ export class ServiceSession implements DeviceSession {
 
   #drop(id: string): void {
     const exchange = this.#open.get(id);
+    if (exchange === undefined) return;
+    const { phase } = exchange;
     this.#open.delete(id);
-    exchange?.cancelTimer?.();
-    exchange?.attempt?.abort();
-    if (exchange?.sentMs === undefined) exchange?.claim?.withdraw();
+    exchange.cancelTimer?.();
+    if ("attempt" in phase) phase.attempt.abort();
+    if (phase.name !== "sent") exchange.claim?.withdraw();
   }
 }

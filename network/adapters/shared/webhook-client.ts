@@ -1,0 +1,63 @@
+/** Posts to a webhook: signed if it has a secret, and with an idempotency key. */
+import type { Clock } from "../../../api/actor/ports.ts";
+import { retryAfterMs } from "../../../platform/back-off.ts";
+import { HttpPool } from "../../../platform/http/http-pool.ts";
+import { connectionProblem } from "../../../platform/http/http-retry.ts";
+import { type WebhookTarget, webhookHeaders } from "./request-signature.ts";
+
+const TIMEOUT_MS = 10_000;
+
+/** Why an attempt has failed. */
+export interface WebhookFailure {
+  /** It has no part of the URL, which may be a secret. */
+  readonly why: string;
+  /** How long the server asks to wait, ms. */
+  readonly retryAfterMs?: number | undefined;
+}
+
+/** The connections to one webhook. */
+export class WebhookClient {
+  readonly #target: WebhookTarget;
+  readonly #clock: Clock;
+  readonly #pool = new HttpPool({
+    connections: 4,
+    maxResponseBytes: 65_536,
+    carriesResult: () => false,
+  });
+
+  constructor(target: WebhookTarget, clock: Clock) {
+    this.#target = target;
+    this.#clock = clock;
+  }
+
+  /** Loads the code that the first attempt would otherwise read from the disk. */
+  async prepare(): Promise<this> {
+    await this.#pool.prepare();
+    return this;
+  }
+
+  /** Makes one attempt of at most 10 s. Resolves to undefined after a 2xx. Never rejects. */
+  async post(id: string, body: string): Promise<WebhookFailure | undefined> {
+    const { url } = this.#target;
+    try {
+      const headers = webhookHeaders(this.#target, id, this.#clock.nowMs(), body);
+      const request = { method: "POST", url, body, timeoutMs: TIMEOUT_MS, headers };
+      const { status, retryAfter } = await this.#pool.send(request);
+      if (status >= 200 && status < 300) return undefined;
+      return {
+        why: `status ${status}`,
+        retryAfterMs: retryAfterMs(retryAfter, this.#clock.nowMs()),
+      };
+    } catch (error) {
+      const { origin, hostname } = new URL(url);
+      return {
+        why: connectionProblem(error).replaceAll(origin, "it").replaceAll(hostname, "its host"),
+      };
+    }
+  }
+
+  /** Fails the attempts under way. */
+  close(): Promise<void> {
+    return this.#pool.close();
+  }
+}

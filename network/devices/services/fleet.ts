@@ -1,0 +1,244 @@
+import { isDeepStrictEqual } from "node:util";
+import type {
+  ProbedHealth,
+  ServiceRepair,
+  ServiceWatch,
+} from "../../../actors/inspection/service-watch.ts";
+import { thrownMessage } from "../../../api/actor/error-details.ts";
+import { InvalidOptionError } from "../../../api/actor/errors.ts";
+import type { ListedAgent, Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { RemoteKind } from "../../../api/named/devices.ts";
+import { kindOfName } from "../../../api/named/name.ts";
+import type {
+  MemberChanges,
+  OutageQuery,
+  ServiceOutage,
+  ServiceState,
+} from "../../../api/named/services.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
+import { describeRestartEnd } from "../../../coordination/registry/agent-health.ts";
+import { wallNowMs, wallOffsetMs } from "../../../platform/clock.ts";
+import { Semaphore } from "../../../platform/http/semaphore.ts";
+import { pauseOn } from "../../../platform/promises.ts";
+import { runCommand } from "../../../platform/run-command.ts";
+import type { LocalDevices } from "../hub/hub.ts";
+import type { KeyRecords } from "../key-records.ts";
+import { ServiceBridge, type ServiceBridgePorts } from "./bridge.ts";
+import type { Trouble } from "./kind-supervisor.ts";
+import { readMembers } from "./options.ts";
+import { listOutages } from "./outage-history.ts";
+import { SupervisedService } from "./supervised-service.ts";
+
+/** Restart commands that one node runs at once, and how long each may take, ms. */
+const MAX_COMMANDS = 2;
+const MAX_COMMAND_MS = 60_000;
+/** After its command, `heal` waits for a service for its `startupMs` and two heartbeats, but at most this long, ms. */
+const MAX_HEAL_WAIT_MS = 30_000;
+const HEAL_POLL_MS = 100;
+const UNPROBED = { state: "unknown", failure: undefined, failingSinceMs: 0 } as const;
+
+/** What the mesh around the services provides. */
+export interface FleetSurroundings
+  extends Pick<
+    ServiceBridgePorts,
+    "log" | "alerts" | "isUnderMaintenance" | "recovered" | "isRestored"
+  > {
+  /** Only on several nodes. */
+  readonly listAgents: Mesh["listAgents"] | undefined;
+}
+
+/** The dependencies of {@link ServiceFleet}. */
+export interface FleetPorts
+  extends FleetSurroundings,
+    Pick<ServiceBridgePorts, "clock" | "later" | "tags"> {
+  readonly records: KeyRecords;
+}
+
+/** The services of all kinds, on one node. */
+export class ServiceFleet implements ServiceWatch {
+  /** By kind. */
+  readonly bridges: Map<string, ServiceBridge> = new Map();
+  readonly #hub: LocalDevices;
+  readonly #records: KeyRecords;
+  readonly #ports: Omit<ServiceBridgePorts, "troubleElsewhere">;
+
+  constructor(hub: LocalDevices, ports: FleetPorts) {
+    const { records, clock, later, listAgents } = ports;
+    const stopped = new AbortController();
+    const { signal } = stopped;
+    this.#hub = hub;
+    this.#records = records;
+    this.#ports = {
+      ...ports,
+      readSent: (name) => records.sent(name),
+      readOutages: (name) => records.outages(name),
+      wallMs: () => wallNowMs(clock),
+      warn: (fields, text) => void (signal.aborted || hub.warn(fields, text)),
+      commands: new Semaphore(MAX_COMMANDS),
+      run: (command) => runCommand(command, { timeoutMs: MAX_COMMAND_MS, signal, later }),
+    };
+    hub.onStop(() => stopped.abort("the mesh stopped"));
+    for (const kind of hub.kinds.values()) {
+      if (kind.http === undefined) continue;
+      const filter = { within: `${kind.name}:*`, limit: Number.MAX_SAFE_INTEGER };
+      const troubleElsewhere =
+        listAgents && (async () => this.#troubleElsewhere(await listAgents(filter)));
+      this.bridges.set(
+        kind.name,
+        new ServiceBridge(hub, kind, { ...this.#ports, troubleElsewhere }),
+      );
+    }
+  }
+
+  /** See `Services.states`. */
+  states(): Map<string, ServiceState> {
+    const all = [...this.bridges.values()].flatMap(({ supervisor }) => [...supervisor.services]);
+    return new Map(all.map(([name, { health }]) => [name, health.state]));
+  }
+
+  /** See `Services.outages`. */
+  outages(query: OutageQuery): Promise<ServiceOutage[]> {
+    const { wallMs } = this.#ports;
+    return listOutages({ records: this.#records, bridges: this.bridges, wallMs }, query);
+  }
+
+  /**
+   * Ends the outages and alerts of members that were removed while the mesh was stopped, and deletes their records once
+   * those are too old. Never rejects.
+   */
+  async retireRemovedMembers(): Promise<void> {
+    const settings = { restart: undefined, startupMs: 0 };
+    try {
+      for (const [kind, bridge] of this.bridges)
+        for (const name of await this.#records.withOutages(kind))
+          if (!bridge.enrolment.valid.has(name) && this.#hub.isHere(name))
+            await new SupervisedService(name, settings, UNPROBED, this.#ports).remove();
+    } catch (error) {
+      const fields = { error: thrownMessage(error, 500) };
+      this.#ports.warn(fields, "the outages of removed services stay open until the next start");
+    }
+  }
+
+  /** Throws InvalidOptionError unless `next` differs from the running kinds only in what a reload can change. */
+  checkReload(
+    next: readonly Omit<RemoteKind, "joinToken">[],
+    capabilities: readonly string[],
+  ): void {
+    const { kinds } = this.#hub;
+    const restart = "because that change requires a restart of the mesh";
+    const [running, given] = [[...kinds.keys()], next.map(({ name }) => name)];
+    if (!isDeepStrictEqual(running.toSorted(), given.toSorted()))
+      throw new InvalidOptionError(
+        "remoteKinds",
+        given.join(", "),
+        `the kinds ${running.join(", ")}, ${restart}`,
+      );
+    for (const kind of next) {
+      const at = `remoteKinds.${kind.name}`;
+      const field = fixedFieldThatDiffers(kinds.get(kind.name) as RemoteKind, kind);
+      if (field !== undefined)
+        throw new InvalidOptionError(at, field, `no change of ${field}, ${restart}`);
+      for (const member of readMembers(kind.name, kind)) {
+        const added = member.capabilities.find((name) => !capabilities.includes(name));
+        if (added !== undefined)
+          throw new InvalidOptionError(
+            `${at}.http.members.${member.key}.capabilities`,
+            added,
+            `no new capability, ${restart}`,
+          );
+      }
+    }
+  }
+
+  /** Switches to the members that the hub's kinds now have. Resolves when those that answer promptly are up. */
+  async reload(): Promise<MemberChanges> {
+    const all = await Promise.all(
+      Array.from(this.bridges, async ([name, bridge]) => {
+        const changes = bridge.setMembers(
+          readMembers(name, this.#hub.kinds.get(name) as RemoteKind),
+        );
+        await bridge.opened([...changes.added, ...changes.changed]);
+        return changes;
+      }),
+    );
+    return {
+      added: all.flatMap(({ added }) => added),
+      changed: all.flatMap(({ changed }) => changed),
+      removed: all.flatMap(({ removed }) => removed),
+    };
+  }
+
+  healthOf(name: string): ProbedHealth | undefined {
+    const bridge = this.bridges.get(kindOfName(name));
+    if (bridge === undefined) return undefined;
+    const { state, failure, doubtfulStatus } = bridge.healthOf(name) ?? {};
+    const { log, lastRestart } = bridge.supervisor.services.get(name) ?? {};
+    const open = state === "down" ? log?.open : undefined;
+    return {
+      isDown: state === "down",
+      ...defined({ probeStatus: doubtfulStatus, lastRestart }),
+      ...(state === "up" && failure !== undefined && { isSuspect: true }),
+      ...(open && { downSinceMs: open.startMs - wallOffsetMs(this.#ports.clock) }),
+      ...(open?.isGivenUp && { isGivenUp: true }),
+    };
+  }
+
+  *notDown(): Iterable<string> {
+    for (const bridge of this.bridges.values())
+      for (const name of bridge.enrolment.valid)
+        if (bridge.healthOf(name)?.state !== "down") yield name;
+  }
+
+  isRestartable(name: string): boolean {
+    return (
+      this.bridges.get(kindOfName(name))?.supervisor.services.get(name)?.isRestartable === true
+    );
+  }
+
+  async restart(name: string): Promise<ServiceRepair> {
+    const { clock, later } = this.#ports;
+    const bridge = this.bridges.get(kindOfName(name));
+    const service = bridge?.supervisor.services.get(name);
+    const end = service && (await bridge?.supervisor.restartNow(service));
+    if (bridge === undefined || service === undefined || end === undefined)
+      return { hasRun: false };
+    if (end.exitCode !== 0)
+      return {
+        hasRun: false,
+        problem: `is still down, and its restart command failed (${describeRestartEnd(end)}; see logs)`,
+      };
+    const waitMs = Math.min(MAX_HEAL_WAIT_MS, service.member.startupMs + 2 * this.#hub.heartbeatMs);
+    const endMs = clock.nowMs() + waitMs;
+    while (service.health.state !== "unknown" && !bridge.isInUse(name) && clock.nowMs() < endMs)
+      await pauseOn(later, HEAL_POLL_MS);
+    if (bridge.isInUse(name)) return { hasRun: true };
+    return {
+      hasRun: true,
+      problem: `was restarted, but is not up after ${Math.round(waitMs / 1000)} s`,
+    };
+  }
+
+  #troubleElsewhere(rows: readonly ListedAgent[]): Trouble {
+    const others = rows.filter(
+      ({ agentId, isAvoided }) => !isAvoided && !this.#hub.isHere(agentId),
+    );
+    const down = others.filter(({ downReason }) => downReason === "unreachable").length;
+    return { down, failing: down + others.filter(({ isSuspect }) => isSuspect).length };
+  }
+}
+
+/** The first option of a kind, other than its members and their settings, that is not as before. */
+function fixedFieldThatDiffers(
+  running: RemoteKind,
+  next: Omit<RemoteKind, "joinToken">,
+): string | undefined {
+  if ((running.http === undefined) !== (next.http === undefined)) return "http";
+  const [before, after] = [Object(running), Object(next)];
+  // The running kind has a generated join token if it was given none.
+  return Object.keys({ ...before, ...after }).find(
+    (field) =>
+      field !== "http" &&
+      !(field === "joinToken" && after.joinToken === undefined) &&
+      !isDeepStrictEqual(before[field], after[field]),
+  );
+}
