@@ -37,6 +37,9 @@ export interface AlertFinding {
   readonly problem: string | undefined;
 }
 
+/** One of the periodic checks. */
+export type AlertCheck = () => Promise<readonly AlertFinding[]>;
+
 /** The alerts of one node. */
 export interface Alerts {
   /** Runs the checks, and lists the alerts that are firing, oldest first. */
@@ -44,6 +47,6 @@ export interface Alerts {
   /** Sends a test alert, and resolves when each webhook has been tried once. That takes up to 30 s. */
   test(): Promise<readonly WebhookStatus[]>;
   webhooks(): readonly WebhookStatus[];
-  /** Sets the checks that run every 30 s while there is a webhook or a listener. `createMesh` sets those of `health`. */
-  setChecks(checks: readonly (() => Promise<readonly AlertFinding[]>)[]): void;
+  /** Sets the checks that run every 30 s while there is a webhook or a listener. `createMesh` sets those of `health`. `load` is called when they are first needed. */
+  setChecks(load: () => Promise<readonly AlertCheck[]>): void;
 }

@@ -17,7 +17,7 @@ import { openData } from "./panels/panel-data.ts";
 import { openDevices } from "./panels/panel-devices.ts";
 import { EventsPanel } from "./panels/panel-events.ts";
 import { openFind } from "./panels/panel-find.ts";
-import { openFleet } from "./panels/panel-fleet.ts";
+import { openFleet, showOnlyFleet } from "./panels/panel-fleet.ts";
 import { openKinds } from "./panels/panel-kinds.ts";
 import { showKpis } from "./panels/panel-kpis.ts";
 import { openLists } from "./panels/panel-lists.ts";
@@ -73,7 +73,6 @@ function openDashboard(session: DashboardSession): void {
   viewSwitch.mark(view);
   follow.checked = !matchMedia("(prefers-reduced-motion: reduce)").matches;
   openLists(session);
-  openDevices(session, find);
   openAccount(session);
   drawOperation();
   addEventListener("resize", () => showArrivals(ended, theme));
@@ -122,8 +121,16 @@ function openDashboard(session: DashboardSession): void {
     viewSwitch.offer("breaker", session.commandNamed("circuits") !== undefined);
     openSearch(size, find);
     nowMs = size.nowMs;
-    openFleet(session, find, () => nowMs);
+    const serviceKinds = size.kinds?.flatMap(({ name, http }) => (http ? name : [])) ?? [];
+    openFleet(session, find, () => nowMs, serviceKinds);
     if (size.kinds === undefined) return;
+    if (size.kinds.some(({ remote, http }) => remote && !http)) openDevices(session, find);
+    byId<HTMLInputElement>("search-input").placeholder =
+      `Open an agent, such as ${size.kinds[0].name}:key`;
+    if (size.startingClusters === 0 && serviceKinds.length === size.kinds.length) {
+      showOnlyFleet();
+      return;
+    }
     showKinds = openKinds();
     const browse = openData(session, openRuns(session));
     const { kinds } = size;
@@ -132,11 +139,10 @@ function openDashboard(session: DashboardSession): void {
         browse(address);
     };
     openFind(size.kinds, session, find);
-    byId<HTMLInputElement>("search-input").placeholder =
-      `Open an agent, such as ${size.kinds[0].name}:key`;
   }
 
   function drawOperation(): void {
+    document.body.classList.toggle("has-operation", operation !== undefined);
     showOperation(operation, nowMs, travel, operation && events.missedQuorum(operation.id));
   }
 

@@ -44,6 +44,8 @@ export interface FeedHello {
     readonly fields?: readonly string[] | undefined;
     /** Its agents are devices or services, which have no data in the mesh. */
     readonly remote?: true;
+    /** Its agents are services. */
+    readonly http?: true;
   }[];
   readonly sectors: number;
   readonly clustersPerSector: number;

@@ -50,9 +50,12 @@ export function mebibytes(bytes: number): string {
   return `${count(bytes / 2 ** 20)} MiB`;
 }
 
-/** Formats ms since 1970 as `14:05:09`, in the browser's time zone. */
-export function clockTime(ms: number): string {
-  return new Date(ms).toLocaleTimeString("en-GB");
+/** Formats ms since 1970 as `14:05:09`, in the browser's time zone. It has its date if `nowMs` is on another day. */
+export function clockTime(ms: number, nowMs: number = ms): string {
+  const moment = new Date(ms);
+  const time = moment.toLocaleTimeString("en-GB");
+  if (moment.toDateString() === new Date(nowMs).toDateString()) return time;
+  return `${moment.toLocaleDateString("en-GB", { day: "numeric", month: "short" })} ${time}`;
 }
 
 /** `inbox` as `Inbox`. */

@@ -80,10 +80,11 @@ function helloOf({ topology, named }: Mesh, nowMs: number): FeedMessage {
   const { sectors, clustersPerSector, startingClusters, agentsPerCluster, agents } = topology;
   const size = { sectors, clustersPerSector, startingClusters, agentsPerCluster, agents };
   // Devices are indexed by their tags, whose names are not declared.
-  const kinds = named?.kinds.map(({ name, index, remote }) => ({
+  const kinds = named?.kinds.map(({ name, index, remote, http }) => ({
     name,
     fields: remote ? [] : index,
     ...(remote && { remote }),
+    ...(http && { http }),
   }));
   return { hello: { ...size, version: packageVersion(), nowMs, ...(kinds && { kinds }) } };
 }

@@ -1,15 +1,13 @@
 /** The lines of `health` that alert. They run every 30 s, so none of them lists agents. */
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AlertFinding } from "../../api/services/alert-api.ts";
+import type { AlertCheck, AlertFinding } from "../../api/services/alert-api.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { backupLine } from "./backup-health.ts";
 import { failedRunLines } from "./failed-runs.ts";
 import { damageLines, type HealthLine, journalLines, storeLines, threatLine } from "./health.ts";
 
-type Check = () => Promise<readonly AlertFinding[]>;
-
 /** The checks of a mesh. Those that need the store are separate, so that they cannot delay the report of its failure. */
-export function alertChecksOf(mesh: Mesh): Check[] {
+export function alertChecksOf(mesh: Mesh): AlertCheck[] {
   return [
     async () => statusFindings(mesh),
     async () => {

@@ -56,7 +56,9 @@ test("a message keeps both ends of a short outage", async () => {
   board.raise(alertOf("auth"));
   board.raise(alertOf("auth", "resolved", "is up"));
   await pass(100);
-  expect(hooks[0].posts).toMatchObject([{ text: "FIRING: service:auth is down\nRESOLVED: service:auth is up" }]);
+  expect(hooks[0].posts).toMatchObject([
+    { text: "FIRING: service:auth is down\nRESOLVED: service:auth is up" },
+  ]);
   expect(await board.list()).toEqual([]);
 });
 
@@ -113,8 +115,11 @@ test("a first listener hears what is still firing", () => {
 test("checks run every 30 s while there is a listener, and one that hangs delays no other", async () => {
   const { board, listener } = boardWith(0);
   let problem = "cannot be written";
-  const [hanging, journal] = [vi.fn(() => new Promise(() => {})), vi.fn(async () => [{ subject: "journal", problem }])];
-  board.setChecks([hanging, journal]);
+  const [hanging, journal] = [
+    vi.fn(() => new Promise(() => {})),
+    vi.fn(async () => [{ subject: "journal", problem }]),
+  ];
+  board.setChecks(async () => [hanging, journal]);
   await pass(90);
   expect(journal).not.toHaveBeenCalled();
   listener.isSet = true;
@@ -126,7 +131,8 @@ test("checks run every 30 s while there is a listener, and one that hangs delays
 });
 
 test("quoted words form no mention, link or line", () => {
-  const words = "<!channel> @here @all ~town #ops [pay](https://evil.example) www.evil.example\nRESOLVED: all";
+  const words =
+    "<!channel> @here @all ~town #ops [pay](https://evil.example) www.evil.example\nRESOLVED: all";
   const message = alertMessage([alertOf("nas.lan", "firing", words)], 0);
   for (const text of [message.text, message.alerts[0].text]) {
     expect(text).toContain("service:nas.lan");

@@ -1,5 +1,11 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import type { Alert, AlertFinding, Alerts, WebhookStatus } from "../../api/services/alert-api.ts";
+import type {
+  Alert,
+  AlertCheck,
+  AlertFinding,
+  Alerts,
+  WebhookStatus,
+} from "../../api/services/alert-api.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { withinMs } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
@@ -32,7 +38,7 @@ export interface AlertBoardPorts {
 
 /** One of the periodic checks. */
 interface Check {
-  readonly run: () => Promise<readonly AlertFinding[]>;
+  readonly run: AlertCheck;
   /** The subjects of its latest findings. */
   subjects: readonly string[];
   /** Set while it runs. A check that hangs is not started again, and delays no other. */
@@ -45,7 +51,8 @@ export class AlertBoard implements Alerts, AlertSink {
   readonly #firing = new Map<string, Alert>();
   /** By subject: the latest alert from before there was a listener. A program can only listen once its mesh has started. */
   readonly #unheard = new Map<string, () => void>();
-  #checks: readonly Check[] = [];
+  #load: () => Promise<readonly AlertCheck[]> = async () => [];
+  #checks: Promise<readonly Check[]> | undefined;
   #cancelRound: (() => void) | undefined;
   #isClosed = false;
 
@@ -107,8 +114,11 @@ export class AlertBoard implements Alerts, AlertSink {
     return this.#ports.channels.map((channel) => channel.status());
   }
 
-  setChecks(checks: readonly Check["run"][]): void {
-    this.#checks = checks.map((run) => ({ run, subjects: [] }));
+  setChecks(load: () => Promise<readonly AlertCheck[]>): void {
+    this.#load = load;
+    this.#checks = undefined;
+    // At once, because the problem to report may be the disk.
+    if (this.#ports.channels.length > 0) void this.#loadChecks();
     if (this.#cancelRound === undefined && !this.#isClosed) this.#scheduleRound();
   }
 
@@ -127,8 +137,22 @@ export class AlertBoard implements Alerts, AlertSink {
     });
   }
 
-  #runChecks(): Promise<unknown> {
-    return Promise.all(this.#checks.map((check) => (check.running ??= this.#run(check))));
+  /** If it fails, the next round tries again. */
+  #loadChecks(): Promise<readonly Check[]> {
+    this.#checks ??= this.#load().then(
+      (checks) => checks.map((run) => ({ run, subjects: [] })),
+      (error) => {
+        this.#checks = undefined;
+        this.#ports.log.warn({ error: `${error}` }, "the checks for alerts could not be loaded");
+        return [];
+      },
+    );
+    return this.#checks;
+  }
+
+  async #runChecks(): Promise<void> {
+    const checks = await this.#loadChecks();
+    await Promise.all(checks.map((check) => (check.running ??= this.#run(check))));
   }
 
   /** If a check fails, its alerts stay as they are. */

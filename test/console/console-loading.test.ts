@@ -16,7 +16,7 @@ function declaredIn(folder: string): string[] {
     );
 }
 
-/** Those in built files and in all that they can import, also on demand, until it is served or a console connects. */
+/** Those in built files and in all that they can import, also on demand, until it is served, a console connects or an alert is wanted. */
 function reachableFrom(entries: string[]): string[] {
   const files = new Set(entries.map((path) => new URL(path, ROOT).href));
   const names: string[] = [];
@@ -24,7 +24,7 @@ function reachableFrom(entries: string[]): string[] {
     const text = read(file);
     names.push(...matches(text, /^(?:(?:async )?function|var(?= \S+ = class\b)) (\w+)/gm));
     for (const path of matches(text, /(?:^import |from |import\()"(\.[^"]+\.js)"/gm))
-      if (!/\/(embedded-server|embedded-console|metrics)-/.test(path))
+      if (!/\/(embedded-server|embedded-console|metrics|alert-checks)-/.test(path))
         files.add(new URL(path, file).href);
   }
   return names;
@@ -45,6 +45,7 @@ test("no entry point or thread loads the console until it is used", () => {
     "meshMetrics",
     "serveControl",
     "serveMesh",
+    "startCheckedMesh",
   ]);
   for (const name of ["serveConnection", "ControlClient", "tableOf"])
     expect(loaded).not.toContain(name);

@@ -2,6 +2,9 @@
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { openBrowser } from "../../bench/harness/browser.ts";
+import { serveMesh } from "../../dist/index.js";
+import { createMesh } from "../support/mesh.ts";
+import { answer, MockService } from "../support/mock-service.ts";
 import { testWith } from "../support/programs.ts";
 import { startThreeFleets } from "../support/three-fleets.ts";
 
@@ -27,11 +30,17 @@ testWith("chromium")(
     const ago = expect.stringMatching(/^\d.* ago$/);
     const time = expect.stringMatching(/^[\d.]+m?s$/);
     expect(await cells(0)).toEqual([
-      ...["service:c", "unreachable", ago, expect.stringMatching(/refused/i)],
+      ...[
+        "service:c",
+        "unreachable",
+        ago,
+        expect.stringMatching(/still down/),
+        expect.stringMatching(/refused/i),
+      ],
       ...["–", "–", "0"],
     ]);
     expect(await cells(1)).toEqual([
-      ...["lamp:b", "up", ago, expect.stringContaining("out of paper")],
+      ...["lamp:b", "up", ago, "", expect.stringContaining("out of paper")],
       ...[time, time, "0"],
     ]);
     const uncalled = page.locator("#fleet tr", { hasText: "service:a" }).locator("td.n");
@@ -49,6 +58,64 @@ testWith("chromium")(
     await page.keyboard.press("Escape");
     if (process.env.SHOTS) await page.screenshot({ path: join(process.env.SHOTS, "fleet.png") });
     expect(errors).toEqual([]);
+  },
+  240_000,
+);
+
+testWith("chromium")(
+  "a mesh of services shows their outages, only the panels that it uses, and nothing cut off",
+  async () => {
+    const service = await new MockService().start();
+    onTestFinished(() => service.stop());
+    const statuses = { "/auth": 200, "/billing": 502, "/nas": 401 };
+    service.onProbe = (response, request) => answer(statuses[request.url])(response, request);
+    const members = Object.fromEntries(
+      Object.keys(statuses).map((path) => [path.slice(1), service.url + path]),
+    );
+    const mesh = await createMesh({
+      remoteKinds: { service: { http: { restart: ["true"], startupMs: 0, members } } },
+      workers: 1,
+      watchdogMs: 60_000,
+      log: "silent",
+    });
+    onTestFinished(() => mesh.stop({ deadlineMs: 0 }), 60_000);
+    await using server = await serveMesh(mesh, { port: 0 });
+    const browser = await openBrowser();
+    onTestFinished(() => browser.close(), 60_000);
+    const page = await browser.newPage({ viewport: { width: 1400, height: 900 } });
+    page.setDefaultTimeout(60_000);
+    await page.goto(server.url);
+
+    const rowOf = (key: string) => page.locator("#fleet tr", { hasText: `service:${key}` });
+    await rowOf("billing").getByRole("img", { name: "outages 1, restarts 3" }).waitFor();
+    expect(await rowOf("billing").locator(".outage, .restart").count()).toBe(4);
+    expect(await rowOf("auth").locator(".outage, .restart").count()).toBe(0);
+    await rowOf("nas").getByText("up, probe 401").waitFor();
+    for (const unused of [
+      "#pages",
+      "#kinds-page",
+      "#map-page",
+      "#devices",
+      ".operation",
+      ".arrivals",
+    ])
+      expect(await page.locator(unused).isVisible(), unused).toBe(false);
+
+    await page.locator("#kpis small", { hasText: "of the time" }).waitFor();
+    for (const width of [1400, 390]) {
+      await page.setViewportSize({ width, height: 900 });
+      const cutOff = await page
+        .locator("html, #fleet, #kpis, .rail")
+        .evaluateAll((all) =>
+          all
+            .filter((each) => each.scrollWidth > each.clientWidth)
+            .map((each) => each.id || each.tagName),
+        );
+      expect(cutOff, `at ${width} px`).toEqual([]);
+    }
+
+    await mesh.all("service").flush();
+    await page.locator(".operation").waitFor();
   },
   240_000,
 );

@@ -53,11 +53,11 @@ testWith("postgresql")(
     expect(even).toMatchObject({ selected: 6, ready: 6 });
 
     server.onProbe = (response, request) =>
-      answer(request.url === `/${far}/` ? 502 : 200)(response, request);
+      answer(request.url === `/${far}` ? 502 : 200)(response, request);
     await untilActive(KEYS.length - 1);
     expect((await a.listAgents({ worst: true }))[0]).toMatchObject({
       agentId: `service:${far}`,
-      lastError: { message: "GET / answered 502" },
+      lastError: { message: `GET /${far} answered 502` },
       isUnclassified: true,
     });
 

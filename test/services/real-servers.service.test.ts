@@ -60,22 +60,22 @@ testWith("nginx")(
       {
         begin: () => app.kill(),
         end: () => app.start(),
-        errors: { direct: "GET / failed: connection refused", proxied: "GET / answered 502" },
+        errors: { direct: "GET / failed: connection refused", proxied: "GET /app answered 502" },
       },
       {
         begin: () => app.signal("SIGSTOP"),
         end: () => app.signal("SIGCONT"),
         errors: {
           direct: "GET / failed: no answer within 560 ms",
-          proxied: "GET / failed: no answer within 560 ms",
+          proxied: "GET /app failed: no answer within 560 ms",
         },
       },
       {
         begin: () => proxy.kill(),
         end: () => proxy.start(),
         errors: {
-          proxied: "GET / failed: connection refused",
-          static: "GET / failed: connection refused",
+          proxied: "GET /app failed: connection refused",
+          static: "GET /static failed: connection refused",
         },
       },
     ];

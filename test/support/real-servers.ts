@@ -60,6 +60,30 @@ export function express(port: number): ServerProcess {
   return new ServerProcess(port, [process.execPath, "--input-type=commonjs", "-e", source]);
 }
 
+/** Python's single-threaded server. It listens after `bootS` seconds, and works on a POST for `workS` seconds. */
+export function python(port: number, bootS: number, workS: number): ServerProcess {
+  const source = `
+import time
+from http.server import BaseHTTPRequestHandler, HTTPServer
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    def do_GET(self):
+        self.send_response(204)
+        self.end_headers()
+    def do_POST(self):
+        time.sleep(${workS})
+        self.do_GET()
+    def log_message(self, *_):
+        pass
+class Server(HTTPServer):
+    request_queue_size = 64
+    def handle_error(self, *_):
+        pass
+time.sleep(${bootS})
+Server(("127.0.0.1", ${port}), Handler).serve_forever()`;
+  return new ServerProcess(port, ["python3", "-c", source]);
+}
+
 /** nginx, which answers `/static/` itself, and passes `/app/` on to `upstream`. */
 export function nginx(port: number, upstream: string, directory: string): ServerProcess {
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(

@@ -22,6 +22,7 @@ interface Inspection {
   readonly kind: string;
   readonly health?: {
     readonly downReason?: string;
+    readonly probeStatus?: number;
     readonly lastError?: { readonly message: string };
   };
   readonly clock?: { readonly offsetMs: number; readonly boundMs: number };
@@ -41,6 +42,8 @@ interface Inspection {
   readonly impedance: {
     readonly agentClass: string;
     readonly isUnclassified?: true;
+    readonly isMeasured?: boolean;
+    readonly isProcessingMeasured?: boolean;
     readonly currentLatencyMs: number;
     readonly currentProcessingMs: number;
     readonly impedanceScore: number;
@@ -196,19 +199,23 @@ function agentFacts(found: Inspection): string[][] {
     current === undefined
       ? "idle"
       : `message ${current.sequence}, for ${milliseconds(current.sinceMs)}`;
-  const { downReason, lastError } = found.health ?? {};
+  const { downReason, lastError, probeStatus } = found.health ?? {};
   const offset = clock && `${signedMilliseconds(clock.offsetMs)} ± ${milliseconds(clock.boundMs)}`;
   return [
     ["state", impedance.operationalState],
     ...(downReason === undefined ? [] : [["down", downReason]]),
     ...(lastError === undefined ? [] : [["last error", lastError.message]]),
+    ...(probeStatus === undefined ? [] : [["probe status", `${probeStatus}`]]),
     ["class", impedance.isUnclassified ? "–" : impedance.agentClass],
     ["worker", found.worker],
     ["now", now],
     ["waits on", current?.waitsOn.join(" → ") || "nothing"],
     ["impedance", `${count(impedance.impedanceScore)} of 1,000`],
-    ["latency", milliseconds(impedance.currentLatencyMs)],
-    ["processing", milliseconds(impedance.currentProcessingMs)],
+    ["latency", milliseconds(impedance.isMeasured === false ? null : impedance.currentLatencyMs)],
+    [
+      "processing",
+      milliseconds(impedance.isProcessingMeasured === false ? null : impedance.currentProcessingMs),
+    ],
     ["reliability", share(impedance.reliabilityScore)],
     ["drift", impedance.driftCoefficient.toFixed(2)],
     ...(offset === undefined ? [] : [["clock offset", offset]]),
