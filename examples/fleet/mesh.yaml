@@ -1,5 +1,7 @@
 # 136 services, each on its own port. main.js starts a mock for each.
 heartbeat: 2s
+alerts:
+  - { url: "http://127.0.0.1:18000/alerts", format: text } # main.js prints what it gets there
 remote-kinds:
   service:
     http:
@@ -8,7 +10,10 @@ remote-kinds:
         auth: http://127.0.0.1:18001
         billing: http://127.0.0.1:18002
         catalog: http://127.0.0.1:18003
-        checkout: http://127.0.0.1:18004
+        checkout:
+          url: http://127.0.0.1:18004
+          restart: [node, restart.js, "{key}"] # for a container: [docker, restart, "{key}"]
+          startup: 5s
         gateway: http://127.0.0.1:18005
         ledger: http://127.0.0.1:18006
         legacy: http://127.0.0.1:18007

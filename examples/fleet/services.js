@@ -11,6 +11,8 @@ const WORK_MS = { cache: 1, crawler: 300, search: 2000, sensor: 40, vision: 150 
 /** Every second half-minute is an outage. */
 const isOutage = () => Math.floor(performance.now() / OUTAGE_MS) % 2 === 1;
 let hasHung = false;
+/** The mocks that run, by name. */
+const servers = new Map();
 
 /** The status of a service's answer; undefined if it never answers. */
 function statusOf(name, { method, url }) {
@@ -40,6 +42,13 @@ export async function startService(name, url, place) {
   });
   const { hostname, port } = new URL(url);
   await once(server.listen(Number(port), hostname), "listening");
+  servers.set(name, server);
+}
+
+/** Closes a mock's port, as the death of its process would. */
+export function killService(name) {
+  servers.get(name)?.close().closeAllConnections();
+  servers.delete(name);
 }
 
 /** Whether a service has been given the request on which it hangs. */

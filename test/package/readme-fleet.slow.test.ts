@@ -1,13 +1,15 @@
-// The README's fleet: its mesh.yaml and its conversation, with one live and one dead service.
+// The README's fleet: its mesh.yaml and its conversation, with a service that is dead until a script in place of Docker starts it.
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
-import { symlinkSync } from "node:fs";
+import { symlinkSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { until } from "../support/mesh.ts";
 import { projectWith, ROOT } from "../support/project.ts";
 import { consoleOf, fileOf, shape } from "../support/snippets.ts";
+import { recordingWebhook, standInDocker } from "../support/supervised-fleet.ts";
 import { placed, Terminal } from "../support/terminal.ts";
 
 /** Listens on another loopback address, so that no other test takes the port once it is closed. */
@@ -18,24 +20,34 @@ async function listen(server: Server): Promise<string> {
   return `${host}:${(server.address() as AddressInfo).port}`;
 }
 
-test("the prompt names the dead service of the README's fleet", async () => {
-  const [auth, billing] = [createServer((_, response) => response.end()), createServer()];
-  const places = { "127.0.0.1:3067": await listen(auth), "127.0.0.1:3068": await listen(billing) };
+test("the dead service of the README's fleet is restarted, reported and listed", async () => {
+  const [auth, billing, db] = [1, 2, 3].map(() => createServer((_, response) => response.end()));
+  const [webhook, billingAt] = [await recordingWebhook(), await listen(billing)];
   billing.close();
+  const [host, port] = billingAt.split(":");
+  const docker = await standInDocker(() => once(billing.listen(Number(port), host), "listening"));
+  const places = {
+    "127.0.0.1:3067": await listen(auth),
+    "127.0.0.1:3068": billingAt,
+    "127.0.0.1:5432": await listen(db),
+    "https://hooks.example/T0/B0": webhook.url,
+    "      members:": "      startup: 5s\n      members:",
+  };
   const config = placed(fileOf("README.md", "mesh.yaml").text, places);
+  expect(config).not.toContain("https:");
   const clone = join(projectWith({ "clone/mesh.yaml": config }).directory, "clone");
   symlinkSync(join(ROOT, "runtime"), join(clone, "runtime"));
+  const [node, script] = docker.restart;
+  writeFileSync(join(clone, "docker"), `#!/bin/sh\nexec "${node}" "${script}" "$@"\n`, {
+    mode: 0o755,
+  });
 
   const { typed, shown } = consoleOf("README.md", "$ node runtime start --config");
   const [start, question] = typed;
   await using terminal = new Terminal(clone, {}, { MESH_WORKERS: "1", MESH_HEARTBEAT: "5s" });
-  terminal.type(start);
-  await terminal.says(/service has 2 HTTP services/);
-  // The answer changes once both services have been probed.
-  const asking = setInterval(() => terminal.type(question, "no"), 1000);
-  try {
-    for (const line of shown) await terminal.says(shape(line));
-  } finally {
-    clearInterval(asking);
-  }
+  terminal.type(`PATH="${clone}:$PATH" ${start}`);
+  for (const line of shown.slice(0, 2)) await terminal.says(shape(line));
+  terminal.type(question);
+  for (const line of shown.slice(2)) await terminal.says(shape(line));
+  await until("the webhook has both", () => webhook.alerts().length === 2, 60_000);
 }, 180_000);
