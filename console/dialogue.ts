@@ -66,9 +66,9 @@ const BETWEEN = /(?:\s*[;,]\s*(?:and\s+)?(?:then\s+)?|\s+and\s+then\s+|\s+and\s+
 const AS_TYPED = /["'`]|\s--|\b(?:sector|worker)-\d/;
 /** A command whose first argument is `kind:key`. It is meant as typed, whatever words its key has. */
 const NAMED_ARGUMENT = /^\S+\s+(?:\$?['"])?[\p{L}_$][\p{L}\p{N}_$-]*:(?!\s)/u;
-/** A question about the night, and how far back its answer goes, ms. */
+/** A question about the night, and how far back its answer goes. */
 const OVERNIGHT = /\b(?:overnight|night|asleep|slept)\b/i;
-const NIGHT_MS = 12 * 3_600_000;
+const NIGHT = "12h";
 /** Maximum number of agents named in an offer. */
 const MAX_NAMED = 10;
 
@@ -425,7 +425,7 @@ export class Dialogue {
     // The grammar knows nothing of the mesh. With services, their outages answer this better than the daily check.
     if (services.length === 0 || meaning.command !== "health" || !OVERNIGHT.test(sentence))
       return meaning;
-    return { ...meaning, command: "outages", arguments: { since: NIGHT_MS } };
+    return { ...meaning, command: "outages", arguments: { since: NIGHT } };
   }
 
   #understood(sentence: string): Understanding | undefined {

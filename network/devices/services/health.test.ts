@@ -32,7 +32,13 @@ async function probed(
   };
   const http = { ...settings, members: { auth: "http://127.0.0.1:1" } };
   const workload = new Workload();
-  const health = new ServiceHealth(readMembers("service", { http })[0], workload, ports, 0.5, () => {});
+  const health = new ServiceHealth(
+    readMembers("service", { http })[0],
+    workload,
+    ports,
+    0.5,
+    () => {},
+  );
   health.start();
   while (server.probes < 6) await vi.advanceTimersToNextTimerAsync();
   await vi.advanceTimersByTimeAsync(server.delayMs);

@@ -62,7 +62,8 @@ function fleetOf(count: number, store = new Map(), troubleElsewhere = undefined,
     supervisor.services.set(name, new SupervisedService(name, member, health, ports));
   }
   const services = [...supervisor.services.values()];
-  const set = (i, state, failure) => Object.assign(services[i].health, { state, failure, failingSinceMs: Date.now() });
+  const set = (i, state, failure) =>
+    Object.assign(services[i].health, { state, failure, failingSinceMs: Date.now() });
   return Object.assign(world, {
     supervisor,
     services,
@@ -156,7 +157,11 @@ test("two commands run at a time, and one that waits is dropped if its service r
   await fleet.pass(10);
   fleet.revive(2);
   await fleet.pass(60);
-  expect(fleet.restarts).toEqual([["s0", 101], ["s1", 101], ["s3", 131]]);
+  expect(fleet.restarts).toEqual([
+    ["s0", 101],
+    ["s1", 101],
+    ["s3", 131],
+  ]);
 });
 
 test("while most members are down none is restarted, not even the first, and the last get time to boot", async () => {
@@ -253,7 +258,12 @@ test("a store that is down delays no alert or restart, and gets the outage later
 });
 
 test("a member keeps 1,000 outages, and none for more than 30 days", async () => {
-  const stored = (ageMs) => ({ startMs: Date.now() - ageMs, endMs: Date.now() - ageMs + 1, reason: "", restarts: [] });
+  const stored = (ageMs) => ({
+    startMs: Date.now() - ageMs,
+    endMs: Date.now() - ageMs + 1,
+    reason: "",
+    restarts: [],
+  });
   const store = new Map([
     ["service:s0", { outages: range(1000).map((i) => stored(10_000_000 - i * 10)) }],
     ["service:s1", { outages: [stored(31 * 86_400_000)] }],
