@@ -123,6 +123,8 @@ describe("the command table", () => {
       "diff",
       "fork",
       "incident",
+      "alerts",
+      "outages",
       "backup",
       "restore",
       "runs",
