@@ -157,7 +157,7 @@ export class PostgresStore implements AgentStore, SharedStore {
   async swap(swaps: readonly Swap[]): Promise<readonly boolean[]> {
     const firsts = [...new Map(swaps.toReversed().map((swap) => [swap.name, swap])).values()];
     const columns = columnsOf(firsts.map(agentOfSwap), this.#options.sectors);
-    const rows = await this.#inOrder(async (query) => {
+    const rows = await this.#writeInOrder(async (query) => {
       await this.#leaveCut(query);
       return query(
         SQL.swap,
@@ -232,7 +232,7 @@ export class PostgresStore implements AgentStore, SharedStore {
   }
 
   #dumpInto(writer: DumpWriter): Promise<readonly DumpPart[]> {
-    return this.#transaction("ISOLATION LEVEL REPEATABLE READ READ ONLY", async (query) => {
+    return this.#inSnapshot(async (query) => {
       for (let after: PgValue = Buffer.alloc(0), found = PAGE; found === PAGE; ) {
         const rows = await query(SQL.dumpAgents, after, PAGE);
         for (const row of rows) {
@@ -255,7 +255,7 @@ export class PostgresStore implements AgentStore, SharedStore {
   }
 
   reset(cut: string | undefined, dump: Dump, isWanted: () => boolean): Promise<void> {
-    return this.#transaction("", async (query) => {
+    return this.#transaction(async (query) => {
       await query(SQL.lockSpace);
       const [space] = await query(SQL.space);
       const isDone = cut === undefined ? space.is_used === false : space.cut === cut;
@@ -337,14 +337,19 @@ export class PostgresStore implements AgentStore, SharedStore {
   #write(text: string, sectors: readonly number[], values: PgValue[]): Promise<Set<number>> {
     const held = [...new Set(sectors)].filter((sector) => this.#tokens.has(sector));
     const tokens = held.map((sector) => this.#tokens.get(sector) as string);
-    return this.#inOrder(async (query) => {
+    return this.#writeInOrder(async (query) => {
       await this.#leaveCut(query);
       const rows = await query(text, held, tokens, ...values);
       return new Set(rows.map(({ sector }) => sector as number));
     });
   }
 
-  #transaction<T>(mode: string, work: (query: Query) => Promise<T>): Promise<T> {
+  #transaction<T>(work: (query: Query) => Promise<T>): Promise<T> {
+    return this.#writeInOrder((query, client) => client.transaction(() => work(query)));
+  }
+
+  #inSnapshot<T>(work: (query: Query) => Promise<T>): Promise<T> {
+    const mode = "ISOLATION LEVEL REPEATABLE READ READ ONLY";
     return this.#inOrder((query, client) => client.transaction(() => work(query), mode));
   }
 
@@ -355,15 +360,16 @@ export class PostgresStore implements AgentStore, SharedStore {
 
   #inOrder<T>(work: (query: Query, client: PgClient) => Promise<T>): Promise<T> {
     this.#rowReads.endBatch();
-    const { mark } = this.#options.plan;
-    return this.#writes.run(() =>
-      this.#session(async (query, client) => {
-        const result = await work(query, client);
-        // The journal forgets what the store has, so the loss of this commit must be noticed too.
-        await mark?.advance(client);
-        return result;
-      }),
-    );
+    return this.#writes.run(() => this.#session(work));
+  }
+
+  /** The journal forgets what the store has, so the loss of such a commit must be noticed too. */
+  #writeInOrder<T>(work: (query: Query, client: PgClient) => Promise<T>): Promise<T> {
+    return this.#inOrder(async (query, client) => {
+      const result = await work(query, client);
+      await this.#options.plan.mark?.advance(client);
+      return result;
+    });
   }
 
   async #session<T>(work: (query: Query, client: PgClient) => Promise<T>): Promise<T> {

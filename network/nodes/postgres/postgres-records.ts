@@ -112,6 +112,7 @@ export function postgresRecords(
       const given = [mesh, [...latest.keys()], expected, values, owner, ...marked];
       const { rows } = await client.query(SQL.write, given);
       if (rows.length > 0) raise?.confirm();
+      else await mark?.check(client);
       return rows;
     });
     for (const { key, revision } of rows)
@@ -123,9 +124,9 @@ export function postgresRecords(
   async function readChanges(): Promise<void> {
     if (listener === undefined) return;
     const rows = await use(records, async (client) => {
-      const values = [mesh, reportedRevision, ...markValues(mark?.current)];
+      const values = [mesh, reportedRevision, ...markValues(mark?.current).slice(0, 2)];
       const { rows } = await client.query(SQL.changes, values);
-      if (rows[0]?.has_mark !== true) await mark?.check(client);
+      if (rows[0]?.has_count !== true) await mark?.check(client);
       // What this node has read from other nodes is void too.
       if (mark !== undefined && !(Number(rows[0]?.latest) >= reportedRevision)) throw mark.fail();
       return rows;

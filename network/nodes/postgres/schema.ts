@@ -75,13 +75,17 @@ const HANDOFFS = `${NODES}.handoffs WHERE mesh = $1 AND name NOT LIKE '#%'`;
 const MARK = "'#mark '";
 const COUNT = "('x' || encode(substring(bytes FOR 8), 'hex'))::bit(64)::bigint";
 
+/** The part of {@link hasMark} that tests the counter, whose id and count are the parameters from number `first`. */
+function hasCount(first: number): string {
+  const row = `mesh = $1 AND name = ${MARK} || $${first} AND bytes >= int8send($${first + 1})`;
+  return `($${first}::text IS NULL OR EXISTS (SELECT FROM ${NODES}.handoffs WHERE ${row}))`;
+}
+
 /** A condition that the database has a mark, whose `markValues` are the five parameters from number `first`. */
 function hasMark(first: number): string {
-  const [id, count, log, number, writtenMs] = [0, 1, 2, 3, 4].map((i) => `$${first + i}`);
+  const [log, number, writtenMs] = [2, 3, 4].map((i) => `$${first + i}`);
   // Entries are deleted from a log's beginning, so a later one in place of the marked one shows that it was there.
-  return `((${id}::text IS NULL OR EXISTS (
-      SELECT FROM ${NODES}.handoffs WHERE mesh = $1 AND name = ${MARK} || ${id} AND bytes >= int8send(${count})))
-    AND (${log}::text IS NULL OR (
+  return `(${hasCount(first)} AND (${log}::text IS NULL OR (
       SELECT number > ${number}::bigint OR written_ms = ${writtenMs} FROM ${NODES}.log_entries
       WHERE mesh = $1 AND log = ${log} AND number >= ${number} ORDER BY number LIMIT 1) IS TRUE))`;
 }
@@ -156,8 +160,9 @@ export const SQL: Readonly<Record<Statement, string>> = {
       INSERT INTO ${NODES}.records SELECT $1, key, revision, value FROM given WHERE expected = 0
       ON CONFLICT DO NOTHING RETURNING key, revision)
     SELECT * FROM updated UNION ALL SELECT * FROM inserted`,
+  /** It tests only the counter, because this text is most of an idle node's traffic. Each write tests the whole mark. */
   changes: `
-    SELECT m.created_ms, m.revision AS latest, ${hasMark(3)} AS has_mark, r.key, r.revision, r.value
+    SELECT m.created_ms, m.revision AS latest, ${hasCount(3)} AS has_count, r.key, r.revision, r.value
     FROM ${NODES}.meshes m LEFT JOIN ${NODES}.records r ON r.mesh = m.name AND r.revision > $2
     WHERE m.name = $1 ORDER BY r.revision, r.key`,
   /** The values come as one binary parameter with their offsets, because an array of them would travel as hex text. */
