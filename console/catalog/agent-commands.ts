@@ -16,11 +16,13 @@ import { choice, text } from "../command/values.ts";
 import { freezeFinder, freezesOf } from "../reports/barriers.ts";
 import { type InspectionReport, renderInspection } from "../reports/inspection.ts";
 import { renderSilence, silenceOfListing } from "../reports/silent-nodes.ts";
+import { renderSkipped } from "../reports/skipped-agents.ts";
 import { usageError } from "../terminal/exit.ts";
 import { formatCount, present } from "../terminal/format.ts";
 import { typedAddress } from "../terminal/names.ts";
 import { type ListedRow, listedColumns } from "../terminal/row.ts";
 import { tableOf } from "../terminal/table.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 const STATES = ["active", "degraded", "offline", "quarantined"] as const;
 const WHOLE_KIND = /^[^:]+:\*$/;
@@ -175,7 +177,8 @@ export const restartCommand: MeshCommand = meshCommand({
   help: "Restart an agent, a cluster or a sector: new state, same mailbox.",
   details:
     "Resets stored states unless --keep-state is given. `undo` restores them as long as their workers are still " +
-    "running. A named agent is reset by its name, which deletes its state and schedule, and `lamp:*` restarts the " +
+    "running, and those of named agents in a data directory for a day. At a terminal, a reset of named agents asks " +
+    "first. A named agent is reset by its name, which deletes its state and schedule, and `lamp:*` restarts the " +
     "active agents of a kind, which without --keep-state requires the admin role and a step-up. In a cluster or a " +
     "sector, named agents keep their states.",
   parameters: {
@@ -186,6 +189,7 @@ export const restartCommand: MeshCommand = meshCommand({
       "the reset id of an earlier restart",
       "restore the stored states that an earlier restart reset",
     ),
+    yes: flagOption("do not ask"),
   },
   examples: [
     "restart sector-7/cluster-4/agent-12",
@@ -193,6 +197,13 @@ export const restartCommand: MeshCommand = meshCommand({
     "restart lamp:porch",
   ],
   changes: true,
+  question: ({ address, keepState, restore, yes }, { kinds = [], remoteKinds = [] }) => {
+    const kind = address.includes(":") ? kindOfName(address) : "";
+    if (keepState || yes || restore !== undefined) return undefined;
+    if (!kinds.includes(kind) || remoteKinds.includes(kind)) return undefined;
+    const agents = WHOLE_KIND.test(address) ? `all active agents of ${kind}` : address;
+    return `This deletes the state, rows, schedule and runs of ${escapeControls(agents)}. With --keep-state, they stay.`;
+  },
   // Not `destroys`, which would hide the dashboard's restart button from the role operate.
   need: (args) =>
     WHOLE_KIND.test(args.address) && args.keepState !== true && !("dryRun" in args && args.dryRun)
@@ -207,15 +218,19 @@ export const restartCommand: MeshCommand = meshCommand({
     const isRemote = isNameIn(mesh, address) && mesh.devices?.kinds.has(kindOfName(address));
     return { address, ...(await mesh.restart(address, options)), ...(isRemote && { isRemote }) };
   },
-  render: ({ address, restarted, statesReset = 0, statesRestored, resetId, isRemote }, style) => {
+  render: (result, style) => {
+    const { address, restarted, statesReset = 0, statesRestored, resetId, isRemote } = result;
     const done = `${address}: ${style.green(`${formatCount(restarted, "agent")} restarted`)}`;
     if (isRemote)
       return `${done} in the mesh only. This cannot restart a device or service itself; heal ${typedAddress(address)} runs the restart command of a service that is down`;
     if (statesRestored !== undefined)
-      return `${done}, ${formatCount(statesRestored, "stored state")} restored`;
+      return [
+        `${done}, ${formatCount(statesRestored, "stored state")} restored`,
+        ...renderSkipped(result, style),
+      ].join("\n");
     if (statesReset === 0) return done;
     const reset = style.yellow(`${formatCount(statesReset, "stored state")} reset`);
-    return `${done}, ${reset}\nTo reverse that: undo, or restart ${typedAddress(address)} --restore ${resetId}`;
+    return `${done}, ${reset}\nTo reverse that: undo, or restart ${typedAddress(address)} --restore ${resetId}\nTo restart without a reset, add --keep-state`;
   },
   changed: ({ restarted }) => restarted > 0,
   inverse: ({ address }, { resetId }) =>

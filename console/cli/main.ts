@@ -83,7 +83,12 @@ async function runLine(argv: readonly string[], frontEnd: FrontEnd): Promise<num
           "there is no terminal to ask at; check it with --dry-run, and confirm it with --yes",
         );
       await run({ ...configured, stdout: frontEnd.stderr }, { ...args, dryRun: true }, "page");
-      if (!(await isConfirmed(frontEnd))) return EXIT.failure;
+      if (!(await isConfirmed(frontEnd, "This cannot be undone."))) return EXIT.failure;
+    }
+    const isPerson = frontEnd.stdin.isTTY === true && !json;
+    if (isPerson && command.needs === "mesh" && !help && command.changesWith(args)) {
+      const question = command.question?.(args, (await reach()).size);
+      if (question !== undefined && !(await isConfirmed(frontEnd, question))) return EXIT.failure;
     }
     return await run(configured, args, json ? "json" : "page");
   } finally {
@@ -92,8 +97,8 @@ async function runLine(argv: readonly string[], frontEnd: FrontEnd): Promise<num
 }
 
 /** Asks at the terminal. The end of input is a no. */
-async function isConfirmed(frontEnd: FrontEnd): Promise<boolean> {
-  frontEnd.stderr.write("This cannot be undone. Continue? [y/N] ");
+async function isConfirmed(frontEnd: FrontEnd, warning: string): Promise<boolean> {
+  frontEnd.stderr.write(`${warning} Continue? [y/N] `);
   const answers = createInterface({ input: frontEnd.stdin, terminal: false });
   const { value = "" } = await answers[Symbol.asyncIterator]().next();
   answers.close();
