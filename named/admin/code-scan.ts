@@ -2,7 +2,7 @@ import { sectorOfName } from "../../actors/thread/names.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { KindEntry } from "../catalog.ts";
 import type { Mistakes } from "../mistakes.ts";
-import { anyValueOf, rangesOf } from "../queries/conditions.ts";
+import { conditionOf, rangesOf } from "../queries/conditions.ts";
 import { RUNS_FIELD } from "../queries/fields.ts";
 import { checkCode } from "../runs/run-mistakes.ts";
 import { RunRows } from "../runs/stored/run-rows.ts";
@@ -62,7 +62,7 @@ export class CodeScan {
 
   async #agentsWithRuns(kind: KindEntry): Promise<Set<string>> {
     const { store, directory } = this.#parts;
-    const [range] = rangesOf(kind.name, anyValueOf(RUNS_FIELD), MAX_SCANNED);
+    const [range] = rangesOf(kind.name, conditionOf(RUNS_FIELD, true), MAX_SCANNED);
     const names = new Set((await store.scanIndex(range)).map(([, name]) => name));
     // After a crash, some runs are only in the journal, whose agents have been restored.
     for (const activation of directory.activations) {

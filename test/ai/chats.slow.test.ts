@@ -189,6 +189,21 @@ describe.each(Object.keys(MODELS))("a retry with %s", (provider) => {
   });
 });
 
+test("tools and onAnswer may change the state without a warning", async () => {
+  let state;
+  const it = await start([{ calls: [call("look")] }], {
+    log: "warn",
+    respond(ctx) {
+      state = ctx.state;
+    },
+    work: () => void Object.assign(state, { hasLooked: true }),
+    onAnswer: (ctx) => Object.assign(ctx.state, { hasAnswered: true }),
+  });
+  await it.chat.send({ text: "Go" });
+  await it.ended();
+  expect([state.hasLooked, state.hasAnswered, it.mesh.logs()]).toEqual([true, true, []]);
+});
+
 describe("what a model has written", () => {
   test("blank text before a tool's call is not sent back, because Anthropic refuses it", async () => {
     const it = await start([{ words: ["\n\n"], calls: [call("look")] }]);
