@@ -131,6 +131,7 @@ export {
   type Action,
   defineKind,
   type Kind,
+  type KindDefinition,
   type PreparedAction,
   type ValidatedAction,
 } from "./api/named/kind.ts";

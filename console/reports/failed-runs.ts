@@ -1,43 +1,34 @@
 /** The line `failed runs` of `health`. */
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { NamedAgents } from "../../api/named/named-agents.ts";
-import type { RunSummary } from "../../api/named/runs.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import { shownAddress } from "../terminal/names.ts";
 
-/** The latest search of a mesh's runs. A search reads every run, so it is repeated only if it may find something new. */
-interface Search {
-  /** How many runs had failed on this node by then. */
-  readonly failures: number;
-  readonly found: RunSummary | undefined;
-}
+/** Maximum agents whose runs are read. */
+const MAX_READ = 100;
+const ALL = Number.MAX_SAFE_INTEGER;
 
-const searches = new WeakMap<NamedAgents, Search>();
-
-/** Empty unless a run has failed, and has been neither replayed nor cancelled. Rejects as `runs.list` does. */
-export async function failedRunLines(
-  { named }: Mesh,
-  mustSearch = false,
-): Promise<readonly CheckLine<"attention">[]> {
-  if (named === undefined || named.kinds.every(({ remote }) => remote)) return [];
-  const run = await findFailedRun(named, mustSearch);
-  if (run === undefined) return [];
-  const error = (run.error ?? "").split("\n")[0].slice(0, 100);
-  const found = `at least one, such as ${run.action} of ${shownAddress(run.agent)}: ${error}`;
-  return [checkLine("failed runs", "attention", found, "runs --status failed")];
-}
-
-async function findFailedRun(
-  named: NamedAgents,
-  mustSearch: boolean,
-): Promise<RunSummary | undefined> {
-  const actions = (await named.activity()).flatMap((kind) => kind.actions);
-  const failures = actions.reduce((sum, { failedRuns = 0 }) => sum + failedRuns, 0);
-  const last = searches.get(named);
-  if (!mustSearch && last?.failures === failures && last.found === undefined) return undefined;
-  const first = async (agent?: string): Promise<RunSummary | undefined> =>
-    (await named.runs.list({ agent, status: "failed", limit: 1 }))[0];
-  const found = (last?.found && (await first(last.found.agent))) ?? (await first());
-  searches.set(named, { failures, found });
-  return found;
+/**
+ * Empty unless a failed run waits for an operator, unlike one whose caller has got the error. Each such run has a dead
+ * letter, so the runs that only sleep, which may be millions, are not read. Rejects as `runs.list` does.
+ */
+export async function failedRunLines({
+  named,
+  deadLetters,
+}: Mesh): Promise<readonly CheckLine<"attention">[]> {
+  if (named === undefined) return [];
+  const letters = deadLetters.list({ limit: ALL }).filter(({ run }) => run !== undefined);
+  const agents = [...new Set(letters.map(({ target }) => target))];
+  for (const agent of agents.slice(0, MAX_READ)) {
+    // A repeat of its call may have finished the run since, or a deploy may have removed its kind.
+    if (!named.kinds.some(({ name }) => agent.startsWith(`${name}:`))) continue;
+    const runs = await named.runs.list({ agent, status: "failed", limit: ALL });
+    const run = runs.find(({ expiresMs }) => expiresMs === undefined);
+    if (run === undefined) continue;
+    const error = (run.error ?? "").split("\n")[0].slice(0, 100);
+    const found = `at least one, such as ${run.action} of ${shownAddress(agent)}: ${error}`;
+    return [checkLine("failed runs", "attention", found, "runs --status failed")];
+  }
+  if (agents.length <= MAX_READ) return [];
+  const found = `unknown, because the runs of the latest ${MAX_READ} agents with such dead letters have ended`;
+  return [checkLine("failed runs", "attention", found, "dead-letters")];
 }

@@ -86,7 +86,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     ...nodeLines(mesh),
     ...backlogLines(mesh),
     ...(activity === undefined ? [] : [...actionLines(activity), ...unreadableLines(activity)]),
-    ...(await failedRunLines(mesh, true).catch(unknownRuns)),
+    ...(await failedRunLines(mesh).catch(unknownRuns)),
     ...modelLines(mesh),
     ...journalLines(mesh.status()),
     ...storeLines(mesh.status(), nowMs),

@@ -190,7 +190,7 @@ describe.each(Object.keys(MODELS))("a retry with %s", (provider) => {
 });
 
 test("tools and onAnswer may change the state without a warning", async () => {
-  let state;
+  let state = {};
   const it = await start([{ calls: [call("look")] }], {
     log: "warn",
     respond(ctx) {
