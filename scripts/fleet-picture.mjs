@@ -67,10 +67,12 @@ const mesh = await start({ health: "/health", members });
 const server = await serveMesh(mesh, { port: 0 });
 const browser = await openBrowser();
 try {
-  const page = await browser.newPage({ viewport: { width: 1400, height: 760 } });
+  const page = await browser.newPage({ viewport: { width: 1400, height: 640 } });
   await page.goto(server.url);
   await page.locator("#fleet tr", { hasText: "given up" }).locator(".restart").first().waitFor();
   await page.locator("#kpis small").waitFor();
+  // Lets the load charts get some samples.
+  await page.waitForTimeout(10_000);
   await page.screenshot({ path: fileURLToPath(new URL("../docs/fleet.png", import.meta.url)) });
   if (process.argv[2] !== undefined) {
     await page.setViewportSize({ width: 390, height: 844 });

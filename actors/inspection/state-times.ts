@@ -23,13 +23,19 @@ export class StateTimes {
 
   /** Notes the changes of all rows; call it about once a second. */
   sample(nowMs: number): void {
-    for (let row = 0; row < this.#states.length; row++) this.sinceMs(row, nowMs);
+    for (let row = 0; row < this.#states.length; row++) this.#note(row, nowMs);
   }
 
   /** When a row's agent last went up or down, ms. A change that no sample has seen yet counts from `nowMs`. */
   sinceMs(row: number, nowMs: number): number {
-    const { registry, names } = this.#view;
     if (row >= this.#states.length) return nowMs;
+    this.#note(row, nowMs);
+    return this.#sinceMs[row];
+  }
+
+  /** Returns no time, which would be allocated for each row of each sample. */
+  #note(row: number, nowMs: number): void {
+    const { registry, names } = this.#view;
     const state = downReason(registry, row) === undefined ? UP : DOWN;
     const hash = names !== undefined && names.kindOf(row) >= 0 ? names.hashAt(row) : 0;
     if (state !== this.#states[row] || hash !== this.#hashes[row]) {
@@ -37,6 +43,5 @@ export class StateTimes {
       this.#hashes[row] = hash;
       this.#sinceMs[row] = nowMs;
     }
-    return this.#sinceMs[row];
   }
 }

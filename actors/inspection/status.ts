@@ -388,9 +388,11 @@ export class StatusReader {
     };
     const name = names?.nameOf(index);
     if (name === undefined) return row;
+    const { probeStatus } = this.services?.healthOf(name) ?? {};
     return {
       ...row,
       agentId: name,
+      ...defined({ probeStatus }),
       ...(this.isUnprobed(index) && { operationalState: "unknown" }),
     };
   }

@@ -3,7 +3,13 @@ import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { type Branch, outline } from "../terminal/outline.ts";
-import { type AgentRow, className, shownLatency, shownProcessing } from "../terminal/row.ts";
+import {
+  type AgentRow,
+  className,
+  probeNote,
+  shownLatency,
+  shownProcessing,
+} from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 
 /** A node of the tree, with the health of its subtree. */
@@ -112,7 +118,7 @@ function health(node: TreeNode, style: Style): string {
 }
 
 function work(agent: AgentRow, style: Style): string {
-  const state = styleState(agent.operationalState, style);
+  const state = styleState(agent.operationalState, style) + probeNote(agent);
   return [
     agent.isUnclassified ? state : `${state} ${className(agent.agentClass)}`,
     `impedance ${formatNumber(agent.impedanceScore)}`,

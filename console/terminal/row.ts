@@ -28,6 +28,11 @@ export function delayOf(row: AgentRow): number {
   return totalDelayMs(row.currentLatencyMs, row.currentProcessingMs, row.currentQueueDepth);
 }
 
+/** What follows the state of a service that counts as up without a 2xx; otherwise empty. */
+export function probeNote({ probeStatus }: AgentRow): string {
+  return probeStatus === undefined ? "" : `, probe ${probeStatus}`;
+}
+
 /** An agent's latency; a dash if it was never measured. */
 export function shownLatency(row: AgentRow): string {
   return formatMs(row.isMeasured === false ? undefined : row.currentLatencyMs);
@@ -47,7 +52,7 @@ export function agentColumns(style: Style): Columns<AgentRow> {
   return {
     AGENT: (row) => shownAddress(row.agentId),
     CLASS: (row) => (row.isUnclassified ? "–" : className(row.agentClass)),
-    STATE: (row) => styleState(row.operationalState, style),
+    STATE: (row) => styleState(row.operationalState, style) + probeNote(row),
     IMPEDANCE: { right: (row) => formatNumber(row.impedanceScore) },
     LATENCY: { right: shownLatency },
     PROCESSING: { right: shownProcessing },
@@ -65,10 +70,7 @@ export function agentColumns(style: Style): Columns<AgentRow> {
 export function listedColumns(rows: readonly ListedRow[], style: Style): Columns<ListedRow> {
   const columns: Columns<ListedRow> = {
     ...agentColumns(style),
-    STATE: (row) => shownState(row.operationalState, row.isFrozen === true, style),
-    ...(rows.some(({ probeStatus }) => probeStatus !== undefined) && {
-      PROBE: ({ probeStatus }: ListedRow) => `${probeStatus ?? "–"}`,
-    }),
+    STATE: (row) => shownState(row.operationalState, row.isFrozen === true, style) + probeNote(row),
   };
   if (rows.every((row) => row.downReason === undefined && row.lastError === undefined))
     return columns;

@@ -26,6 +26,8 @@ export interface AgentImpedance {
   readonly isMeasured?: boolean;
   /** False until it has handled a message; a probe or heartbeat measures only the latency. */
   readonly isProcessingMeasured?: boolean;
+  /** The status of its service's latest probe, if that is no 2xx and counts as good only because `expect` is not set. */
+  readonly probeStatus?: number;
   /** Whether it is treated as a person. A program is not, even if the default class mix labels it CLASS_F_HUMAN. */
   readonly isPerson: boolean;
   /** Address of the sector; empty for an actor outside any sector. */

@@ -50,6 +50,9 @@ mesh.once("exit", (code) => {
   process.exit(code ?? 1);
 });
 
+// The mesh notices this death, runs the member's restart command, and reports both.
+setTimeout(() => killService("checkout"), 5000);
+
 // Gives the fleet a task to get stuck on, as soon as the mesh runs.
 const work = ["classify", "--to", "service:*", "--requires", "inference", "--timeout", "1h"];
 for (let attempt = 0; attempt < 60 && !isOneStuck(); attempt++) {
@@ -57,6 +60,3 @@ for (let attempt = 0; attempt < 60 && !isOneStuck(); attempt++) {
   task = run(["delegate", ...work], "ignore");
   await once(task, "exit");
 }
-
-// The mesh notices this death, runs the member's restart command, and reports both.
-killService("checkout");

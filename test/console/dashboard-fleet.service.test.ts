@@ -98,6 +98,7 @@ testWith("chromium")(
       "#devices",
       ".operation",
       ".arrivals",
+      "#inbox",
     ])
       expect(await page.locator(unused).isVisible(), unused).toBe(false);
 

@@ -1,16 +1,17 @@
 // Real nginx, Python and PostgreSQL as members, with a script in place of Docker.
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:https";
 import { join } from "node:path";
-import { expect, onTestFinished } from "vitest";
+import { expect, onTestFinished, vi } from "vitest";
 import { freePort } from "../../bench/harness/nats-server.ts";
 import { until } from "../support/mesh.ts";
 import { answer } from "../support/mock-service.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
-import { ROOT } from "../support/project.ts";
+import { projectWith, ROOT } from "../support/project.ts";
 import { nginx, python } from "../support/real-servers.ts";
 import {
   mockService,
@@ -162,3 +163,33 @@ testWith("postgresql").each(["its own disk", "PostgreSQL"])(
   },
   300_000,
 );
+
+testWith("openssl")("a private certificate is accepted with insecure, or with its CA", async () => {
+  const pem = join(temporaryDirectory(), "nas.pem");
+  const request =
+    "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=nas -addext subjectAltName=IP:127.0.0.1";
+  execFileSync("openssl", [...request.split(" "), "-keyout", `${pem}.key`, "-out", pem], {
+    stdio: "ignore",
+  });
+  const tls = { cert: readFileSync(pem), key: readFileSync(`${pem}.key`) };
+  const server = createServer(tls, (_, response) => response.end("ok"));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const url = `https://127.0.0.1:${server.address().port}`;
+  const mesh = await startFleet({ members: { strict: url, lenient: { url, insecure: true } } });
+  expect(await mesh.get("service", "lenient").ping()).toBe("ok");
+  await until("the other is down", () => mesh.status().agents.offline === 1);
+  expect((await mesh.why("service:strict")).health.lastError.message).toContain(
+    "NODE_EXTRA_CA_CERTS",
+  );
+
+  vi.stubEnv("NODE_EXTRA_CA_CERTS", pem);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { stdout } = await projectWith({
+    "main.js": `import { createMesh } from "mesh-30k";
+      const mesh = await createMesh({ remoteKinds: { service: { http: { members: { nas: "${url}" } } } }, workers: 1 });
+      console.log(await mesh.get("service", "nas").ping());
+      await mesh.stop();`,
+  }).node("main.js");
+  expect(stdout).toBe("ok\n");
+});

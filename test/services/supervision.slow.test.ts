@@ -300,3 +300,12 @@ remote-kinds:
     /outages --since 12h.*service:s7 .* so far +0 +GET \/s7 answered 502/s,
   );
 });
+
+test("probes go through the environment's proxy", async () => {
+  const [proxy, service] = [await mockService(), await mockService()];
+  vi.stubEnv("http_proxy", proxy.url).stubEnv("no_proxy", "").stubEnv("NO_PROXY", "");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const mesh = await startFleet({ members: { auth: `${service.url}/ready` } });
+  await untilState(mesh, "auth", "up");
+  expect([proxy.probes[0].url, service.probes]).toEqual([`${service.url}/ready`, []]);
+});

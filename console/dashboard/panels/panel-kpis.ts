@@ -28,7 +28,13 @@ function row(name: string, overall: Indicator, lastHour: Indicator | undefined):
       ? element("small", {}, " of the time with at least 95% of the agents up")
       : undefined;
   const title = element("td", {}, `${spaced(name)} `, goal, meaning);
-  return element("tr", {}, title, cell(lastHour), cell(overall));
+  return element(
+    "tr",
+    overall.met === undefined ? { class: "unmeasured" } : {},
+    title,
+    cell(lastHour),
+    cell(overall),
+  );
 }
 
 function cell(indicator: Indicator | undefined): HTMLElement {

@@ -14,10 +14,10 @@ import { probeUrlOf, withSlashIfRedirected } from "./urls.ts";
 import type { Workload } from "./workload.ts";
 
 /**
- * The latency comes from this many recent round trips, without the longest ones, which include waits for either side.
- * That gives the second shortest, and the shortest while there are only a few.
+ * The latency comes from this many recent round trips. The longer ones include waits for either side, so it uses the
+ * second shortest, and the shortest while there are fewer.
  */
-const [SAMPLES, OUTLIERS] = [5, 3];
+const SAMPLES = 5;
 /** The start slows the first probe down, so this many come sooner than a heartbeat: after three spreads, or this many ms. */
 const [QUICK_PROBES, QUICK_SPREADS, MIN_QUICK_MS] = [3, 3, 300];
 /** A probe's default time limit, as a share of a heartbeat. With it, a service that hangs is down within three heartbeats. */
@@ -199,8 +199,7 @@ export class ServiceHealth {
   #succeeded({ status = 0, roundTripMs }: ProbeAnswer): void {
     const before = this.state;
     if (this.#roundTripsMs.push(roundTripMs) > SAMPLES) this.#roundTripsMs.shift();
-    const sorted = this.#roundTripsMs.toSorted(ascending);
-    this.latencyMs = sorted[Math.max(0, sorted.length - 1 - OUTLIERS)] / 2;
+    this.latencyMs = usualRoundTripMs(this.#roundTripsMs) / 2;
     this.state = "up";
     this.failure = undefined;
     this.doubtfulStatus = status >= 300 && !this.#target.member.expect ? status : undefined;
@@ -218,8 +217,15 @@ export class ServiceHealth {
   }
 }
 
-function ascending(a: number, b: number): number {
-  return a - b;
+/** Without a sort, which allocates more than a kilobyte even for five numbers. */
+function usualRoundTripMs(samples: readonly number[]): number {
+  let shortest = Number.POSITIVE_INFINITY;
+  let second = Number.POSITIVE_INFINITY;
+  for (const ms of samples) {
+    second = Math.min(second, Math.max(shortest, ms));
+    shortest = Math.min(shortest, ms);
+  }
+  return samples.length < SAMPLES ? shortest : second;
 }
 
 /** Names a member's probe in errors. A query may contain a secret, and so may a long segment of the member's own path. */
