@@ -4,7 +4,7 @@ import type { Activation } from "../activation.ts";
 
 /** What the runtime keeps for an active agent besides its state, bytes. */
 const AGENT_BYTES = 4 * 1024;
-/** Additional memory of an agent that a client has called, for the results that it keeps to answer resends, bytes. */
+/** Additional memory of an agent that has a table of clients' results, to answer resends, bytes. */
 const TICKETS_BYTES = 4 * 1024;
 /**
  * A state is assumed to need this many times its encoded size: once as bytes, and once as objects or as an earlier
