@@ -1,13 +1,15 @@
-// Takes docs/fleet.png, the guide's screenshot of a fleet. The day of outages behind it is made up.
+// Run with `node --import tsx`. Takes docs/fleet.png, the guide's screenshot of a fleet. The day of outages behind it is made up.
 // With a directory as its argument, it also saves the page at a phone's width there.
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { openBrowser } from "../bench/harness/browser.ts";
-import { createMesh, serveMesh } from "../dist/index.js";
+import { createMesh } from "../dist/index.js";
 import { KeyRecords } from "../network/devices/key-records.ts";
 
 const MINUTE_MS = 60_000;
@@ -37,10 +39,8 @@ const members = Object.fromEntries(
   keys.map((key) => [key, `http://127.0.0.1:${mocks.address().port}/${key}`]),
 );
 const dataDir = mkdtempSync(join(tmpdir(), "fleet-picture-"));
-const start = (http) =>
-  createMesh({ remoteKinds: { service: { http } }, dataDir, workers: 1, log: "silent" });
-
-const first = await start({ members: {} });
+const remoteKinds = { service: { http: { members: {} } } };
+const first = await createMesh({ remoteKinds, dataDir, workers: 1, log: "silent" });
 const records = new KeyRecords(first.named.store);
 for (const [key, list] of Object.entries(OUTAGES)) {
   const outages = list.map(([ago, minutes, count]) => {
@@ -63,12 +63,31 @@ for (const [key, list] of Object.entries(OUTAGES)) {
 }
 await first.stop();
 
-const mesh = await start({ health: "/health", members });
-const server = await serveMesh(mesh, { port: 0 });
+// In a process of its own, so that the page shows the mesh's memory and not that of this script.
+const program = fileURLToPath(new URL("../runtime/index.js", import.meta.url));
+const kinds = JSON.stringify({ service: { http: { health: "/health", members } } });
+const words = [
+  "start",
+  "--data",
+  dataDir,
+  "--remote-kinds",
+  kinds,
+  "--http",
+  "127.0.0.1:0",
+  "--no-repl",
+];
+const mesh = spawn(process.execPath, [program, ...words], { stdio: ["ignore", "ignore", "pipe"] });
+const url = await new Promise((resolve, reject) => {
+  mesh.once("exit", () => reject(new Error("the mesh has not started")));
+  createInterface(mesh.stderr).on(
+    "line",
+    (line) => line.startsWith("dashboard ") && resolve(line.split(" ")[1]),
+  );
+});
 const browser = await openBrowser();
 try {
   const page = await browser.newPage({ viewport: { width: 1400, height: 640 } });
-  await page.goto(server.url);
+  await page.goto(url);
   await page.locator("#fleet tr", { hasText: "given up" }).locator(".restart").first().waitFor();
   await page.locator("#kpis small").waitFor();
   // Lets the load charts get some samples.
@@ -80,8 +99,8 @@ try {
   }
 } finally {
   await browser.close();
-  await server.close();
-  await mesh.stop();
+  mesh.kill();
+  await once(mesh, "exit");
   mocks.close();
   rmSync(dataDir, { recursive: true });
 }
