@@ -191,7 +191,7 @@ test("a frozen sector is reported but is not a failure, and thawing is left to a
     host.mesh.status_ = { frozen: [{ scope, sinceMs, agents: 8, late: [] }] };
     const found = await report("--yes");
     assert.deepEqual(commandsOf(found), [`person ${thaw}`]);
-    assert.match(found.steps[0].found[0], /is frozen since 12:00:00.000Z/);
+    assert.match(found.steps[0].found[0], /is frozen since 2026-11-24T12:00:00.000Z/);
     assert.isFalse(found.resolved);
   }
 });

@@ -36,10 +36,10 @@ describe("forecast", () => {
     assert.equal(code, 0);
     assert.match(
       out,
-      /^T +in 500ms, at 22:13:20\.500Z\nscheduled +22 of 24 selected\nskipped +2\n/,
+      /^T +in 500ms, at 2023-11-14T22:13:20\.500Z\nscheduled +22 of 24 selected\nskipped +2\n/,
     );
     assert.match(out, /expected READY +21 \(95\.5% of those scheduled\)\nquorum +98\.2% likely\n/);
-    assert.match(out, /earliest quorum +in 412ms, at 22:13:20\.412Z\n/);
+    assert.match(out, /earliest quorum +in 412ms, at 2023-11-14T22:13:20\.412Z\n/);
     assert.match(out, /SKIPPED AGENT +WOULD NEED +AVAILABLE\nsector-1\S+ +813ms +500ms\n$/);
     assert.deepEqual(calls, [
       'forecast {"payload":null,"verb":"sync","at":"in 500ms"} {"limit":1}',

@@ -298,7 +298,7 @@ describe("route", () => {
     assert.equal(avoided.out, `Routing updated. Traffic for count now avoids ${AGENT}\n`);
     const list = await host.say("route");
     assert.match(list.out, /^AVOIDED +CAPABILITY +SINCE +REASON\n/);
-    assert.match(list.out, /agent-1 +count +22:13:20\.000Z +impedance 847ms\n$/);
+    assert.match(list.out, /agent-1 +count +2023-11-14T22:13:20\.000Z +impedance 847ms\n$/);
     const allowed = await host.say("route", "allow", AGENT);
     assert.equal(allowed.code, 0);
     assert.equal(allowed.out, `Routing updated. Traffic reaches ${AGENT} again\n`);
