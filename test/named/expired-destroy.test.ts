@@ -8,7 +8,7 @@ test("replaying the dead letter of a destroy that timed out keeps the agent", as
   await expect(mesh.named.destroy("job:a")).rejects.toMatchObject({ code: "MESH_TIMEOUT" });
   await paid;
   await mesh.advance(1000);
-  expect(await mesh.deadLetters.replayAll()).toMatchObject({ replayed: 1 });
+  expect(await mesh.deadLetters.replayAll({ reason: "expired" })).toMatchObject({ replayed: 1 });
   await mesh.advance(1000);
   expect(await job.result()).toBe("paid");
 });

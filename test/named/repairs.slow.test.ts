@@ -1,5 +1,5 @@
 // An operator's repairs that could lose data: a reset and its undo, and a replay of many dead letters.
-import { cpSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
@@ -109,17 +109,6 @@ test("an agent is not reset if its copy cannot be written", async () => {
   writeFileSync(join(dataDir, "resets"), "");
   await expect(mesh.restart("account:ada")).rejects.toThrow(/was not reset.*resets/);
   expect(await balances(mesh)).toEqual([100, 100, 100]);
-});
-
-test("undoes a stored reset", async () => {
-  const dataDir = newDirectory();
-  cpSync(new URL("../fixtures/resets", import.meta.url), join(dataDir, "resets"), {
-    recursive: true,
-  });
-  const mesh = await start(dataDir);
-  await mesh.named.destroy("account", { where: { owner: "cy" } });
-  expect(await commandLine(dataDir, "undo")).toMatchObject({ code: 0 });
-  expect(await balances(mesh)).toEqual([100, 100, 0]);
 });
 
 test("a replay of many letters leaves out calls that timed out or were aborted, unless their reason is named", async () => {

@@ -2,7 +2,6 @@
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { gunzipSync } from "node:zlib";
 import { expect, onTestFinished, vi } from "vitest";
 import { isReady } from "../../dist/index.js";
 import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
@@ -200,22 +199,4 @@ test("an embedded mesh moves to PostgreSQL with freeze, backup, a stop and resto
   expect(await add(hosted, 0)).toBe(100);
   expect(await hosted.get("account", "ada").address()).toBe("ada's street");
   expect((await commandLine(disk("empty"), "health")).stdout).toMatch(/data is in PostgreSQL/);
-});
-
-test("opens a stored mark: on its own database, and on one that lacks it", async () => {
-  const { postgres, start, disk, setAside } = await setUp();
-  const fixture = (name) => new URL(`../fixtures/database-mark/${name}`, import.meta.url);
-  postgres.sql(gunzipSync(readFileSync(fixture("database.sql.gz"))).toString());
-  for (const [name, warnings] of [
-    ["current", 0],
-    ["behind", 1],
-  ]) {
-    cpSync(fixture("journal"), join(disk(name), "journal"), { recursive: true });
-    const mesh = await start(name);
-    expect([await add(mesh, 0), setAside()]).toEqual([100, warnings]);
-    await mesh.stop();
-    postgres.sql(
-      "UPDATE mesh_30k_nodes.handoffs SET bytes = int8send(1) || substring(bytes FROM 9) WHERE name LIKE '#mark %'",
-    );
-  }
 });

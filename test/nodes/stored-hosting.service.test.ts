@@ -1,5 +1,5 @@
 // Databases that killed nodes have left, opened by a node with an empty disk and without NATS.
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
@@ -67,4 +67,33 @@ test("opens the database of release 0.4.0, which ran with NATS, with another max
   // That release does not list its nodes' inboxes in the database, so only a node of the same name finds the question.
   const store = { node: "only" };
   await expectEverything(await open("with-nats.sql.gz", { nodes, store, maxActive: 64 }));
+});
+
+test("opens a directory with a mark: on its own database, and on one that lacks the mark", async () => {
+  const marked = (name: string): URL =>
+    new URL(`../fixtures/database-mark/${name}`, import.meta.url);
+  const postgres = await PostgresServer.start({ durable: false });
+  onTestFinished(() => postgres.stop());
+  postgres.sql(gunzipSync(readFileSync(marked("database.sql.gz"))).toString());
+  for (const isBehind of [false, true]) {
+    const dataDir = mkdtempSync(join(tmpdir(), "mesh-marked-"));
+    onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
+    cpSync(marked("journal"), join(dataDir, "journal"), { recursive: true });
+    if (isBehind)
+      postgres.sql(
+        "UPDATE mesh_30k_nodes.handoffs SET bytes = int8send(1) || substring(bytes FROM 9) WHERE name LIKE '#mark %'",
+      );
+    await using mesh = await createMesh({
+      kinds: new URL("../agents/balance-kinds.mjs", import.meta.url),
+      maxActive: 64,
+      workers: 1,
+      watchdogMs: 60_000,
+      dataDir,
+      store: { url: postgres.url(), password: OWNER_PASSWORD },
+      nodes: { leaseMs: 4_000 },
+      log: "silent",
+    });
+    expect(await mesh.get("account", "ada", { timeoutMs: PATIENT.timeout }).add(0)).toBe(100);
+    expect(existsSync(join(dataDir, "journal.aside-1"))).toBe(isBehind);
+  }
 });

@@ -16,8 +16,9 @@ import { type Mark, type MarkedEntry, MarkFile, markPathOf, readMark } from "./m
 import { MeshDatabase } from "./mesh-database.ts";
 import { SQL } from "./schema.ts";
 
-/** The counter of a directory that has not been used for this long is deleted, ms. */
-const MAX_UNUSED_MARK_MS = 90 * 24 * 3_600_000;
+/** The counter of a directory that has not been used for this many days is deleted. */
+const MAX_UNUSED_MARK_DAYS = 90;
+const DAY_MS = 86_400_000;
 
 /** The parameters of a statement's condition that the database has this mark. Without one, the condition is true. */
 export function markValues(mark: Mark | undefined): PgValue[] {
@@ -63,7 +64,9 @@ export class DatabaseMark implements CommitMark {
     const id = stored?.id ?? randomUUID();
     const [{ count }] = await MeshDatabase.use(this.#plan, this.#mesh, async (database) => {
       await this.check(database.client);
-      return database.transaction(() => database.query(SQL.beginMark, id, MAX_UNUSED_MARK_MS));
+      return database.transaction(() =>
+        database.query(SQL.beginMark, id, MAX_UNUSED_MARK_DAYS * DAY_MS),
+      );
     });
     this.#sentCount = Number(count);
     this.#mark = { id, count: this.#sentCount, entry: stored?.entry };
