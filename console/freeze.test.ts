@@ -147,7 +147,7 @@ test("start --thaw starts from the file, and uses its size unless another is giv
   const person = new Person({ cwd });
   const ended = person.run("start", "--thaw", "state.mesh", "--no-repl");
   await person.hears(
-    /thawed as of 00:00:02.000Z: 1 states, 1 messages, 39 agents without a snapshot/,
+    /thawed as of 1970-01-01T00:00:02.000Z: 1 states, 1 messages, 39 agents without a snapshot/,
   );
   assert.deepInclude(person.mesh.options?.topology, { sectors: 4, spawnCapacity: 64 });
   assert.equal(person.mesh.options?.from?.takenMs, 2000);
