@@ -148,7 +148,10 @@ describe("mode exact", () => {
 
   test.each([
     [{ a: [0, () => 1] }, "value.a[1] is a function"],
-    [{ "a b": new Map([["k", Promise.resolve()]]) }, 'value["a b"].get("k") is of type Promise'],
+    [
+      { "a b": new Map([["k", Promise.resolve()]]) },
+      'value["a b"].get("k") is of type Promise, which cannot be copied; await it',
+    ],
     [new Set([1, new URL("file:///")]), "value.values()[1] is of type URL"],
     [{ ids: new Map().keys() }, "value.ids is of type Map Iterator"],
     [new Map([[new WeakMap(), 1]]), "value.keys()[0] is of type WeakMap"],

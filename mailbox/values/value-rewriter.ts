@@ -231,7 +231,9 @@ export class ValueRewriter {
     if (types.isRegExp(value)) return tagged(Tag.REGEXP, textOf(value.source), value.flags);
     if (isError(value)) return this.#error(value);
     if (types.isBoxedPrimitive(value)) return tagged(Tag.BOXED, this.#value(value.valueOf()));
-    // A Promise, URL, iterator or similar, whose content is not in its properties.
+    if (kind === "Promise" && this.#policy.mode === "exact")
+      throw this.#refusal("is of type Promise, which cannot be copied; await it first");
+    // A URL, iterator or similar, whose content is not in its properties.
     if (kind !== "Object" && kind !== "Module" && this.#policy.mode === "exact")
       throw this.#refusal(`is of type ${kind}, which cannot be copied; send its data instead`);
     return this.#record(value);

@@ -28,6 +28,12 @@ export function reportDroppedStep({ mistakes, transaction }: CheckedRun, name: s
   mistakes.report("MESH_STEP_NOT_AWAITED", transaction, problem);
 }
 
+/** Call it when an action has returned without having awaited its `receive` of the signal `name`. */
+export function reportDroppedReceive({ mistakes, transaction }: CheckedRun, name: string): void {
+  const problem = `ended without awaiting its receive of the signal ${JSON.stringify(name)}, so the code after that did not wait for the signal; await it`;
+  mistakes.report("MESH_STEP_NOT_AWAITED", transaction, problem);
+}
+
 /** Warns if an open run's action no longer has the code that the run last had. Releases up to 0.5.0 stored no hash. */
 export function checkCode(
   mistakes: Mistakes,

@@ -25,6 +25,7 @@ import {
   checkCode,
   checkHeldBack,
   checkReplayedState,
+  reportDroppedReceive,
   reportDroppedStep,
   stateDigestOf,
 } from "./run-mistakes.ts";
@@ -891,6 +892,9 @@ export class Run {
       if (this.#prepare(wait) && hasFailed) this.#openLog();
       this.#launch(wait, startLate);
     }
+    const unawaited = this.#signals?.unawaited[0];
+    if (unawaited !== undefined && !hasFailed && this.departure === undefined)
+      reportDroppedReceive(this, unawaited);
     if (hasFailed) this.#rollBack();
   }
 

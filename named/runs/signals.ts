@@ -8,6 +8,7 @@ import type { ReceiveOptions } from "../../api/named/signals.ts";
 import { Deferred } from "../../platform/promises.ts";
 import type { KindEntry } from "../catalog.ts";
 import type { Operation, Wait } from "./operation.ts";
+import { onUse } from "./promise-use.ts";
 import type { Run } from "./run.ts";
 import { type Entry, isReceipt } from "./stored/records.ts";
 
@@ -34,6 +35,8 @@ export class RunSignals {
   readonly #byKey = new Map<string, Entry>();
   /** The open `receive`s in the order of their start, each with its names and a function that ends its timer. */
   readonly #receivers = new Map<Wait, { names: readonly string[]; cancelTimer?: () => void }>();
+  /** The results of `ctx.receive` that the action has not used, each with the names that it was given. */
+  readonly #unawaited = new Map<Promise<unknown>, unknown>();
   /** A signal that is committed, but that a takeover by another node could still lose. */
   #unconfirmed: Entry | undefined;
 
@@ -55,6 +58,17 @@ export class RunSignals {
   /** The names of the signals that the run waits for now. */
   get awaited(): string[] {
     return [...new Set([...this.#receivers.values()].flatMap(({ names }) => names))];
+  }
+
+  /** The names of the signals whose `receive` the action has not awaited so far. */
+  get unawaited(): string[] {
+    return [...this.#unawaited.values()].flat().filter((name) => typeof name === "string");
+  }
+
+  /** Lists `names` in {@link unawaited} until the action uses `result`. */
+  expectAwait(result: Promise<unknown>, names: unknown): void {
+    this.#unawaited.set(result, names);
+    onUse(result, () => this.#unawaited.delete(result));
   }
 
   find(name: string, key: string): Entry | undefined {

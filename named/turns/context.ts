@@ -30,7 +30,7 @@ import type { ThreadModel } from "../llm/thread-model.ts";
 import { calling, requesting } from "../runs/calls/calls.ts";
 import { dateOf, delayStartOf } from "../runs/dates.ts";
 import { OrderedScope } from "../runs/ordered-scope.ts";
-import { runOf } from "../runs/run.ts";
+import { type Run, runOf } from "../runs/run.ts";
 import { cannotReceive, checkReceive } from "../runs/signals.ts";
 import { delayOf, sleepFor, sleeping } from "../runs/sleeps.ts";
 import { perform, step } from "../runs/steps.ts";
@@ -300,6 +300,7 @@ export class ActionContext implements KindContext {
     const result = this.#receive(names, options);
     // A cancellation also rejects a `receive` that the action has not awaited yet.
     result.catch(() => {});
+    (this.#transaction.run as Run | undefined)?.signals.expectAwait(result, names);
     return result as never;
   }
 

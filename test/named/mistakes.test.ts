@@ -49,6 +49,15 @@ const MISTAKES = [
   ],
   ["MESH_REPLAY_DIFFERS", "changed note", waitAfter((ctx) => (ctx.state.note = randomUUID()))],
   ["MESH_STEP_NOT_AWAITED", 'step "mail"', (ctx) => void ctx.step("mail", () => {})],
+  ["MESH_STEP_NOT_AWAITED", 'signal "go"', (ctx) => void ctx.receive("go")],
+  [
+    "MESH_STEP_NOT_AWAITED",
+    'signal "go", so the code after',
+    async (ctx) => {
+      ctx.receive(["go"]);
+      await ctx.step("pay", () => {});
+    },
+  ],
 ];
 
 describe.each(MISTAKES)("%s names %s", (code, subject, work) => {
@@ -89,6 +98,17 @@ const CORRECT = {
       for (let i = 0; i < 2; i++) ctx.state.note += await ctx.sleep(1500);
     };
     await Promise.all([ctx.step("call", retried, { attempts: 2, backoffMs: 4000 }), count()]);
+  },
+  "returns its receive": (ctx) => ctx.receive("go"),
+  "chains its receive": (ctx) => ctx.receive("go").then(String),
+  async "awaits its receive later"(ctx) {
+    const approval = ctx.receive("go");
+    await ctx.sleep(2000);
+    await approval;
+  },
+  async "ends while a receive has lost a race"(ctx) {
+    await ctx.receive("go");
+    await Promise.race([ctx.receive("go"), ctx.sleep(2000)]);
   },
   async "fails before an awaited step has begun"(ctx) {
     await Promise.all([ctx.step("mail", () => {}), down()]);
