@@ -32,7 +32,9 @@ test("they follow each signal, and a replay removes only the run's own dead lett
   expect(await print(deadLettersCommand)).toContain(`${id} failed`);
 
   isDown = false;
-  await print(runsCommand, { action: "replay", agent: "job:a" });
+  expect(await print(runsCommand)).toContain("then runs replay AGENT");
+  const replayed = await print(runsCommand, { action: "replay", agent: "job:a" });
+  expect(replayed).toMatch(/1 other dead letter;.*dead-letters replay/);
   expect(mesh.deadLetters.list()).toMatchObject([{ signalRun: id }]);
   await mesh.deadLetters.replayAll();
   await mesh.advance(1000);

@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
 import { failedRunLines } from "../../console/reports/failed-runs.ts";
+import { defineKind, signal } from "../../dist/index.js";
+import { testMesh } from "../../dist/testing/index.js";
 import { down, start } from "../support/runs.ts";
 
 test("health needs attention only while a failed run waits for an operator", async () => {
@@ -17,4 +19,42 @@ test("health needs attention only while a failed run waits for an operator", asy
   isDown = false;
   await get({ idempotencyKey: "one-way" }).work();
   expect([await found(), mesh.deadLetters.list().length]).toEqual([[], 1]);
+});
+
+test("health leads through the repair of a run that a deploy failed at its signal", async () => {
+  const paid = [];
+  const kindsOf = (hasNewStep) => ({
+    refund: defineKind({
+      signals: { approved: signal(), confirmed: signal() },
+      actions: {
+        async run(ctx) {
+          if (hasNewStep) await ctx.step("check for fraud", () => {});
+          await ctx.step("notify the manager", () => {});
+          await ctx.receive("approved");
+          await ctx.step("pay", () => paid.push(ctx.key));
+          await ctx.receive("confirmed");
+        },
+      },
+    }),
+  });
+  await using mesh = await testMesh({ kinds: kindsOf(false), strict: true, log: "silent" });
+  const advice = async () => {
+    await mesh.advance(5000);
+    return JSON.stringify(await failedRunLines(mesh));
+  };
+  await mesh.get("refund", "a", { oneWay: true }).run();
+  await mesh.advance(5000);
+  await mesh.redeploy({ kinds: kindsOf(true) });
+  for (let i = 0; i < 2; i++) await mesh.get("refund", "a").approved();
+  expect(await advice()).toContain("runs --status failed");
+  const [{ id, error }] = await mesh.named.runs.list();
+  expect(error).toMatch(/check for fraud.*a new action$/);
+
+  await mesh.redeploy({ kinds: kindsOf(false) });
+  await mesh.named.runs.replay("refund:a", id);
+  const [, letter] = (await advice()).match(/signal approved.*dead-letters replay (\d+)/);
+  expect(paid).toEqual([]);
+  await mesh.deadLetters.replay(Number(letter));
+  // The run does not wait for the second approval.
+  expect([await advice(), paid, mesh.deadLetters.list().length]).toEqual(["[]", ["a"], 1]);
 });

@@ -23,7 +23,13 @@ const STATUSES = ["open", "retrying", "failed", "cancelled"] as const;
 type Outcome =
   | { readonly runs: readonly RunSummary[]; readonly hasMore: boolean }
   | { readonly run: RunDetails }
-  | { readonly action: "cancel" | "replay"; readonly agent: string; readonly id: string };
+  | {
+      readonly action: "cancel" | "replay";
+      readonly agent: string;
+      readonly id: string;
+      /** After a replay: how many dead letters of the agent are not failed runs. Absent if there is none. */
+      readonly otherLetters?: number;
+    };
 
 /** `runs [list [AGENT]|show AGENT [ID]|cancel AGENT [ID]|replay AGENT [ID]]`. */
 export const runsCommand: MeshCommand = meshCommand({
@@ -65,16 +71,25 @@ export const runsCommand: MeshCommand = meshCommand({
     const name = agent as string;
     const id = await idOf(runs, name, given);
     if (action === "show") return { run: await runs.show(name, id) };
+    const otherLetters = action === "replay" ? otherLettersOf(mesh, name) : 0;
     await runs[action](name, id);
-    return { action, agent: name, id };
+    return { action, agent: name, id, ...(otherLetters > 0 && { otherLetters }) };
   },
   render: (outcome, style) => {
     if ("runs" in outcome) return renderList(outcome.runs, outcome.hasMore, style);
     if ("run" in outcome) return renderRun(outcome.run, style);
     const done = outcome.action === "cancel" ? "is being cancelled" : "runs again";
-    return `run ${outcome.id} of ${escapeControls(outcome.agent)} ${done}`;
+    const line = `run ${outcome.id} of ${escapeControls(outcome.agent)} ${done}`;
+    if (outcome.otherLetters === undefined) return line;
+    const letters = formatCount(outcome.otherLetters, "other dead letter");
+    return `${line}\nthe agent has ${letters}; if the run waits for a signal among them, resend that with dead-letters replay`;
   },
 });
+
+function otherLettersOf({ deadLetters }: Mesh, target: string): number {
+  const letters = deadLetters.list({ target, limit: Number.MAX_SAFE_INTEGER });
+  return letters.filter(({ run }) => run === undefined).length;
+}
 
 function runsOf({ named }: Mesh): Runs {
   if (named !== undefined) return named.runs;
@@ -104,7 +119,10 @@ function renderList(runs: readonly RunSummary[], hasMore: boolean, style: Style)
     ...[String(run.failures), run.error ?? "–"],
   ]);
   const more = hasMore ? "\nthere are more runs; name a kind or raise --limit" : "";
-  return escapedTable(columns, rows, "no runs", style) + more;
+  const repair = runs.some(({ status }) => status === "failed")
+    ? "\nfor a failed run: runs show AGENT, fix the cause, then runs replay AGENT; or runs cancel AGENT"
+    : "";
+  return escapedTable(columns, rows, "no runs", style) + more + repair;
 }
 
 function renderRun(run: RunDetails, style: Style): string {

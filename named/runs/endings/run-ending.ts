@@ -1,6 +1,6 @@
 /** What becomes of a run's rows in the transaction that ends its turn. */
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
-import { describeError, summaryOf } from "../../../api/actor/error-details.ts";
+import { describeError, summaryOf, thrownMessage } from "../../../api/actor/error-details.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { agentOf, type Call } from "../../../api/named/call.ts";
 import { RESEND_WINDOW_MS } from "../../../api/named/client-port.ts";
@@ -41,6 +41,8 @@ const KEY_MS = 2 * 86_400_000;
  */
 const AWAITED_MS = 7 * 86_400_000;
 const MAX_ERROR_BYTES = 600;
+/** Maximum characters kept of a failed run's error message. The mesh's own messages end with their fix. */
+const MAX_MESSAGE_LENGTH = 300;
 
 /** What follows a run's failure: a retry of its scheduled call, a dead letter, or nothing. */
 export type Fate = "retry" | "dead letter" | "none";
@@ -287,13 +289,14 @@ export function failRun(
   if (cut !== undefined) undoCancellation(run, cut);
   const isCancelled = isCancellation(run, error) && cut === undefined;
   const status = isCancelled ? "cancelled" : fate === "retry" ? "retrying" : "failed";
+  const message = thrownMessage(error, MAX_MESSAGE_LENGTH);
   const record: RunRecord = {
     ...log.record,
     status,
     updatedMs: nowMs,
     failures: log.record.failures + 1,
     entries: run.size,
-    error: summaryOf(describeError(error, MAX_ERROR_BYTES)),
+    error: summaryOf({ ...describeError(error, MAX_ERROR_BYTES), message }),
     errorCode: error instanceof MeshError ? error.code : undefined,
     expiresMs: Number.isFinite(keepMs) ? nowMs + keepMs : undefined,
     // After a departure, keep the earlier state's digest, because the history was recorded with that state.
