@@ -50,6 +50,8 @@ const config: ViteUserConfig = {
           exclude: [
             ...INTEGRATION,
             "test/**",
+            // The tests of the starters are for `node --test`.
+            "examples/**",
             "testing/simulator/**",
             "**/node_modules/**",
             "dist/**",

@@ -393,7 +393,7 @@ export class StatusReader {
       ...row,
       agentId: name,
       ...defined({ probeStatus }),
-      ...(this.isUnprobed(index) && { operationalState: "unknown" }),
+      ...(this.isUnprobed(index) && { isUnprobed: true }),
     };
   }
 }

@@ -13,7 +13,7 @@ import {
   formatNumber,
   formatRatio,
 } from "../terminal/format.ts";
-import { shownLatency, shownProcessing, shownState } from "../terminal/row.ts";
+import { shownLatency, shownProcessing, shownState, stateOf } from "../terminal/row.ts";
 import type { Style } from "../terminal/style.ts";
 import { type Fact, facts } from "../terminal/table.ts";
 import { escapeControls, escapeLines } from "../terminal/text-width.ts";
@@ -118,7 +118,7 @@ function rowFacts(found: InspectionReport, style: Style): Fact[] {
   const row = found.impedance;
   const { downReason, stateSinceMs, probeStatus } = found.health ?? {};
   return [
-    ["state", shownState(row.operationalState, found.frozen !== undefined, style)],
+    ["state", shownState(stateOf(row), found.frozen !== undefined, style)],
     ["down", downReason && `${downReason} since ${formatMoment(stateSinceMs)}`],
     ["probe status", probeStatus?.toString()],
     ["current message", currentOf(found, style)],

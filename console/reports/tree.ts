@@ -9,6 +9,7 @@ import {
   probeNote,
   shownLatency,
   shownProcessing,
+  stateOf,
 } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 
@@ -118,7 +119,7 @@ function health(node: TreeNode, style: Style): string {
 }
 
 function work(agent: AgentRow, style: Style): string {
-  const state = styleState(agent.operationalState, style) + probeNote(agent);
+  const state = styleState(stateOf(agent), style) + probeNote(agent);
   return [
     agent.isUnclassified ? state : `${state} ${className(agent.agentClass)}`,
     `impedance ${formatNumber(agent.impedanceScore)}`,

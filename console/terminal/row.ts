@@ -28,6 +28,14 @@ export function delayOf(row: AgentRow): number {
   return totalDelayMs(row.currentLatencyMs, row.currentProcessingMs, row.currentQueueDepth);
 }
 
+/** The state that a listing shows. */
+export function stateOf({
+  operationalState,
+  isUnprobed,
+}: Pick<AgentRow, "operationalState" | "isUnprobed">): string {
+  return isUnprobed ? "unknown" : operationalState;
+}
+
 /** What follows the state of a service that counts as up without a 2xx; otherwise empty. */
 export function probeNote({ probeStatus }: AgentRow): string {
   return probeStatus === undefined ? "" : `, probe ${probeStatus}`;
@@ -52,7 +60,7 @@ export function agentColumns(style: Style): Columns<AgentRow> {
   return {
     AGENT: (row) => shownAddress(row.agentId),
     CLASS: (row) => (row.isUnclassified ? "–" : className(row.agentClass)),
-    STATE: (row) => styleState(row.operationalState, style) + probeNote(row),
+    STATE: (row) => styleState(stateOf(row), style) + probeNote(row),
     IMPEDANCE: { right: (row) => formatNumber(row.impedanceScore) },
     LATENCY: { right: shownLatency },
     PROCESSING: { right: shownProcessing },
@@ -70,7 +78,7 @@ export function agentColumns(style: Style): Columns<AgentRow> {
 export function listedColumns(rows: readonly ListedRow[], style: Style): Columns<ListedRow> {
   const columns: Columns<ListedRow> = {
     ...agentColumns(style),
-    STATE: (row) => shownState(row.operationalState, row.isFrozen === true, style) + probeNote(row),
+    STATE: (row) => shownState(stateOf(row), row.isFrozen === true, style) + probeNote(row),
   };
   if (rows.every((row) => row.downReason === undefined && row.lastError === undefined))
     return columns;

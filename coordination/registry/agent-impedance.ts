@@ -28,6 +28,8 @@ export interface AgentImpedance {
   readonly isProcessingMeasured?: boolean;
   /** The status of its service's latest probe, if that is no 2xx and counts as good only because `expect` is not set. */
   readonly probeStatus?: number;
+  /** Its service has not been probed yet, so it is neither up nor down, although `operationalState` is `offline`. */
+  readonly isUnprobed?: true;
   /** Whether it is treated as a person. A program is not, even if the default class mix labels it CLASS_F_HUMAN. */
   readonly isPerson: boolean;
   /** Address of the sector; empty for an actor outside any sector. */

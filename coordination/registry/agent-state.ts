@@ -73,8 +73,8 @@ export function staysDown(registry: Registry, agent: number): boolean {
   return isOver(registry.state[agent]) && !isUnrestored(registry, agent);
 }
 
-/** The states shown in an impedance report. Only a service that has not been probed yet is `unknown`. */
-export type OperationalState = "active" | "degraded" | "offline" | "quarantined" | "unknown";
+/** The four states shown in an impedance report. */
+export type OperationalState = "active" | "degraded" | "offline" | "quarantined";
 
 /**
  * Maps a state code to an {@link OperationalState}. Agents that have not started or have stopped are unreachable, so

@@ -156,7 +156,7 @@ test("a probe follows only a redirect that appends a slash, and an unprobed memb
       lastError: { message: "GET /ready answered 503" },
     },
     "service:moved": { operationalState: "active", probeStatus: 308 },
-    "service:silent": { operationalState: "unknown" },
+    "service:silent": { isUnprobed: true },
   });
   expect(mesh.status().agents.total).toBe(2);
   expect(await meshMetrics(mesh)).not.toContain('key="silent"');

@@ -50,6 +50,7 @@ interface Inspection {
     readonly reliabilityScore: number;
     readonly driftCoefficient: number;
     readonly operationalState: string;
+    readonly isUnprobed?: true;
     readonly capabilities: readonly string[];
   };
   readonly restarts: number;
@@ -202,7 +203,7 @@ function agentFacts(found: Inspection): string[][] {
   const { downReason, lastError, probeStatus } = found.health ?? {};
   const offset = clock && `${signedMilliseconds(clock.offsetMs)} ± ${milliseconds(clock.boundMs)}`;
   return [
-    ["state", impedance.operationalState],
+    ["state", impedance.isUnprobed ? "unknown" : impedance.operationalState],
     ...(downReason === undefined ? [] : [["down", downReason]]),
     ...(lastError === undefined ? [] : [["last error", lastError.message]]),
     ...(probeStatus === undefined ? [] : [["probe status", `${probeStatus}`]]),

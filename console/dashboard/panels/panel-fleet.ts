@@ -22,6 +22,7 @@ interface Member {
   readonly stateSinceMs: number;
   readonly lastError?: { readonly message: string; readonly atMs: number };
   readonly probeStatus?: number;
+  readonly isUnprobed?: true;
   readonly lastRestart?: { readonly atMs: number };
   readonly isGivenUp?: true;
   readonly isAvoided: boolean;
@@ -131,7 +132,7 @@ function show(
 ): void {
   const isCut = members.length > MAX_LISTED;
   const listed = members.slice(0, MAX_LISTED);
-  const known = listed.filter(({ operationalState }) => operationalState !== "unknown");
+  const known = listed.filter(({ isUnprobed }) => !isUnprobed);
   const down = known.filter(({ downReason }) => downReason !== undefined).length;
   byId("fleet-title").textContent = isCut
     ? `Fleet (the worst ${count(MAX_LISTED)}, of which ${count(down)} down)`
@@ -152,7 +153,7 @@ function row(member: Member, nowMs: number, stripOf: StripOf | undefined): HTMLE
   const isDegraded = operationalState === "degraded";
   const state = downReason ?? (member.isFrozen ? "frozen" : isDegraded ? "degraded" : "up");
   const { probeStatus, isGivenUp, isAvoided } = member;
-  const isDown = downReason !== undefined && operationalState !== "unknown";
+  const isDown = downReason !== undefined && !member.isUnprobed;
   const tone = isDown ? "bad" : isDegraded || probeStatus !== undefined ? "poor" : "";
   const remarks = [
     probeStatus && `probe ${probeStatus}`,
