@@ -2,6 +2,16 @@
 import { existsSync, readFileSync } from "node:fs";
 import { parseEnv } from "node:util";
 
-// `trimStart` removes the byte order mark that some editors write, which would become part of the first name.
-const text = existsSync(".env") ? readFileSync(".env", "utf8").trimStart() : "";
-for (const [name, value] of Object.entries(parseEnv(text))) process.env[name] ??= value;
+if (existsSync(".env")) {
+  const bytes = readFileSync(".env");
+  // Windows PowerShell's `>` writes UTF-16, which starts with the byte 0xff.
+  const text = new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-8").decode(bytes);
+  if (text.includes("\0"))
+    throw new Error(".env has an unknown or mixed encoding; save it as UTF-8");
+  // Stray spaces can make Node's parser lose the next line.
+  const lines = text.split("\n").map((line) => line.trim());
+  for (const [name, value] of Object.entries(parseEnv(lines.join("\n")))) {
+    // An empty value keeps the default. An empty HOST would open the server to other machines.
+    if (value) process.env[name] ??= value;
+  }
+}
