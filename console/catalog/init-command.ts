@@ -59,10 +59,8 @@ export const initCommand: FrontEndCommand = frontEndCommand({
       // First, so that a failure leaves no files that would make the next `init` refuse.
       const { dependency, tarball } = providePackage(directory, env);
       const files = writeProject(directory, starter, dependency);
-      const packages = files.includes("package.json")
-        ? []
-        : packagesToAdd(directory, starter, dependency);
-      const next = nextCommands(starter, packages, tarball !== undefined);
+      const installs = installsOfMissing(directory, starter, dependency);
+      const next = nextCommands(starter, installs, tarball !== undefined);
       if (tarball !== undefined) files.push(tarball);
       return { directory, files, next, warnings: warningsFor(directory, starter) };
     } catch (error) {
@@ -108,11 +106,20 @@ function packagesOf(starter: Starter): string[] {
   return Object.keys({ ...starter.dependencies, ...starter.devDependencies });
 }
 
-/** The arguments of `npm install` that complete a package.json which `init` has kept. */
-function packagesToAdd(directory: string, starter: Starter, dependency: string): string[] {
-  const names = packagesOf(starter);
-  if (listedDependency(directory) !== undefined) return names;
-  return [...names, `"mesh-30k@${dependency}"`];
+/** The commands that complete a package.json which `init` has kept. A package that it lists keeps its version. */
+function installsOfMissing(directory: string, starter: Starter, dependency: string): string[] {
+  const manifest = JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
+  const listed = { ...manifest.dependencies, ...manifest.devDependencies };
+  const install = (command: string, packages: Starter["dependencies"] = {}): string[] => {
+    const missing = Object.entries(packages)
+      .filter(([name]) => listed[name] === undefined)
+      .map(([name, version]) => `"${name}@${version}"`);
+    return missing.length === 0 ? [] : [[command, ...missing].join(" ")];
+  };
+  return [
+    ...install("npm install", { ...starter.dependencies, "mesh-30k": dependency }),
+    ...install("npm install --save-dev", starter.devDependencies),
+  ];
 }
 
 /** Throws if the directory has files that conflict with the project. */
@@ -153,9 +160,9 @@ function writeProject(directory: string, starter: Starter, dependency: string): 
 }
 
 /** The commands to type next. `isLinked` says that node_modules already has mesh-30k. */
-function nextCommands(starter: Starter, packages: readonly string[], isLinked: boolean): string {
-  const isReady = isLinked && packages.length === 0 && packagesOf(starter).length === 0;
-  const install = isReady ? [] : [["npm install", ...packages].join(" ")];
+function nextCommands(starter: Starter, installs: readonly string[], isLinked: boolean): string {
+  const isReady = isLinked && packagesOf(starter).length === 0;
+  const install = installs.length > 0 || isReady ? installs : ["npm install"];
   return [...install, ...starter.firstCommands].join(" && ");
 }
 

@@ -33,8 +33,9 @@ if (METRICS_PORT)
     response.end(await meshMetrics(mesh));
   }).listen(Number(METRICS_PORT), HOST);
 
+// Not `once`: npm and `node --watch` repeat a Ctrl-C, and the second signal would cut the stop short.
 for (const signal of ["SIGINT", "SIGTERM"])
-  process.once(signal, () => mesh.stop().then(() => process.exit()));
+  process.on(signal, () => mesh.stop().then(() => process.exit()));
 // After a restore of the database, the supervisor has to start this process again.
 mesh.on("outage", (outage) => outage?.needsRestart && process.exit(1));
 await notifyReady();

@@ -1,5 +1,5 @@
 // The project that `init` writes, and what its server relies on.
-import { appendFileSync, existsSync, symlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { callLamp, editKinds, printedCommands, typeInShell } from "../support/first-commands.ts";
@@ -14,7 +14,7 @@ async function initProject(...flags) {
   for (const name of ["tsx", "typescript"])
     symlinkSync(join(ROOT, "node_modules", name), join(project.directory, "node_modules", name));
   const { stdout } = await project.node(CLI, "init", ...flags);
-  return { ...project, commands: printedCommands(stdout).replace(/^npm install.*? && /, "") };
+  return { ...project, commands: printedCommands(stdout).replace(/^(npm install.*? && )+/, "") };
 }
 
 test.each([[[]], [["--typescript"]]])(
@@ -69,6 +69,69 @@ test("the server and its kinds read .env as Windows saves it, and a variable tha
   expect(await callLamp(`http://127.0.0.1:${port}/`, "status")).toContain("THE HALL");
   expect(await stop()).toBe(0);
   expect(existsSync(join(directory, "kept"))).toBe(true);
+});
+
+test.each([
+  ["UTF-16", Buffer.from("\uFEFFFIRST=1\r\nLAST=é\r\n", "utf16le")],
+  ["empty values", 'FIRST=1\nHOST=\nMESH_DATA=""\nLAST=é\n'],
+  ["stray spaces", "HOST= \nFIRST=1\n  \n  # a note\nexport LAST='é' \n"],
+])("both starters read a .env with %s", async (_name, content) => {
+  const { directory, node } = projectWith({
+    "env.js": readFileSync(join(ROOT, "examples/starter/env.js"), "utf8"),
+    "typed.js": readFileSync(join(ROOT, "examples/starter-typescript/env.ts"), "utf8"),
+    "show.js": `process.env = {};
+      await import(process.argv[2]);
+      console.log(JSON.stringify(process.env));`,
+  });
+  writeFileSync(join(directory, ".env"), content);
+  for (const file of ["./env.js", "./typed.js"])
+    expect(JSON.parse((await node("show.js", file)).stdout)).toEqual({ FIRST: "1", LAST: "é" });
+});
+
+test("a .env to which PowerShell has appended UTF-16 stops the start", async () => {
+  const { directory, node } = await initProject();
+  writeFileSync(join(directory, ".env"), "FIRST=1\n");
+  appendFileSync(join(directory, ".env"), "LAST=2\r\n", "utf16le");
+  expect(await node("env.js")).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("save it as UTF-8"),
+  });
+});
+
+test("a repeated Ctrl-C lets a running call finish", async () => {
+  const { directory } = await initProject();
+  editKinds(
+    directory,
+    "actions: {",
+    `actions: {
+      async interrupt() {
+        for (let i = 0; i < 2; i++) {
+          process.kill(process.pid, "SIGINT");
+          await new Promise((resolve) => setTimeout(resolve, 500));
+        }
+        (await import("node:fs")).writeFileSync("finished", "");
+      },`,
+  );
+  const shell = typeInShell('node server.js; echo "exit code $?"', directory);
+  // The server may exit before it has answered.
+  await Promise.allSettled([callLamp(await shell.started(), "interrupt")]);
+  await expect.poll(shell.output, { timeout: 60_000 }).toContain("exit code");
+  expect(shell.output()).toContain("exit code 0");
+  expect(existsSync(join(directory, "finished"))).toBe(true);
+}, 300_000);
+
+test("init completes an existing package.json with the starter's versions, and tools as development packages", async () => {
+  const { node } = projectWith({
+    "package.json": JSON.stringify({
+      type: "module",
+      dependencies: { "mesh-30k": "file:mesh.tgz" },
+      devDependencies: { typescript: "^5.9.0" },
+    }),
+  });
+  const { stdout } = await node(CLI, "init", "--typescript");
+  expect(printedCommands(stdout)).toMatch(
+    /^npm install --save-dev "@types\/node@\^20[.\d]+" "tsx@\^[.\d]+" && node /,
+  );
 });
 
 test("a mesh under node --watch writes its journal and conflict log, and takes a backup", async () => {
