@@ -38,9 +38,9 @@ export function openEmbeddedConsole(
       warn("the console has a problem", text),
     );
   const ready = Promise.resolve(shared).then(() => mesh);
-  const options = { commands, size: sizeOf(mesh), mesh: ready, authorizer };
+  const options = { commands, mesh: ready, authorizer };
   return {
-    serve: (socket) => serveConnection(socket, options),
+    serve: (socket) => serveConnection(socket, { ...options, size: sizeOf(mesh) }),
     close: () => authorizer.closeLog(),
   };
 }

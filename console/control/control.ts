@@ -25,6 +25,7 @@ export interface ControlOptions {
   readonly data: string;
   readonly env: NodeJS.ProcessEnv;
   readonly commands: readonly Command[];
+  /** Read for each connection, so a getter can follow the mesh. */
   readonly size: Size;
   /** Resolves when the mesh has started. The socket is bound before the boot, so that two boots cannot overlap. */
   readonly mesh: Promise<Mesh>;

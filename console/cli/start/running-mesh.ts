@@ -14,7 +14,7 @@ import { defaultWorkers } from "../../../runtime/config/default-workers.ts";
 import { countStates } from "../../../storage/freeze/cut-states.ts";
 import { renderReload } from "../../catalog/repair/reload-command.ts";
 import { type FrontEnd, say } from "../../command/front-end.ts";
-import { localLine } from "../../command/line.ts";
+import { localLine, sizeOf } from "../../command/line.ts";
 import { hasOnlyKinds, type Settings } from "../../command/settings.ts";
 import { StopSignals } from "../../command/stop-signals.ts";
 import type { TypedLine } from "../../command/typed-line.ts";
@@ -108,8 +108,24 @@ export async function runMesh(
     const { data, sectors, clusters, agents } = settings;
     const { env, commands } = frontEnd;
     const workers = Math.min(settings.workers ?? defaultWorkers(sectors), sectors);
-    const size = { sectors, clustersPerSector: clusters, agentsPerCluster: agents, workers };
-    return openControl({ data, env, commands, size, mesh, authorizer });
+    const planned = { sectors, clustersPerSector: clusters, agentsPerCluster: agents, workers };
+    let started: Mesh | undefined;
+    // `start` itself reports a failed boot.
+    mesh.then(
+      (booted) => (started = booted),
+      () => {},
+    );
+    return openControl({
+      data,
+      env,
+      commands,
+      mesh,
+      authorizer,
+      // The kinds and services are known only after the boot, and a reload changes the services.
+      get size() {
+        return started === undefined ? planned : sizeOf(started);
+      },
+    });
   }
 
   async function boot(signal: AbortSignal): Promise<Mesh> {
