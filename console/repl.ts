@@ -123,7 +123,9 @@ export class Repl {
   /** Prints a message above the line being typed. */
   notice(sentence: string): void {
     const typing = this.#reader !== undefined && this.#running === undefined && this.interactive;
-    this.#frontEnd.stderr.write(`${typing ? "\r\x1b[K" : ""}${escapePage(sentence)}\n`);
+    const { stderr } = this.#frontEnd;
+    // While a command runs, the line may show its progress.
+    stderr.write(`${typing || stderr.isTTY ? "\r\x1b[K" : ""}${escapePage(sentence)}\n`);
     if (typing) this.#reader?.prompt(true);
   }
 
