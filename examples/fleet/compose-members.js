@@ -2,9 +2,14 @@
 //   docker compose config --format json | node compose-members.js > mesh.yaml
 import { json } from "node:stream/consumers";
 
-/** By the port inside the container. MQTT, MySQL, PostgreSQL, AMQP, Redis, memcached and MongoDB do not speak HTTP. */
-const TCP_PORTS = [1883, 3306, 5432, 5672, 6379, 11211, 27017];
-const TLS_PORTS = [443, 8443];
+/** The ports inside a container that do not speak HTTP. Probed with HTTP, a healthy container would be restarted. */
+const TCP_PORTS = [
+  ...[21, 22, 53, 139, 389, 445, 636, 2222], // FTP, SSH, DNS, SMB and LDAP
+  ...[25, 110, 143, 465, 587, 993, 995, 1025], // mail
+  ...[1883, 4222, 5672, 8883, 9092], // MQTT, NATS, AMQP and Kafka
+  ...[1433, 3306, 5432, 6379, 11211, 27017], // databases and caches
+];
+const TLS_PORTS = [443, 8443, 9443];
 
 /** The URL of a service's first published TCP port; undefined if it has none. */
 function urlOf({ ports = [] }) {

@@ -47,6 +47,7 @@ test("the guide's command turns a Compose project into members, and names the co
   const services = {
     web: { ports: [port(53, "53", { protocol: "udp" }), port(80, "8080-8081")] },
     db: { ports: [port(5432, "15432", { host_ip: "::1" })] },
+    git: { ports: [port(22, "2222"), port(3000, "3000")] },
     worker: {},
     cache: { ports: [port(6379, undefined)] },
   };
@@ -61,6 +62,6 @@ test("the guide's command turns a Compose project into members, and names the co
   expect(stderr.trim()).toBe(shown[0]);
   expect(readRemoteKinds({ remoteKinds: parse(stdout)["remote-kinds"] })[0].http).toEqual({
     restart: ["docker", "compose", "--project-name", "home", "restart", "{key}"],
-    members: { web: "http://127.0.0.1:8080", db: "tcp://[::1]:15432" },
+    members: { web: "http://127.0.0.1:8080", db: "tcp://[::1]:15432", git: "tcp://127.0.0.1:2222" },
   });
 });
