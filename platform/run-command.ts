@@ -1,6 +1,8 @@
 /** Runs an operator's command without a shell. */
 import { spawn } from "node:child_process";
+import { accessSync, constants, statSync } from "node:fs";
 import type { Socket } from "node:net";
+import { delimiter, resolve as resolvePath } from "node:path";
 import type { Scheduler } from "./scheduler.ts";
 
 /** The last characters of a command's output that are kept. */
@@ -77,6 +79,23 @@ export function runCommand(
           output = (output + text).slice(-MAX_OUTPUT);
         });
   }).catch((error: Error) => ({ error: `could not start: ${error.message}`, output: "" }));
+}
+
+/** Whether {@link runCommand} would find the program. Always true on Windows, which has other rules for the search. */
+export function canRun(program: string): boolean {
+  if (process.platform === "win32") return true;
+  const { PATH = "/usr/bin:/bin" } = process.env;
+  const directories = program.includes("/") ? ["."] : PATH.split(delimiter);
+  return directories.some((directory) => isExecutable(resolvePath(directory, program)));
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
 }
 
 /** These variables have the mesh's secrets, and would also point a `mesh-30k` command at this mesh's data. */

@@ -2,7 +2,10 @@ import type { AgentHealth } from "../../coordination/registry/agent-health.ts";
 
 /** What main's probes know of a service beyond its registry row. */
 export interface ProbedHealth
-  extends Pick<AgentHealth, "probeStatus" | "lastRestart" | "isSuspect" | "isGivenUp"> {
+  extends Pick<
+    AgentHealth,
+    "probeStatus" | "lastRestart" | "isSuspect" | "isGivenUp" | "isRestartWithheld"
+  > {
   /** Whether probes have shown it to be down. An unreachable row may only not have been probed yet. */
   readonly isDown: boolean;
   /** When its open outage began, ms of the mesh clock. That may be before this process started. */

@@ -131,9 +131,8 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
       concerns.set(address, { address, problem, what, isAvoided });
   };
   for (const row of worst) {
-    const givenUp = row.isGivenUp ? "; its restarts have not helped" : "";
     if (row.downReason === "unreachable")
-      add(row, "unreachable", `is ${describeDown(row)}${givenUp}`);
+      add(row, "unreachable", `is ${describeDown(row)}${restartNote(row)}`);
     else if (row.downReason === "quarantined" || row.downReason === "stopped")
       add(row, "failed", `is ${describeDown(row)}`);
     else if (row.isFailing) add(row, "failing", describeFailing(row));
@@ -150,6 +149,11 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
     ...concern,
     alike: all.filter(({ problem }) => problem === concern.problem).length,
   }));
+}
+
+function restartNote({ isGivenUp, isRestartWithheld }: ListedAgent): string {
+  if (isGivenUp) return "; its restarts have not helped";
+  return isRestartWithheld ? "; only heal restarts it while most are down" : "";
 }
 
 function isWithin(row: ListedAgent, within: string | undefined): boolean {

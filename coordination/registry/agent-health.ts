@@ -51,6 +51,8 @@ export interface AgentHealth {
   readonly lastRestart?: ServiceRestart;
   /** Its service is down, and the mesh has stopped restarting it. */
   readonly isGivenUp?: true;
+  /** Its service is down, and is not restarted while most members of its kind are down too. */
+  readonly isRestartWithheld?: true;
 }
 
 /** One run of a service's restart command. Without `exitCode` and `error` it is running, or the mesh died meanwhile. */

@@ -54,6 +54,23 @@ test("twenty deaths at once are at most two messages, no restart, and no healthy
   const { sectors, mode } = mesh.status();
   expect([sectors.healthy < sectors.total, mode]).toEqual([true, "FULL"]);
   expect(await meshMetrics(mesh)).toContain('mesh_service_up{kind="service",key="s7"} 0');
+  expect((await mesh.why("service:s7")).health.isRestartWithheld).toBe(true);
+});
+
+test("a restart program that could not start gets one warning at the start", async () => {
+  const [{ url }, warnings] = [await mockService(), recordWarnings()];
+  const members = {
+    a: url,
+    b: url,
+    line: { url, restart: ["sshpass -p hunter2 {key}"] },
+    sleep: { url, restart: ["{key}", "0"] },
+    path: { url, restart: [process.execPath] },
+  };
+  await startFleet({ restart: ["no-such-docker", "restart", "{key}"], members });
+  expect(warnings).toEqual([
+    expect.stringContaining('"no-such-docker" is not found'),
+    expect.stringContaining('"sshpass …" is no program'),
+  ]);
 });
 
 test("a hung webhook and hung commands delay no probe, and a stop ends them", async () => {
@@ -299,6 +316,13 @@ remote-kinds:
     "what happened overnight?",
     /outages --since 12h.*service:s7 .* so far +0 +GET \/s7 answered 502/s,
   );
+  await answers("status", /only heal restarts it while most are down/);
+
+  // A second shell knows the services too, also those that the reload has added.
+  await using second = new Terminal(cwd);
+  const questions = `printf '%s\\n' "what happened overnight?" "why is s7 down?"`;
+  const said = await second.run(`${questions} | node ${join(ROOT, "runtime")} attach`);
+  expect(said).toMatch(/outages --since 12h.*why service:s7.*Not restarted: most members/s);
 });
 
 test("probes go through the environment's proxy", async () => {

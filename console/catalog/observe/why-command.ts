@@ -148,6 +148,8 @@ function healthLines(health: AgentHealth): string[] {
       `- Its probe is answered with ${probeStatus}, which counts as up without expect`,
     lastRestart && `- Last restart: ${escapeControls(describeRestart(lastRestart))}`,
     isGivenUp && "- Given up: the mesh restarts it no more, but heal does",
+    health.isRestartWithheld &&
+      "- Not restarted: most members of its kind are down, so the cause is probably shared; heal restarts them",
   ]);
 }
 

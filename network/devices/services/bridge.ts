@@ -16,6 +16,7 @@ import { type HealthPorts, ServiceHealth } from "./health.ts";
 import { KindSupervisor, type KindSupervisorPorts } from "./kind-supervisor.ts";
 import { isSuccess } from "./messages.ts";
 import { type Member, readMembers } from "./options.ts";
+import { warnOfMissingPrograms } from "./restart-command.ts";
 import { ServiceSession, type SessionPorts } from "./session.ts";
 import { SupervisedService, type SupervisionPorts } from "./supervised-service.ts";
 import { Workload } from "./workload.ts";
@@ -141,6 +142,7 @@ export class ServiceBridge {
       else this.#change(known, member);
       (known === undefined ? added : changed).push(name);
     }
+    warnOfMissingPrograms(this.#kind.name, members);
     this.enrolment = {
       valid: new Set(byName.keys()),
       removed: { has: (name) => !this.#services.has(name), size: Number.POSITIVE_INFINITY },

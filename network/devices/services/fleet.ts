@@ -180,6 +180,8 @@ export class ServiceFleet implements ServiceWatch {
       ...(state === "up" && failure !== undefined && { isSuspect: true }),
       ...(open && { downSinceMs: open.startMs - wallOffsetMs(this.#ports.clock) }),
       ...(open?.isGivenUp && { isGivenUp: true }),
+      ...(bridge.supervisor.withholdsRestarts &&
+        this.isRestartable(name) && { isRestartWithheld: true }),
     };
   }
 

@@ -39,6 +39,11 @@ export class KindSupervisor {
     this.#ports = ports;
   }
 
+  /** Whether so many members are down that none is restarted. */
+  get withholdsRestarts(): boolean {
+    return this.#sharedSinceMs !== undefined;
+  }
+
   /** Call it about once a second. */
   tick(): void {
     for (const service of this.services.values()) service.review();

@@ -33,6 +33,7 @@ test.each([
     member({ url: URL, restart: "ssh -p hunter2 nas" }),
     "auth.restart: expected false, or a program",
   ],
+  [member({ url: URL, restart: ["hunter2", { key: null }] }), 'write "{key}" with its quotes'],
   [member({ url: URL, restart: [] }), "auth.restart: expected false, or a program"],
   [member({ url: URL, startupMs: "1m" }), "auth.startupMs: expected 0 to"],
 ])("%j is refused, without its secrets", (service, message) => {

@@ -179,6 +179,9 @@ function readRestart(read: KindOptions): readonly string[] | undefined {
   if (words === false) return undefined;
   const isWord = (each: unknown): boolean => typeof each === "string" && !each.includes("\0");
   if (Array.isArray(words) && words.every(isWord) && words[0]) return [...words];
+  // YAML reads {key} without quotes as a map.
+  if (Array.isArray(words) && words.some(isRecord))
+    throw read.invalid("restart", "a list with a map", 'only texts; write "{key}" with its quotes');
   const expected =
     'false, or a program and its arguments as a list of texts, such as ["docker", "restart", "{key}"]; it runs without a shell';
   throw read.invalid("restart", typeNameOf(words), expected);

@@ -14,6 +14,7 @@ import {
   type ServiceAlarm,
   type StoredOutage,
 } from "./outage-log.ts";
+import { restartCommandOf } from "./restart-command.ts";
 import {
   FLAPPING_OUTAGES,
   isFlapping,
@@ -126,8 +127,7 @@ export class SupervisedService {
   async restart(isManual: boolean): Promise<CommandEnd> {
     const { run, log, wallMs } = this.#ports;
     const { startMs } = this.log.open ?? this.#beginOutage(false);
-    const key = keyOfName(this.name);
-    const command = (this.member.restart ?? []).map((word) => word.split("{key}").join(key));
+    const command = restartCommandOf(keyOfName(this.name), this.member.restart);
     const begun: ServiceRestart = { atMs: Math.round(wallMs()), ...(isManual && { isManual }) };
     // Before the command, so that a crash of the mesh does not reset the count.
     this.log.update(startMs, ({ restarts }) => ({ restarts: withRestart(restarts, begun) }));
