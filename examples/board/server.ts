@@ -54,6 +54,6 @@ await attachMesh(mesh, app.server, {
   },
 });
 
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => app.close());
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => app.close());
 const url = await app.listen({ port: Number(process.env.PORT ?? 3000), host: "127.0.0.1" });
 console.log(`Open ${url}/ in several tabs`);
