@@ -49,10 +49,10 @@ export async function followDatabase(start: MarkedStart): Promise<void> {
   if (existsSync(anchor)) renameSync(anchor, join(journal, STORE_ANCHOR));
   syncDirectory(dataDir);
   if (beginsAgain) return rmSync(markPathOf(dataDir), { force: true });
-  setJournalAside(dataDir);
+  const aside = setJournalAside(dataDir);
   process.emitWarning(
     `store ${plan.shown} lacks commits that it had confirmed to this node, as after a restore or a failover. ` +
-      `The node continues from what the database has. Its journal was moved to ${journal}.aside-N, which you can delete`,
+      `The node continues from what the database has. Its journal was moved to ${aside}, which you can delete`,
     { code: "MESH_STORE_BEHIND" },
   );
 }

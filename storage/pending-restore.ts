@@ -54,7 +54,7 @@ export async function withPendingRestore(options: MeshOptions): Promise<MeshOpti
     const { readCut } = await import("./freeze/cut-file.ts");
     return { ...options, from: await readCut(snapshot) };
   }
-  if (log !== "silent" && existsSync(join(dataDir, "frozen")) && !hasJournal(dataDir))
+  if (log !== "silent" && existsSync(join(dataDir, "frozen")) && !hasRun(dataDir))
     process.emitWarning(
       `the mesh starts without the snapshot in ${join(dataDir, "frozen")}. If an earlier release restored it, restore the backup again into an empty directory`,
       { code: "MESH_BACKUP_NOT_LOADED" },
@@ -91,6 +91,12 @@ export function endLoadingRestore(dataDir: string | undefined): void {
     rmSync(marker);
     syncDirectory(dataDir);
   }
+}
+
+/** Whether a mesh has started in the directory. Its journal may have been set aside since, also by this start. */
+function hasRun(dataDir: string): boolean {
+  const isAside = (name: string): boolean => name.startsWith(`${JOURNAL_DIRECTORY}.aside-`);
+  return hasJournal(dataDir) || readdirSync(dataDir).some(isAside);
 }
 
 function hasJournal(dataDir: string): boolean {

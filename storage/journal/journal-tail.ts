@@ -37,6 +37,8 @@ export class JournalTail {
   readonly wasAlone: boolean;
   /** The last position known to be replicated, in this run or an earlier one; undefined when unknown. */
   copiedUpTo: JournalPlace | undefined;
+  /** Set by the replicator. Resolves when the copy no longer has the segments that the journal has deleted. */
+  trimCopy: () => Promise<void> = async () => {};
   readonly #control: Int32Array;
   /** Batches that the writer may have released before it was made to wait for the copy. */
   #unawaited = 0;

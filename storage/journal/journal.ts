@@ -338,7 +338,7 @@ export class MeshJournal implements Journal {
     await this.#waitUntil(() => rings.every((ring, i) => ((tails[i] - ring.head) | 0) <= 0));
   }
 
-  /** Rewrites the journal without the entries that have ended. Rejects as `flushed` does, or with MESH_STORE. */
+  /** Rewrites the journal and its copy without the entries that have ended. Rejects as `flushed` does, or with MESH_STORE. */
   async compact(): Promise<void> {
     await this.flushed();
     const asked = Atomics.add(this.#control, JOURNAL_COMPACTIONS_ASKED, 1) + 1;
@@ -351,6 +351,7 @@ export class MeshJournal implements Journal {
         "this node is cut off, and needs its whole journal; retry when it is back",
       );
     });
+    await this.tail?.trimCopy();
   }
 
   /** Resolves when `isWritten` is true. Rejects when the disk cannot be written or the writer has ended. */
@@ -457,23 +458,25 @@ function moduleName(url: string): string {
   return basename(new URL(url).pathname);
 }
 
-/** Sets the journal of a stopped mesh aside, as `fresh` does. Throws MESH_DATA_IN_USE. */
-export function setJournalAside(dataDir: string): void {
+/** Sets the journal of a stopped mesh aside, as `fresh` does, and returns its new path. Throws MESH_DATA_IN_USE. */
+export function setJournalAside(dataDir: string): string | undefined {
   const lock = lockFolder(join(dataDir, JOURNAL_LOCK));
   try {
     new ExtentFile(dataDir).remove();
-    archiveDirectory(join(dataDir, JOURNAL_DIRECTORY));
+    return archiveDirectory(join(dataDir, JOURNAL_DIRECTORY));
   } finally {
     lock.release();
   }
 }
 
-/** Renames an existing journal directory, so that it is kept but not used. */
-function archiveDirectory(folder: string): void {
-  if (!existsSync(folder)) return;
+/** Renames an existing journal directory, so that it is kept but not used. Returns its new path. */
+function archiveDirectory(folder: string): string | undefined {
+  if (!existsSync(folder)) return undefined;
   let number = 1;
   while (existsSync(`${folder}.aside-${number}`)) number++;
-  renameSync(folder, `${folder}.aside-${number}`);
+  const aside = `${folder}.aside-${number}`;
+  renameSync(folder, aside);
+  return aside;
 }
 
 function notEmpty(folder: string): MeshError {

@@ -1,5 +1,5 @@
 // Nodes with named agents whose PostgreSQL goes back in time, and the other steps that move or erase its data.
-import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, vi } from "vitest";
@@ -34,6 +34,7 @@ async function setUp() {
         nodes: { leaseMs: 4_000 },
         ...options,
       }),
+    warnings: () => warn.mock.calls.map(([text, { code }]) => `${code}: ${text}`).join("\n"),
     setAside: () => warn.mock.calls.filter(([, { code }]) => code === "MESH_STORE_BEHIND").length,
   };
 }
@@ -42,7 +43,7 @@ const add = (mesh, amount, key = "ada") =>
   mesh.get("account", key, { timeoutMs: PATIENT.timeout }).add(amount);
 
 test("an old disk follows a restored database, also one that has advanced since", async () => {
-  const { postgres, start, disk, setAside } = await setUp();
+  const { postgres, start, disk, setAside, warnings } = await setUp();
   let mesh = await start("old");
   await add(mesh, 100);
   await mesh.stop();
@@ -58,8 +59,12 @@ test("an old disk follows a restored database, also one that has advanced since"
   mesh = await start("new");
   for (let i = 0; i < 50; i++) await add(mesh, 1);
   await mesh.stop();
-  mesh = await start("old");
+  // As the move to PostgreSQL leaves it.
+  mkdirSync(join(disk("old"), "frozen"));
+  mesh = await start("old", { log: "error" });
   expect(await add(mesh, 0)).toBe(150);
+  expect(warnings()).toContain(`moved to ${join(disk("old"), "journal.aside-1")},`);
+  expect(warnings()).not.toContain("MESH_BACKUP_NOT_LOADED");
   expect(setAside()).toBe(1);
   expect(existsSync(join(disk("old"), "journal.aside-1", "conflicts-store.head"))).toBe(true);
   expect(await mesh.conflicts.verify()).toMatchObject({ ok: true });
@@ -175,6 +180,33 @@ test("after a deploy, an undo finds the other node's copy, and erasure leaves no
     postgres.sql("SELECT count(*) FROM mesh_30k_nodes.handoffs WHERE name NOT LIKE '#%'");
   await expect.poll(handoffs, PATIENT).toBe("0");
   expect(await add(second, 0, "k0")).toBe(5);
+});
+
+test("compact removes an erased agent from the journal's copy, which still has the others", async () => {
+  const { postgres, start, setAside } = await setUp();
+  const mesh = await start("data");
+  const entriesWith = (text) =>
+    Number(
+      postgres.sql(
+        `SELECT count(*) FROM mesh_30k_nodes.log_entries WHERE position('${text}'::bytea IN bytes) > 0`,
+      ),
+    );
+  await add(mesh, 100);
+  for (const owner of ["zelda", "yorick"]) {
+    await mesh.get("account", owner).open(owner, 5);
+    expect(entriesWith(owner)).toBeGreaterThan(0);
+    await mesh.named.destroy(`account:${owner}`);
+    await mesh.named.compact();
+    expect(entriesWith(owner)).toBe(0);
+  }
+  await add(mesh, 1);
+  // The database as the loss of the node would leave it.
+  const restore = postgres.dump();
+  await mesh.stop();
+  await (await start("data")).stop();
+  expect(setAside()).toBe(0);
+  restore();
+  expect(await add(await start("other"), 0)).toBe(101);
 });
 
 test("an embedded mesh moves to PostgreSQL with freeze, backup, a stop and restore", async () => {

@@ -1,3 +1,4 @@
+import { MeshError } from "../../../api/actor/errors.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import { type JournalReader, readNodeFile } from "../../../storage/journal/journal-files.ts";
@@ -41,7 +42,7 @@ interface Noted {
 
 /** Retry delay, ms. */
 const AGAIN_MS = 250;
-/** Timeout and polling interval for finishing the copy on close, ms. */
+/** Timeout and polling interval for finishing the copy on close, and for trimming it, ms. */
 const TIMEOUT_MS = 10_000;
 const POLL_MS = 10;
 
@@ -103,6 +104,9 @@ export class JournalReplicator {
   /** The journal may have grown since the current step of the copy loop began. */
   #isWanted = false;
   #isClosed = false;
+  /** How often a trim was asked for, and how many of those requests are done. */
+  #trimsAsked = 0;
+  #trimsDone = 0;
 
   constructor(ports: JournalReplicatorPorts) {
     this.#ports = ports;
@@ -110,6 +114,7 @@ export class JournalReplicator {
     this.#generation = noted.generation;
     this.wasEntered = noted.isEntered;
     ports.tail.grown = () => void this.replicate();
+    ports.tail.trimCopy = () => this.#trimNow();
   }
 
   /** Name of the log. */
@@ -235,7 +240,11 @@ export class JournalReplicator {
       if (!this.wasEntered) this.#note(true);
       if (!tail.isAwaited) this.#ports.log.info({}, "the journal is replicated to the server");
       tail.copied(true);
-      return false;
+      const asked = this.#trimsAsked;
+      if (asked === this.#trimsDone || !tail.isConfirmed) return false;
+      await this.#trim(tail.begin.segment);
+      this.#trimsDone = asked;
+      return true;
     }
     // The journal has deleted the next segment, so restart from its current beginning.
     this.#restartPosition = tail.begin;
@@ -277,6 +286,22 @@ export class JournalReplicator {
       if (tail.isAwaited) await this.#trim(tail.begin.segment);
     }
     return true;
+  }
+
+  /** Trims the log as soon as it has caught up, instead of when the next segment begins. Rejects with MESH_STORE. */
+  async #trimNow(): Promise<void> {
+    const { clock, later } = this.#ports;
+    const asked = ++this.#trimsAsked;
+    const endMs = clock.nowMs() + TIMEOUT_MS;
+    while (this.#trimsDone < asked) {
+      if (this.#isClosed || clock.nowMs() >= endMs)
+        throw new MeshError(
+          "MESH_STORE",
+          "the journal was compacted, but not its copy on the server; run compact again when the server answers",
+        );
+      void this.replicate();
+      await pauseOn(later, POLL_MS);
+    }
   }
 
   /** Deletes from the log the segments that the journal has deleted. */
