@@ -76,6 +76,7 @@ export interface SectorCoordinatorParts
 export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #thread: ThreadContext;
   readonly #hooks: SectorCoordinatorParts["hooks"];
+  readonly #cells: SectorCoordinatorParts["cells"];
   readonly #payloads: SharedPayloads;
   readonly #deduplicator: SendDeduplicator;
   readonly #outbox: Outbox;
@@ -112,6 +113,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const { thread, hooks, cells, outbox } = parts;
     this.#thread = thread;
     this.#hooks = hooks;
+    this.#cells = cells;
     this.#payloads = parts.payloads;
     this.#deduplicator = parts.deduplicator;
     this.#outbox = outbox;
@@ -712,6 +714,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // After a stall, the early report may not have been sent yet.
     if (part.reportTimer !== 0) this.#thread.wheel.cancel(part.reportTimer);
     part.reportTimer = 0;
+    if (part.holding > 0 && (part.known ?? part.actReports) === undefined && this.isOpen(part))
+      this.#outcomes.releaseWithoutAct(part, this.#cells);
     const batched: number[] = [];
     const mayBatch = Boolean(part.action) && !part.has(OperationFlag.HEDGE);
     const firstNamed = namedRowsOf(this.#thread.view.topology, part.sector).from - part.firstAgent;

@@ -86,6 +86,12 @@ export class SectorProgress {
     this.#set(ACTED, bit, cycle);
   }
 
+  /** {@link noteActed} for the agents in `mask`, which is word `index` of a bitmap. */
+  noteActedWord(index: number, mask: number, cycle: number): void {
+    this.#open(cycle);
+    this.#words[this.#working + ACTED * this.#map + index] |= mask;
+  }
+
   #set(map: number, bit: number, cycle: number): void {
     this.#open(cycle);
     this.#words[this.#working + map * this.#map + (bit >>> 5)] |= 1 << (bit & 31);
@@ -139,6 +145,12 @@ export class SectorProgress {
       !this.#has(FAILED, bit) &&
       !this.#has(ACTED, bit)
     );
+  }
+
+  /** {@link isHolding} for the 32 agents of word `index`, as a mask. */
+  holdingWord(index: number): number {
+    const ended = this.word(CONFLICT, index) | this.word(FAILED, index) | this.word(ACTED, index);
+    return this.word(DONE, index) & ~ended;
   }
 
   /** +1 when the agent is READY, −1 when it is in CONFLICT; 0 when it has failed, or is not done. */
