@@ -65,18 +65,21 @@ test.each([
   expect(timers.mock.calls.filter(([, ms]) => ms === 20)).toHaveLength(pauses);
 });
 
-test("the spare thread pauses around a T, and not long before it", async () => {
-  const doubles = controlDoublesOf(plan.memory.control, 1);
-  onTestFinished(() => void doubles.fill(0));
-  doubles[CONTROL_ARRIVAL_F64] = 2000;
-  let nowMs = 0;
-  const between = yieldToWorkers(plan, { nowMs: () => (nowMs += 100) });
-  await between();
-  expect(nowMs).toBeLessThan(400);
-  nowMs = 1700;
-  await between();
-  expect(nowMs).toBe(2100);
-});
+test.each([0, 1])(
+  "a warm-up pauses around the T of thread %i, and not long before it",
+  async (thread) => {
+    const doubles = controlDoublesOf(plan.memory.control, thread);
+    onTestFinished(() => void doubles.fill(0));
+    doubles[CONTROL_ARRIVAL_F64] = 2000;
+    let nowMs = 0;
+    const between = yieldToWorkers(plan, { nowMs: () => (nowMs += 100) });
+    await between();
+    expect(nowMs).toBeLessThan(400);
+    nowMs = 1700;
+    await between();
+    expect(nowMs).toBe(2100);
+  },
+);
 
 test.each(["the work ends", "a T is set"])("a warm-up waits until %s", async (reason) => {
   const control = controlOf(plan.memory.control, 1);

@@ -107,7 +107,8 @@ export function hasReachedT({ controlDoubles }: ThreadView): boolean {
 /**
  * What a thread awaits between the slices of its warm-up: up to 100 ms while a worker is busy. At full speed,
  * the warm-up and its compiler threads take a whole core for seconds. Under a moderate load it does not wait, so that
- * the spare is soon ready for a crash. It also waits around an operation's T, when the workers need every core.
+ * the spare is soon ready for a crash. It also waits around an operation's T, when the workers need every core,
+ * and while the main thread chooses one.
  */
 export function yieldToWorkers(
   plan: MeshPlan,
@@ -116,7 +117,9 @@ export function yieldToWorkers(
 ): () => Promise<void> {
   const busyRate = plan.topology.named ? BUSY_NAMED_TURNS_PER_MS : BUSY_TURNS_PER_MS;
   const isBusy = busyMeter(plan, clock, busyRate);
-  const doubles = workersOf(plan).map((worker) => controlDoublesOf(plan.memory.control, worker));
+  const doubles = [0, ...workersOf(plan)].map((thread) =>
+    controlDoublesOf(plan.memory.control, thread),
+  );
   const isNearT = (): boolean =>
     doubles.some((control) => {
       const inMs = control[CONTROL_ARRIVAL_F64] - clock.nowMs();
