@@ -21,6 +21,8 @@ import { count, type Proof, type Row, type Trial } from "./proof.ts";
 
 const built = (path: string) =>
   import(new URL(`../../dist/runtime/${path}.js`, import.meta.url).href);
+/** The proof's mesh has no console, and its secret is in its directory. */
+const CONTEXT = { env: {}, consoleFiles: [] };
 const { checkRunning, checkStopped } = await built("damage/check");
 const { salvage } = await built("damage/salvage");
 const { withStoppedDirectory } = await built("stopped-directory");
@@ -104,7 +106,7 @@ async function verifySalvage(
   { ledgers }: History,
   { touched }: Damage,
 ): Promise<void> {
-  const { lost, stale, anyMayBeStale } = await salvage(dataDir, to);
+  const { lost, stale, anyMayBeStale } = await salvage(dataDir, to, CONTEXT);
   const named = [...lost.map(({ name }) => name), ...stale];
   const found = new Map<string, Ledger>();
   await withStoppedDirectory(to, undefined, async (agents) => {
@@ -132,7 +134,7 @@ async function verifyStart(
   });
   if (mesh === undefined) {
     assert.notDeepEqual(
-      (await checkStopped(dataDir)).problems,
+      (await checkStopped(dataDir, CONTEXT)).problems,
       [],
       "check passed a refused directory",
     );
@@ -159,7 +161,7 @@ async function verifyStart(
     );
     await mesh.named.flush();
     if (failed.length === 0 && isFindComplete) return "without effect on calls";
-    const { damaged, problems } = await checkRunning(dataDir, mesh.named.store);
+    const { damaged, problems } = await checkRunning(dataDir, mesh.named.store, CONTEXT);
     for (const key of failed)
       assert.ok(
         damaged.some(({ name }) => name === `ledger:${key}`),
