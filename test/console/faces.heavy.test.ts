@@ -58,6 +58,9 @@ const TOLD: Readonly<Record<string, Told>> = {
   agents: { lines: ["agents --limit 2"] },
   kpis: { lines: ["kpis"] },
   health: { lines: ["health"] },
+  alerts: { lines: ["alerts"] },
+  // This mesh has no services: test/services/supervision.slow.test.ts lists some.
+  outages: { lines: ["outages"], exit: 1 },
   tell: { lines: [`tell ${AGENT} ${READY}`] },
   ask: { lines: [`ask ${AGENT} ${ECHO}`, `ask --sample 3 ${ECHO}`] },
   broadcast: { lines: [`broadcast ${READY}`] },

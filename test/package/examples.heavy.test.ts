@@ -27,7 +27,8 @@ test("rooms: devices report to their rooms, and rooms to the building", () => {
 test("orders: a small one ships, a large one is approved first, and a declined one ends", () => {
   assert.equal(
     run("orders"),
-    "small: shipped\nunwanted: awaiting approval, cancelled\nlarge: awaiting approval, shipped\nhuge: declined\n",
+    "small: placed, shipped\nunwanted: placed, awaiting approval, cancelled\n" +
+      "large: placed, awaiting approval, shipped\nhuge: placed, declined\n",
   );
 });
 
