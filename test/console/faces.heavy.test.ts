@@ -59,8 +59,6 @@ const TOLD: Readonly<Record<string, Told>> = {
   kpis: { lines: ["kpis"] },
   health: { lines: ["health"] },
   alerts: { lines: ["alerts"] },
-  // This mesh has no services: test/services/supervision.slow.test.ts lists some.
-  outages: { lines: ["outages"], exit: 1 },
   tell: { lines: [`tell ${AGENT} ${READY}`] },
   ask: { lines: [`ask ${AGENT} ${ECHO}`, `ask --sample 3 ${ECHO}`] },
   broadcast: { lines: [`broadcast ${READY}`] },
@@ -366,6 +364,8 @@ test("every command has a test case here", () => {
     "salvage",
     // In test/nodes/hosting.service.test.ts.
     "set-secret",
+    // In test/services/supervision.slow.test.ts, on a mesh with services.
+    "outages",
   ];
   assert.sameMembers([...Object.keys(TOLD), ...separate, ...elsewhere], names);
 });
