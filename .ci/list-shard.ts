@@ -10,8 +10,12 @@ import { divide, type Group, type Job, secondsOf } from "./shards.ts";
 /** The time of `check_source` and of the single test that `.ci/all` runs with it. */
 const CHECKS_SECONDS = 60;
 /** For a file without a recorded duration, by project. */
-const UNRECORDED_SECONDS: Readonly<Record<string, number>> = { units: 0.3, quick: 2 };
-const UNRECORDED_SLOW_SECONDS = 20;
+const UNRECORDED_SECONDS: Readonly<Record<string, number>> = {
+  units: 0.3,
+  quick: 2,
+  scenarios: 20,
+};
+const UNRECORDED_SLOW_SECONDS = 45;
 
 interface Line extends Job {
   readonly text: string;
