@@ -67,15 +67,15 @@ export class AlertBoard implements Alerts, AlertSink {
     if (state === "firing") this.#firing.set(subject, alert);
     else this.#firing.delete(subject);
     for (const channel of channels) channel.add(alert, onDelivered);
-    const tell = (): void => {
+    const notify = (): void => {
       emit(alert);
       if (channels.length === 0) onDelivered();
     };
     if (hasListener()) {
       this.replayUnheard();
-      tell();
+      notify();
     } else if (state === "firing" || !this.#unheard.delete(subject))
-      this.#unheard.set(subject, tell);
+      this.#unheard.set(subject, notify);
   }
 
   keep(alert: Alert): void {
@@ -90,9 +90,9 @@ export class AlertBoard implements Alerts, AlertSink {
   /** Tells the listeners what was raised while there was none. Call it after one has been added. */
   replayUnheard(): void {
     if (!this.#ports.hasListener()) return;
-    const tells = [...this.#unheard.values()];
+    const notifications = [...this.#unheard.values()];
     this.#unheard.clear();
-    for (const tell of tells) tell();
+    for (const notify of notifications) notify();
   }
 
   async list(): Promise<readonly Alert[]> {
