@@ -3,7 +3,8 @@ import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import type { Command } from "../command/command.ts";
-import { Classifier, examplesFrom, type Guess, type WrittenClassifier } from "./classifier.ts";
+import { Classifier, type Guess, type WrittenClassifier } from "./classifier.ts";
+import { examplesFrom, trainClassifier } from "./classifier-training.ts";
 import { familiesOf } from "./families.ts";
 import { gistOf, moodOf } from "./features.ts";
 import { type Meant, type Mood, meaningOf, parametersOf } from "./lines.ts";
@@ -50,8 +51,8 @@ export class Reader {
 
   constructor(written: WrittenReader) {
     this.#spelling = new Spelling(written.words.split(" "), written.common.split(" "));
-    this.#moods = Classifier.read(written.moods);
-    this.#meanings = Classifier.read(written.meanings);
+    this.#moods = new Classifier(written.moods);
+    this.#meanings = new Classifier(written.meanings);
     this.#moodsByMeaning = written.said;
     this.#fill = slotFiller(written.slots);
     this.#wording = written.wording;
@@ -59,8 +60,10 @@ export class Reader {
 
   /** Loads the model that `scripts/learn-words.mjs` has trained. The build copies it next to this module. */
   static load(): Reader {
-    const file = new URL("./learned.json.gz", import.meta.url);
-    return new Reader(JSON.parse(gunzipSync(readFileSync(file)).toString()) as WrittenReader);
+    const packed = readFileSync(new URL("./learned.json.gz", import.meta.url));
+    // A gzip file ends with its unpacked size. One larger chunk saves a copy, and its memory returns to the system.
+    const chunkSize = packed.readUInt32LE(packed.length - 4) + 1;
+    return new Reader(JSON.parse(gunzipSync(packed, { chunkSize }).toString()) as WrittenReader);
   }
 
   /** Trains the model, and calls `onStage` as each stage starts. */
@@ -75,25 +78,25 @@ export class Reader {
     const kinds: Repertoire = {};
     for (const { meaning, mood } of meant) addTo(kinds, meaning, mood);
     onStage("moods (2/4)");
-    const moods = Classifier.learn(
+    const moods = trainClassifier(
       examplesFrom(trainingExamples, ({ tokens, mood }) => [
         { features: [...moodOf(tokens), ...gistOf(tokens)], label: mood },
       ]),
       { decay: 2e-3 },
     );
     onStage("commands (3/4)");
-    const meanings = Classifier.learn(
+    const meanings = trainClassifier(
       examplesFrom(meant, ({ tokens, meaning }) => [{ features: gistOf(tokens), label: meaning }]),
     );
     onStage("arguments (4/4)");
     return {
       words: words.join(" "),
       common: common.join(" "),
-      moods: moods.written(),
-      meanings: meanings.written(),
+      moods,
+      meanings,
       said: kinds,
       slots: learnSlots(meant),
-      wording: learnWording(meant, likelihoodBy(moods, meanings)),
+      wording: learnWording(meant, likelihoodBy(new Classifier(moods), new Classifier(meanings))),
     };
   }
 

@@ -3,7 +3,8 @@
  * starts and ends.
  */
 import type { Parameters } from "../command/command.ts";
-import { Classifier, type Example, examplesFrom, type WrittenClassifier } from "./classifier.ts";
+import { Classifier, type WrittenClassifier } from "./classifier.ts";
+import { type Example, examplesFrom, trainClassifier } from "./classifier-training.ts";
 import { chosenBy, contextOf, endOf, isNamed, kindOf, signsOf, startOf } from "./features.ts";
 import { addTo, type Repertoire } from "./repertoire.ts";
 import { type Token, textOf } from "./tokens.ts";
@@ -54,10 +55,10 @@ export function learnSlots(trainingExamples: readonly TrainingExample[]): Writte
   }
   const values = valuesIn(trainingExamples);
   return {
-    roles: rolesIn(trainingExamples, takers).written(),
-    choices: choicesIn(trainingExamples, values).written(),
-    starts: startsIn(trainingExamples, texts).written(),
-    ends: endsIn(trainingExamples).written(),
+    roles: rolesIn(trainingExamples, takers),
+    choices: choicesIn(trainingExamples, values),
+    starts: startsIn(trainingExamples, texts),
+    ends: endsIn(trainingExamples),
     takers,
     values,
     texts,
@@ -74,10 +75,10 @@ export type SlotFiller = (
 
 /** Loads the trained classifiers. */
 export function slotFiller(written: WrittenSlots): SlotFiller {
-  const roles = Classifier.read(written.roles);
-  const choices = Classifier.read(written.choices);
-  const starts = Classifier.read(written.starts);
-  const ends = Classifier.read(written.ends);
+  const roles = new Classifier(written.roles);
+  const choices = new Classifier(written.choices);
+  const starts = new Classifier(written.starts);
+  const ends = new Classifier(written.ends);
 
   const fill: SlotFiller = (sentence, tokens, meaning, parameters) => {
     const texts = written.texts[meaning] ?? [];
@@ -285,7 +286,10 @@ function valuesIn(trainingExamples: readonly TrainingExample[]): Repertoire {
   return values;
 }
 
-function rolesIn(trainingExamples: readonly TrainingExample[], takers: Repertoire): Classifier {
+function rolesIn(
+  trainingExamples: readonly TrainingExample[],
+  takers: Repertoire,
+): WrittenClassifier {
   const examples = examplesFrom(trainingExamples, ({ tokens, meaning, roles }) =>
     tokens.flatMap((token, at): readonly Example[] => {
       const among = takers[`${meaning} ${kindOf(token)}`] ?? [];
@@ -294,10 +298,13 @@ function rolesIn(trainingExamples: readonly TrainingExample[], takers: Repertoir
       return [{ features: contextOf(tokens, at, meaning), label, among: [NONE, ...among] }];
     }),
   );
-  return Classifier.learn(examples, { rounds: 6 });
+  return trainClassifier(examples, { rounds: 6 });
 }
 
-function choicesIn(trainingExamples: readonly TrainingExample[], values: Repertoire): Classifier {
+function choicesIn(
+  trainingExamples: readonly TrainingExample[],
+  values: Repertoire,
+): WrittenClassifier {
   const examples = examplesFrom(trainingExamples, ({ tokens, meaning, choices }) => {
     const signs = signsOf(tokens);
     const all = values[meaning] ?? [];
@@ -309,10 +316,13 @@ function choicesIn(trainingExamples: readonly TrainingExample[], values: Reperto
         : [];
     });
   });
-  return Classifier.learn(examples, { rounds: 8 });
+  return trainClassifier(examples, { rounds: 8 });
 }
 
-function startsIn(trainingExamples: readonly TrainingExample[], names: Repertoire): Classifier {
+function startsIn(
+  trainingExamples: readonly TrainingExample[],
+  names: Repertoire,
+): WrittenClassifier {
   const examples = examplesFrom(trainingExamples, ({ tokens, meaning, texts, roles }) => {
     const own = names[meaning] ?? [];
     // Skip examples whose text was already found as a quotation.
@@ -323,10 +333,10 @@ function startsIn(trainingExamples: readonly TrainingExample[], names: Repertoir
       among: [NONE, ...own],
     }));
   });
-  return Classifier.learn(examples, { rounds: 6 });
+  return trainClassifier(examples, { rounds: 6 });
 }
 
-function endsIn(trainingExamples: readonly TrainingExample[]): Classifier {
+function endsIn(trainingExamples: readonly TrainingExample[]): WrittenClassifier {
   const examples = examplesFrom(trainingExamples, ({ tokens, meaning, texts }) =>
     texts.slice(0, 1).flatMap(({ name, first, last }) =>
       tokens.slice(first).map((_, step) => ({
@@ -336,5 +346,5 @@ function endsIn(trainingExamples: readonly TrainingExample[]): Classifier {
       })),
     ),
   );
-  return Classifier.learn(examples, { rounds: 6 });
+  return trainClassifier(examples, { rounds: 6 });
 }
