@@ -185,6 +185,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       threads,
       plan: this.#plan,
       size: this.topology,
+      runsUserCode: (options.agent ?? options.kinds) !== undefined,
       freeNamedRows: () => countFreeNamedRows(main.dispatcher.view),
       clock: systemClock,
       logOptions,

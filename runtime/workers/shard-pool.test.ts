@@ -7,7 +7,7 @@ import { ShardPool } from "./shard-pool.ts";
 import { isOpen } from "./warmup-gate.ts";
 
 /** A pool of one worker whose threads only record their tasks, on fake timers. */
-function startPool(rows: number, namedRows: number) {
+function startPool(rows: number, namedRows: number, runsUserCode = true) {
   vi.useFakeTimers();
   const plan = barePlan({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }, 1, 65_536);
   const tasks = [];
@@ -22,6 +22,7 @@ function startPool(rows: number, namedRows: number) {
     size,
     clock,
     versions,
+    runsUserCode,
     freeNamedRows: () => size.free,
   });
   pool.start();
@@ -64,6 +65,16 @@ test("a mesh with few active agents has one spare, which may warm up when the me
   size.free = 0;
   await vi.advanceTimersByTimeAsync(6_000);
   expect([isOpen(gate), spares().length]).toEqual([true, 1]);
+});
+
+test("a mesh of only services or devices has no spare until it is large", async () => {
+  const { size, spares, boot } = startPool(30_000, 30_000, false);
+  boot();
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(spares()).toEqual([]);
+  size.free = 0;
+  await vi.advanceTimersByTimeAsync(500);
+  expect(spares()).toHaveLength(1);
 });
 
 test("fixed agents warm up at once, and their spare waits until the workers run", async () => {

@@ -43,6 +43,8 @@ export interface PoolParts {
   /** The size of the mesh decides about the JIT warm-up: its rows, used or not, and those reserved for named agents. */
   readonly size: { readonly agents: number; readonly named: number };
   freeNamedRows(): number;
+  /** Without the user's code a worker hardly ever dies, so a small mesh saves the memory of a spare until one has. */
+  readonly runsUserCode: boolean;
   readonly clock: Clock;
   readonly logOptions: Omit<LogOptions, "thread">;
   readonly log: Log;
@@ -109,7 +111,7 @@ export class ShardPool {
 
   /** Starts every shard; {@link booted} counts the agents that are ready. */
   start(): void {
-    this.#keepSpare(SMALL_SPARE_AFTER_MS);
+    if (this.#parts.runsUserCode) this.#keepSpare(SMALL_SPARE_AFTER_MS);
     if (this.#warmUpGate !== undefined) this.#warmUpWhenLarge(this.#warmUpGate);
     for (let thread = 1; thread < this.#parts.plan.threads; thread++) {
       const shard: Shard = {
