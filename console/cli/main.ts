@@ -16,6 +16,7 @@ import { askModel } from "./ask-model.ts";
 import { COMMANDS } from "./commands.ts";
 import { keepOwner } from "./data/keep-owner.ts";
 import { runOffline } from "./offline.ts";
+import { isSmallFleet, preferLittleMemory } from "./start/small-fleet.ts";
 
 /** Conventional flags that map to commands. */
 const ALIASES: Readonly<Record<string, string>> = {
@@ -119,9 +120,12 @@ function processFrontEnd(): FrontEnd {
     stdinEnds: stdinEnds(),
     json: false,
     data: undefined,
-    // Imported lazily, because only `start` needs the runtime.
-    createMesh: async (options) =>
-      (await import("./start-checked-mesh.ts")).startCheckedMesh(options),
+    async createMesh(options) {
+      // Imported lazily, because only `start` needs the runtime.
+      const mesh = await (await import("./start-checked-mesh.ts")).startCheckedMesh(options);
+      if (isSmallFleet(options)) await preferLittleMemory();
+      return mesh;
+    },
     askModel,
     exit: (code) => process.exit(code),
   };
