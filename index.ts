@@ -210,7 +210,7 @@ export type * from "./api/services/threat-api.ts";
 export type * from "./api/services/trace-api.ts";
 export type * from "./api/services/trust-api.ts";
 export type * from "./api/services/why-api.ts";
-export { createMesh } from "./console/cli/create-mesh.ts";
+export { createMesh } from "./create-mesh.ts";
 export { meshMetrics } from "./console/cli/mesh-metrics.ts";
 export { type MeshServer, type ServeOptions, serveMesh } from "./console/cli/serve-mesh.ts";
 export type { RemoteClockReading } from "./coordination/clocks/remote-clocks.ts";

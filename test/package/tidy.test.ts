@@ -8,7 +8,7 @@ import { assert, describe, test } from "vitest";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
-/** A layer imports only from those after it. A subfolder that is not listed belongs to its parent. "" is index.ts. */
+/** A layer imports only from those after it. A subfolder that is not listed belongs to its parent. "" is the root. */
 const LAYERS = [
   "",
   "ai",
@@ -39,6 +39,8 @@ const LAYERS = [
   "coordination",
   "mailbox",
 ];
+/** The product code in the root. */
+const ROOT_FILES = ["index.ts", "create-mesh.ts"];
 /** May import anything. Product code never imports them. */
 const NOT_PRODUCT = ["bench", "test", "docs", "examples", "scripts", ".ci"];
 /** All that the console may import: its browser page, the API, and libraries that have no access to a mesh. */
@@ -166,7 +168,7 @@ const paths = listFiles("").sort();
 const code = paths.filter((path) => /\.(ts|mts|js|mjs)$/.test(path)).map(parse);
 const product = code.filter(
   ({ path, folder }) =>
-    !isTest(path) && LAYERS.includes(folder) && (folder !== "" || path === "index.ts"),
+    !isTest(path) && LAYERS.includes(folder) && (folder !== "" || ROOT_FILES.includes(path)),
 );
 const ownImports = product.flatMap(({ path, folder, imports }) =>
   imports.filter(({ target }) => target !== undefined).map((each) => ({ path, folder, ...each })),

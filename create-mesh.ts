@@ -1,7 +1,7 @@
-import type { Mesh, MeshOptions, MeshWithKinds } from "../../api/mesh/mesh-api.ts";
-import type { Devices } from "../../api/named/device-access.ts";
-import type { UntypedKinds } from "../../api/named/handle.ts";
-import { startCheckedMesh } from "./start-checked-mesh.ts";
+import type { Mesh, MeshOptions, MeshWithKinds } from "./api/mesh/mesh-api.ts";
+import type { Devices } from "./api/named/device-access.ts";
+import type { UntypedKinds } from "./api/named/handle.ts";
+import { startCheckedMesh } from "./console/cli/start-checked-mesh.ts";
 
 // Editors show the first overload until a call resolves, so it has the common case. `this: never` keeps calls from
 // resolving to it: options of type `any` match whichever overload is first, and would lose `devices`. The order of the
@@ -68,7 +68,7 @@ export async function createMesh(options: MeshOptions): Promise<Mesh> {
   const starting = startCheckedMesh(options);
   if (options?.dataDir === undefined || options.control === false) return starting;
   // Loads while the workers start. If it cannot, the start reports why: the package is bundled.
-  const control = import("./embedded-control.ts").catch(() => undefined);
+  const control = import("./console/cli/embedded-control.ts").catch(() => undefined);
   const mesh = await starting;
   await (await control)?.serveControl(mesh, options.log !== "silent");
   return mesh;
