@@ -139,14 +139,16 @@ export class ConcurrentReads {
 
   /**
    * Decodes the call in `slot`. Returns undefined, without decoding, if it cannot be a read, a built-in call, an
-   * interruption or a signal.
+   * interruption, a signal or the dead letter of a run.
    */
-  #callIn(slot: number, { kind }: Activation): Call | undefined {
+  #callIn(slot: number, { kind, runs }: Activation): Call | undefined {
     const { view, payloadReader } = this.#parts.thread;
     const { words, bytes } = view.custody;
     const isWanted =
       (kind?.interrupts ?? kind?.signals) !== undefined ||
       (kind?.reads !== undefined && view.custody.kindOf(slot) === FrameKind.ASK) ||
+      // The dead letter of a stored run looks like any one-way call.
+      ((runs?.byId.size ?? 0) > 0 && view.custody.kindOf(slot) === FrameKind.TELL) ||
       mayBeBuiltIn(words, bytes, slot + SLOT_FRAME);
     try {
       const message = isWanted ? payloadReader.decodeSlot(slot) : undefined;

@@ -58,3 +58,31 @@ test("health leads through the repair of a run that a deploy failed at its signa
   // The run does not wait for the second approval.
   expect([await advice(), paid, mesh.deadLetters.list().length]).toEqual(["[]", ["a"], 1]);
 });
+
+test.each([
+  ["sleep", (ctx) => ctx.sleep(600_000)],
+  ["signal", (ctx) => ctx.receive("approved")],
+])("a replayed run that waits for a %s is not reported as stalled", async (what, wait) => {
+  let isDown = true;
+  const work = async (ctx, step) => {
+    await step("pay", () => isDown && down());
+    await wait(ctx);
+    return "done";
+  };
+  // Without signals and interrupting actions, an agent reads fewer of its messages on arrival.
+  const plain = { actions: { cancel() {}, change() {} } };
+  const definition = what === "signal" ? { signals: { approved: signal() } } : plain;
+  const { mesh, job, oneWay, runs } = await start(work, { definition });
+  await oneWay.work();
+  await mesh.advance(1000);
+  isDown = false;
+  await mesh.named.runs.replay("job:a", (await runs())[0].id);
+  await mesh.advance(20_000);
+  expect(mesh.status().stalled).toBeUndefined();
+  expect(mesh.deadLetters.list()).toEqual([]);
+
+  await mesh.crash();
+  if (what === "signal") await job.approved();
+  await mesh.advance(600_000);
+  expect([await job.result(), await runs()]).toEqual(["done", []]);
+});

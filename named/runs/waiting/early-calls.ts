@@ -1,6 +1,6 @@
 /**
  * Calls that act before their turn, while an action of their agent awaits something: interrupting calls, an operator's
- * cancellation or reset, signals, and the messages between runs and their children.
+ * cancellation, replay or reset, signals, and the messages between runs and their children.
  */
 import { MeshError } from "../../../api/actor/errors.ts";
 import { actionOf, type Call, isWake } from "../../../api/named/call.ts";
@@ -301,13 +301,17 @@ export class EarlyCalls {
     if (id === undefined) return interrupts.hitFromMailbox(during, call);
     const run = during.run as Run;
     if (isStream || (id !== run.id && !isChildNotice)) return false;
-    if (!isChildNotice) run.cancelByCommand(cancelNumber);
-    else {
-      await thawed(thread);
-      if (during.isOver) return false;
-      run.children.onNotice();
-      answerWaiting(thread, during.activation.row, call, undefined);
+    if (actionOf(withoutHeader(message)) === CANCEL) {
+      run.cancelByCommand(cancelNumber);
+      return true;
     }
+    // A replay or dead letter of the open run would wait like a stalled call. Drop it once the run is stored as open.
+    if (!isChildNotice) await run.flushSoon();
+    await thawed(thread);
+    if (during.isOver) return false;
+    if (isChildNotice) run.children.onNotice();
+    else run.continueSoon();
+    answerWaiting(thread, during.activation.row, call, undefined);
     return true;
   }
 
@@ -387,10 +391,9 @@ async function giveUpTurn(run: Run): Promise<void> {
 
 function isEarly({ kind }: Activation, message: Call): boolean {
   if (isWake(message)) return kind?.interrupts !== undefined;
-  const { run, parentRun, isChildNotice } = fieldsOf(headerOf(message));
+  const { run } = fieldsOf(headerOf(message));
   const action = actionOf(withoutHeader(message)) as string;
-  if (run === undefined) return action === RESET || kind?.interrupts?.has(action) === true;
-  return action === CANCEL || parentRun !== undefined || isChildNotice === true;
+  return run !== undefined || action === RESET || kind?.interrupts?.has(action) === true;
 }
 
 function isSignal({ kind }: Activation, message: Call): boolean {
