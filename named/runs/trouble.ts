@@ -19,9 +19,7 @@ const CUT_OFF: readonly unknown[] = ["MESH_UNDELIVERABLE", "MESH_AGENT_FAILED", 
 
 /** Whether the error of a call or request is a temporary error of the runtime. */
 export function isTrouble(run: TroubledRun, error: unknown): boolean {
-  const { code, message } = Object(error);
-  // The called agent's node is stopping, even if this node is not.
-  if (code === "MESH_UNDELIVERABLE" && String(message).endsWith(": mesh-stopping")) return true;
+  const { code } = Object(error);
   return PASSING.includes(code) || (run.isMeshStopping && CUT_OFF.includes(code));
 }
 
