@@ -1,10 +1,11 @@
 /** Whether a call is made for a user, and what tells one user from another. */
 
 import { createHash } from "node:crypto";
-import { MeshError } from "../api/actor/errors.ts";
+import type { MeshError } from "../api/actor/errors.ts";
 import type { CallOrigin } from "../api/named/client-port.ts";
 import { MAX_CLIENT_DEPTH } from "../api/protocol/client-frames.ts";
 import { encodeValue } from "../api/protocol/json-values.ts";
+import { errorAbout } from "./error-subjects.ts";
 
 /** The default limit on the results that an agent stores for one user's idempotency keys in a day, bytes. */
 export const MAX_RESULT_BYTES: number = 16 * 1024 * 1024;
@@ -19,7 +20,7 @@ export const FORBIDDEN = "MESH_FORBIDDEN";
 export function forbidden(name: string, action?: string): MeshError {
   const quoted = (text: string): string => JSON.stringify(text.slice(0, 80));
   const verb = action === undefined ? "subscribe to" : `call ${quoted(action)} of`;
-  return new MeshError(FORBIDDEN, `not allowed to ${verb} ${quoted(name)}`);
+  return errorAbout(FORBIDDEN, { agent: name, action }, `not allowed to ${verb} ${quoted(name)}`);
 }
 
 /** Whether permissions apply to a call with this header, or to this subscriber. */

@@ -1,9 +1,10 @@
 /** What a call says about its caller. A call without any such information has no header. */
 
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import { InvalidOptionError, type MeshError } from "../../api/actor/errors.ts";
 import type { Call } from "../../api/named/call.ts";
 import type { CallOrigin } from "../../api/named/client-port.ts";
 import type { RequestKey } from "../../api/named/devices.ts";
+import { errorAbout } from "../error-subjects.ts";
 import { identityOf, MAX_RESULT_BYTES, scopedTo, userOf } from "../users.ts";
 import { Verb } from "./protocol.ts";
 
@@ -87,7 +88,11 @@ export function withCreate(
 
 /** The error for a call with `mustExist`. */
 export function notFound(name: string): MeshError {
-  return new MeshError(NOT_FOUND, `${name} does not exist, and the call has create: false`);
+  return errorAbout(
+    NOT_FOUND,
+    { agent: name },
+    `${name} does not exist, and the call has create: false`,
+  );
 }
 
 /** The message for a call. A spread grows its array item by item, so the usual lengths are written out. */

@@ -7,6 +7,7 @@ import { backOffMs } from "../../platform/back-off.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { type HeaderFields, NOT_FOUND } from "../calls/call-header.ts";
 import { DESTROYED } from "../calls/protocol.ts";
+import { isErrorAbout } from "../error-subjects.ts";
 import { FORBIDDEN, userOf } from "../users.ts";
 import { destroyed, Feed, type FeedPorts, type Member } from "./feed.ts";
 import {
@@ -291,5 +292,5 @@ export function isTransient(error: unknown): boolean {
  * Whether the error says that this agent does not exist, rather than another agent that one of its hooks has called.
  */
 function isMissing({ agent }: Feed, error: unknown): boolean {
-  return Object(error).code === NOT_FOUND && (error as Error).message.startsWith(`${agent} `);
+  return isErrorAbout(error, NOT_FOUND, { agent });
 }

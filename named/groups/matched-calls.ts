@@ -9,8 +9,9 @@ import type { Answer } from "../../api/actor/result.ts";
 import type { AllOptions, AllOutcome } from "../../api/named/all.ts";
 import { callOf, fieldsOf, NOT_FOUND } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
+import { isErrorAbout } from "../error-subjects.ts";
 import type { MainParts } from "../main.ts";
-import { FORBIDDEN, forbidden } from "../users.ts";
+import { FORBIDDEN } from "../users.ts";
 import { countOutcomes } from "./all-progress.ts";
 import { failedOutcome, type Outcomes, TRANSIT } from "./all-result.ts";
 import { type GroupCall, groupHeader } from "./group-calls.ts";
@@ -50,11 +51,10 @@ export async function callMatches(
         : { status: "ready", value: await wholeResultOf(parts, answer, [name, action]) };
     } catch (thrown) {
       signal?.throwIfAborted();
-      const { code, message } = Object(thrown);
       // This call itself timed out, so report TRANSIT. A timeout of a call that the action made is a failure instead.
-      if (code === "MESH_TIMEOUT" && thrown instanceof MeshError) return TRANSIT;
-      const isAbsent = code === NOT_FOUND && message.startsWith(`${name} `);
-      const isRefused = code === FORBIDDEN && message === forbidden(name, action).message;
+      if (thrown instanceof MeshError && thrown.code === "MESH_TIMEOUT") return TRANSIT;
+      const isAbsent = isErrorAbout(thrown, NOT_FOUND, { agent: name });
+      const isRefused = isErrorAbout(thrown, FORBIDDEN, { agent: name, action });
       return isAbsent || isRefused ? undefined : failedOutcome(thrown);
     }
   };

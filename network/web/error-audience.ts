@@ -6,6 +6,7 @@ import type { AllResult } from "../../api/named/all.ts";
 import type { ClientError } from "../../api/protocol/client-frames.ts";
 import { toWire } from "../../client/errors.ts";
 import type { ErrorLog } from "../../named/access/error-log.ts";
+import { isErrorAbout } from "../../named/error-subjects.ts";
 import type { ClientRequest } from "./api.ts";
 
 const codes = (names: string): RegExp => new RegExp(`^MESH_(${names.replaceAll(/\s+/g, "|")})$`);
@@ -54,11 +55,11 @@ export class ErrorAudience {
     if (isRefusal(thrown))
       return { name, ...reasonOf({ code: thrown.code, message }), data: thrown.data, retry };
     const isMistake = MISTAKEN.test(code ?? "");
+    const agent = `${kind}:${key}`;
     // Not that of another agent, which the action has called.
     const isAbsent =
-      (code === "MESH_NOT_FOUND" && message.startsWith(`${kind}:${key} `)) ||
-      (code === "MESH_RUN_NOT_FOUND" &&
-        message.startsWith(`the signal ${action} of ${kind}:${key} `));
+      isErrorAbout(thrown, "MESH_NOT_FOUND", { agent }) ||
+      isErrorAbout(thrown, "MESH_RUN_NOT_FOUND", { agent, action });
     const isAboutRequest =
       REFUSED.test(code ?? "") || isAbsent || (isMistake && thrown instanceof MeshError);
     const isExpected = isAboutRequest

@@ -38,8 +38,7 @@ export function outcomeOfAnswer(answer: Answer, isCall: boolean, waitedMs: numbe
 
 /** Whether an answer is the error with which a lost node's messages end. It has this form even if the task is no call. */
 export function isUncertain(answer: Answer): boolean {
-  const value = answer.state === 1 ? Object(answer.value) : {};
-  return typeof value.error === "string" && value.error.includes('"code":"MESH_CALL_UNCERTAIN"');
+  return answer.state === 1 && Object(answer.value).isNodeLost === true;
 }
 
 /** The outcome of an ask that has rejected. `isNamed`: the agent is a named agent, a device or a service. */

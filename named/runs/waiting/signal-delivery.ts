@@ -12,6 +12,7 @@ import { admits, forbiddenCall } from "../../access/rule.ts";
 import type { Activation } from "../../activation.ts";
 import { type CallHeader, fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
 import { CALL_TIMEOUT_MS, errorReply } from "../../calls/calls.ts";
+import { errorAbout } from "../../error-subjects.ts";
 import {
   argumentsDigest,
   findResult,
@@ -227,7 +228,11 @@ export class SignalDelivery {
     // The dead letter of a bound signal has the schema's output, which need not be a valid input.
     const value = signalRun === undefined ? await this.#parse(transaction, signal, given) : given;
     if (runId === undefined || runId !== (signalRun ?? runId))
-      throw new MeshError("MESH_RUN_NOT_FOUND", `${what} ${whyNoRun(activation, signalRun)}`);
+      throw errorAbout(
+        "MESH_RUN_NOT_FOUND",
+        { agent: activation.name, action: signal.name },
+        `${what} ${whyNoRun(activation, signalRun)}`,
+      );
     // The signal must be able to become a dead letter.
     if (!fitsDeadLetter(thread, signalLetter(activation.name, runId, signal.name, value)))
       throw tooLarge();
