@@ -204,7 +204,7 @@ export class Delegations {
   beginStop(): void {
     const isPoolUp = new Map<string, boolean>();
     for (const task of this.#open) {
-      if (!task.isWaiting || task.attempts.size > 0) continue;
+      if (task.state !== "waiting" || task.attempts.size > 0) continue;
       const { pool } = task.request;
       if (!getOrCreate(isPoolUp, pool.key, () => isAnyUp(pool)))
         this.queue.cancel(task, new MeshStoppedError());
@@ -298,7 +298,7 @@ export class Delegations {
     const { priority, requiresCapabilities } = options;
     const sent = this.sentOf(attempt);
     if (options.beforeSend !== undefined) await options.beforeSend(sent.address);
-    if (attempt.task.isOver || sent.abort.signal.aborted) return { kind: "abandoned" };
+    if (attempt.task.state === "over" || sent.abort.signal.aborted) return { kind: "abandoned" };
     const startedMs = thread.refreshClock();
     const asked: TaskAskOptions = {
       isTask: true,

@@ -50,9 +50,9 @@ export class TaskLines {
       line = { pool, tasks: [], members: pool.members(), listing: undefined, movedMs: nowMs };
       this.#lines.set(lineKeyOf(task), line);
     } else this.update(line, nowMs);
-    if (task.isWaiting) return line;
+    if (task.state === "waiting") return line;
     line.tasks.splice(placeOf(task, line.tasks), 0, task);
-    task.isWaiting = true;
+    task.state = "waiting";
     this.size++;
     this.bytes += task.bytes;
     return line;
@@ -66,12 +66,12 @@ export class TaskLines {
 
   /** Does nothing unless the task is waiting. */
   remove(task: Task): void {
-    if (!task.isWaiting) return;
+    if (task.state !== "waiting") return;
     const key = lineKeyOf(task);
     const { tasks } = this.#lines.get(key) as Line;
     tasks.splice(placeOf(task, tasks), 1);
     if (tasks.length === 0) this.#lines.delete(key);
-    task.isWaiting = false;
+    task.state = "active";
     this.size--;
     this.bytes -= task.bytes;
   }

@@ -1,3 +1,13 @@
+/**
+ * Invariant: an agent has at most one attempt at a time, and a task ends exactly once. A task is in a line if and only if
+ * its state is `waiting`, and no step leads back from `over`.
+ *
+ *   add ─▶ waiting ◀──▶ active
+ *             └─▶ over ◀──┘
+ *
+ * A task returns to `waiting` when its attempt ends without deciding it, when it is moved, or when it is idempotent and
+ * its agents are down. An attempt can outlast its task, and occupies its agent until it has an outcome.
+ */
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { TaskCounts } from "../../../api/mesh/task-api.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
@@ -110,12 +120,12 @@ export class TaskQueue {
     const isAnyUp = (members: ArrayLike<number>): boolean =>
       this.#choiceFor(task, members, nowMs).isPossible;
     // The line's listing may lack an agent that has just joined.
-    if (task.isWaiting && !isAnyUp(line.members) && !isAnyUp(request.pool.members())) {
+    if (task.state === "waiting" && !isAnyUp(line.members) && !isAnyUp(request.pool.members())) {
       this.#lines.remove(task);
       return undefined;
     }
     try {
-      if (task.isWaiting) this.#admit(task);
+      if (task.state === "waiting") this.#admit(task);
     } catch (error) {
       this.#lines.remove(task);
       throw error;
@@ -141,6 +151,7 @@ export class TaskQueue {
   /** Takes a task from its agent, and queues it for the others. False if none of them could take it. */
   move(attempt: Attempt): boolean {
     const { task } = attempt;
+    if (task.state === "over") return false;
     const nowMs = this.#ports.nowMs();
     const members = task.request.pool.members();
     if (task.request.isReservation || !this.#choiceFor(task, members, nowMs).isPossible)
@@ -274,10 +285,10 @@ export class TaskQueue {
   }
 
   #markSuspect(task: Task, nowMs: number): void {
-    const { isWaiting } = task;
+    const wasWaiting = task.state === "waiting";
     this.#lines.remove(task);
     task.isSuspect = true;
-    if (isWaiting) this.#enqueue(task, nowMs);
+    if (wasWaiting) this.#enqueue(task, nowMs);
   }
 
   /** Whether an agent that is still up is working on the task. */
@@ -297,9 +308,9 @@ export class TaskQueue {
   }
 
   #end(task: Task, ending: Ending | undefined): void {
-    if (task.isOver) return;
-    task.isOver = true;
+    if (task.state === "over") return;
     this.#lines.remove(task);
+    task.state = "over";
     task.attempts.clear();
     task.ended.resolve(ending);
     if (ending?.outcome.kind === "finished" || task.failures.length < 2) return;
@@ -363,8 +374,13 @@ export class TaskQueue {
       if (isReservation) {
         if (facts.messagesOf(agent) > 0) attempt.activeMs = nowMs;
         else if (nowMs >= attempt.activeMs + IDLE_RESERVATION_MS) endReservation(attempt);
-      } else if (task.isOver) this.#watched.delete(attempt);
-      else if (task.isWaiting || startByMs <= nowMs || !isRunning() || this.#isSpent(task))
+      } else if (task.state === "over") this.#watched.delete(attempt);
+      else if (
+        task.state === "waiting" ||
+        startByMs <= nowMs ||
+        !isRunning() ||
+        this.#isSpent(task)
+      )
         continue;
       else if (!this.#isUnderway(task)) this.#enqueue(task, nowMs);
       else if (task.hedgeAtMs <= nowMs) late.add(task);

@@ -112,6 +112,15 @@ export interface Ending {
   readonly outcome: Outcome;
 }
 
+/** Where a task is in the queue. `task-queue.ts` has the transitions. */
+export type TaskState =
+  /** It is in no line: its attempts are running, or the queue is about to decide its next state. */
+  | "active"
+  /** It is in a line. It may still have attempts, at agents that were found to be down. */
+  | "waiting"
+  /** Its promise `ended` has been resolved. */
+  | "over";
+
 /** An open task. */
 export class Task {
   readonly request: TaskRequest;
@@ -138,8 +147,7 @@ export class Task {
   bytes = 0;
   /** An idempotent task that so many agents have failed that its further attempts are paced. Never changes while it waits. */
   isSuspect = false;
-  isWaiting = false;
-  isOver = false;
+  state: TaskState = "active";
 
   constructor(request: TaskRequest, sequence: number) {
     this.request = request;

@@ -1,3 +1,11 @@
+/**
+ * Invariant: the stages follow the path of the messages, and never go back. A place is watched only once the place before
+ * it has none of the messages left, so no message can pass unseen.
+ *
+ *   mailboxes ─▶ lanes ─▶ overflow ─▶ custody
+ *
+ * The exception is a mesh without named agents, which need not keep the order: after a stall it skips to `custody`.
+ */
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { readCounts } from "../../../mailbox/cycle-counters.ts";
 import { COUNT_COUNT, Count } from "../../../mailbox/layout.ts";
@@ -16,6 +24,11 @@ const MAX_STALLED_MS = 1_000;
 /** `full`: the rest can only be sent once the sector has started, and has acknowledged the earlier messages. */
 export type SendProgress = "sent" | "sending" | "full";
 
+/** The earliest place that may still have messages for the sector, and a function that counts the messages left there. */
+type Stage =
+  | { readonly name: "mailboxes" | "lanes" | "overflow"; readonly count: () => number }
+  | { readonly name: "custody"; readonly count: ReturnType<NodeGateway["watchUnsent"]> };
+
 /**
  * Follows the messages that this node has for a sector that has moved, until they are sent to the sector's new node.
  * They pass from a worker's closed mailboxes over its lane and the outbound overflow into main's custody.
@@ -24,10 +37,7 @@ export class SectorBacklog {
   readonly #thread: ThreadContext;
   readonly #gateway: NodeGateway;
   readonly #sector: number;
-  /** The places before custody that may still have messages. Each is watched once the previous one has none. */
-  readonly #places: (() => () => number)[];
-  #countInPlace: (() => number) | undefined;
-  #countUnsent: ReturnType<NodeGateway["watchUnsent"]> | undefined;
+  #stage: Stage = { name: "mailboxes", count: () => this.#countForwarding() };
   #lastCount = 0;
   /** Counted in checks, which leaves out the time in which this node itself stood still. */
   #stalledMs = 0;
@@ -36,17 +46,12 @@ export class SectorBacklog {
     this.#thread = thread;
     this.#gateway = gateway;
     this.#sector = sector;
-    this.#places = [
-      () => () => this.#countForwarding(),
-      () => thread.view.lanes.watchUnread(),
-      () => gateway.departures.watchQueued(),
-    ];
   }
 
   /** `hasStarted` says whether the sector takes messages on its new node. */
   check(hasStarted: boolean): SendProgress {
     const keepsOrder = this.#thread.view.topology.named > 0;
-    if (this.#countUnsent === undefined) {
+    if (this.#stage.name !== "custody") {
       const left = this.#countBeforeCustody();
       const isFull = this.#gateway.departures.length > 0;
       if (isFull && !hasStarted) this.#stalledMs = 0;
@@ -55,10 +60,10 @@ export class SectorBacklog {
         if (isFull && stalledMs >= SPILL_AFTER_MS) this.#makeRoom();
         return isFull ? "full" : "sending";
       }
-      this.#countUnsent = this.#gateway.watchUnsent(this.#sector);
+      this.#stage = { name: "custody", count: this.#gateway.watchUnsent(this.#sector) };
       this.#stalledMs = 0;
     }
-    const { all, durable } = this.#countUnsent();
+    const { all, durable } = this.#stage.count();
     if (durable > 0 && keepsOrder) return "sending";
     return all > 0 && this.#stalledFor(all) < MAX_STALLED_MS ? "sending" : "sent";
   }
@@ -68,12 +73,15 @@ export class SectorBacklog {
     this.#stalledMs = 0;
   }
 
+  /** Advances past the empty places, at most to `overflow`, and returns the number of messages left in that stage. */
   #countBeforeCustody(): number {
-    for (; this.#places.length > 0; this.#places.shift()) {
-      this.#countInPlace ??= this.#places[0]();
-      const left = this.#countInPlace();
-      if (left > 0) return left;
-      this.#countInPlace = undefined;
+    while (this.#stage.name !== "custody") {
+      const left = this.#stage.count();
+      if (left > 0 || this.#stage.name === "overflow") return left;
+      this.#stage =
+        this.#stage.name === "mailboxes"
+          ? { name: "lanes", count: this.#thread.view.lanes.watchUnread() }
+          : { name: "overflow", count: this.#gateway.departures.watchQueued() };
     }
     return 0;
   }
