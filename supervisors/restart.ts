@@ -14,6 +14,7 @@ import type {
   Supervision,
   SupervisionOptions,
 } from "../api/mesh/supervision.ts";
+import { ArgumentError } from "../coordination/primitives/check.ts";
 import { backOffMs } from "../platform/back-off.ts";
 
 /** How a child ended: it finished, it was told to stop, or it failed (threw, was killed, lost its thread). */
@@ -82,5 +83,5 @@ export function restartGroup(strategy: RestartStrategy, child: number, count: nu
 function expect(field: string, value: unknown, isValid: boolean, expected: string): void {
   if (isValid) return;
   const shown = typeof value === "string" ? JSON.stringify(value) : String(value);
-  throw new RangeError(`supervision.${field}: expected ${expected}, got ${shown}`);
+  throw new ArgumentError(`supervision.${field}`, expected, shown);
 }

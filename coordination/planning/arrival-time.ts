@@ -1,3 +1,5 @@
+import { ArgumentError } from "../primitives/check.ts";
+
 /**
  * When the agents of an operation should be READY: a time (ms since the epoch, a Date, ISO 8601), `"in 500ms"` (also
  * `in 2s`, `in 1m30s`), `"now"` (as soon as possible, without a plan), or `"earliest-quorum"` (the earliest time by
@@ -25,14 +27,14 @@ const EXPECTED =
   'a time (ms of the epoch, a Date, ISO 8601), "in 500ms", "now" or "earliest-quorum"';
 
 /**
- * Parses an arrival time. `nowMs` is of the mesh clock, and `wallOffsetMs` is the wall clock minus that. Throws a
- * RangeError (`at: expected …, got …`) if it is invalid.
+ * Parses an arrival time. `nowMs` is of the mesh clock, and `wallOffsetMs` is the wall clock minus that. Throws an
+ * ArgumentError if it is invalid.
  */
 export function readArrivalTime(at: ArrivalTime, nowMs: number, wallOffsetMs = 0): Arrival {
   if (at === "now" || at === "earliest-quorum") return { kind: at };
   const delay = typeof at === "string" ? DELAY.exec(at.trim()) : null;
   const atMs = delay === null ? dateMs(at) - wallOffsetMs : nowMs + durationMs(delay[1]);
-  if (!Number.isFinite(atMs)) throw new RangeError(`at: expected ${EXPECTED}, got ${String(at)}`);
+  if (!Number.isFinite(atMs)) throw new ArgumentError("at", EXPECTED, String(at));
   return delay === null ? { kind: "time", atMs, wallOffsetMs } : { kind: "time", atMs };
 }
 

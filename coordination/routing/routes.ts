@@ -7,6 +7,7 @@
  *   descends from, written by the thread that runs both
  */
 
+import { ArgumentError } from "../primitives/check.ts";
 import type { CircuitState } from "../safeguards/breaker.ts";
 import type { CircuitPlace } from "../safeguards/breaker-tree.ts";
 import { addressOf, agentsInScope, indexOfAddress } from "../topology/address.ts";
@@ -352,12 +353,14 @@ export class RouteTable {
       if (bit === undefined) setBits(words, 0, 1 << index, on);
       else if (Number.isInteger(bit) && bit >= 0 && bit < 64)
         setBits(words, 1 + 2 * index + (bit >>> 5), 1 << (bit & 31), on);
-      else throw new RangeError(`capabilityBit: expected 0 to 63, got ${bit}`);
+      else throw new ArgumentError("capabilityBit", "0 to 63", bit);
       return;
     }
     if (bit !== undefined)
-      throw new RangeError(
-        `target: expected an impedance class (only a class can be avoided for one capability), got ${target}`,
+      throw new ArgumentError(
+        "target",
+        "an impedance class (only a class can be avoided for one capability)",
+        target,
       );
     this.#setMarks(target, on);
   }
@@ -367,8 +370,10 @@ export class RouteTable {
     const row = indexOfAddress(topology, target);
     const kind = row < 0 ? undefined : kindOf(topology, row);
     if (kind === undefined || kind === "orchestrator")
-      throw new RangeError(
-        `target: expected the address of an agent, a cluster or a sector, or a class, got ${target}`,
+      throw new ArgumentError(
+        "target",
+        "the address of an agent, a cluster or a sector, or a class",
+        target,
       );
     const { from, to } = agentsInScope(topology, target) ?? { from: row, to: row + 1 };
     const groupMark = kind === "lead" ? RouteMark.CLUSTER : RouteMark.SECTOR;

@@ -4,6 +4,8 @@
  * every sector gets the full mix. Sectors are visited in rounds with a golden-ratio stride, which spreads a partial
  * round over the whole mesh.
  */
+
+import { ArgumentError } from "../primitives/check.ts";
 import { IMPEDANCE_CLASSES, type ImpedanceClass } from "./impedance-class.ts";
 
 /** Relative shares of the classes, in any unit. An omitted class gets no agents. */
@@ -21,9 +23,7 @@ export function classCounts(total: number, shares?: ClassShares): number[] {
   if (shares) checkShares(shares);
   const sum = weights.reduce((left, right) => left + right, 0);
   if (!(sum > 0 && sum < Infinity)) {
-    throw new RangeError(
-      `classes: expected shares with a positive finite sum, got a sum of ${sum}`,
-    );
+    throw new ArgumentError("classes", "shares with a positive finite sum", `a sum of ${sum}`);
   }
   // Multiply before dividing, so that integer shares have exact remainders and exact ties.
   const remainders = weights.map((weight) => (weight * total) % sum);
@@ -81,10 +81,10 @@ function checkShares(shares: ClassShares): void {
   for (const [name, share] of Object.entries(shares)) {
     if (!IMPEDANCE_CLASSES.some((entry) => entry.name === name)) {
       const names = IMPEDANCE_CLASSES.map((entry) => entry.name).join(", ");
-      throw new RangeError(`classes: expected names among ${names}, got ${JSON.stringify(name)}`);
+      throw new ArgumentError("classes", `names among ${names}`, JSON.stringify(name));
     }
     if (!(share >= 0 && share < Infinity)) {
-      throw new RangeError(`classes.${name}: expected a share from 0 up, got ${share}`);
+      throw new ArgumentError(`classes.${name}`, "a share from 0 up", share);
     }
   }
 }

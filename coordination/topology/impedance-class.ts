@@ -3,6 +3,8 @@
  * measured, only the conversion from time to score still applies.
  */
 
+import { ArgumentError } from "../primitives/check.ts";
+
 /** An agent's class, by where it runs. */
 export type ImpedanceClass =
   | "CLASS_A_EDGE"
@@ -47,14 +49,14 @@ export function impedanceClassIndex(name: ImpedanceClass): number {
   const index = IMPEDANCE_CLASSES.findIndex((entry) => entry.name === name);
   if (index >= 0) return index;
   const names = IMPEDANCE_CLASSES.map((entry) => entry.name).join(", ");
-  throw new RangeError(`impedance class: expected one of ${names}, got ${JSON.stringify(name)}`);
+  throw new ArgumentError("impedance class", `one of ${names}`, JSON.stringify(name));
 }
 
 /** Name of the class with this index, 0–5; RangeError outside. */
 export function impedanceClassName(index: number): ImpedanceClass {
   const entry = IMPEDANCE_CLASSES[index];
   if (entry) return entry.name;
-  throw new RangeError(`impedance class index: expected 0 to 5, got ${index}`);
+  throw new ArgumentError("impedance class index", "0 to 5", index);
 }
 
 function profile(

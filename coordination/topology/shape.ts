@@ -1,5 +1,5 @@
 /** Picks sectors, clusters and agents for a total number of agents. */
-import { wholeNumber } from "../primitives/check.ts";
+import { ArgumentError, wholeNumber } from "../primitives/check.ts";
 
 /** The three factors of a mesh's size. */
 export interface Shape {
@@ -42,7 +42,7 @@ export function shapeFor(total: number, fixed: FixedShape = {}): Shape {
   if (given.length === FACTORS.length) expected = `${product} (${factors})`;
   else if (given.length > 0)
     expected = `a multiple of ${product} (${factors}) within the limits of the other factors`;
-  throw new RangeError(`total: expected ${expected}, got ${total}`);
+  throw new ArgumentError("total", expected, total);
 }
 
 function bestShape(total: number, fixed: FixedShape): Shape | undefined {

@@ -92,8 +92,9 @@ describe("topology", () => {
 
   test("an invalid size is refused with field, value and expectation", () => {
     expect(() => createTopology({ sectors: 0 })).toThrow(
-      new RangeError("sectors: expected a whole number from 1 to 65536, got 0"),
+      "sectors: expected a whole number from 1 to 65536, got 0",
     );
+    expect(() => createTopology({ sectors: 0 })).toThrow(RangeError);
     expect(() => createTopology({ agentsPerCluster: 1.5 })).toThrow("agentsPerCluster: expected");
     expect(() => createTopology({ spawnCapacity: -1 })).toThrow("spawnCapacity: expected");
     expect(() => createTopology({ sectors: 60_000, clustersPerSector: 60_000 })).toThrow(

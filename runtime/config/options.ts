@@ -7,6 +7,7 @@ import type { RestartType } from "../../api/mesh/supervision.ts";
 import type { ReloadOptions } from "../../api/services/reload-api.ts";
 import { TRUST_LEVELS } from "../../api/services/trust-api.ts";
 import { PREDICTOR_KINDS } from "../../coordination/prediction/prediction.ts";
+import { ArgumentError } from "../../coordination/primitives/check.ts";
 import {
   BREAKER_SETTINGS,
   type BreakerSettings,
@@ -200,16 +201,14 @@ function oneOf<T extends string | boolean>(field: string, value: T, allowed: rea
   throw new InvalidOptionError(field, value, `one of ${allowed.join(", ")}`);
 }
 
-/** Runs a lower layer's validation and turns its RangeError (`field: expected …, got …`) into InvalidOptionError. */
+/** Runs a lower layer's validation and turns its ArgumentError into InvalidOptionError. */
 function named<T>(prefix: string, options: object | undefined, check: () => T): T {
   try {
     return check();
   } catch (error) {
-    const message =
-      error instanceof RangeError &&
-      /^(?:supervision\.)?(.+?): expected (.+), got (.+)$/s.exec(error.message);
-    if (!message) throw error;
-    const [, field, expected, got] = message as unknown as readonly string[];
+    if (!(error instanceof ArgumentError)) throw error;
+    const { expected, got } = error;
+    const field = error.field.replace(/^supervision\./, "");
     throw new InvalidOptionError(`${prefix}.${field}`, valueAt(options, field) ?? got, expected);
   }
 }

@@ -1,5 +1,6 @@
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { AvoidedRoute, Routes } from "../../../api/mesh/operation-api.ts";
+import { ArgumentError } from "../../../coordination/primitives/check.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import type { CapabilityTable } from "../../../coordination/registry/capability.ts";
 import type { RouteTable } from "../../../coordination/routing/routes.ts";
@@ -40,9 +41,8 @@ export class MeshRoutes implements Routes {
     try {
       this.#table.avoid(target, this.#nowMs(), defined({ capabilityBit, reason }));
     } catch (error) {
-      const expected = /expected (.+), got /s.exec((error as Error).message)?.[1];
-      if (!(error instanceof RangeError) || expected === undefined) throw error;
-      throw new InvalidOptionError("target", target, expected);
+      if (!(error instanceof ArgumentError)) throw error;
+      throw new InvalidOptionError("target", target, error.expected);
     }
   }
 

@@ -8,6 +8,7 @@ import {
   readArrivalTime,
 } from "../../../coordination/planning/arrival-time.ts";
 import { QUORUM_BASES } from "../../../coordination/planning/quorum.ts";
+import { ArgumentError } from "../../../coordination/primitives/check.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { checkSendOptions } from "../../sending/send-options.ts";
@@ -191,8 +192,8 @@ function readAt(at: ArrivalTime, nowMs: number, wallOffsetMs: number): Arrival {
   try {
     return readArrivalTime(at, nowMs, wallOffsetMs);
   } catch (error) {
-    const message = /^at: expected (.+), got /s.exec((error as Error).message);
-    throw new InvalidOptionError("at", at, message?.[1] ?? "a time");
+    const expected = error instanceof ArgumentError ? error.expected : "a time";
+    throw new InvalidOptionError("at", at, expected);
   }
 }
 
