@@ -1,5 +1,4 @@
-// What docs/api.md shows, in the order in which an app with kinds meets it. Every other export goes to docs/api-more.md,
-// and so does the whole of each export that is shortened here.
+// What docs/api.md shows, in the order in which an app with kinds meets it.
 
 const WHOLE = undefined;
 
@@ -42,7 +41,7 @@ export const SELECTION = [
   },
   {
     heading: "Use ctx in an action",
-    text: "The guides are [Tables and queries](tables.md), [Workflows](workflows.md) and [Agents with tools](agents-with-tools.md).",
+    text: "The guides are [Tables and queries](tables.md), [Workflows](workflows.md) and [Language models](language-models.md).",
     names: {
       KindContext: [
         ...["key", "state", "caller", "get", "emit", "schedule", "tables"],

@@ -4,8 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { API, SymbolFlags } from "typescript/unstable/sync";
-import { assert, onTestFinished, test } from "vitest";
+import { assert, test } from "vitest";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
@@ -18,12 +17,11 @@ function run(args: readonly string[]): string {
 
 const written = (name: string): string => readFileSync(join(ROOT, "docs", name), "utf8");
 
-const REFERENCE = ["api.md", "api-more.md"].map(written).join("");
 const entriesOf = (text: string): string[] => text.match(/(?<=^### )\w+$/gm) ?? [];
 
 test("the API reference matches the doc comments", () => {
   const now = run(["scripts/api-reference.mjs", "--print"]);
-  assert.isTrue(now === REFERENCE + written("api-types.md"), "docs/api*.md: npm run api");
+  assert.isTrue(now === written("api.md"), "docs/api.md is out of date: npm run api");
 });
 
 test("docs/api.md is short, and begins with a mesh of kinds", () => {
@@ -31,46 +29,6 @@ test("docs/api.md is short, and begins with a mesh of kinds", () => {
   assert.isBelow(page.split(/\s+/).length, 6000, "select less in scripts/api-selection.mjs");
   assert.equal(entriesOf(page)[0], "createMesh");
   assert.match(/^export function createMesh.*?\): /ms.exec(page)?.[0] ?? "", /kinds: string/);
-});
-
-test("the API reference has every value and type of every entry point", async () => {
-  const { exports } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
-  const listed = entriesOf(REFERENCE);
-  const api = new API({ cwd: ROOT });
-  onTestFinished(() => api.close());
-  const snapshot = api.updateSnapshot({ openProjects: [`${ROOT}tsconfig.build.json`] });
-  const [{ checker, program }] = snapshot.getProjects();
-  for (const [subpath, target] of Object.entries<string | Record<string, string>>(exports)) {
-    // These are the manifest, and other builds of the client.
-    if (/\.js(on)?$/.test(subpath)) continue;
-    const built = typeof target === "string" ? target : (target.node ?? target.default);
-    const source = program.getSourceFile(join(ROOT, built.replace(/dist\/(.*)js$/, "$1ts")));
-    const types = checker
-      .getExportsOfModule(checker.getSymbolAtLocation(source))
-      .filter((symbol) => {
-        const { flags } =
-          symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
-        return (flags & SymbolFlags.Value) === 0;
-      })
-      .map(({ name }) => name);
-    const names = [...Object.keys(await import(join(ROOT, built))), ...types];
-    assert.isNotEmpty(names, subpath);
-    assert.deepEqual(
-      names.filter((name) => !listed.includes(name)),
-      [],
-      subpath,
-    );
-  }
-});
-
-test("the API reference lists no value for mesh-30k that it does not export", async () => {
-  const [main] = written("api-more.md").split("\n## mesh-30k/");
-  const listed = main.match(/(?<=^export (?:function|const|class) )\w+/gm) ?? [];
-  assert.include(listed, "defineAgent");
-  assert.includeMembers(
-    Object.keys(await import("../../dist/index.js")),
-    listed.filter((name) => entriesOf(main).includes(name)),
-  );
 });
 
 test("docs/errors.md describes every error code in the source", () => {

@@ -1,5 +1,5 @@
 // docs/limits.md agrees with the source. limit-constants.json names the constant behind a row, by the row's first cell.
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
@@ -45,9 +45,15 @@ test("every error code on the page exists", () => {
   expect(named.filter((code) => !known.includes(code))).toEqual([]);
 });
 
-test("every option on the page is in the API reference", () => {
-  const reference = ["api", "api-more", "api-types"]
-    .map((name) => read(`docs/${name}.md`))
+test("every option on the page is declared in the source", () => {
+  const reference = ["api", "client", "network/web", "ai"]
+    .flatMap((directory) =>
+      readdirSync(join(ROOT, directory), { recursive: true, encoding: "utf8" }).map((name) =>
+        join(directory, name),
+      ),
+    )
+    .filter((path) => /(?<!\.test)\.ts$/.test(path))
+    .map(read)
     .join("");
   const unknown = rows
     .filter(({ option }) => option !== "fixed")

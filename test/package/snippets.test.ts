@@ -39,10 +39,7 @@ const TAKEN_BY: Readonly<Record<string, { readonly test: string; readonly pages?
   html: { test: "readme.test.ts", pages: ["README.md"] },
   ini: { test: "deploy.test.ts" },
   json: { test: "mcp-config.test.ts", pages: ["docs/dashboard.md"] },
-  typescript: {
-    test: "generated-docs.test.ts",
-    pages: ["docs/api.md", "docs/api-more.md", "docs/api-types.md"],
-  },
+  typescript: { test: "generated-docs.test.ts", pages: ["docs/api.md"] },
   // These are checked below.
   yaml: { test: "snippets.test.ts" },
   console: { test: "snippets.test.ts" },
