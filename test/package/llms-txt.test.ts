@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { fullText } from "../../scripts/llms-full.mjs";
 import { ROOT } from "../support/project.ts";
+import { PAGES } from "../support/snippets.ts";
 
 const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 const withoutCode = (text: string): string => text.replaceAll(/^```.*?^```/gms, "");
@@ -11,21 +12,33 @@ const linksOf = (text: string): string[] => text.match(/(?<=\]\()(?!https?:)[^)#
 
 const index = read("llms.txt");
 const [introduction, ...sections] = index.split(/^## /m);
-const guideTable = /^\| Guide \|.*?\n\n/ms.exec(read("README.md"))?.[0] ?? "";
-const guide = linksOf(guideTable);
+const pagesOf = (text: string): string[] => linksOf(text).map((page) => `docs/${page}`);
+const manual = read("docs/README.md");
+/** The pages of each group of the guide. */
+const groups = manual.split(/^## /m)[1].split(/^### /m).slice(1).map(pagesOf);
+const guide = groups.flat();
+
+test("the manual's index lists every page once", () => {
+  expect(["README.md", "docs/README.md", ...pagesOf(manual)].sort()).toEqual([...PAGES].sort());
+});
+
+test("the README links to the first page of each group of the guide", () => {
+  const table = /^\| Guide \|.*?\n\n/ms.exec(read("README.md"))?.[0] ?? "";
+  expect(linksOf(table)).toEqual(groups.map(([first]) => first));
+});
 
 test("llms.txt has a title, a summary, and sections that are lists of links", () => {
   expect(introduction).toMatch(/^# mesh-30k\n\n> \S/);
   for (const section of sections) expect(section).toMatch(/^.+\n\n(- \[.+\]\(\S+\): .+\n)+\n?$/);
 });
 
-test("llms.txt lists the pages of the guide as the README does", () => {
+test("llms.txt lists the pages of the guide as the manual's index does", () => {
   expect(guide).toContain("docs/first-mesh.md");
   expect(linksOf(sections[0])).toEqual(guide);
 });
 
 test("each group of the guide has at most five pages", () => {
-  expect(guideTable.split("\n").filter((row) => linksOf(row).length > 5)).toEqual([]);
+  expect(groups.filter((pages) => pages.length > 5)).toEqual([]);
 });
 
 test("llms-full.txt has every page of the guide with its code unchanged", () => {
