@@ -60,6 +60,7 @@ const BACKLOG = 4_096;
 const HEADERS_MS = 5_000;
 const REQUEST_MS = 15_000;
 const KEEP_ALIVE_MS = 5_000;
+/** Maximum bytes of a request's headers. */
 const MAX_HEADER_BYTES = 16_384;
 /** Interval between sweeps for expired sessions, ms. */
 const SWEEP_MS = 2_000;

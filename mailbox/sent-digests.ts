@@ -10,7 +10,10 @@ import * as Frame from "./frame-fields.ts";
 import { FIRST_NAME_BYTES } from "./origin-id.ts";
 import type { FrameMemory } from "./ring.ts";
 
-/** Most sends of one turn that are passed to the next node. A long payload lowers this, down to `MIN_SENDS`. */
+/**
+ * Most sends of one turn that are passed to the next node; further sends can repeat after a takeover. A long payload
+ * lowers this, down to `MIN_SENDS`.
+ */
 export const MAX_SENDS = 1_000;
 const MIN_SENDS = 100;
 

@@ -2,7 +2,7 @@ import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Hop, Trace, Traces } from "../../api/services/trace-api.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { kindOf } from "../../coordination/topology/topology.ts";
-import type { TracedMessage } from "../../mailbox/message-trace.ts";
+import { TRACED, type TracedMessage } from "../../mailbox/message-trace.ts";
 import { isName } from "../thread/addresses.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import { findMessage, messageIdOf } from "../thread/message-id.ts";
@@ -81,7 +81,7 @@ export function messageTraces(
       if (last === undefined)
         throw new MeshError(
           "MESH_NOT_TRACED",
-          `trace: no record of ${target}: each thread keeps its last sends only`,
+          `trace: no record of ${target}: each thread keeps its last ${TRACED} sends only`,
         );
       const { path, reachedOrigin } = walkCauses(view, idOf(last));
       const hops: Hop[] = [];

@@ -4,6 +4,7 @@ import { grownTo } from "../../coordination/primitives/columns.ts";
 import type { AskTable } from "../hooks.ts";
 import type { TimerId, TimerTarget, TimerWheel } from "../thread/timer-wheel.ts";
 
+/** Maximum open asks of one thread. An ask's id includes its slot. */
 const SLOTS = 1 << 20;
 /** A slot's generation counts from 1 to this, and then wraps to 1. */
 const GENERATIONS = 0xfffff;

@@ -213,7 +213,7 @@ export function createMemory(
   };
 }
 
-/** Maximum concurrent asks per thread that deadlock detection tracks; further asks are not tracked. */
+/** Maximum concurrent asks per thread that deadlock detection tracks. A cycle through further asks ends in MESH_TIMEOUT. */
 const WATCHED_ASKS = 65_536;
 
 function waitGraphSize(topology: Topology, threads: number): WaitGraphSize {

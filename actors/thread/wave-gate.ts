@@ -22,6 +22,7 @@ const DEADLINE_F64 = 6;
 const ABORTED_F64 = 7;
 const MAP = 16;
 
+/** Maximum running operations, each of which has a gate in shared memory. Fewer fit in a mesh with very many sectors. */
 const MAX_GATES = 4096;
 const MIN_GATES = 64;
 const MAX_BYTES = 16 * 1024 * 1024;

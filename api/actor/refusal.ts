@@ -3,7 +3,9 @@ import { InvalidOptionError, MeshError } from "./errors.ts";
 
 /** Identifies a refusal even when an agent module has imported another copy of this package. */
 const BRAND = Symbol.for("mesh-30k.refusal");
+/** Maximum characters of a refusal's code. */
 const MAX_CODE_LENGTH = 100;
+/** Maximum characters of a refusal's message. A longer one is truncated. */
 const MAX_MESSAGE_LENGTH = 1000;
 /** Limits on a refusal's `data`: its size as JSON in bytes, and its levels of nesting. */
 const MAX_DATA_BYTES = 16 * 1024;
@@ -56,7 +58,7 @@ export function refuse(code: string, message: string = code, data?: unknown): Re
     throw new InvalidOptionError(
       "refuse: data",
       typeof data,
-      `plain data of up to ${MAX_DATA_BYTES} bytes as JSON`,
+      `plain data of up to ${MAX_DATA_BYTES} bytes as JSON, nested at most ${MAX_DATA_DEPTH} levels deep`,
     );
   return new RefusalError(code, String(message).slice(0, MAX_MESSAGE_LENGTH), undefined, data);
 }

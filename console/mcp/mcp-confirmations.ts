@@ -40,7 +40,10 @@ export class Confirmations {
   redeem(token: string, step: unknown): void {
     const open = this.#open.get(token);
     this.#open.delete(token);
-    if (open === undefined) throw refusal(`expected an unused token from this session`);
+    if (open === undefined)
+      throw refusal(
+        `expected an unused token from this session, among its latest ${MAX_OPEN_CONFIRMATIONS}`,
+      );
     if (this.#nowMs() >= open.untilMs)
       throw refusal(`the token is older than ${CONFIRM_WITHIN_MS / 1_000} s`);
     if (open.digest !== stepDigest(step))

@@ -105,7 +105,7 @@ export class McpHttp {
 
   #known(id: string | string[]): Open {
     for (const open of this.#open) if (open.end.id === id) return open;
-    const message = `${SESSION_HEADER}: no such session, or it has ended: start a new one`;
+    const message = `${SESSION_HEADER}: no such session, or it has ended: start a new one (a session ends after ${MCP_IDLE_MS / 60_000} idle minutes)`;
     throw new HttpError(404, "CONSOLE_NO_SESSION", message, SESSION_HEADER);
   }
 

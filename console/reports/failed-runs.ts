@@ -4,7 +4,10 @@ import type { Runs } from "../../api/named/runs.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import { shownAddress } from "../terminal/names.ts";
 
-/** Maximum agents whose runs are read. */
+/**
+ * Maximum agents whose runs `health` reads. With more dead letters of runs, it asks for attention; older dead letters
+ * of signals are left out.
+ */
 const MAX_READ = 100;
 const ALL = Number.MAX_SAFE_INTEGER;
 

@@ -3,7 +3,7 @@
 /** Deeper values take the slow path, which also finds circular ones. */
 const QUICK_DEPTH = 64;
 
-/** Parts that one value may have; an object that occurs twice counts twice. */
+/** Maximum parts of one value, where an object counts as eight. An object that occurs twice counts twice. */
 export const MAX_PARTS: number = 2 ** 25;
 /** Parts that an object counts as, besides one for each member. */
 export const OBJECT_PARTS = 8;

@@ -10,7 +10,10 @@ import { KEEP_ROWS } from "../stores/row-writes.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
-/** Maximum stored agents of one kind whose runs are compared with the code. */
+/**
+ * Maximum stored agents of one kind whose runs a start compares with the code. The others are compared when their runs
+ * continue.
+ */
 const MAX_SCANNED = 1000;
 /** The scan waits this long for the start to end, and for further sectors, ms. */
 const DELAY_MS = 500;

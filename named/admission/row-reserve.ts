@@ -2,7 +2,10 @@
 const RESERVE_SHARE = 1 / 32;
 /** A sector with at least this many rows reserves one or more for each tier. */
 const MIN_ROWS = 16;
-/** Awaited calls that may follow each other in a full mesh. */
+/**
+ * Maximum calls that await each other in a row while all active agents are busy. A longer chain of runs continues by
+ * suspension; any other can time out.
+ */
 const MAX_CHAIN = 8;
 
 /** The tier of a call whose answer a caller outside the mesh awaits. */

@@ -6,7 +6,7 @@ import { isRefusal, reasonOf } from "../../api/actor/refusal.ts";
 import type { ErrorReply, EventPlace } from "../../api/named/call.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 
-/** Default timeout of a call, ms. */
+/** Default timeout of a call, and the time limit of a read that runs during another action, ms. */
 export const CALL_TIMEOUT_MS = 30_000;
 /** Maximum size of a built-in call, bytes. The largest is a subscription, whose user has up to 8 KiB. */
 const MAX_BUILT_IN_BYTES = 10_240;

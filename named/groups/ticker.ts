@@ -8,6 +8,7 @@ import type { NamedMain } from "../main.ts";
 import { type GroupCall, groupHandle, type TickCall } from "./group-calls.ts";
 import { checkAllOptions, WINDOW_MS } from "./group-runner.ts";
 
+/** Longest period of `mesh.every`, ms. */
 const MAX_PERIOD_MS = 86_400_000;
 /**
  * The maximum time by which a tick is sent before its T, ms: for a plain action, and for one that prepares. An agent

@@ -4,7 +4,10 @@ import { type ResultRow, SessionResults } from "./session-results.ts";
 
 /** Maximum number of results that an agent keeps for one client until the client acknowledges (settles) them. */
 const MAX_UNSETTLED = 65_536;
-/** An agent remembers at least this many of one client's latest one-way calls, to recognize resends. */
+/**
+ * An agent remembers at least this many of one client's latest one-way calls, to recognize resends. A resend of an
+ * older one becomes a dead letter, with MESH_CALL_UNCERTAIN.
+ */
 const KEPT_ONE_WAY = 4096;
 /** Suffix of the id of the separate session that has a client's one-way calls. */
 const ONE_WAY = " one-way";

@@ -6,7 +6,9 @@ import { fieldPrefix } from "../stores/index-entries.ts";
 import { type ByteString, encodeScalar, HIGHEST, type KeyRange } from "../stores/ordered-keys.ts";
 import { checkedField, type Fields, scalarOf } from "./fields.ts";
 
+/** Maximum values of an `in`. */
 const MAX_VALUES = 1000;
+/** Maximum fields of a `where`. */
 const MAX_CONDITIONS = 16;
 const OPERATORS = "in, gt, gte, lt, lte";
 

@@ -8,8 +8,10 @@ import { isPlainObject } from "../../coordination/primitives/values.ts";
 import type { Scalar } from "../stores/ordered-keys.ts";
 import { RESERVED_PREFIX } from "../stores/store.ts";
 
+/** Maximum fields of one agent's index. */
 const MAX_FIELDS = 16;
 const MAX_TEXT_BYTES = 1024;
+/** The name of an index field: 1 to 64 printable characters. */
 const FIELD_NAME = /^(?!#|__proto__$)\P{C}{1,64}$/u;
 
 /**

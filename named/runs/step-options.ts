@@ -1,6 +1,7 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { StepOptions } from "../../api/named/steps.ts";
 
+/** Maximum characters of a step's name, which is stored in the run's history. */
 const MAX_NAME_LENGTH = 1024;
 /** The numeric options of a step, with their minimum values. */
 const LEAST = new Map(Object.entries({ attempts: 1, backoffMs: 0, maxBackoffMs: 0, timeoutMs: 1 }));

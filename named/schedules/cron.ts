@@ -9,8 +9,9 @@ export interface CronTimes {
   readonly timeZone: string;
 }
 
+/** Maximum characters of a cron expression, which is stored with its agent. */
 const MAX_EXPRESSION = 1000;
-const EXPECTED = 'a cron expression, such as "0 9 * * MON-FRI"';
+const EXPECTED = `a cron expression, such as "0 9 * * MON-FRI", of at most ${MAX_EXPRESSION} characters`;
 /** The names of the inputs in error messages. */
 const FIELDS = { expression: "schedule.cron: expression", timeZone: "schedule.cron: timeZone" };
 const require = createRequire(import.meta.url);

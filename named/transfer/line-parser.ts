@@ -17,6 +17,7 @@ import { type Row, sizeOfWrite } from "../stores/row-writes.ts";
 import type { ImportedAgent } from "./ports.ts";
 import { rowKeyOf } from "./row-keys.ts";
 import type { SourceLine } from "./source-lines.ts";
+import { MAX_LINE_BYTES } from "./source-lines.ts";
 
 const AGENT_FIELDS = ["kind", "key", "version", "revision", "state", "schedule", "lastScheduleId"];
 const ROW_FIELDS = ["kind", "key", "table", "row", "value"];
@@ -49,7 +50,10 @@ export class LineParser {
 
   /** An agent, a row of the agent before it, or undefined for a blank line. Throws an error that says what is wrong. */
   parse(given: SourceLine, line: number): ImportedAgent | Row | undefined {
-    if (given === null) throw new Error("it is too long; write one agent or row on each line");
+    if (given === null)
+      throw new Error(
+        `it is too long; write one agent or row on each line, in at most ${MAX_LINE_BYTES} bytes`,
+      );
     this.#isText = given instanceof Uint8Array;
     const fields = given instanceof Uint8Array ? parseText(given) : given;
     if (fields === undefined) return undefined;

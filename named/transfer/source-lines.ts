@@ -6,7 +6,7 @@ import type { ImportSource } from "../../api/named/transfer.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 
 /** Longest line, bytes. The largest state takes less, even if all its characters are escaped. */
-const MAX_LINE_BYTES = 128 * 1024 * 1024;
+export const MAX_LINE_BYTES: number = 128 * 1024 * 1024;
 const NEWLINE = 0x0a;
 
 /** The bytes of a line without its newline, or an object that stands for one. Null is a line that is too long. */

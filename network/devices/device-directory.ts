@@ -13,6 +13,7 @@ import { MqttBridge } from "./mqtt/bridge.ts";
 import { ServiceBridge } from "./services/bridge.ts";
 import { type FleetSurroundings, ServiceFleet } from "./services/fleet.ts";
 
+/** Maximum device connections of a node. Further ones are closed as `busy`. */
 const MAX_CONNECTIONS = 100_000;
 
 /** The dependencies of {@link DeviceDirectory}. */

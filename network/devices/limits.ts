@@ -1,4 +1,4 @@
-/** The limits of the join endpoint. docs/limits.md lists them. */
+/** The limits of the join endpoint. */
 
 /** Largest frame to a device, bytes. It fits the defaults of NATS and of WebSocket libraries. */
 export const MAX_SENT_BYTES = 1_000_000;

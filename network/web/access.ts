@@ -25,6 +25,7 @@ import { ErrorAudience, TransientError } from "./error-audience.ts";
 import { limitError, readLimits } from "./limits.ts";
 import { type QueueCall, queuedCalls } from "./queued-calls.ts";
 
+/** Time limit of `authenticate` and of the `allow` of `attachMesh`, ms. After it, the client is refused. */
 const HOOK_MS = 10_000;
 const WARNING_INTERVAL_MS = 10_000;
 const [GRACE_MS, MAX_GRACE_MS] = [15_000, 300_000];

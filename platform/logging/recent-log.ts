@@ -9,6 +9,7 @@ import type { LogEntry, LogEntryLevel } from "../../api/services/log-api.ts";
 
 /** Lines that are kept. A power of two, so that tickets may wrap. */
 export const RECENT_LINES = 1_024;
+/** Bytes that are kept of one line. A longer line is truncated. */
 const SLOT_BYTES = 4_096;
 /** The next ticket, then a stamp and a length for each slot. */
 const HEADER_WORDS = 1 + 2 * RECENT_LINES;

@@ -6,6 +6,7 @@ import { KindOptions } from "../../platform/kind-options.ts";
 import { variableHint } from "../../platform/variable-hint.ts";
 
 const FIELDS = ["url", "format", "headers"];
+/** Maximum webhooks in the option `alerts`. */
 const MAX_WEBHOOKS = 16;
 
 /** A webhook with its defaults and secrets. */

@@ -5,6 +5,7 @@ import { type CronTimes, firstCronMs } from "../../named/schedules/cron.ts";
 import { systemClock, wallNowMs } from "../../platform/clock.ts";
 import { backupsOf } from "../../platform/files/data-paths.ts";
 
+/** Highest value of `backups.keep`. */
 const MAX_KEPT_BACKUPS = 100_000;
 
 /** The option `backups`, with its defaults. */

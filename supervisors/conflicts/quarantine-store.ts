@@ -19,7 +19,10 @@ import type { InboxPorts } from "./human-inbox.ts";
 import { type EraseQuarantined, quarantineEraser } from "./quarantine-eraser.ts";
 import { ORDERED_PRIORITY } from "./strategies/conflict-resolver.ts";
 
-/** Default limits of the quarantine. */
+/**
+ * Default limits on the items and bytes in quarantine. Beyond either, data of resolved conflicts is evicted, or else
+ * new data is not kept.
+ */
 const MAX_COUNT = 10_000;
 const MAX_BYTES = 128 * 1024 * 1024;
 /** Eviction of resolved conflicts' data starts when the quarantine is within this fraction of a limit. */

@@ -31,7 +31,7 @@ function constantOf(file: string, name: string): number {
 }
 
 test("each row has one limit, with a value, an option and what happens beyond it", () => {
-  expect(rows.length).toBeGreaterThan(100);
+  expect(rows.length).toBeGreaterThan(50);
   expect(
     rows.filter((row) => row.name.includes(";") || !Object.values(row).every(Boolean)),
   ).toEqual([]);

@@ -14,6 +14,7 @@ import { type Expose, fieldToGet, isWriteOnly, positionOf, typeOf } from "./zigb
 const START_MS = 5000;
 /** The wait for a clearer answer, if a message confirms some or none of a command's fields, ms. */
 const [PARTLY_MS, UNCONFIRMED_MS] = [250, 1500];
+/** Maximum bytes of a bridge's list of devices. A larger list is ignored, with a warning. */
 const MAX_LIST_BYTES = 16 * 2 ** 20;
 /** Fields of a command that never appear in the state. */
 const WRITE_ONLY = /^(transition|on_time|off_wait_time|effect|identify|scene_.*|.*_move(_onoff)?)$/;

@@ -9,9 +9,15 @@ import type { Entry } from "../key-records.ts";
 
 /** Ids that are kept of mailbox messages. A worker waits for the journal after half as many: see `open-messages.ts`. */
 const MAX_SENT_MESSAGES = 64;
-/** Ids that are kept of operations. */
+/**
+ * Maximum ids of sent operations that a service's record keeps. If an older operation is still open at a crash, every
+ * open one fails with MESH_CALL_UNCERTAIN at that service.
+ */
 const MAX_SENT_OPERATIONS = 64;
-/** Ids that are kept of requests with a key: in the store, and in addition in memory. */
+/**
+ * Maximum ids of requests with a key that are kept in the store, and again in memory. After a crash, an older request
+ * without an answer fails with MESH_CALL_UNCERTAIN.
+ */
 const MAX_SENT_KEYS = 128;
 const MAX_EVICTED_KEYS = 4096;
 /** An operation may be delivered again until this long after its deadline, because clocks differ, ms. */

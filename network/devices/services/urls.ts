@@ -9,6 +9,7 @@ const REDIRECTS: ReadonlySet<number | undefined> = new Set([301, 302, 303, 307, 
  * `..`, Tomcat drops what follows a `;`, and some servers take `\` for `/`.
  */
 const SEGMENT = /^(?!\.+$)[\p{L}\p{M}\p{N}_.~:@-]+$/u;
+/** Maximum characters of a service's action, which becomes the path of a URL. */
 const MAX_ACTION_LENGTH = 512;
 
 /** What {@link isActionName} accepts, for errors. */

@@ -16,7 +16,10 @@ import { type Mark, type MarkedEntry, MarkFile, markPathOf, readMark } from "./m
 import { MeshDatabase } from "./mesh-database.ts";
 import { SQL } from "./schema.ts";
 
-/** The counter of a directory that has not been used for this many days is deleted. */
+/**
+ * The counter of a directory that has not been used for this many days is deleted. A later start there sets its journal
+ * aside, as after a restore.
+ */
 const MAX_UNUSED_MARK_DAYS = 90;
 const DAY_MS = 86_400_000;
 

@@ -7,7 +7,10 @@ import type { NodeParts } from "../node-parts.ts";
 const BACK_OFF = { firstMs: 500, mostMs: 60_000 };
 /** Polling interval while waiting for the lease, ms. */
 const POLL_MS = 10;
-/** Maximum logs in `SharedConfig.movedLetters`. */
+/**
+ * Maximum logs in `SharedConfig.movedLetters`. If a node returns with its disk after more takeovers, both it and its
+ * successor list its dead letters.
+ */
 export const MAX_MOVED_LOGS = 256;
 
 type Journals = NonNullable<SharedConfig["journals"]>;
