@@ -375,7 +375,9 @@ function badInvitation(): RefusedError {
 }
 
 function notAsked(what: string): RefusedError {
-  return badAssertion(`this ${what} was not requested, was already used, or has expired`);
+  return badAssertion(
+    `this ${what} was not requested, was already used, or has expired after ${CEREMONY_MS / 60_000} minutes`,
+  );
 }
 
 function unknownAuthenticator(): RefusedError {

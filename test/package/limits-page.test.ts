@@ -46,7 +46,7 @@ test("every error code on the page exists", () => {
 });
 
 test("every option on the page is declared in the source", () => {
-  const reference = ["api", "client", "network/web", "ai"]
+  const reference = ["api", "client", "network/web", "ai", "coordination/topology"]
     .flatMap((directory) =>
       readdirSync(join(ROOT, directory), { recursive: true, encoding: "utf8" }).map((name) =>
         join(directory, name),
