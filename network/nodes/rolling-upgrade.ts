@@ -17,7 +17,10 @@ import { keyOf } from "./leases/lease-records.ts";
 import type { CodeView } from "./leases/sector-needs.ts";
 import { nameOf } from "./transport/node-message.ts";
 
-/** How long calls wait for the kinds and actions of a node that has left, ms. */
+/**
+ * How long calls wait for the kinds and actions of a node that has left, ms. A caller waits for that node's `version`
+ * only if that node started after this one, because otherwise this is a rollback.
+ */
 const ABSENT_MS = 600_000;
 /** How long calls wait for a node that has just joined to publish its kinds, ms. */
 const JOINING_MS = 60_000;

@@ -1,6 +1,10 @@
 /**
  * Hands this node's sectors to other nodes: when it stops, during an upgrade, or to balance the sectors among the
  * nodes.
+ *
+ * Before a sector runs on its next node, that node collects the accepted calls that wait for the sector on other nodes.
+ * It waits for a silent node until that node answers or its lease ends, and then reads the calls from that node's
+ * journal copy.
  */
 import { backOffMs } from "../../platform/back-off.ts";
 import type { HandoverPhase, StateChunk } from "./gateway/sector-migration.ts";

@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 import { blocksOf, consoleOf, shape } from "../support/snippets.ts";
@@ -19,15 +18,13 @@ const blocks = (wanted: string): string[] =>
     .filter(({ language }) => language === wanted)
     .map(({ text }) => text);
 
-testWith("nats-server", "postgresql")(
+testWith("postgresql")(
   "two nodes started as documented form one mesh, and `status` prints the documented output",
   async () => {
-    await using server = await NatsServer.start(["-js=false"]);
     const postgres = await PostgresServer.start({ durable: false });
     onTestFinished(() => postgres.stop());
     const places = {
       "postgres://mesh@127.0.0.1:5432/mesh": postgres.url(),
-      "127.0.0.1:4222": `127.0.0.1:${server.port}`,
       "127.0.0.1:7301": "127.0.0.1:0",
     };
     const cwd = mkdtempSync(join(folder, "nodes-"));

@@ -1,4 +1,10 @@
-/** Creates JetStream streams and buckets within the limits of the account and the server. */
+/**
+ * Creates JetStream streams and buckets within the limits of the account and the server.
+ *
+ * If the account requires `max_bytes`, the three streams get 16 MiB, 1 GiB and 1 GiB, each at most half of the
+ * unreserved storage. `nats stream edit` raises those limits. While `MESH-journals` is full, `status().nodes.copied` is
+ * false.
+ */
 import type { JetStreamManager } from "./nats-messaging.ts";
 
 const MIB = 1024 * 1024;
