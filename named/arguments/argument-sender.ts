@@ -32,6 +32,8 @@ export interface ArgumentSenderParts {
 /**
  * Sends one thread's calls. A call with large arguments is sent once the store has saved them. Later calls to the same
  * agent wait behind that call; calls to other agents do not.
+ *
+ * A stop of the mesh first waits for the arguments that are being written, for up to half of its deadline.
  */
 export class ArgumentSender {
   readonly #parts: ArgumentSenderParts;

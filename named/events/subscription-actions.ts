@@ -32,7 +32,15 @@ type Parts = Pick<WorkerParts, "thread" | "codec" | "callMain"> & {
   readonly committer: SideCommitter;
 };
 
-/** The built-in actions that begin and end subscriptions. Each runs the kind's hook in its own transaction. */
+/**
+ * The built-in actions that begin and end subscriptions. Each runs the kind's hook in its own transaction.
+ *
+ * - A subscriber subscribes again, with a gap, if it returns after `graceMs`, to another process, or to a restarted
+ *   mesh without a `dataDir`. It does not learn that it was refused meanwhile, or that its agent was destroyed and
+ *   created again.
+ * - A subscription that began before its agent existed, and has had no event, may get a gap in place of
+ *   `MESH_DESTROYED`.
+ */
 export class SubscriptionActions {
   readonly #parts: Parts;
   readonly #events: EventHost;

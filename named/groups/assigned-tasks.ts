@@ -21,6 +21,10 @@ interface OpenTask {
 /**
  * Carries out the `ctx.delegate` of a run, and has the run store each assignment before the task is sent. The run's first
  * request has the task, and each later one says that the latest assignment is stored, or that it could not be.
+ *
+ * If no suitable agent is active, as after a restart, a run's `ctx.delegate` loads up to 32 stored agents of the
+ * kind. If none is up, the task waits for one until its timeout. Outside a run it rejects instead, unless it is for
+ * services.
  */
 export function assignedTasks({
   main,

@@ -60,6 +60,9 @@ type Parts = Pick<
 /**
  * Answers `read` calls and subscriptions without a turn while an action of their agent is awaiting a promise. At other
  * times they go through the mailbox like any call.
+ *
+ * - A read starts again if its agent is destroyed or moved meanwhile.
+ * - A read waits its turn like other calls if it is part of `all`, or if the agent's mailbox has overflowed.
  */
 export class ConcurrentReads {
   readonly #parts: Parts;

@@ -23,7 +23,14 @@ interface Suspended {
   readonly bytes: number;
 }
 
-/** The values of `ctx.progress` on one worker, by agent. They are kept only in memory. */
+/**
+ * The values of `ctx.progress` on one worker, by agent. They are kept only in memory.
+ *
+ * - A watch may skip values that are assigned in quick succession. An assignment runs a watch's read action again only
+ *   if that read has used `ctx.progress`.
+ * - An action that does not await anything shows no progress, because no read runs meanwhile.
+ * - Operators see the last 1,000 characters of a text, and the first 1,000 of any other value.
+ */
 export class AgentProgress {
   readonly #codec: StateCodec;
   readonly #onChange: (agent: string) => void;

@@ -1,4 +1,15 @@
-/** The parent's side of `child-protocol.ts`: how a run cancels its children, which are its calls of other agents. */
+/**
+ * The parent's side of `child-protocol.ts`: how a run cancels its children, which are its calls of other agents.
+ *
+ * - A child that catches the cancellation and returns counts as cancelled, so the parent's `await` rejects.
+ * - A run stores the keys that its `ctx.all` has selected, up to 8 MiB, and a replay calls the same agents.
+ * - After a crash, a stop, a freeze or a `restart` that keeps a child, `ctx.all` is repeated for the same agents. If T
+ *   has passed meanwhile, the agents that have not acted yet act at once.
+ * - On several nodes, `ctx.all` is also repeated up to twice while some agents have not answered. Each repeat gets the
+ *   default timeout again, or what is left of your `timeoutMs`. With `at`, an agent that misses T is `transit`, whether
+ *   it was slow or its node was lost.
+ * - If `restart` deletes a child, the parent's `await` rejects with `MESH_RUN_NOT_FOUND` or `MESH_AGENT_FAILED`.
+ */
 import { AskWithdrawal } from "../../actors/messaging/aborts.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import type { AskOptions } from "../../api/actor/context.ts";

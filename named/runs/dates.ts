@@ -1,6 +1,8 @@
 /**
  * `ctx.now()`. The clock is read at most once between two outcomes of a history, and that reading is stored with the
  * earlier outcome. So a replay gets the same dates, however often the code asks for them.
+ *
+ * A retry gets a new date, unless a step or call has followed the earlier reading.
  */
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Transaction } from "../transaction.ts";

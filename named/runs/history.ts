@@ -13,6 +13,9 @@ import { type Entry, isEffect, isReceipt } from "./stored/records.ts";
  * How long a replay waits for the action to ask for the next recorded entry, ms. The action may be awaiting something
  * outside `ctx`, so it gets `GRACE_MS` plus twice the time that it took originally. That extra time is at most
  * `MAX_EXTRA_GRACE_MS`.
+ *
+ * After that wait, a call with other arguments takes the entry, and a read or sleep that the code has not reached is
+ * skipped. If the code has not reached a step or another effect, the run fails.
  */
 const GRACE_MS = 2000;
 const MAX_EXTRA_GRACE_MS = 60_000;
@@ -54,6 +57,17 @@ export interface Supervision {
  * Records and replays the operations of one attempt of an action or a step. Outcomes are delivered one at a time, each
  * after the code has finished reacting to the previous one, so the same order always leads to the same path through the
  * code. No new effect starts until all recorded outcomes have been replayed.
+ *
+ * - A step is in the history from the moment it begins. A retry may leave out a step only if that step has failed.
+ * - When a step is attempted again, its calls that changed something are not repeated. Its reads are repeated.
+ * - A replay gets the events of `ctx.llm.stream` that the action has acted on. If a crash cut the answer off, a
+ *   `restart` event follows them, and the answer begins again.
+ * - If an awaited call is interrupted, the next attempt waits for that same call instead of sending it again. The call
+ *   rejects with `MESH_CALL_UNCERTAIN` instead if 24 hours have passed, or if it was sent before its action became a
+ *   run.
+ * - While a run awaits a table, its other branches get no outcome except an interruption. So a slow read decides no
+ *   race. Reads that begin together end together and in order, whether or not their rows are in memory. A read that
+ *   begins later ends later.
  */
 export class RunHistory {
   /** The entries of all attempts so far. */

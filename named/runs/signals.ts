@@ -1,6 +1,16 @@
 /**
  * The signals of one run, and `ctx.receive`. Each signal is an entry of the run's history. The outcome of a `receive` is
  * the position of that entry, so a signal counts as received exactly when that outcome is stored.
+ *
+ * - A signal that has reached its agent when a `receive` times out wins against the timeout.
+ * - A received signal is final: a retry of the run or of its step gets it again, in the same place. A timeout starts
+ *   again in a retry, unless a step or call has followed it. Changed code that skips a received signal fails with
+ *   `MESH_STEP_ORDER`.
+ * - The replay of a signal's dead letter reaches only its own run, and only while that is open or waits for a retry. `runs
+ *   replay` the run first. The dead letter of a signal that found no run is bound to none, so its replay can reach a
+ *   later run.
+ * - A signal's key is kept for at least 24 hours after its run has ended. Destroying or resetting the agent deletes the
+ *   key. An operator's `restart` or `destroy` also deletes a run's waiting signals.
  */
 import type { CellTimers } from "../../actors/cell-timers.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";

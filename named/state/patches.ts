@@ -2,6 +2,13 @@
  * A patched record has, in place of its state, the changes (patches) since a revision that is in the store. The store
  * has only whole states, so patches occur only in snapshots. The patches are one MessagePack array: first that stored
  * revision, and then for each commit its revision and its edits (`api/protocol/edits.ts`).
+ *
+ * For a state above 2 KiB, a commit writes only the differences. It writes the whole state if the action has reordered
+ * keys, or if the state has any of these:
+ * - the same object in two places
+ * - a sparse array
+ * - objects as members of a Set or as keys of a Map
+ * - a built-in type other than Map, Set, Date and typed arrays
  */
 
 import { applyEdits, type Edit } from "../../api/protocol/edits.ts";

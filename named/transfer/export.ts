@@ -1,4 +1,11 @@
-/** Writes stored agents as lines of JSON. `docs/named-reference.md` describes the format. */
+/**
+ * Writes stored agents as lines of JSON. `docs/named-reference.md` describes the format.
+ *
+ * - An export that fails leaves no `--to` file. On stdout it ends in the middle of a line, so `import` refuses it. A
+ *   tool such as `jq` passes on the lines before that one, so give it a file instead of a pipe.
+ * - `--to` writes `FILE.PID.part` first, and deletes it if the export fails or is interrupted. After `kill -9` or a
+ *   power loss, the next export to the same file deletes it.
+ */
 
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";

@@ -1,6 +1,15 @@
 /**
  * Imports agents in two phases: the source is validated and copied to a temporary file (the spool), and then each agent
  * is committed.
+ *
+ * - When the mesh stops, an import that is still checking its source rejects with `MESH_STOPPED`. So does an export,
+ *   when you read its next line. The stop waits for neither. To end a `pipeline` whose destination has stalled, give it
+ *   a `signal`.
+ * - An export has the rows of a table that the kind no longer declares, and an import refuses them. Declare the table,
+ *   or remove those lines.
+ * - Each agent is imported wholly or not at all. Rows beyond 8 MiB are first staged in the store, which needs room for
+ *   up to two more copies of them. Staging raises the revision of an agent in a running app, even if the import then
+ *   fails.
  */
 
 import { thrownMessage } from "../../api/actor/error-details.ts";

@@ -1,4 +1,9 @@
-/** Transfers in a data directory whose mesh is stopped. They go straight to the store, and run no action. */
+/**
+ * Transfers in a data directory whose mesh is stopped. They go straight to the store, and run no action.
+ *
+ * In a stopped directory, `destroy` deletes an agent's waiting calls, including the call of an open run. After
+ * `import --replace`, they continue on the new state.
+ */
 
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";

@@ -1,4 +1,9 @@
-/** Limits the calls that one user has waiting at one agent, so that no user can fill its mailbox. */
+/**
+ * Limits the calls that one user has waiting at one agent, so that no user can fill its mailbox.
+ *
+ * One-way, timed-out and aborted calls count toward `maxQueuedCalls` until they are handled. Once half of that limit
+ * is used, one-way calls resolve only as fast as their agent handles them.
+ */
 import type { ClientPort } from "../../api/named/client-port.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ClientLimits } from "./api.ts";

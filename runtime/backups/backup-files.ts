@@ -6,6 +6,9 @@
  *     conflicts.sqlite   the conflict log and its quarantine; absent if there is none
  *     conflicts.head     the length of that log
  *     manifest.json
+ *
+ * A backup continues if you interrupt the command. If the mesh's process is killed meanwhile, it leaves a directory
+ * that ends in `.part`, which a later backup deletes once it is a day old.
  */
 
 import { createHash } from "node:crypto";

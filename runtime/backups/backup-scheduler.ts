@@ -1,4 +1,8 @@
-/** Decides when a scheduled backup is due, and which node makes it. */
+/**
+ * Decides when a scheduled backup is due, and which node makes it.
+ *
+ * A failed backup is logged, and retried after a minute. The delay doubles up to an hour.
+ */
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import { type CronTimes, nextCronMs } from "../../named/schedules/cron.ts";

@@ -30,7 +30,10 @@ export const JOURNAL_RETRY_MS = 250;
 const MIN_SEGMENTS = 4;
 /** Further segments before that if it has live entries. Most of those end meanwhile, and it then need not be read. */
 const EXTRA_SEGMENTS = 2;
-/** Extra segments kept while a node is partitioned. If it loses its sectors, it must replay what it handled. */
+/**
+ * Extra segments kept while a node is partitioned. If it loses its sectors, it must replay what it handled. Older
+ * messages are only logged.
+ */
 const RETAINED_SEGMENTS = 32;
 
 /** Passes over the rings per batch; the last covers main's ring only. */

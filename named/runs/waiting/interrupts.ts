@@ -1,4 +1,21 @@
-/** Calls of actions marked `interrupts`. Each call is checked once, and then cancels ("hits") one run or stream. */
+/**
+ * Calls of actions marked `interrupts`. Each call is checked once, and then cancels ("hits") one run or stream.
+ *
+ * - Only `runs cancel` interrupts a run that has caught an earlier cancellation. If that cuts off a step and nothing
+ *   catches the error, the run is kept as failed, because the step may have been a compensation.
+ * - Interrupting calls that arrive before the cancelled run has ended all apply to that run. They do not cancel one
+ *   another.
+ * - A call that has cancelled a run gets its turn even if its caller has timed out or aborted. A crash loses that call
+ *   unless the call is one-way, scheduled or resent. The run stays cancelled in either case.
+ * - While the store is down, a keyed or client's call does not interrupt yet. It waits until the store can tell whether
+ *   the call is a repeat.
+ * - If a repeated call joins a run, the repeat's `signal` cancels that run.
+ * - A `signal` cancels nothing once its call has timed out. It also cancels nothing if it aborts while its client is
+ *   offline, and the server then restarts.
+ * - Once `allow` has admitted an interrupting call, it is not asked again when the call's own action runs, even if the
+ *   run's changes have been rolled back by then.
+ * - A user's `all` with an `at` reaches only agents whose committed state admits that user too.
+ */
 
 import { MeshError } from "../../../api/actor/errors.ts";
 import { actionOf, argumentsOf, type Call } from "../../../api/named/call.ts";

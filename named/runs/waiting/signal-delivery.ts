@@ -1,6 +1,9 @@
 /**
  * Checks a signal, and writes it into the history of one run. Its key is stored in the same commit, as the result of a
  * call with an idempotency key is, so a copy of the signal is answered without reaching any run.
+ *
+ * A signal replays a suspended run, even if the run waits for another signal. A node whose kinds have signals keeps its
+ * sectors from nodes whose kinds have none.
  */
 import { describeError, summaryOf } from "../../../api/actor/error-details.ts";
 import { MeshError } from "../../../api/actor/errors.ts";

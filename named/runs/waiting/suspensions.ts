@@ -67,6 +67,15 @@ interface Waiting {
  * Suspends runs that only wait for a time: ends their turns, so that their agents can be unloaded. A run stays in
  * memory for a while first, because a replay costs time, and because the action may also be awaiting something outside
  * `ctx`.
+ *
+ * - If a call through `ctx.get` finds no room for its agent, the runs that await it, directly or through other agents,
+ *   are suspended too: half of them each time that the mesh has made no room for 250 ms. Such a run withdraws its calls
+ *   that have not begun, and repeats them once 2 s have passed and there is room. Timeouts, cancellations and the calls
+ *   behind the run wait until then.
+ * - Lack of room does not suspend a run that is inside a step or `ctx.all`, has an open stream, or is awaited by a
+ *   caller other than a run. It also suspends none whose child could only have the run's own place, because streams or
+ *   devices hold all others. The calls of these runs can time out.
+ * - If one of the run's steps has changed the transaction, the run stays loaded until memory is needed.
  */
 export class Suspensions {
   readonly #parts: SuspensionParts;

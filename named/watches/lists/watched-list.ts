@@ -50,6 +50,11 @@ export interface ListOwner {
 /**
  * One list (watched query) on the main thread. It runs its query once, and then applies the changes that workers
  * report.
+ *
+ * - The list keeps 32 matches beyond its `limit`. It runs its query again only when changes have used up those matches,
+ *   or after a crash or a move.
+ * - If the kind's `allow` reads the clock, a user's lists are also run again every 2 s. With over 100 such lists on a
+ *   node, the interval is 20 ms for each list.
  */
 export class WatchedList {
   readonly query: ListQuery;
