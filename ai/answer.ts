@@ -34,13 +34,19 @@ export type Respond<Context> = (
 export interface AnswerEnd {
   /** The answer, with its `metadata.finishReason`. It is not stored if it has no parts. */
   readonly message: UIMessage;
-  /** The tokens of the answer's own finished requests, since it began or last continued. */
+  /**
+   * The tokens of the answer's own finished requests, since it began or last continued. A request that is stopped or
+   * fails reports none. Count a sub-agent's usage in its tool.
+   */
   readonly usage: AnswerUsage;
   /** Why the answer has failed, with the provider's own message. Undefined if it has finished, waits or was stopped. */
   readonly error: unknown;
 }
 
-/** A chat's `onAnswer`. */
+/**
+ * A chat's `onAnswer`. It is also called before each retry of a response that has failed midway, but not for an answer
+ * that is dropped before `respond` was called.
+ */
 export type OnAnswer<Context> = (ctx: Context, end: AnswerEnd) => unknown;
 
 /** The members of a chat's definition that its answers use. */
@@ -114,7 +120,10 @@ async function failedRunOf(ctx: ThreadContext): Promise<FailedRun | undefined> {
   return run?.args[0] === due.id && run.id !== abandonedRun ? run : undefined;
 }
 
-/** Ends the due answer with what its failed run has done, so that no retry does that again. */
+/**
+ * Ends the due answer with what its failed run has done, so that no retry does that again. After a deploy, the failed
+ * run and its dead letter stay. Replaying that letter removes both and repeats nothing.
+ */
 async function abandon(
   ctx: ThreadContext,
   answering: Answering,

@@ -41,7 +41,10 @@ export interface ChatActions {
   regenerate(ctx: never, request?: RegenerateRequest): Promise<void>;
   /** Approves or denies a tool call. Repeating a decision changes nothing. */
   approve(ctx: never, request: ApproveRequest): Promise<void>;
-  /** Ends the answer, and keeps its text so far. */
+  /**
+   * Ends the answer, and keeps its text so far. A running tool's `abortSignal` aborts, but the stop waits for a tool
+   * that the user has approved. Like any interrupting action, it also cancels a run of the kind's further actions.
+   */
   stop(ctx: never): Promise<void>;
 }
 

@@ -30,7 +30,10 @@ export interface SendRequest extends AnswerRequest {
   /** Default: a new one. A message that is sent again with its id is stored once. */
   readonly id?: string | undefined;
   readonly metadata?: unknown;
-  /** The id of a user's message that this one replaces. All later messages are deleted. */
+  /**
+   * The id of a user's message that this one replaces. All later messages are deleted. To keep a file of the replaced
+   * message, send its data URL again.
+   */
   readonly messageId?: string | undefined;
 }
 

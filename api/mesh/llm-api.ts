@@ -22,7 +22,11 @@ export interface LlmLimit {
 export interface LlmAgentOptions {
   /** Base of the API, such as `http://127.0.0.1:11434/v1`. A query is kept. */
   readonly url: string;
-  /** Calls `/chat/completions` or `/responses`. Default "chat", unless the URL ends in `/responses`. */
+  /**
+   * Calls `/chat/completions` or `/responses`. Default "chat", unless the URL ends in `/responses`. Requests to
+   * `/responses` have `store: false` by default, so an assistant message carries the encrypted reasoning in
+   * `response_items`. `n`, `logprobs` and custom tools are not translated for that API.
+   */
   readonly api?: "chat" | "responses";
   readonly model: string;
   /**
@@ -39,6 +43,9 @@ export interface LlmAgentOptions {
   /**
    * Maximum completion tokens, unless the message overrides it, 1 to 1,000,000. Default: no limit. Under a `budget` it
    * is 512, or 16,384 once the model has used up the 512 by reasoning, or in a tool call or structured output.
+   *
+   * If the endpoint demands a limit, the default is 16,384. If it rejects a limit that the mesh has chosen, the request
+   * is repeated with a lower one. Your own limit is never changed.
    */
   readonly maxTokens?: number;
   /** The request field that is tried first for the limit on completion tokens. Default `max_tokens`. */
@@ -55,6 +62,10 @@ export interface LlmAgentOptions {
    * With several nodes, each reserves what its calls need, or a sixteenth of the remaining budget if that is more, and
    * returns the unused part within 2 s. A disconnected node can spend only what it has reserved. A lost node's
    * reservation counts as spent.
+   *
+   * The maximum cost is a token per byte of messages, tools and schemas, 16 per message, 512 for tool instructions,
+   * 4,096 per image, and `maxTokens` for each completion. A request counts as its maximum if it may have been billed
+   * but reports no usage, as after an abort, a crash or a gateway's timeout.
    */
   readonly budget?: {
     readonly mesh?: LlmLimit;
@@ -86,6 +97,8 @@ export interface LlmAgentOptions {
   /**
    * A ceiling on the requests in flight per thread, 1 to 10,000. Below it, and by default, the mesh finds the limit
    * that the endpoint allows (docs/many-agents.md). Calls that wait reserve no budget.
+   *
+   * `ctx.llm` and `llm` agents share one limit and one budget only if their settings are equal.
    */
   readonly connections?: number;
   /** What these agents can do. Default `["llm"]`. */
@@ -140,7 +153,11 @@ export interface LlmChoice {
   readonly message?: LlmChatMessage;
 }
 
-/** What a language model answers. The counts and times are those of the request that was answered. */
+/**
+ * What a language model answers. The counts and times are those of the request that was answered. An answer above the
+ * mesh's `maxPayloadBytes` loses its `reasoning`. If it is still too long, `ask` is refused with
+ * MESH_PAYLOAD_TOO_LARGE.
+ */
 export interface LlmAnswer extends LlmChoice {
   /** The other completions, if `n` is above 1. */
   readonly alternatives?: readonly LlmChoice[];
@@ -167,7 +184,10 @@ export type LlmDelta =
   /** The request was retried: discard the pieces so far. */
   | { readonly type: "restart" };
 
-/** A model whose calls wait for more than a minute, because its endpoint has said that a quota is used up. */
+/**
+ * A model whose calls wait for more than a minute, because its endpoint has said that a quota is used up. Each node
+ * tries one waiting request a minute, and an answer ends the pause on all nodes.
+ */
 export interface ModelPause {
   /** The origin of the model's URL, or else the name of its provider. */
   readonly endpoint: string;

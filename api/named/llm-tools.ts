@@ -16,7 +16,10 @@ export interface ToolCallContext {
 export interface ToolDescription {
   /** What the tool does and when to use it. */
   readonly description?: string;
-  /** The JSON Schema of the arguments. Default: derived from the `input` schema, or else no arguments. */
+  /**
+   * The JSON Schema of the arguments. Default: derived from the `input` schema, or else no arguments. Set it if your
+   * schema library lacks Standard JSON Schema. Without `input`, the arguments are not checked.
+   */
   readonly parameters?: Readonly<Record<string, unknown>>;
 }
 

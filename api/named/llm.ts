@@ -17,7 +17,11 @@ export interface LlmRequest<Schemas = Record<string, unknown>, Output = undefine
   readonly system?: string;
   /** Maximum tokens in each of the model's answers. Default: `maxTokens` of the mesh's `llm` option. */
   readonly maxTokens?: number;
-  /** The model's calls of these tools are run, and it is asked again with their results. */
+  /**
+   * The model's calls of these tools are run, and it is asked again with their results. A `tool_choice` that forces a
+   * call applies only until the first tool call. A truncated call fails with MESH_LLM_CUT_OFF if you set `maxTokens`,
+   * or if text of that answer has been streamed.
+   */
   readonly tools?: LlmTools<Schemas>;
   /**
    * Maximum model calls, 1 to 1,000. If none gives a final answer, the request rejects with MESH_LLM_STEP_LIMIT.
@@ -27,6 +31,9 @@ export interface LlmRequest<Schemas = Record<string, unknown>, Output = undefine
   /**
    * Asks for JSON that fits this Standard Schema. An answer that does not fit is sent back to the model, and the new
    * attempt counts toward `maxSteps`.
+   *
+   * The schema is sent in the first `response_format` that the endpoint accepts, or else in the system prompt. With
+   * `tools`, it is at first only in the system prompt, because at many endpoints a format rules out tool calls.
    */
   readonly output?: StandardSchema<unknown, Output>;
   /** Cancels the request, as `ctx.signal` does. */

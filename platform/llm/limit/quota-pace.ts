@@ -1,6 +1,9 @@
 /**
  * Spaces requests for an endpoint with a quota, such as requests or tokens per minute. The quota is used up at each of
  * its refusals, so the requests accepted between two pauses give the rate at which it is renewed.
+ *
+ * A quota that the endpoint does not name is followed less closely: there are more refusals, and at a few requests a
+ * second the rate is lower.
  */
 
 /** A quota begins to space requests once this many, and more than this share, have been refused. */
