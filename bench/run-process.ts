@@ -9,7 +9,7 @@ import { OVERVIEW } from "./overview.ts";
 
 const USAGE = `Usage: npm run bench -- [NAME… | --all] [--smoke] [--runs N] [--json | --markdown]
                               [--traces DIR] [--tuning] [--against DIR] [--peers DIR] [--accounts N]
-                              [--max-active N] [--url URL] [--model NAME] [--help]
+                              [--max-active N] [--url URL] [--model NAME] [--without NAME] [--help]
 
 Without a name, runs an overview without peers, in about a minute: heartbeats, mailboxes, calls, durable calls and a
 cascade. Ctrl-C keeps the rows that are finished.
@@ -18,6 +18,7 @@ cascade. Ctrl-C keeps the rows that are finished.
   --all       every bench with its peers; takes tens of minutes, and some need servers
   --smoke     small sizes and one run, to check that the benchmarks work
   --runs N    runs per contestant (default: 5, and 1 in the overview)
+  --without N leaves out the bench or the peer with that name; can be repeated
   --traces D  measured delays for the bench arrival, see bench/README.md
   --tuning    the bench arrival on the half of the traces that constants are chosen on
   --against D the bench named.start also measures the built clone in D
@@ -106,6 +107,7 @@ function parse(args: readonly string[]): Options | string {
         // Read by models/real-server.ts.
         url: { type: "string" },
         model: { type: "string" },
+        without: { type: "string", multiple: true },
         runs: { type: "string" },
         help: { type: "boolean", default: false },
       },
@@ -127,7 +129,12 @@ function parse(args: readonly string[]): Options | string {
     for (const name of positionals) {
       if (!BENCHES.some((bench) => matches(bench, name))) return `unknown bench: ${name}`;
     }
-    return { benches, runs, json: values.json, markdown: values.markdown, help: values.help };
+    for (const name of values.without ?? []) {
+      if (!benches.some((bench) => bench.name === name || name in bench.peers))
+        return `--without must name a selected bench or one of its peers: ${name}`;
+    }
+    const kept = values.without === undefined ? benches : without(benches, values.without);
+    return { benches: kept, runs, json: values.json, markdown: values.markdown, help: values.help };
   } catch (error) {
     return (error as Error).message;
   }
@@ -137,6 +144,15 @@ function select(names: readonly string[], wantsAll: boolean): readonly Bench[] {
   if (wantsAll) return BENCHES;
   if (names.length === 0) return OVERVIEW;
   return BENCHES.filter((bench) => names.some((name) => matches(bench, name)));
+}
+
+function without(benches: readonly Bench[], names: readonly string[]): Bench[] {
+  return benches
+    .filter((bench) => !names.includes(bench.name))
+    .map((bench) => {
+      const peers = Object.entries(bench.peers).filter(([name]) => !names.includes(name));
+      return { ...bench, peers: Object.fromEntries(peers) };
+    });
 }
 
 function matches(bench: Bench, name: string): boolean {

@@ -62,6 +62,19 @@ test(
   LIMIT_MS,
 );
 
+test(
+  "--without leaves out a bench or a peer, and refuses any other name",
+  async () => {
+    const without = ["--without", "idle", "--without", "a durable call"];
+    const { output, exitCode } = startBench("named.step", "idle", ...without);
+    expect(await exitCode, output.stderr).toBe(0);
+    expect(output.stdout).toContain("named.step");
+    expect(output.stdout).not.toMatch(/idle|a durable call/);
+    expect(await startBench("named.step", ...without).exitCode).toBe(2);
+  },
+  LIMIT_MS,
+);
+
 test.skipIf(process.platform !== "linux")(
   "Ctrl-C keeps the finished rows, and leaves no process or file",
   async () => {

@@ -1,0 +1,17 @@
+#!/bin/sh
+# Measures the figures of docs/performance.md, and continues after a failure. Arguments go to `npm run bench`.
+set -u
+cd "$(dirname "$0")/.."
+status=0
+bench() { npm run --silent bench -- --runs 1 "$@"; }
+
+# Separate from the others, because PostgreSQL cannot start in the peers' user namespace.
+sh bench/stored-actors/with-peers.sh --runs 1 --without stored-actors.sync --without Rivet "$@" || status=1
+bench named.calls named.step named.peak-busy load.transfers devices.peak --without "called from its own process" "$@" || status=1
+
+# watch-services is nearly idle for three minutes before it measures. Three others use that time, once it has started.
+bench watch-services --without "a bare loop" "$@" &
+sleep 10
+bench services.at worker-kill idle "$@" || status=1
+wait $! || status=1
+exit $status
