@@ -8,7 +8,7 @@ export { account } from "./accounts.js";
 // For a real model, replace the next line with one of these, and set ANTHROPIC_API_KEY or OPENAI_API_KEY:
 //   const model = (await import("@ai-sdk/anthropic")).anthropic("claude-sonnet-4-5");
 //   const model = (await import("@ai-sdk/openai")).openai("gpt-5");
-// For a model that needs no key, see node_modules/mesh-30k/docs/local-models.md.
+// For a model that needs no key, see node_modules/mesh-30k/docs/language-models.md#a-model-on-your-machine.
 const model = scriptedModel;
 
 const weather = tool({

@@ -1,6 +1,6 @@
-// Runs the files of docs/chat-recipes.md in a test mesh.
+// Runs the files of examples/chat-recipes in a test mesh.
 import { once } from "node:events";
-import { mkdirSync, symlinkSync } from "node:fs";
+import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -11,7 +11,6 @@ import { z } from "zod";
 import { testMesh } from "../../dist/testing/index.js";
 import { serveProviders } from "../support/chat-providers.ts";
 import { projectWith, ROOT } from "../support/project.ts";
-import { fileOf } from "../support/snippets.ts";
 import { call, lineOf } from "../support/test-chat.ts";
 
 const modelsFor = (baseURL: string): string => `
@@ -23,9 +22,10 @@ const doEmbed = async ({ values }) => ({ embeddings: values.map((text) => (/cat/
 export const embeddingModel = new MockEmbeddingModelV4({ doEmbed });
 `;
 
-async function start({ name, text }, script = (_) => ({ words: ["ok"] })) {
+async function start(name, script = (_) => ({ words: ["ok"] })) {
   const models = await serveProviders(script);
   onTestFinished(models.close);
+  const text = readFileSync(join(ROOT, "examples/chat-recipes", name), "utf8");
   const { directory } = projectWith({ [name]: text, "models.js": modelsFor(models.url) });
   mkdirSync(join(directory, "node_modules"), { recursive: true });
   for (const each of ["ai", "@ai-sdk", "@modelcontextprotocol"])
@@ -49,10 +49,7 @@ const textsOf = ({ body }) =>
 
 test("a long thread is summarized, until an edit deletes what follows the summary", async () => {
   const script = ({ text }) => ({ words: [text.startsWith("Summarize") ? "They counted." : "ok"] });
-  const { chat, ask, asked } = await start(
-    fileOf("docs/chat-recipes.md", "summarizing.js"),
-    script,
-  );
+  const { chat, ask, asked } = await start("summarizing.js", script);
   for (let i = 1; i <= 22; i++) await ask(chat, { text: `Number ${i}`, id: `m${i}` });
   expect(asked.filter(({ text }) => text.startsWith("Summarize"))).toMatchObject([
     { text: expect.stringMatching(/Number 1".*Number 11"/) },
@@ -67,7 +64,7 @@ test("a long thread is summarized, until an edit deletes what follows the summar
 }, 60_000);
 
 test("a user's threads share a quota", async () => {
-  const { mesh, ask, asked } = await start(fileOf("docs/chat-recipes.md", "quota.js"));
+  const { mesh, ask, asked } = await start("quota.js");
   const threadOf = (id, number) => mesh.get("thread", `${id}.${number}`, { user: { id } });
   await mesh.get("account", "ada").spend(99_900);
   expect((await ask(threadOf("ada", 1), { text: "Hi" })).status).toBe("ready");
@@ -107,9 +104,8 @@ test("an MCP server's tools run, after approval unless they only read, and its c
     server.close().closeAllConnections();
   });
   const calls = ["find", "remove"].map((name) => call(name, { id: "n1" }));
-  const { chat, ask, ended } = await start(
-    fileOf("docs/chat-recipes.md", "mcp-tools.js"),
-    ({ results }) => (results.length === 0 ? { calls } : { words: ["Done"] }),
+  const { chat, ask, ended } = await start("mcp-tools.js", ({ results }) =>
+    results.length === 0 ? { calls } : { words: ["Done"] },
   );
   const { messages } = await ask(chat, { text: "Remove it" });
   expect(ran).toEqual(["find n1"]);
@@ -122,7 +118,7 @@ test("an MCP server's tools run, after approval unless they only read, and its c
 }, 60_000);
 
 test("an early message is recalled by its meaning", async () => {
-  const { chat, ask, asked } = await start(fileOf("docs/chat-recipes.md", "recalling.js"));
+  const { chat, ask, asked } = await start("recalling.js");
   const numbers = Array.from({ length: 8 }, (_, i) => `Number ${i}`);
   for (const text of ["Hello", "Hi", "Hey", "My cat is Tom", ...numbers, "What is my cat called?"])
     await ask(chat, { text });
