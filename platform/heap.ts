@@ -1,6 +1,7 @@
 /** Sizes and shrinks the JavaScript heaps of worker threads. */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
+import { attempt } from "../coordination/primitives/values.ts";
 
 const MIB = 1024 * 1024;
 /**
@@ -74,4 +75,16 @@ export async function shrinkHeap(): Promise<void> {
   } catch {
     // The memory is returned later.
   }
+}
+
+/** V8 begins a major collection once the memory outside its heap has grown by 64 MiB. */
+const EXTERNAL_PRESSURE_BYTES = 65 * MIB;
+
+/**
+ * Has V8 begin a major collection of this thread's heap, which mostly runs in the background, unlike `gc()`. Node has no
+ * stable API for that, so this drops a large buffer. Its pages are never touched, and take no memory.
+ */
+export function startMajorCollection(): void {
+  // It fails only without address space, and V8 has then collected already.
+  attempt(() => new ArrayBuffer(EXTERNAL_PRESSURE_BYTES));
 }

@@ -1,7 +1,7 @@
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { ACTIVE, DEGRADED, STOPPED } from "../../coordination/registry/agent-state.ts";
 import { namedRowsOf, sectorOf } from "../../coordination/topology/topology.ts";
-import { shrinkHeap } from "../../platform/heap.ts";
+import { shrinkHeap, startMajorCollection } from "../../platform/heap.ts";
 import type { Activation } from "../activation.ts";
 import { ReserveLoans } from "../admission/reserve-loans.ts";
 import type { SectorRows } from "../admission/sector-rows.ts";
@@ -27,9 +27,10 @@ const EVICT_MS = 1;
  * a write.
  */
 const SPARE_SHARE = 1 / 32;
-/** This share of a worker's agents is saved when one among a sector's next `LOOKAHEAD_SHARE` to leave is not. */
-const SAVED_SHARE = 1 / 2;
-const LOOKAHEAD_SHARE = 1 / 8;
+/** A worker saves all its agents when one is unsaved among this share of a sector that is next to leave. */
+const LOOKAHEAD_SHARE = 1 / 4;
+/** An unloaded agent leaves at least 1 KiB in the old generation, which V8 lets grow to four times its live size. */
+const MIN_UNLOADS_FOR_COLLECTION = 10_000;
 /** Delay between attempts to free memory while the budget is exceeded, ms. */
 const SHED_RETRY_MS = 250;
 /**
@@ -87,8 +88,9 @@ export class Unloader implements TimerTarget {
   /** The agents that were passed to {@link dismiss} since its timer last ran. */
   readonly #dismissed = new Set<Activation>();
   #hadManyLoaded = false;
-  #isSavingOldest = false;
+  #isSavingAhead = false;
   #unloadsSinceSave = 0;
+  #unloadsSinceCollection = 0;
 
   constructor(parts: UnloaderParts) {
     this.#parts = parts;
@@ -247,27 +249,24 @@ export class Unloader implements TimerTarget {
     }
     const soon = directory.at(candidates.at(-Math.ceil((to - from) * LOOKAHEAD_SHARE)) ?? -1);
     const isCandidate = soon !== undefined && soon.usedMs <= evictions.lastUsedMs;
-    if (leaving.size > 0 || (isCandidate && writeBehind.isBehind(soon))) this.#saveOldest();
+    if (leaving.size > 0 || (isCandidate && writeBehind.isBehind(soon))) this.#saveAhead();
   }
 
   /**
-   * Saves the agents that will probably be unloaded next, so that they can then leave at once. In one large, sorted
-   * batch they share the store's pages, of which each would otherwise rewrite several by itself.
+   * Saves all agents, so that they can later leave at once. In one large, sorted batch they share the store's pages, of
+   * which each would otherwise rewrite several by itself.
    */
-  #saveOldest(): void {
+  #saveAhead(): void {
     const { directory, writeBehind } = this.#parts;
     // The second condition spreads the cost of sorting over many unloads.
-    if (this.#isSavingOldest || this.#unloadsSinceSave < directory.size * SPARE_SHARE) return;
-    this.#isSavingOldest = true;
+    if (this.#isSavingAhead || this.#unloadsSinceSave < directory.size * SPARE_SHARE) return;
+    this.#isSavingAhead = true;
     this.#unloadsSinceSave = 0;
-    const all = [...directory.activations];
-    const times = Float64Array.from(all, ({ usedMs }) => usedMs).sort();
-    const latestMs = times[Math.floor(times.length * SAVED_SHARE)];
     const done = (): void => {
-      this.#isSavingOldest = false;
+      this.#isSavingAhead = false;
     };
     // The write-behind logs a failure, and retries.
-    writeBehind.flush(all.filter(({ usedMs }) => usedMs <= latestMs)).then(done, done);
+    writeBehind.flush().then(done, done);
   }
 
   #evictionsOf(sector: number): Evictions {
@@ -318,6 +317,10 @@ export class Unloader implements TimerTarget {
     directory.unload(activation);
     this.#unloadsSinceSave++;
     wakeups.onUnloaded(activation);
+    if (++this.#unloadsSinceCollection > Math.max(MIN_UNLOADS_FOR_COLLECTION, directory.size)) {
+      this.#unloadsSinceCollection = 0;
+      startMajorCollection();
+    }
     if (!this.#hadManyLoaded || directory.size > LOADED_FOR_SHRINK / 100) return;
     this.#hadManyLoaded = false;
     loader.clearCache();
