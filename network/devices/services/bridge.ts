@@ -25,6 +25,10 @@ import { Workload } from "./workload.ts";
 const TICK_MS = 1000;
 /** The time between the first probes of two members, ms. A probe that waits for this thread overstates the latency. */
 const FIRST_PROBE_MS = 3;
+/** Waking the thread costs about as much as a probe, so this many share a wakeup. More would overstate the latency. */
+const PROBES_PER_SLOT = 4;
+/** Moving a probe into a slot delays it by at most half a slot, which must be a small part of a heartbeat. */
+const MIN_SLOTS = 32;
 /** Probes that are all due at once begin in at most this many turns of the event loop. */
 const TURNS_PER_ROUND = 200;
 /** How long the start of a mesh waits for the first probes, ms. */
@@ -99,6 +103,7 @@ export class ServiceBridge {
       batches: new LoopBatches(Math.max(1, Math.ceil(members.length / TURNS_PER_ROUND))),
       heartbeatMs,
       spreadMs: Math.min(heartbeatMs, members.length * FIRST_PROBE_MS),
+      slotMs: heartbeatMs / Math.max(MIN_SLOTS, Math.ceil(members.length / PROBES_PER_SLOT)),
       idleMs: kind.idleMs,
     };
     const memberCount = (): number => this.#services.size;

@@ -5,6 +5,7 @@ import { readMembers } from "./options.ts";
 import { Workload } from "./workload.ts";
 
 const HEARTBEAT_MS = 5000;
+const SLOT_MS = 125;
 const HANGS = 3_600_000;
 
 beforeEach(() => void vi.useFakeTimers());
@@ -29,6 +30,7 @@ async function probed(
     later: systemLater,
     heartbeatMs: HEARTBEAT_MS,
     spreadMs: 3,
+    slotMs: SLOT_MS,
   };
   const http = { ...settings, members: { auth: "http://127.0.0.1:1" } };
   const workload = new Workload();
@@ -62,6 +64,17 @@ test.each([
   await heartbeats(1);
   expect(health).toMatchObject({ state: "up", failure: undefined });
 });
+
+test.each([1, 60, 124])(
+  "regular probes keep to their slot after a start at %i ms",
+  async (startMs) => {
+    vi.setSystemTime(startMs);
+    const { server } = await probed();
+    expect((Date.now() - server.delayMs) % SLOT_MS).toBe(0);
+    await heartbeats(100);
+    expect(server.probes).toBe(106);
+  },
+);
 
 test("a 4xx is an answer, and failures count only if they are consecutive", async () => {
   const { health, server } = await probed();

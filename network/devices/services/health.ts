@@ -35,6 +35,8 @@ export interface HealthPorts {
   readonly heartbeatMs: number;
   /** The time over which the members' first probes are spread, ms. */
   readonly spreadMs: number;
+  /** Regular probes begin at multiples of this time, ms. It divides the heartbeat. */
+  readonly slotMs: number;
 }
 
 /** A member with what its probes need. */
@@ -144,8 +146,11 @@ export class ServiceHealth {
   };
 
   #delayMs(): number {
-    const { heartbeatMs, spreadMs } = this.#ports;
-    if (this.#probes > QUICK_PROBES) return heartbeatMs;
+    const { heartbeatMs, spreadMs, slotMs, clock } = this.#ports;
+    if (this.#probes > QUICK_PROBES) {
+      const nowMs = clock.nowMs();
+      return Math.round((nowMs + heartbeatMs) / slotMs) * slotMs - nowMs;
+    }
     const quickMs = Math.min(heartbeatMs, Math.max(MIN_QUICK_MS, QUICK_SPREADS * spreadMs));
     // Where the period grows, the phase spreads the members' probes over the new one.
     const between = (fromMs: number, toMs: number): number =>
