@@ -20,4 +20,5 @@ if (existsSync(".env")) {
 
 // From Node 22 on, later starts reuse the compiled code. Worker threads read the variable.
 process.env.NODE_COMPILE_CACHE ??= resolve("node_modules/.cache/node");
-(module as { enableCompileCache?(): void }).enableCompileCache?.();
+if ("enableCompileCache" in module && typeof module.enableCompileCache === "function")
+  module.enableCompileCache();
