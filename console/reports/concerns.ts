@@ -172,7 +172,7 @@ export function recommendationFor(concerns: readonly Concern[]): string | null {
   const subject = `${shownAddress(address)}${others === 0 ? "" : ` and ${isPartial ? "at least " : ""}${formatNumber(others)} more`}`;
   switch (problem) {
     case "unreachable":
-      return `Check the process, power and network of ${subject}. The mesh uses a device or service again once it answers, and restarts only a service that has a restart command.`;
+      return `Check the process, power and network of ${subject}. The mesh uses a device or service again once it answers. It restarts a service that has a restart command, but first allows it the startup time (60 s by default).`;
     case "failed":
       return `Heal ${subject} (heal ${others === 0 ? typedAddress(address) : "auto"}).`;
     case "failing":

@@ -13,6 +13,7 @@ import { maskSecrets } from "./secrets.ts";
 import { requestIdOf } from "./sent-requests.ts";
 import { ACTION_NAME, isActionName, urlUnder } from "./urls.ts";
 
+const NOT_FOUND = 404;
 const CONFLICT = 409;
 /** Maximum characters of an error page that a call's error quotes. */
 const MAX_QUOTED = 200;
@@ -138,10 +139,17 @@ function statusError(reply: RawHttpReply, context: ReplyContext): DeviceError {
     const conflict = { type: "DATA_CONTRADICTION" } as const;
     return { code: "MESH_CONFLICT", status, message: `${subject} answered ${status}`, conflict };
   }
-  const message = `${subject} answered ${refusalOf(status, quotedPage(reply, context))}`;
+  const advice = status === NOT_FOUND ? pathAdvice(context.member) : "";
+  const message = `${subject} answered ${refusalOf(status, quotedPage(reply, context))}${advice}`;
   if (!isBusyStatus(status)) return { code: "MESH_SERVICE_ERROR", status, message };
   const wait = { retryAfterMs: retryAfterMs(retryAfter, wallMs) };
   return { code: "MESH_SERVICE_UNAVAILABLE", status, message, notBegun: true, ...wait };
+}
+
+/** A request's label leaves out the member's path, so it would hide that a pasted health URL has caused a 404. */
+function pathAdvice({ url, health }: Member): string {
+  if (health !== undefined || new URL(url).pathname === "/") return "";
+  return "; the action is appended to the path of the member's URL, so move a path that is only for probes to `health`";
 }
 
 /** The beginning of an error page, on one line and without secrets. */
