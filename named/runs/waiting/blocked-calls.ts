@@ -1,5 +1,6 @@
 /** Calls that wait in the mailbox behind a run which sleeps or waits for a signal. */
 import { deadlineOf } from "../../../actors/current-message.ts";
+import { takesCalls } from "../../../actors/sending/call-targets.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { actionOf, type ErrorReply, isWake } from "../../../api/named/call.ts";
 import { FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
@@ -57,8 +58,9 @@ export class BlockedCalls {
   /** Called for a message that is about to enter the agent's mailbox. */
   onArrival(slot: number, activation: Activation): void {
     const run = activation.awaiting === undefined ? undefined : openRunOf(activation);
-    if (run?.hasLongWait && this.#isAsk(slot))
-      this.#scanAt(run, this.#isProbe(slot) ? 0 : this.#answerMsOf(slot));
+    if (!run?.hasLongWait) return;
+    if (this.#isAsk(slot)) this.#scanAt(run, this.#isProbe(slot) ? 0 : this.#answerMsOf(slot));
+    else if (this.#mayBeWake(slot)) this.#scanAt(run, 0);
   }
 
   /** Called when a run begins a long wait, or signals have left its agent's mailbox. */
@@ -82,7 +84,7 @@ export class BlockedCalls {
     const { activation } = run.transaction;
     this.#scans.set(run, { atMs: Number.POSITIVE_INFINITY, cancel() {} });
     if (openRunOf(activation) !== run) return;
-    this.#dropWake(activation);
+    this.#dropWakes(activation);
     const nowMs = thread.ports.clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
     let isFirst = true;
@@ -99,14 +101,28 @@ export class BlockedCalls {
     this.#scanAt(run, Math.max(nextMs, nowMs + MIN_SCAN_MS));
   }
 
-  /** After a crash, a run is resumed by its own message and also sent a wake. That would look like a stalled call. */
-  #dropWake(activation: Activation): void {
+  /**
+   * After a crash, a run is resumed by its own message, and may also be sent wakes by both the store's index and its
+   * agent's timer. They would look like stalled calls.
+   */
+  #dropWakes(activation: Activation): void {
     const { thread } = this.#parts;
-    const [first] = entriesOf(thread, activation.row);
-    const call = first === undefined ? undefined : readCall(thread, first);
-    if (call?.frameKind !== FrameKind.TELL || !isWake(call.message)) return;
-    // The run's end or suspension sets the agent's timer again.
-    if (answerWaiting(thread, activation.row, call, undefined)) activation.wokenMs = 0;
+    let isFirst = true;
+    for (const entry of entriesOf(thread, activation.row)) {
+      // Decoding a whole backlog at each scan would be too slow.
+      if (!isFirst && (isOverflowed(entry) || !this.#mayBeWake(entry))) continue;
+      const call = readCall(thread, entry);
+      if (call?.frameKind !== FrameKind.TELL || !isWake(call.message)) isFirst = false;
+      // The run's end or suspension sets the agent's timer again.
+      else if (answerWaiting(thread, activation.row, call, undefined)) activation.wokenMs = 0;
+    }
+  }
+
+  /** Whether the message is one-way and from a sector's coordinator, as a wake is. */
+  #mayBeWake(slot: number): boolean {
+    const { custody, topology } = this.#parts.thread.view;
+    const source = Frame.source(custody.words, slot + SLOT_FRAME);
+    return custody.kindOf(slot) === FrameKind.TELL && takesCalls(topology, source);
   }
 
   /** The reply for a call that cannot begin in time. Undefined for a call that is left to its caller's timer. */
