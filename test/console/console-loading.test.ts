@@ -41,7 +41,6 @@ test("no entry point or thread loads the console until it is used", () => {
   const listening = ["console/control", "console/process", "console/terminal"].flatMap(declaredIn);
   const loaded = loadedBy(entries);
   expect(loaded.filter((name) => !listening.includes(name)).sort()).toEqual([
-    "createMesh",
     "meshMetrics",
     "serveControl",
     "serveMesh",
