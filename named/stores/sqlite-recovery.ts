@@ -23,7 +23,7 @@ const AGENT = "agent";
 
 /** The keys of intact rows, and those that indexes list. `id` is the rowid, and the type of `key` tells the table. */
 const SCRATCH_SCHEMA = `
-  CREATE TABLE intact (name, key, id, PRIMARY KEY (name, key)) WITHOUT ROWID;
+  CREATE TABLE intact (name, key, id, PRIMARY KEY (name, key, id)) WITHOUT ROWID;
   CREATE INDEX intact_ids ON intact (id);
   CREATE TABLE listed (name, key, id, indexes, PRIMARY KEY (name, key)) WITHOUT ROWID;`;
 /** A key that only one index has, for a row that is intact under another key, is damage to that index and no loss. */
@@ -85,10 +85,10 @@ function copyCells(
   scratch: SqliteDatabase["prepare"],
 ): Recovery["meta"] {
   let meta: Recovery["meta"];
-  // A write through a damaged index can leave two rows with one key. The later row has the higher rowid.
-  const claim = scratch(
-    "INSERT INTO intact VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET id = excluded.id WHERE excluded.id > id",
-  );
+  // A write through a damaged index can leave two rows with one key. The later row has the higher rowid. The earlier
+  // one is recorded too, or the damaged entry that points to it would count as a lost key.
+  const record = scratch("INSERT OR IGNORE INTO intact VALUES (?, ?, ?)");
+  const findLater = scratch("SELECT 1 FROM intact WHERE name = ? AND key = ? AND id >= ?");
   const list = scratch(
     "INSERT INTO listed VALUES (?, ?, ?, 1) ON CONFLICT DO UPDATE SET indexes = indexes + 1",
   );
@@ -102,8 +102,11 @@ function copyCells(
       const id = values.at(-1);
       if (values.length <= 3 && key !== null && typeof id === "number") list.run(name, key, id);
     } else {
-      const isLatest = (key: Key): boolean =>
-        (claim.run(name, key, rowid) as { changes: number }).changes > 0;
+      const isLatest = (key: Key): boolean => {
+        const later = findLater.get(name, key, rowid);
+        record.run(name, key, rowid);
+        return later === undefined;
+      };
       if (values.length > 4) copyAgent(file, name, values, isLatest);
       else copyValue(file, name, values, isLatest);
     }

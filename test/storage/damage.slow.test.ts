@@ -226,14 +226,21 @@ test("what an earlier release stored gets its checksums from compact", async () 
   expect(await command(dataDir, "check")).toMatchObject({ code: 0, unchecked: 0 });
 });
 
-test("no flipped bit in a page's structure hides or changes an agent or a row", () => {
-  const script = fileURLToPath(new URL("../support/store-flips.mjs", import.meta.url));
-  const { failures, rebuilt } = JSON.parse(
-    String(execFileSync(process.execPath, [script, String(SEED), "100"])),
-  );
-  expect(failures).toEqual([]);
-  expect(rebuilt).toBeGreaterThan(0);
-});
+// The second seed writes through a damaged key of an index, which leaves two rows for one agent.
+test.each([
+  [SEED, 100],
+  [237_317, 59],
+])(
+  "no flipped bit in a page's structure hides, changes or invents an agent or a row (seed %i)",
+  (seed, rounds) => {
+    const script = fileURLToPath(new URL("../support/store-flips.mjs", import.meta.url));
+    const { failures, rebuilt } = JSON.parse(
+      String(execFileSync(process.execPath, [script, String(seed), String(rounds)])),
+    );
+    expect(failures).toEqual([]);
+    expect(rebuilt).toBeGreaterThan(0);
+  },
+);
 
 test("the short form of the proof damaged-files", LONG, async () => {
   const rows = await damageRounds(10, { seed: SEED, tell: () => {} });
