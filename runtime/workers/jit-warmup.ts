@@ -120,11 +120,13 @@ export function yieldToWorkers(
   const doubles = [0, ...workersOf(plan)].map((thread) =>
     controlDoublesOf(plan.memory.control, thread),
   );
-  const isNearT = (): boolean =>
-    doubles.some((control) => {
-      const inMs = control[CONTROL_ARRIVAL_F64] - clock.nowMs();
+  const isNearT = (): boolean => {
+    const nowMs = clock.nowMs();
+    return doubles.some((control) => {
+      const inMs = control[CONTROL_ARRIVAL_F64] - nowMs;
       return control[CONTROL_ARRIVAL_F64] > 0 && inMs < beforeMs && inMs > -AFTER_T_MS;
     });
+  };
   const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, BUSY_PAUSE_MS));
   let leftMs = MAX_FOR_OPERATIONS_MS;
   return async () => {
