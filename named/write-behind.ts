@@ -16,8 +16,11 @@ const BATCH_AGENTS = 2048;
 const BATCH_BYTES = 1024 * 1024;
 /** Maximum records whose missing parts are read from the store at a time. */
 const READS = 32;
-/** Share of custody that snapshots may fill before they are moved to the store. */
-const SNAPSHOT_SHARE = 1 / 8;
+/** The range of the share of custody that snapshots may fill before they are moved to the store. */
+const MIN_SNAPSHOT_SHARE = 1 / 8;
+const MAX_SNAPSHOT_SHARE = 1 / 4;
+/** The snapshot of a small state with one client's latest result, words. */
+const SMALL_SNAPSHOT_WORDS = 64;
 /** Space in the journal's ring for the entry that drops one snapshot, bytes. */
 const ENDED_BYTES = 64;
 
@@ -38,6 +41,17 @@ export interface WriteBehindParts {
   readonly snapshots: RowSnapshots;
   /** Called with each batch that the store has taken. */
   readonly onSaved: (saved: readonly Activation[]) => void;
+}
+
+/**
+ * The words of custody that a worker's snapshots may fill. They grow with `maxActive`, because agents whose snapshots
+ * do not fit are written to the store over and over, although they stay loaded.
+ */
+function maxSnapshotWords({ view }: NamedThread): number {
+  const custodyWords = view.custody.words.length;
+  const workers = view.custodyBytes.length - 1;
+  const share = ((view.topology.named / workers) * SMALL_SNAPSHOT_WORDS) / custodyWords;
+  return custodyWords * Math.min(MAX_SNAPSHOT_SHARE, Math.max(MIN_SNAPSHOT_SHARE, share));
 }
 
 /**
@@ -64,7 +78,7 @@ export class WriteBehind {
   constructor(parts: WriteBehindParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
-    this.#maxSnapshotWords = parts.thread.view.custody.words.length * SNAPSHOT_SHARE;
+    this.#maxSnapshotWords = maxSnapshotWords(parts.thread);
   }
 
   /** Whether the agent has a record or learned timing that the store does not have yet. */
