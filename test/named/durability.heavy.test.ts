@@ -243,6 +243,25 @@ test("states that together exceed a worker's shared memory move to the store", a
   );
 });
 
+test.each([
+  [1000, true],
+  [10_000, false],
+])("with maxActive %i, a sixth of custody moves to the store: %s", async (maxActive, isMoved) => {
+  await using mesh = await startNamed({
+    kinds: kindsModule(`export const doc = defineKind({
+      state: () => ({ text: "" }),
+      idleMs: 600_000,
+      actions: { fill: (ctx) => void (ctx.state.text = "x".repeat(3900)) },
+    });`),
+    maxActive,
+    workers: 1,
+    custodyBytes: 8 * 2 ** 20,
+    dataDir: temporaryDirectory(),
+  });
+  for (let key = 0; key < 350; key++) await mesh.get("doc", String(key)).fill();
+  await expect.poll(async () => (await mesh.named.store.counts()).doc > 0).toBe(isMoved);
+});
+
 test("large states leave room for the small records of those that move to the store", async () => {
   await using mesh = await startNamed({
     kinds: kindsModule(`export const doc = defineKind({
