@@ -16,7 +16,7 @@ const KINDS = `import { defineKind } from "mesh-30k";
     state: () => ({ text: "" }),
     actions: {
       write: (ctx, length) => void (ctx.state.text = ctx.key.padEnd(length, ".")),
-      read: (ctx) => [ctx.state.text.replaceAll(".", ""), ctx.state.text.length],
+      read: (ctx) => [ctx.state.text.replace(/[.]+$/, ""), ctx.state.text.length],
     },
   });`;
 
