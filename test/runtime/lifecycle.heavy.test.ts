@@ -29,6 +29,8 @@ describe("options", () => {
     ["workers", "2", "workers", 'got "2"'],
     ["topology", { sectors: 0 }, "topology.sectors", "0"],
     ["topology", { agentsPerCluster: 1.5 }, "topology.agentsPerCluster", "1.5"],
+    ["topology", { classes: { fast: 1 } }, "topology.classes", 'got "fast"'],
+    ["topology", { classes: {} }, "topology.classes", "a sum of 0"],
     ["mailbox", { maxMessages: 0 }, "mailbox.maxMessages", "from 1 to 1000000, got 0"],
     ["mailbox", { maxBytes: 1 }, "mailbox.maxBytes", "got 1"],
     ["mailbox", { overflow: ["block"] }, "mailbox.overflow", "four policies"],
