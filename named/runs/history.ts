@@ -8,6 +8,7 @@ import type { Departures } from "./departures.ts";
 import { type Operation, Wait } from "./operation.ts";
 import type { Run } from "./run.ts";
 import { type Entry, isEffect, isReceipt } from "./stored/records.ts";
+import { replaceLabel } from "./wait-labels.ts";
 
 /**
  * How long a replay waits for the action to ask for the next recorded entry, ms. The action may be awaiting something
@@ -312,6 +313,10 @@ export class RunHistory {
     wait.deliver = deliver;
     if (entry === undefined || this.#isClosed) wait.deliver();
     else if (this.#open.delete(wait)) {
+      if (this.#run.isRun) {
+        const [other] = this.#open;
+        replaceLabel(this.#run.transaction, entry, other?.entry ?? this.#step);
+      }
       entry.order = ++this.#lastOrder;
       this.#changes?.onSettled(entry);
       this.#settled.push(wait);

@@ -46,6 +46,7 @@ import {
 } from "./stored/records.ts";
 import { type LogParts, RunLog } from "./stored/run-log.ts";
 import type { StoredErrors } from "./stored/stored-errors.ts";
+import { replaceLabel } from "./wait-labels.ts";
 
 /** A wait of at least this long is written when it begins, so that a replay waits only for the rest, ms. */
 const LONG_WAIT_MS = 1000;
@@ -659,6 +660,7 @@ export class Run {
       wait.onStart();
       return;
     }
+    if (this.isRun) replaceLabel(this.transaction, undefined, entry);
     // Start the operation before its entry is updated below, so that it sees the entry as the last attempt left it.
     new Promise((resolve) => resolve(start(wait))).then(
       (value) => history.settle(wait, false, value),

@@ -4,6 +4,7 @@ import { untilAborted } from "../../platform/until-aborted.ts";
 import type { Transaction } from "../transaction.ts";
 import type { Operation, Wait } from "./operation.ts";
 import type { Run } from "./run.ts";
+import { labelOf } from "./wait-labels.ts";
 
 /**
  * The length of a sleep that begins at `nowMs` (since the epoch), ms. It is 0 for a past date or a negative delay.
@@ -31,8 +32,8 @@ export function sleeping(run: Run, given: number | Date): Operation {
     const nowMs = run.wallMs();
     const delayMs = delayOf(time, nowMs);
     if (entry === undefined) return idleFor(run, wait, delayMs);
-    // Update what the agent waits for. Otherwise a report of a stall would name the step before this sleep.
-    if (run.isRun && entry.parent < 0) run.transaction.cell.waitsFor("the end of a sleep");
+    // This also replaces the label of a model, or of the action's own code.
+    if (run.isRun && entry.parent < 0) run.transaction.cell.waitsFor(labelOf(entry) as string);
     const wasCutOff = entry.attempts > 0 && entry.endedMs === undefined;
     if (!wasCutOff) {
       entry.startedMs = nowMs;

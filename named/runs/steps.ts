@@ -27,6 +27,7 @@ import { idleUntil } from "./sleeps.ts";
 import { AttemptContext } from "./step-context.ts";
 import { checkStep } from "./step-options.ts";
 import { digestOf, type Entry } from "./stored/records.ts";
+import { labelOf } from "./wait-labels.ts";
 
 /** How long a replay waits for the code of a repeated step to end after its timeout, ms. */
 const MAX_OVERRUN_MS = 60_000;
@@ -145,7 +146,7 @@ async function attempts(
       const hadTimedOut = timeoutMs !== undefined && run.wasStoppingChildIn(entry);
       let result: unknown;
       try {
-        ctx.waitsFor(`step ${JSON.stringify(name)}`);
+        ctx.waitsFor(labelOf(entry) as string);
         changes.begin(isAwaited);
         const isRetry = shown.attempt > (isReplay ? firstAttempt : 1);
         result = await inStepSpan(ctx.address, shown, () =>
