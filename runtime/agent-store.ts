@@ -116,7 +116,7 @@ async function withAgentsOf(from: MeshOptions["from"], store: AgentStore): Promi
 function otherStore(dataDir: string, whose: string): MeshError {
   return new MeshError(
     "MESH_STORE",
-    `nodes: ${dataDir} belongs to named agents of ${whose}; to move them, start that mesh as before, take a ` +
-      "backup, and start from it (--thaw) with a new data directory",
+    `nodes: ${dataDir} belongs to named agents of ${whose}; start it with the options store and nodes as before. ` +
+      "To move the agents, then take a backup, and restore it into a new data directory",
   );
 }

@@ -153,7 +153,7 @@ test("a mesh started from a restored directory has the original's states and log
   }
   const again = await restore(made.backup.path, "--data", folder);
   expect(again.code).toBe(1);
-  expect(again.talk).toMatch(/is in use .*expected an empty or a new directory/);
+  expect(again.talk).toMatch(/is not empty .*expected an empty or a new directory/);
 });
 
 test("a restore that was killed while it moved its files can be repeated", async () => {

@@ -133,7 +133,7 @@ async function checkUnused(data: string, use?: TargetUse): Promise<void> {
   const first = names.find((name) => !IGNORED.has(name) && !leftovers.includes(name));
   if (first === undefined) return;
   const unfinished = names.includes(RESTORE_PART) ? ", and a restore there has not finished" : "";
-  throw unusable(data, `is in use (it has ${first}${unfinished})`, use);
+  throw unusable(data, `is not empty (it has ${first}${unfinished})`, use);
 }
 
 function unusable(
