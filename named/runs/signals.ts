@@ -21,6 +21,7 @@ import type { Operation, Wait } from "./operation.ts";
 import { onUse } from "./promise-use.ts";
 import type { Run } from "./run.ts";
 import { type Entry, isReceipt } from "./stored/records.ts";
+import { signalsText } from "./wait-labels.ts";
 
 /** A run that waits longer for a signal is replayed after this time, ms, so that no stored due time is infinite. */
 const MAX_IDLE_MS = 30 * 86_400_000;
@@ -187,11 +188,6 @@ export class RunSignals {
     // The default deadline counts from the end of the wait.
     transaction.waits.extendTo(transaction.cell.clock.nowMs());
   }
-}
-
-/** Names the signals that a run waits for, in a sentence. */
-export function signalsText(names: readonly string[]): string {
-  return `the signal ${names.map((name) => JSON.stringify(name)).join(" or ")}`;
 }
 
 /** Checks the arguments of `ctx.receive`, and returns its names and its timeout in ms. Throws InvalidOptionError. */

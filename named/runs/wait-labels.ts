@@ -1,7 +1,11 @@
 /** Keeps up to date what `why` and the report of a stall say that an action waits for. */
 import type { Transaction } from "../transaction.ts";
-import { signalsText } from "./signals.ts";
 import type { Entry } from "./stored/records.ts";
+
+/** Names the signals that a run waits for, in a sentence. */
+export function signalsText(names: readonly string[]): string {
+  return `the signal ${names.map((name) => JSON.stringify(name)).join(" or ")}`;
+}
 
 /** The words that follow "waits for". Undefined for a model's operations, which describe their own phases. */
 export function labelOf({ type, name, awaits }: Entry): string | undefined {

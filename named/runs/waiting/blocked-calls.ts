@@ -14,8 +14,8 @@ import { errorReply, peekVerb } from "../../calls/calls.ts";
 import { Verb } from "../../calls/protocol.ts";
 import type { WorkerParts } from "../../worker-parts.ts";
 import type { Run } from "../run.ts";
-import { signalsText } from "../signals.ts";
 import { originOfCall } from "../stored/kept-runs.ts";
+import { signalsText } from "../wait-labels.ts";
 import { openRunOf } from "./interrupts.ts";
 import { answerWaiting, entriesOf, readCall, type WaitingCall } from "./waiting-calls.ts";
 
