@@ -15,10 +15,11 @@ import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
 import { usageOf } from "../harness/process-usage.ts";
 import { withDirectory } from "./directory.ts";
 
-const SERVICES = parameter("watch-services services", { smoke: 3, full: 136 });
+const SERVICES = parameter("watch-services services", { smoke: 136, full: 136 });
 /** The heap needs a few minutes to reach its usual size. */
 const SETTLE_MS = parameter("watch-services settle ms", { smoke: 100, full: 180_000 });
-const WINDOW_MS = parameter("watch-services window ms", { smoke: 500, full: 60_000 });
+/** The kernel counts CPU time in steps of 10 ms, so even a smoke run needs two whole rounds of probes. */
+const WINDOW_MS = parameter("watch-services window ms", { smoke: 10_000, full: 60_000 });
 const FIRST_PROBES_MS = 60_000;
 const BIN = fileURLToPath(packageUrl("runtime/index.js"));
 
