@@ -55,6 +55,8 @@ export class CellExtras {
   hasAsked = false;
   /** What the last turn was waiting for when its message timed out; cleared when a later turn ends in time. */
   waitedFor: string | undefined = undefined;
+  /** The first line of a named agent's MESH_STATE_UNREADABLE, until a load succeeds. */
+  unreadableState: string | undefined = undefined;
   /** What the open turn has sent durably. */
   sends: TurnSends | undefined = undefined;
   /** The version that the agent switches to when the current turn is over. */
@@ -127,7 +129,7 @@ export function forgetTurn(extras: CellExtras): void {
 }
 
 /** Maximum length of a `waitsFor` text, characters. */
-const MAX_WAITS_FOR = 200;
+export const MAX_WAITS_FOR = 200;
 
 /**
  * One incarnation of one agent on its thread: its state, and the {@link ActorContext} that its behavior

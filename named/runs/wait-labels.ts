@@ -1,17 +1,23 @@
 /** Keeps up to date what `why` and the report of a stall say that an action waits for. */
+import { MAX_WAITS_FOR } from "../../actors/cell.ts";
 import type { Transaction } from "../transaction.ts";
 import type { Entry } from "./stored/records.ts";
+
+/** The label of a model's request in flight, which is either an operation of its own or part of a step. */
+const MODEL = "the model";
 
 /** Names the signals that a run waits for, in a sentence. */
 export function signalsText(names: readonly string[]): string {
   return `the signal ${names.map((name) => JSON.stringify(name)).join(" or ")}`;
 }
 
-/** The words that follow "waits for". Undefined for a model's operations, which describe their own phases. */
+/** The words that follow "waits for". Undefined for a tool, whose loop names all tools that run. */
 export function labelOf({ type, name, awaits }: Entry): string | undefined {
   switch (type) {
     case "step":
       return `step ${JSON.stringify(name)}`;
+    case "model":
+      return MODEL;
     case "sleep":
       return "the end of a sleep";
     case "receive":
@@ -26,7 +32,7 @@ export function labelOf({ type, name, awaits }: Entry): string | undefined {
 }
 
 /**
- * If the action's label is that of `ended`, replaces it with that of `open`. Without `ended`, it only fills in a missing
+ * If the action's label comes from `ended`, replaces it with that of `open`. Without `ended`, it only fills in a missing
  * label. So one that the action's own code has set stays.
  */
 export function replaceLabel(
@@ -34,6 +40,11 @@ export function replaceLabel(
   ended: Entry | undefined,
   open: Entry | undefined,
 ): void {
-  if (isOver || cell.extras?.waitsFor !== (ended && labelOf(ended))) return;
-  cell.more.waitsFor = open && labelOf(open);
+  const label = cell.extras?.waitsFor;
+  const isStale = label === cutLabelOf(ended) || (ended?.type === "step" && label === MODEL);
+  if (isStale && !isOver) cell.more.waitsFor = cutLabelOf(open);
+}
+
+function cutLabelOf(entry: Entry | undefined): string | undefined {
+  return entry && labelOf(entry)?.slice(0, MAX_WAITS_FOR);
 }

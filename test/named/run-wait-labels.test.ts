@@ -6,7 +6,11 @@ const forever = () => new Promise(() => {});
 const slow = defineKind({ state: () => ({}), actions: { hang: forever } });
 
 async function waitsFor(work) {
-  const options = { definition: { signals: { paid: signal() } }, kinds: { slow } };
+  const options = {
+    definition: { signals: { paid: signal() } },
+    kinds: { slow },
+    llm: { script: () => "hello" },
+  };
   const { mesh, oneWay } = await start(work, options);
   await oneWay.work();
   await mesh.advance(500);
@@ -15,6 +19,9 @@ async function waitsFor(work) {
 
 test.each([
   ["step", (_, step) => step("quick")],
+  ["step with a long name", (_, step) => step("n".repeat(200))],
+  ["model", (ctx, step) => step("quick").then(() => ctx.llm.complete("Hi."))],
+  ["step's model", (ctx, step) => step("ask", () => ctx.llm.complete("Hi."))],
   ["sleep", (ctx) => ctx.sleep(10)],
   ["wait for a signal", (ctx) => ctx.receive("paid", { timeoutMs: 10 })],
   ["call", (ctx) => ctx.get("account", "b").debit(1)],
