@@ -83,5 +83,5 @@ export function restartGroup(strategy: RestartStrategy, child: number, count: nu
 function expect(field: string, value: unknown, isValid: boolean, expected: string): void {
   if (isValid) return;
   const shown = typeof value === "string" ? JSON.stringify(value) : String(value);
-  throw new ArgumentError(`supervision.${field}`, expected, shown);
+  throw new ArgumentError(`supervision.${field}`, expected, value, shown);
 }

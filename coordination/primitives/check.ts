@@ -7,13 +7,14 @@
 export class ArgumentError extends RangeError {
   readonly field: string;
   readonly expected: string;
-  readonly got: string;
+  readonly got: unknown;
 
-  constructor(field: string, expected: string, got: string | number) {
-    super(`${field}: expected ${expected}, got ${got}`);
+  /** `shown` stands for `got` in the message. */
+  constructor(field: string, expected: string, got: unknown, shown: string = String(got)) {
+    super(`${field}: expected ${expected}, got ${shown}`);
     this.field = field;
     this.expected = expected;
-    this.got = `${got}`;
+    this.got = got;
   }
 }
 

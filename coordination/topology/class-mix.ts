@@ -81,7 +81,7 @@ function checkShares(shares: ClassShares): void {
   for (const [name, share] of Object.entries(shares)) {
     if (!IMPEDANCE_CLASSES.some((entry) => entry.name === name)) {
       const names = IMPEDANCE_CLASSES.map((entry) => entry.name).join(", ");
-      throw new ArgumentError("classes", `names among ${names}`, JSON.stringify(name));
+      throw new ArgumentError("classes", `names among ${names}`, name, JSON.stringify(name));
     }
     if (!(share >= 0 && share < Infinity)) {
       throw new ArgumentError(`classes.${name}`, "a share from 0 up", share);

@@ -49,7 +49,7 @@ export function impedanceClassIndex(name: ImpedanceClass): number {
   const index = IMPEDANCE_CLASSES.findIndex((entry) => entry.name === name);
   if (index >= 0) return index;
   const names = IMPEDANCE_CLASSES.map((entry) => entry.name).join(", ");
-  throw new ArgumentError("impedance class", `one of ${names}`, JSON.stringify(name));
+  throw new ArgumentError("impedance class", `one of ${names}`, name, JSON.stringify(name));
 }
 
 /** Name of the class with this index, 0–5; RangeError outside. */

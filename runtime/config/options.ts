@@ -8,7 +8,6 @@ import type { ReloadOptions } from "../../api/services/reload-api.ts";
 import { TRUST_LEVELS } from "../../api/services/trust-api.ts";
 import { PREDICTOR_KINDS } from "../../coordination/prediction/prediction.ts";
 import { ArgumentError } from "../../coordination/primitives/check.ts";
-import { parseJson } from "../../coordination/primitives/values.ts";
 import {
   BREAKER_SETTINGS,
   type BreakerSettings,
@@ -211,8 +210,8 @@ function named<T>(prefix: string, options: object | undefined, check: () => T): 
     const { expected, got } = error;
     const field = error.field.replace(/^supervision\./, "");
     const given = valueAt(options, field) ?? got;
-    // Of an object, only the check knows which part is wrong. It may have quoted that part.
-    const value = typeof given === "object" ? (parseJson(got) ?? got) : given;
+    // Of an object, only the check knows which part is wrong.
+    const value = typeof given === "object" ? got : given;
     throw new InvalidOptionError(`${prefix}.${field}`, value, expected);
   }
 }
