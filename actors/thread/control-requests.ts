@@ -228,6 +228,7 @@ export interface InspectReply {
   readonly waitsFor?: string;
   /** What the last turn was waiting for when it timed out. */
   readonly waitedFor?: string;
+  readonly unreadableState?: string;
   readonly clock?: RemoteClockReading;
   /** The next message in its mailbox. */
   readonly head?: string;

@@ -86,6 +86,8 @@ export interface BackupStatus {
    * if none has failed yet, but this node cannot write that directory.
    */
   readonly failure?: string | undefined;
+  /** Set if `failure` is that warning about the directory, and not a backup's error. */
+  readonly isUnwritable?: true;
 }
 
 /** What a mesh stores about its backups: in its data directory, or on several nodes in their shared configuration. */

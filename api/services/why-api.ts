@@ -32,6 +32,8 @@ export interface Why {
   };
   /** What its last message was waiting for (`ctx.waitsFor`) when it timed out. */
   readonly waitedFor?: string;
+  /** The error's first line, if a load of this named agent has failed with MESH_STATE_UNREADABLE and none has succeeded since. */
+  readonly unreadableState?: string;
   readonly queue: {
     readonly depth: number;
     /** The next message, as truncated text. */

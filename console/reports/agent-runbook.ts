@@ -16,9 +16,8 @@ import { type Finding, type Proposal, thawOf } from "./incident-runbook.ts";
 
 const REACHED = "1 Can work reach it?";
 const WORKS = "2 Does it work?";
-/** The start of what a call waits for when its node's code is too old, and of the error MESH_STATE_UNREADABLE. */
+/** The start of what a call waits for when its node's code is too old. */
 const AWAITS_UPGRADE = "a node whose kinds have ";
-const UNREADABLE = "the stored state of ";
 
 /**
  * Runs the runbook for `name`. Throws UnknownActorError if there is no such agent.
@@ -76,7 +75,7 @@ function checkReachable(mesh: Mesh, why: Why): Finding {
 
 /** Why the deployed code cannot serve the agent, as after a rollback past a migration; undefined if it can. */
 async function codeMismatchOf(mesh: Mesh, why: Why): Promise<string | undefined> {
-  const { address, worker, workerAnswers, current, health } = why;
+  const { address, worker, workerAnswers, current, unreadableState } = why;
   if (current?.waitsFor?.startsWith(AWAITS_UPGRADE))
     return `is blocked: it waits for ${current.waitsFor}`;
   const kind = mesh.named?.kinds.find(({ name }) => name === kindOfName(address));
@@ -88,8 +87,7 @@ async function codeMismatchOf(mesh: Mesh, why: Why): Promise<string | undefined>
   // Another node may run newer code than this one.
   if (stored.version > kind.version && /^worker-\d+$/.test(worker))
     return `${fault}: its stored state has version ${stored.version}, and the kind has version ${kind.version}`;
-  const error = health?.lastError?.message;
-  return error?.startsWith(UNREADABLE) ? `${fault}: ${error}` : undefined;
+  return unreadableState && `${fault}: ${unreadableState}`;
 }
 
 function checkWork(mesh: Mesh, why: Why, concern: Concern | undefined): Finding {

@@ -21,7 +21,8 @@ export async function backupLine(
   mesh: Mesh,
   nowMs: number,
 ): Promise<CheckLine<"ok" | "attention">> {
-  const { uptimeMs, nodes, backups: { last, schedule, failure } = {} } = mesh.status();
+  const { uptimeMs, nodes, backups = {} } = mesh.status();
+  const { last, schedule, failure, isUnwritable } = backups;
   const copies = await keptCopies(mesh.dataDir);
   if (copies === undefined && last === undefined) {
     const found =
@@ -46,9 +47,7 @@ export async function backupLine(
     isGone &&
       "the last backup is gone: set backups.to to a disk that lasts, and check that it is mounted",
     last?.hasDamage && "the last backup has damaged agents",
-    failure?.startsWith("backups.to:")
-      ? failure
-      : failure && `the scheduled backup failed: ${failure}`,
+    isUnwritable ? failure : failure && `the scheduled backup failed: ${failure}`,
     isLeftToDatabase && "the data is in PostgreSQL, whose backups the mesh cannot see",
     last && `the last is ${formatDuration(Math.max(0, nowMs - last.takenMs))} old, in ${last.path}`,
     last && isOnSameDisk(last.path, mesh.dataDir) && "that is the data directory's disk",

@@ -152,10 +152,13 @@ export class ActionRunner implements TurnSteps {
       try {
         await this.#parts.loader.load(activation, kind, permit);
         this.#parts.loader.unreadable.delete(kind, activation.name);
+        if (cell.extras !== undefined) cell.extras.unreadableState = undefined;
         this.#parts.addedFields.check(activation, false);
       } catch (error) {
-        if (error instanceof MeshError && error.code === "MESH_STATE_UNREADABLE")
+        if (error instanceof MeshError && error.code === "MESH_STATE_UNREADABLE") {
           this.#parts.loader.unreadable.add(kind, activation.name, error.message);
+          cell.more.unreadableState = error.message.split("\n", 1)[0];
+        }
         release();
         throw error;
       }

@@ -99,7 +99,9 @@ export class MeshBackups {
     const { last, failure } = this.#records.backupRecord;
     if (this.#plan === undefined || this.#scheduler === undefined) return last && { last };
     const schedule = { to: this.#plan.to, dueMs: this.#scheduler.dueMs };
-    return { last, failure: failure ?? this.#unwritable, schedule };
+    if (failure === undefined && this.#unwritable !== undefined)
+      return { last, failure: this.#unwritable, isUnwritable: true, schedule };
+    return { last, failure, schedule };
   }
 
   /** Follows the schedule from now on, if there is one. Warns if its directory cannot be written. */

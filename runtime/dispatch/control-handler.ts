@@ -10,7 +10,7 @@ import type {
 } from "../../actors/thread/control-requests.ts";
 import { HEADER_VERB, KEYED_VERB } from "../../actors/thread/names.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
-import { errorText } from "../../coordination/primitives/values.ts";
+import { defined, errorText } from "../../coordination/primitives/values.ts";
 import { OFFLINE, staysDown } from "../../coordination/registry/agent-state.ts";
 import { rowOfRef } from "../../coordination/registry/child-ref.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
@@ -274,13 +274,12 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       .map((child) => addressOf(view.topology, child));
     const head = thread.mailboxes.peek(agent);
     const clock = thread.remotes.clocks.reading(agent);
+    const { waitsFor, waitedFor, unreadableState } = cell?.extras ?? {};
     return {
       state: printed(cell?.state, MAX_STATE_TEXT),
       children,
       ...(cell !== undefined && cell.slot !== 0 && { message: messageIn(cell.slot) }),
-      ...(cell?.extras?.waitsFor !== undefined && { waitsFor: cell.extras.waitsFor }),
-      ...(cell?.extras?.waitedFor !== undefined && { waitedFor: cell.extras.waitedFor }),
-      ...(clock !== undefined && { clock }),
+      ...defined({ waitsFor, waitedFor, unreadableState, clock }),
       ...(head !== EMPTY && { head: messageIn(head) }),
     };
   }

@@ -58,7 +58,7 @@ export async function readWhy(
         waitsOn: waitChainOf(view, index),
       },
     }),
-    ...(reply?.waitedFor !== undefined && { waitedFor: reply.waitedFor }),
+    ...defined({ waitedFor: reply?.waitedFor, unreadableState: reply?.unreadableState }),
     queue: { depth: registry.queueDepth[index], ...defined({ head: reply?.head }) },
     ...(!answers && worker.current !== undefined && { blockedBy: worker.current }),
     ...(stack !== undefined && { stack }),

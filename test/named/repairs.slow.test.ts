@@ -146,5 +146,7 @@ test("a backups.to that cannot be written is reported at the start, and in healt
   await expect
     .poll(() => warn.mock.calls)
     .toContainEqual([expect.stringContaining(file), { code: "MESH_BACKUPS_UNWRITABLE" }]);
-  expect((await commandLine(dataDir, "health")).stdout).toMatch(/backups\.to: /);
+  const { stdout } = await commandLine(dataDir, "health");
+  expect(stdout).toMatch(/backups\.to: /);
+  expect(stdout).not.toContain("backup failed");
 });
