@@ -19,6 +19,8 @@ const EACH: TestProjectInlineConfiguration["test"] = {
   pool: "forks",
   // The built package is plain JavaScript, so let Node load it: that matches real use and is faster than the runner.
   server: { deps: { external: [/\/dist\//] } },
+  // Keeps transformed modules by their content, so that each further run, shard or Node does not transform them again.
+  experimental: { fsModuleCache: true },
   setupFiles: ["test/support/property-seed.ts"],
   // Some tests take 40 s on two slow cores.
   testTimeout: 120_000,
@@ -92,8 +94,9 @@ const config: ViteUserConfig = {
           name: "services",
           include: ["test/*/*.service.test.ts"],
           exclude: DEPLOYS,
+          // They share their two workers with the integration tests. A third gains nothing on two cores.
           maxWorkers: 2,
-          sequence: { groupOrder: 2 },
+          sequence: { groupOrder: 1 },
         },
       },
       {
@@ -102,7 +105,7 @@ const config: ViteUserConfig = {
           name: "deploys",
           include: DEPLOYS,
           maxWorkers: 1,
-          sequence: { groupOrder: 3 },
+          sequence: { groupOrder: 2 },
         },
       },
     ],

@@ -8,7 +8,7 @@ import { readDurations } from "./durations.ts";
 import { divide, type Group, type Job, secondsOf } from "./shards.ts";
 
 /** The time of `check_source` and of the single test that `.ci/all` runs with it. */
-const CHECKS_SECONDS = 60;
+const CHECKS_SECONDS = 110;
 /** For a file without a recorded duration, by project. */
 const UNRECORDED_SECONDS: Readonly<Record<string, number>> = {
   units: 0.3,
