@@ -15,7 +15,8 @@ import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
 import { usageOf } from "../harness/process-usage.ts";
 import { withDirectory } from "./directory.ts";
 
-const SERVICES = parameter("watch-services services", { smoke: 136, full: 136 });
+/** Also in a smoke run, whose short window would otherwise see no probe. */
+const SERVICES = 136;
 /** The heap needs a few minutes to reach its usual size. */
 const SETTLE_MS = parameter("watch-services settle ms", { smoke: 100, full: 180_000 });
 /** The kernel counts CPU time in steps of 10 ms, so even a smoke run needs two whole rounds of probes. */
