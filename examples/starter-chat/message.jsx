@@ -1,5 +1,5 @@
 // A message and its parts. They are memoized, so that a token renders only the part that it extends.
-import { memo } from "react";
+import { memo, useDeferredValue } from "react";
 import ReactMarkdown from "react-markdown";
 import remarkGfm from "remark-gfm";
 import { ToolCard } from "./tool-card.jsx";
@@ -64,7 +64,12 @@ const ELEMENTS = {
     ),
 };
 
+// Each token parses the whole text again. Deferring that lets a slow device skip renders, and still handle a click on Stop.
 function Markdown({ text }) {
+  return <ParsedMarkdown text={useDeferredValue(text)} />;
+}
+
+const ParsedMarkdown = memo(function ParsedMarkdown({ text }) {
   return (
     <div className="markdown">
       <ReactMarkdown remarkPlugins={[remarkGfm]} components={ELEMENTS}>
@@ -72,4 +77,4 @@ function Markdown({ text }) {
       </ReactMarkdown>
     </div>
   );
-}
+});
