@@ -8,7 +8,6 @@ import type { GrowingCapabilityTable } from "../coordination/registry/capability
 import type { NamedClient } from "../named/client.ts";
 import type { RemoteKindSettings } from "../named/remote/protocol.ts";
 import type { AgentStore } from "../named/stores/store.ts";
-import { DeviceDirectory } from "../network/devices/device-directory.ts";
 import { AbortReports } from "../network/devices/hub/abort-reports.ts";
 import { LocalDevices } from "../network/devices/hub/hub.ts";
 import type { NodeLayerPorts } from "../network/nodes/node-layer.ts";
@@ -16,6 +15,7 @@ import { systemClock } from "../platform/clock.ts";
 import { type Scheduler, systemLater } from "../platform/scheduler.ts";
 import type { AlertSink } from "../supervisors/alerts/alert-board.ts";
 import { readRemoteKinds } from "./config/remote-kinds.ts";
+import { DeviceDirectory } from "./device-directory.ts";
 import { needsStoredToken, withJoinTokens } from "./join-tokens.ts";
 import type { MainServices } from "./main-services.ts";
 import { isUnderMaintenance, servicesOf } from "./named-services.ts";

@@ -4,11 +4,11 @@ import type { RemoteKind } from "../api/named/devices.ts";
 import type { MemberChanges, Services } from "../api/named/services.ts";
 import { FROZEN_MARKS, RouteMark } from "../coordination/routing/routes.ts";
 import type { Members, RemoteKindSettings } from "../named/remote/protocol.ts";
-import type { DeviceDirectory } from "../network/devices/device-directory.ts";
 import type { LocalDevices } from "../network/devices/hub/hub.ts";
-import type { ServiceFleet } from "../network/devices/services/fleet.ts";
+import type { ServiceFleet } from "../network/services/fleet.ts";
 import { SerialTasks } from "../platform/promises.ts";
 import { readRemoteKinds, workerSettingsOf } from "./config/remote-kinds.ts";
+import type { DeviceDirectory } from "./device-directory.ts";
 import type { MainServices } from "./main-services.ts";
 
 /** The marks that an operator sets. The others are the mesh's own reactions to trouble. */

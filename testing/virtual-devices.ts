@@ -1,9 +1,9 @@
 import type { RemoteKind } from "../api/named/devices.ts";
 import { NamedClient } from "../named/client.ts";
 import type { EnrolmentSource } from "../named/groups/kind-selections.ts";
-import { DeviceDirectory } from "../network/devices/device-directory.ts";
 import type { JoinEndpoint } from "../network/devices/endpoint.ts";
 import { LocalDevices } from "../network/devices/hub/hub.ts";
+import { DeviceDirectory } from "../runtime/device-directory.ts";
 import { watchAborts } from "../runtime/named-devices.ts";
 import type { Machine } from "./virtual-process.ts";
 

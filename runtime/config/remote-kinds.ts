@@ -15,7 +15,7 @@ import {
   firmwareOf,
   joinsWhenCalled,
 } from "../../network/devices/mqtt/options.ts";
-import { type Member, readMembers } from "../../network/devices/services/options.ts";
+import { type Member, readMembers } from "../../network/services/options.ts";
 
 const FIELDS: readonly (keyof RemoteKindOptions)[] = [
   "joinToken",

@@ -20,6 +20,7 @@ const LAYERS = [
   "testing/demo",
   "runtime",
   "network/web",
+  "network/services",
   "network/devices",
   "network/nodes",
   "network/adapters",

@@ -1,5 +1,5 @@
 /** When a service is restarted or given up, and when its alert stays firing. All of it follows from the stored outages. */
-import { backOffMs } from "../../../platform/back-off.ts";
+import { backOffMs } from "../../platform/back-off.ts";
 import type { StoredOutage } from "./outage-log.ts";
 
 /** Automatic restarts after which the mesh gives a service up. */

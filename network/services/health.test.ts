@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { systemLater } from "../../../platform/scheduler.ts";
+import { systemLater } from "../../platform/scheduler.ts";
 import { ServiceHealth } from "./health.ts";
 import { readMembers } from "./options.ts";
 import { Workload } from "./workload.ts";

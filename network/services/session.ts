@@ -8,25 +8,20 @@
  *
  * A message that is dropped before `sent` loses nothing: the mesh delivers it again, or reports it as not sent.
  */
-import { thrownMessage } from "../../../api/actor/error-details.ts";
-import type { MeshError } from "../../../api/actor/errors.ts";
-import type {
-  Delivery,
-  DeviceError,
-  DeviceLink,
-  DeviceSession,
-} from "../../../api/named/devices.ts";
-import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
-import { CALL_TIMEOUT_MS } from "../../../named/calls/calls.ts";
-import { MAX_SERVICE_LEAD_MS } from "../../../named/remote/protocol.ts";
-import { wallNowMs } from "../../../platform/clock.ts";
-import type { HttpPool, RawHttpReply } from "../../../platform/http/http-pool.ts";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import type { MeshError } from "../../api/actor/errors.ts";
+import type { Delivery, DeviceError, DeviceLink, DeviceSession } from "../../api/named/devices.ts";
+import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
+import { CALL_TIMEOUT_MS } from "../../named/calls/calls.ts";
+import { MAX_SERVICE_LEAD_MS } from "../../named/remote/protocol.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import type { HttpPool, RawHttpReply } from "../../platform/http/http-pool.ts";
 import {
   connectionProblem,
   isTooLong,
   wasConnectionClosed,
-} from "../../../platform/http/http-retry.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
+} from "../../platform/http/http-retry.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ServiceHealth } from "./health.ts";
 import { outcomeOf, requestOf, type ServiceRequest, tooLongError } from "./messages.ts";
 import type { Member } from "./options.ts";

@@ -2,10 +2,10 @@
  * The write-ahead record of the requests to one service. A request is recorded in the store before its first byte is
  * written, so any later process or node knows whether it may have arrived.
  */
-import type { Clock } from "../../../api/actor/ports.ts";
-import type { Delivery } from "../../../api/named/devices.ts";
-import { wallNowMs } from "../../../platform/clock.ts";
-import type { Entry } from "../key-records.ts";
+import type { Clock } from "../../api/actor/ports.ts";
+import type { Delivery } from "../../api/named/devices.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import type { Entry } from "../devices/key-records.ts";
 
 /** Ids that are kept of mailbox messages. A worker waits for the journal after half as many: see `open-messages.ts`. */
 const MAX_SENT_MESSAGES = 64;

@@ -1,13 +1,13 @@
 /** Converts a delivery into an HTTP request, and a response into a value or an error. */
-import { thrownMessage } from "../../../api/actor/error-details.ts";
-import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
-import type { Delivery, DeviceError } from "../../../api/named/devices.ts";
-import { retryAfterMs } from "../../../platform/back-off.ts";
-import { refusalOf } from "../../../platform/http/http-answer.ts";
-import type { RawHttpReply } from "../../../platform/http/http-pool.ts";
-import { isBusyStatus } from "../../../platform/http/http-retry.ts";
-import { textOf } from "../../../platform/http/http-text.ts";
-import { withCollections } from "../../../platform/json-collections.ts";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { Delivery, DeviceError } from "../../api/named/devices.ts";
+import { retryAfterMs } from "../../platform/back-off.ts";
+import { refusalOf } from "../../platform/http/http-answer.ts";
+import type { RawHttpReply } from "../../platform/http/http-pool.ts";
+import { isBusyStatus } from "../../platform/http/http-retry.ts";
+import { textOf } from "../../platform/http/http-text.ts";
+import { withCollections } from "../../platform/json-collections.ts";
 import type { Member } from "./options.ts";
 import { maskSecrets } from "./secrets.ts";
 import { requestIdOf } from "./sent-requests.ts";

@@ -1,6 +1,6 @@
 // The restart policy and the alerts of services, on a virtual clock.
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Semaphore } from "../../../platform/http/semaphore.ts";
+import { Semaphore } from "../../platform/http/semaphore.ts";
 import { KindSupervisor } from "./kind-supervisor.ts";
 import { SupervisedService } from "./supervised-service.ts";
 

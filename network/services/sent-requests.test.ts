@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import type { Delivery } from "../../../api/named/devices.ts";
-import { MemoryStore } from "../../../named/stores/memory-store.ts";
-import { systemClock } from "../../../platform/clock.ts";
-import { KeyRecords, type KeyStore } from "../key-records.ts";
+import type { Delivery } from "../../api/named/devices.ts";
+import { MemoryStore } from "../../named/stores/memory-store.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { KeyRecords, type KeyStore } from "../devices/key-records.ts";
 import { SentRequests } from "./sent-requests.ts";
 
-const FIXTURE = new URL("../../../test/fixtures/sent-record-1.json", import.meta.url);
+const FIXTURE = new URL("../../test/fixtures/sent-record-1.json", import.meta.url);
 
 /** The record of one service, as a new process opens it. */
 function open(store: KeyStore, isRestored = false): SentRequests {

@@ -1,7 +1,7 @@
 /** The stored outages of one service. Memory is ahead of the store, so a failing store delays nothing. */
-import { thrownMessage } from "../../../api/actor/error-details.ts";
-import type { ServiceOutage } from "../../../api/named/services.ts";
-import type { Entry } from "../key-records.ts";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import type { ServiceOutage } from "../../api/named/services.ts";
+import type { Entry } from "../devices/key-records.ts";
 
 /** The outages that are kept of one member, and for how long after their end, ms. */
 const MAX_OUTAGES = 1000;

@@ -1,6 +1,6 @@
 /** Hides a member's configured secrets in what its service answers. Error pages often quote the request. */
 import { unescape as percentDecode } from "node:querystring";
-import { basicLogin } from "../../../platform/http/http-headers.ts";
+import { basicLogin } from "../../platform/http/http-headers.ts";
 import type { Member } from "./options.ts";
 import { probeUrlOf } from "./urls.ts";
 

@@ -1,11 +1,11 @@
-import type { Clock, Log } from "../../../api/actor/ports.ts";
-import { keyOfName } from "../../../api/named/name.ts";
-import type { ServiceRestart } from "../../../api/named/services.ts";
-import type { Alert } from "../../../api/services/alert-api.ts";
-import { describeRestartEnd } from "../../../coordination/registry/agent-health.ts";
-import { wallOffsetMs } from "../../../platform/clock.ts";
-import type { CommandEnd } from "../../../platform/run-command.ts";
-import type { AlertSink } from "../../../supervisors/alerts/alert-board.ts";
+import type { Clock, Log } from "../../api/actor/ports.ts";
+import { keyOfName } from "../../api/named/name.ts";
+import type { ServiceRestart } from "../../api/named/services.ts";
+import type { Alert } from "../../api/services/alert-api.ts";
+import { describeRestartEnd } from "../../coordination/registry/agent-health.ts";
+import { wallOffsetMs } from "../../platform/clock.ts";
+import type { CommandEnd } from "../../platform/run-command.ts";
+import type { AlertSink } from "../../supervisors/alerts/alert-board.ts";
 import type { ServiceHealth } from "./health.ts";
 import type { Member } from "./options.ts";
 import {

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { KeyRecords } from "../key-records.ts";
+import { KeyRecords } from "../devices/key-records.ts";
 import { OutageLog } from "./outage-log.ts";
 import { restartCount } from "./restart-policy.ts";
 
 const fixture = JSON.parse(
-  readFileSync(new URL("../../../test/fixtures/outages.json", import.meta.url), "utf8"),
+  readFileSync(new URL("../../test/fixtures/outages.json", import.meta.url), "utf8"),
 );
 
 async function opened(name: string): Promise<OutageLog> {

@@ -1,5 +1,5 @@
-import type { Semaphore } from "../../../platform/http/semaphore.ts";
-import type { CommandEnd } from "../../../platform/run-command.ts";
+import type { Semaphore } from "../../platform/http/semaphore.ts";
+import type { CommandEnd } from "../../platform/run-command.ts";
 import { hasSharedCause } from "./restart-policy.ts";
 import type { SupervisedService, SupervisionPorts } from "./supervised-service.ts";
 

@@ -1,17 +1,17 @@
-import type { Log } from "../../api/actor/ports.ts";
-import type { Devices } from "../../api/named/device-access.ts";
-import type { DeviceHub } from "../../api/named/devices.ts";
-import { keyOfName, kindOfName } from "../../api/named/name.ts";
-import type { Enrolment } from "../../named/groups/kind-selections.ts";
-import { connectionLimit } from "../../platform/files/open-files.ts";
-import { JoinEndpoint } from "./endpoint.ts";
-import { cachedEnrolments, type EnrolmentsPorts } from "./enrolments.ts";
-import type { LocalDevices } from "./hub/hub.ts";
-import { KeyRecords, type KeyStore } from "./key-records.ts";
-import { KeyRegistry } from "./key-registry.ts";
-import { MqttBridge } from "./mqtt/bridge.ts";
-import { ServiceBridge } from "./services/bridge.ts";
-import { type FleetSurroundings, ServiceFleet } from "./services/fleet.ts";
+import type { Log } from "../api/actor/ports.ts";
+import type { Devices } from "../api/named/device-access.ts";
+import type { DeviceHub } from "../api/named/devices.ts";
+import { keyOfName, kindOfName } from "../api/named/name.ts";
+import type { Enrolment } from "../named/groups/kind-selections.ts";
+import { JoinEndpoint } from "../network/devices/endpoint.ts";
+import { cachedEnrolments, type EnrolmentsPorts } from "../network/devices/enrolments.ts";
+import type { LocalDevices } from "../network/devices/hub/hub.ts";
+import { KeyRecords, type KeyStore } from "../network/devices/key-records.ts";
+import { KeyRegistry } from "../network/devices/key-registry.ts";
+import { MqttBridge } from "../network/devices/mqtt/bridge.ts";
+import { ServiceBridge } from "../network/services/bridge.ts";
+import { type FleetSurroundings, ServiceFleet } from "../network/services/fleet.ts";
+import { connectionLimit } from "../platform/files/open-files.ts";
 
 /** Maximum device connections of a node. Further ones are closed as `busy`. */
 const MAX_CONNECTIONS = 100_000;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readRemoteKinds } from "../../../runtime/config/remote-kinds.ts";
+import { readRemoteKinds } from "../../runtime/config/remote-kinds.ts";
 
 const URL = "http://ann:hunter2@127.0.0.1:1";
 const member = (auth: unknown) => ({ http: { members: { auth } } });

@@ -1,5 +1,5 @@
 /** A member's restart command, and the warning of one that could not start. */
-import { canRun } from "../../../platform/run-command.ts";
+import { canRun } from "../../platform/run-command.ts";
 import type { Member } from "./options.ts";
 
 /** The program and its arguments, with the member's key in place of `{key}`; empty without `restart`. */

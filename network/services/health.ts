@@ -1,13 +1,13 @@
-import type { Clock } from "../../../api/actor/ports.ts";
-import type { ServiceState } from "../../../api/named/services.ts";
-import type { Probe, ProbeAnswer, ProbeTarget } from "../../../platform/http/http-probe.ts";
+import type { Clock } from "../../api/actor/ports.ts";
+import type { ServiceState } from "../../api/named/services.ts";
+import type { Probe, ProbeAnswer, ProbeTarget } from "../../platform/http/http-probe.ts";
 import {
   connectionProblem,
   isDownStatus,
   PROBES_UNTIL_DOWN,
-} from "../../../platform/http/http-retry.ts";
-import type { LoopBatches } from "../../../platform/loop-batches.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
+} from "../../platform/http/http-retry.ts";
+import type { LoopBatches } from "../../platform/loop-batches.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Member } from "./options.ts";
 import { maskSecrets } from "./secrets.ts";
 import { probeUrlOf, withSlashIfRedirected } from "./urls.ts";

@@ -1,8 +1,8 @@
 /** The stored outages of all members, also of those that other nodes probe or that have been removed. */
-import { InvalidOptionError } from "../../../api/actor/errors.ts";
-import { keyOfName, kindOfName } from "../../../api/named/name.ts";
-import type { OutageQuery, ServiceOutage } from "../../../api/named/services.ts";
-import type { KeyRecords } from "../key-records.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { keyOfName, kindOfName } from "../../api/named/name.ts";
+import type { OutageQuery, ServiceOutage } from "../../api/named/services.ts";
+import type { KeyRecords } from "../devices/key-records.ts";
 import type { ServiceBridge } from "./bridge.ts";
 import { keptOutages, type OutageRecord, type StoredOutage } from "./outage-log.ts";
 

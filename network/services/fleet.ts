@@ -3,26 +3,26 @@ import type {
   ProbedHealth,
   ServiceRepair,
   ServiceWatch,
-} from "../../../actors/inspection/service-watch.ts";
-import { thrownMessage } from "../../../api/actor/error-details.ts";
-import { InvalidOptionError } from "../../../api/actor/errors.ts";
-import type { ListedAgent, Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { RemoteKind } from "../../../api/named/devices.ts";
-import { kindOfName } from "../../../api/named/name.ts";
+} from "../../actors/inspection/service-watch.ts";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { RemoteKind } from "../../api/named/devices.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import type {
   MemberChanges,
   OutageQuery,
   ServiceOutage,
   ServiceState,
-} from "../../../api/named/services.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
-import { describeRestartEnd } from "../../../coordination/registry/agent-health.ts";
-import { wallNowMs, wallOffsetMs } from "../../../platform/clock.ts";
-import { Semaphore } from "../../../platform/http/semaphore.ts";
-import { pauseOn } from "../../../platform/promises.ts";
-import { runCommand } from "../../../platform/run-command.ts";
-import type { LocalDevices } from "../hub/hub.ts";
-import type { KeyRecords } from "../key-records.ts";
+} from "../../api/named/services.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import { describeRestartEnd } from "../../coordination/registry/agent-health.ts";
+import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
+import { Semaphore } from "../../platform/http/semaphore.ts";
+import { pauseOn } from "../../platform/promises.ts";
+import { runCommand } from "../../platform/run-command.ts";
+import type { LocalDevices } from "../devices/hub/hub.ts";
+import type { KeyRecords } from "../devices/key-records.ts";
 import { ServiceBridge, type ServiceBridgePorts } from "./bridge.ts";
 import type { Trouble } from "./kind-supervisor.ts";
 import { readMembers } from "./options.ts";

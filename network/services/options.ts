@@ -1,19 +1,19 @@
 /** Reads the `http` option of a remote kind. */
-import { checkKey } from "../../../actors/thread/names.ts";
-import { InvalidOptionError } from "../../../api/actor/errors.ts";
-import type { Tags } from "../../../api/named/device-access.ts";
-import type { RemoteKindOptions } from "../../../api/named/devices.ts";
-import { isRecord, splitCamelCase } from "../../../coordination/primitives/values.ts";
+import { checkKey } from "../../actors/thread/names.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { Tags } from "../../api/named/device-access.ts";
+import type { RemoteKindOptions } from "../../api/named/devices.ts";
+import { isRecord, splitCamelCase } from "../../coordination/primitives/values.ts";
 import {
   IMPEDANCE_CLASSES,
   type ImpedanceClass,
-} from "../../../coordination/topology/impedance-class.ts";
-import { encodeFields } from "../../../named/queries/fields.ts";
-import { basicLogin } from "../../../platform/http/http-headers.ts";
-import { KindOptions } from "../../../platform/kind-options.ts";
-import { maskLogin } from "../../../platform/logging/mask-login.ts";
-import { variableHint } from "../../../platform/variable-hint.ts";
-import { DEFAULT_MAX_DEVICES } from "../limits.ts";
+} from "../../coordination/topology/impedance-class.ts";
+import { encodeFields } from "../../named/queries/fields.ts";
+import { basicLogin } from "../../platform/http/http-headers.ts";
+import { KindOptions } from "../../platform/kind-options.ts";
+import { maskLogin } from "../../platform/logging/mask-login.ts";
+import { variableHint } from "../../platform/variable-hint.ts";
+import { DEFAULT_MAX_DEVICES } from "../devices/limits.ts";
 import { isPathUnder } from "./urls.ts";
 
 const SETTINGS = ["health", "expect", "probeTimeoutMs", "insecure", "restart", "startupMs"];

@@ -1,6 +1,6 @@
 /** The URLs of a service's probes and actions, which all stay under the service's own URL. */
 
-import type { ProbeAnswer } from "../../../platform/http/http-probe.ts";
+import type { ProbeAnswer } from "../../platform/http/http-probe.ts";
 
 const REDIRECTS: ReadonlySet<number | undefined> = new Set([301, 302, 303, 307, 308]);
 
