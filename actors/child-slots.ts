@@ -2,6 +2,7 @@ import { SpawnLimitError } from "../api/actor/errors.ts";
 import { NOT_STARTED, STOPPED } from "../coordination/registry/agent-state.ts";
 import { firstTag, nextTag } from "../coordination/registry/child-ref.ts";
 import { FLAG_LOST, useRows } from "../coordination/registry/registry.ts";
+import { fence } from "../mailbox/fence.ts";
 import { Fifo } from "../mailbox/fifo.ts";
 import { seededRandom } from "../platform/clock.ts";
 import type { Outbox } from "./sending/outbox.ts";
@@ -38,6 +39,8 @@ export class ChildSlots {
     const row = mayReuse ? (this.#free.shift() as number) : this.#findRow();
     const { bornAfter, childTag } = this.#thread.view.registry;
     bornAfter[row] = this.#outbox.nextSequence();
+    // A thread that sees the new tag must also see the new `bornAfter`: see `senderRefOf`.
+    fence();
     childTag[row] = childTag[row] === 0 ? this.#tagOfNewRow() : nextTag(childTag[row]);
     return row;
   }

@@ -1,3 +1,4 @@
+import { fence } from "./fence.ts";
 import {
   CONTROL_COMMITTED_F64,
   CONTROL_COUNTS_F64,
@@ -36,9 +37,14 @@ export class CycleCounters {
     for (let i = 0; i < COUNT_COUNT; i++) this.#control[at + i] = this.counts[i];
   }
 
-  /** Commits the open cycle and opens the next. */
+  /**
+   * Commits the open cycle and opens the next. Other threads must see this cycle's counters, then its number, and only
+   * then the next cycle's counters, which overwrite those of the cycle before.
+   */
   commitCounters(): void {
+    fence();
     this.#control[CONTROL_COMMITTED_F64] = this.cycle++;
+    fence();
   }
 }
 
@@ -47,7 +53,10 @@ export function readCounts(control: Float64Array, into: Float64Array): void {
   for (let attempt = 0; attempt < 8; attempt++) {
     const committed = control[CONTROL_COMMITTED_F64];
     const at = CONTROL_COUNTS_F64 + parity(committed) * COUNTS_STRIDE;
+    // The order is the cycle's number, its counters, and the number again.
+    fence();
     for (let i = 0; i < COUNT_COUNT; i++) into[i] = control[at + i];
+    fence();
     // The buffer just read is stable until the next commit, after which the writer may reuse it.
     if (control[CONTROL_COMMITTED_F64] === committed) return;
   }

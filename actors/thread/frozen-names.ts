@@ -4,13 +4,18 @@
  *
  *   ├ sequence ┼ bytes used ┤ then for each name: ├ length (2 bytes) ┼ UTF-8 ┤
  */
+
 import { RouteMark, type RouteMarks } from "../../coordination/routing/routes.ts";
+import { fence } from "../../mailbox/fence.ts";
 import { MAX_NAME_BYTES } from "./names.ts";
 
 /** Maximum sectors, clusters and agents frozen separately at one time. For more, freeze the whole mesh. */
 export const MAX_PARTS = 1000;
 
-/** The sequence is odd while the list changes (a seqlock). */
+/**
+ * The sequence is odd while the list changes (a seqlock). The writer's order is the odd sequence, a fence, the list, and
+ * the even sequence. A reader's is the sequence, the list, a fence, and the sequence again.
+ */
 const [SEQUENCE, BYTES_USED] = [0, 1];
 const HEADER_BYTES = 8;
 const LENGTH_BYTES = 2;
@@ -40,6 +45,7 @@ export class FrozenNames {
         `frozen names: expected at most ${this.#bytes.length} bytes, got ${used}`,
       );
     Atomics.add(this.#words, SEQUENCE, 1);
+    fence();
     let at = 0;
     for (const name of names) {
       const length = this.#bytes.write(name, at + LENGTH_BYTES);
@@ -63,6 +69,7 @@ export class FrozenNames {
       const sequence = Atomics.load(this.#words, SEQUENCE);
       if (sequence === this.#sequence) return;
       const copy = Buffer.from(this.#bytes.subarray(0, this.#words[BYTES_USED]));
+      fence();
       if (sequence % 2 !== 0 || Atomics.load(this.#words, SEQUENCE) !== sequence) continue;
       this.#names = new Set(namesIn(copy));
       this.#sequence = sequence;

@@ -1,6 +1,7 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import { isNamedRow, namedRowsOf, type Topology } from "../../coordination/topology/topology.ts";
+import { fence } from "../../mailbox/fence.ts";
 import { FROZEN_NAMES_BYTES, FrozenNames } from "./frozen-names.ts";
 import { hashOf, MAX_NAME_BYTES, sectorOfHash } from "./names.ts";
 
@@ -9,7 +10,10 @@ const OUTLINE_BYTES = 1024 * 1024;
 /** Most names fit in this many bytes. Longer ones have a second column, whose pages stay untouched until needed. */
 const SHORT_BYTES = 64;
 
-/** Words of an entry. The sequence is odd while the entry changes (a seqlock). */
+/**
+ * Words of an entry. The sequence is odd while the entry changes (a seqlock). A writer's order is the odd sequence, a
+ * fence, the entry, and the even sequence. A reader's is the sequence, the entry, a fence, and the sequence again.
+ */
 const SEQUENCE = 0;
 /** Bytes of the name; negative once its agent has left. */
 const LENGTH = 1;
@@ -150,6 +154,7 @@ export class NameTable {
     const length = Buffer.byteLength(name);
     const changing = words[at + SEQUENCE] | 1;
     Atomics.store(words, at + SEQUENCE, changing);
+    fence();
     this.#bytes.write(name, this.#nameAt(index, length));
     words[at + LENGTH] = length;
     words[at + KIND] = kind + 1;
@@ -194,6 +199,7 @@ export class NameTable {
     const words = this.#words;
     const sequence = words[at + SEQUENCE];
     Atomics.store(words, at + SEQUENCE, sequence | 1);
+    fence();
     // An odd sequence was left by a worker that died while it wrote the name.
     words[at + LENGTH] = sequence % 2 === 0 ? -Math.abs(words[at + LENGTH]) : 0;
     words[at + KIND] = 0;
@@ -263,6 +269,7 @@ export class NameTable {
       const length = orFormer ? Math.abs(stored) : Math.max(0, stored);
       const from = this.#nameAt(index, length);
       const name = length === 0 ? undefined : this.#bytes.toString("utf8", from, from + length);
+      fence();
       if (sequence % 2 === 0 && Atomics.load(this.#words, at + SEQUENCE) === sequence) return name;
     }
     return undefined;

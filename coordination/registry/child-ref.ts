@@ -7,6 +7,7 @@
  * Tag 0 is the bare row: the ref of every other actor, and of a child stored by 0.1.0.
  */
 
+import { fence } from "../../mailbox/fence.ts";
 import { MAX_SPAWN_CAPACITY, type Topology } from "../topology/topology.ts";
 import type { Registry } from "./registry.ts";
 
@@ -50,11 +51,11 @@ export function senderRefOf(
   row: number,
   sequence: number,
 ): number {
-  // Read before `bornAfter`, which a spawn writes first.
+  if (row < topology.spawnBase) return row;
   const ref = refOf(topology, registry, row);
-  return sequence > registry.bornAfter[row] || row < topology.spawnBase
-    ? ref
-    : refWithTag(topology, row, ENDED_TAG);
+  // A spawn writes `bornAfter` and then the tag, so read them in reverse. Otherwise a later child could pass as the sender.
+  fence();
+  return sequence > registry.bornAfter[row] ? ref : refWithTag(topology, row, ENDED_TAG);
 }
 
 /** The row of a ref. An untagged or invalid number is returned unchanged. */

@@ -7,6 +7,8 @@
  *
  * CURRENT names the side that holds the table: version · 512 + thread · 2 + side; 0 while there is none.
  */
+import { fence } from "../fence.ts";
+
 const CURRENT = 0;
 const SIDES = 32;
 const SIDE_BYTES = 40 * 1024;
@@ -69,7 +71,9 @@ export class ShapeTable {
       const at = sideWord(current % VERSION);
       const length = this.#words[at];
       const text = Buffer.from(this.#bytes.slice((at + 1) * 4, (at + 1) * 4 + length)).toString();
-      // A side is rewritten only after another has become current.
+      // The order is CURRENT, the side, and CURRENT again. A side is rewritten only after another has become current, and
+      // after its writer's atomic load has seen that.
+      fence();
       if (Atomics.load(this.#words, CURRENT) === current) return text;
     }
   }

@@ -58,7 +58,8 @@ export function steppedCode(
   edits: readonly Edit[],
   stubs: Readonly<Record<string, Module>> = {},
 ): (file: string) => Module {
-  const loaded = new Map<string, Module>();
+  // The explorer never reorders a thread's accesses, so a fence is no step.
+  const loaded = new Map<string, Module>([["mailbox/fence.js", { fence() {} }]]);
   const load = (file: string): Module => {
     const known = loaded.get(file) ?? stubs[file];
     if (known !== undefined) return known;
