@@ -103,6 +103,7 @@ export type {
   SharedRecord,
 } from "./api/mesh/node-api.ts";
 export type * from "./api/mesh/operation-api.ts";
+export type * from "./api/mesh/supervision.ts";
 export type * from "./api/mesh/task-api.ts";
 export type {
   AllForecastOptions,

@@ -83,6 +83,8 @@ export class ActorLifecycle implements LifecycleHooks {
   readonly #stateless = new WeakSet<AgentCell>();
   /** Cleanup reasons that are more specific than the argument of {@link end}. */
   readonly #endings = new WeakMap<AgentCell, CleanupReason>();
+  /** For an incarnation that has ended while earlier hooks were running: when its own hooks begin. */
+  readonly #hooksBegin = new WeakMap<AgentCell, Promise<void>>();
   #stopping = false;
 
   constructor(parts: ActorLifecycleParts) {
@@ -156,6 +158,7 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#parts.contextIntegrity.forget(agent);
     this.#thread.remotes.reset(agent);
     view.lastErrors.clear(agent);
+    this.#clearRestarts(agent);
     seedProfile(view.registry, agent, view.topology.classOf[agent]);
     return this.#start(agent, this.#behaviorOf(agent));
   }
@@ -216,8 +219,15 @@ export class ActorLifecycle implements LifecycleHooks {
     parent = -1,
     bornIn = Number.NaN,
   ): Promise<void> | undefined {
-    const { registry, routes } = this.#thread.view;
     const cleaning = this.#parts.stopHooks.pendingOf(this.#cells.cellOf(agent));
+    const cell = this.#createCell(agent, behavior, parent, bornIn);
+    return cleaning === undefined
+      ? this.#initialise(cell)
+      : this.#initialiseInOrder([cell], cleaning);
+  }
+
+  #createCell(agent: number, behavior: Behavior, parent = -1, bornIn = Number.NaN): AgentCell {
+    const { registry, routes } = this.#thread.view;
     const cell = new AgentCell(this.#hooks.cellHost, agent, behavior);
     cell.parent = parent;
     if (parent >= 0) routes.setParent(agent, parent);
@@ -231,7 +241,7 @@ export class ActorLifecycle implements LifecycleHooks {
     noteActs(registry, agent, behavior);
     if (behavior.capabilities !== undefined)
       setCapabilities(registry, agent, this.#parts.capabilities, behavior.capabilities);
-    return cleaning === undefined ? this.#initialise(cell) : this.#initialiseAfter(cell, cleaning);
+    return cell;
   }
 
   #initialise(cell: AgentCell): Promise<void> | undefined {
@@ -252,18 +262,36 @@ export class ActorLifecycle implements LifecycleHooks {
     return undefined;
   }
 
-  /** The last incarnation may still hold what this one opens, such as a port or a lock. */
-  async #initialiseAfter(cell: AgentCell, cleaning: Promise<void>): Promise<void> {
-    cell.busy = true;
-    this.#stateless.add(cell);
-    await cleaning;
-    await new Promise<void>((resolve) => this.#hooks.freezeGate.whenRunning(resolve));
-    if (!cell.alive) return;
-    cell.busy = false;
-    this.#stateless.delete(cell);
-    const starting = this.#initialise(cell);
-    this.#thread.nudge();
-    await starting;
+  /**
+   * Initialises each cell when the one before it is ready. The first waits for `cleaning`, because the last incarnations
+   * may still hold what the new ones open, such as a port or a lock.
+   */
+  async #initialiseInOrder(
+    cells: readonly AgentCell[],
+    cleaning: Promise<void> | undefined,
+  ): Promise<void> {
+    const { stopHooks } = this.#parts;
+    for (const cell of cells) {
+      cell.busy = true;
+      this.#stateless.add(cell);
+      // If it ends while it waits, its successor has to wait too.
+      stopHooks.waitFor(cell, cleaning);
+    }
+    let before = cleaning;
+    for (const cell of cells) {
+      if (before !== undefined) {
+        await before;
+        await new Promise<void>((resolve) => this.#hooks.freezeGate.whenRunning(resolve));
+      }
+      if (!cell.alive) continue;
+      cell.busy = false;
+      this.#stateless.delete(cell);
+      before = this.#initialise(cell);
+      this.#thread.nudge();
+      if (before !== undefined && cell !== cells.at(-1))
+        before = stopHooks.limit(cell, "init", before);
+    }
+    await before;
   }
 
   #load(cell: AgentCell): unknown {
@@ -417,16 +445,55 @@ export class ActorLifecycle implements LifecycleHooks {
   }
 
   restart(agent: number, state?: "keep" | "reset"): Promise<void> | undefined {
+    if (!this.#canRestart(agent)) return undefined;
     const cell = this.#cells.cellOf(agent);
-    const isOfTopology = agent >= this.#cells.range.from && agent < this.#cells.range.to;
-    if (cell === undefined && !isOfTopology) return undefined;
-    if (this.#thread.view.registry.state[agent] === VACANT_SLOT) return undefined;
     if (cell !== undefined) this.end(cell, "restarted");
-    const behavior = isOfTopology ? this.#behaviorOf(agent) : (cell as AgentCell).origin;
+    return this.#start(agent, this.#prepareRestart(agent, state), cell?.parent, cell?.bornIn);
+  }
+
+  /** Restarts agents that depend on the ones before them: ends them in reverse, and then starts them in order. */
+  restartInOrder(agents: readonly number[]): void {
+    if (agents.length === 1) {
+      this.restart(agents[0]);
+      return;
+    }
+    const group = agents.filter((agent) => this.#canRestart(agent));
+    const cleaning = this.#endInReverse(group, "restarted");
+    const cells = group.map((agent) => this.#createCell(agent, this.#prepareRestart(agent)));
+    this.#initialiseInOrder(cells, cleaning);
+  }
+
+  /** Returns the promise of the last hook, if any is still running. */
+  #endInReverse(agents: readonly number[], reason: Ending): Promise<void> | undefined {
+    let after: Promise<void> | undefined;
+    for (const agent of agents.toReversed()) {
+      const cell = this.#cells.cellOf(agent);
+      if (cell === undefined) continue;
+      if (cell.alive) this.#end(cell, reason, after, false);
+      else this.#parts.stopHooks.waitFor(cell, after);
+      after = this.#parts.stopHooks.pendingOf(cell);
+    }
+    return after;
+  }
+
+  #canRestart(agent: number): boolean {
+    if (this.#cells.cellOf(agent) === undefined && !this.#isOfTopology(agent)) return false;
+    return this.#thread.view.registry.state[agent] !== VACANT_SLOT;
+  }
+
+  #isOfTopology(agent: number): boolean {
+    return agent >= this.#cells.range.from && agent < this.#cells.range.to;
+  }
+
+  /** Counts the restart of an agent that has ended, and decides on its snapshot. Returns the behavior to start with. */
+  #prepareRestart(agent: number, state?: "keep" | "reset"): Behavior {
+    const behavior = this.#isOfTopology(agent)
+      ? this.#behaviorOf(agent)
+      : (this.#cells.cellOf(agent) as AgentCell).origin;
     const keeps = state === undefined ? this.#keepsSnapshot(agent, behavior) : state === "keep";
     if (!keeps) this.#parts.checkpoints.forget(agent);
     this.#countRestart(agent);
-    return this.#start(agent, behavior, cell?.parent, cell?.bornIn);
+    return behavior;
   }
 
   /**
@@ -442,17 +509,26 @@ export class ActorLifecycle implements LifecycleHooks {
   }
 
   #countRestart(agent: number): void {
-    this.#thread.view.registry.restarts[agent]++;
+    const { restarts, childRestarts } = this.#thread.view.registry;
+    restarts[agent]++;
+    for (const ancestor of this.#cells.ancestorsOf(agent)) childRestarts[ancestor]++;
     this.#thread.counters.counts[Count.RESTARTS]++;
     this.#thread.touch();
   }
 
-  /** Takes an agent offline until its delayed restart. Its mailbox keeps filling, within its limits. */
-  suspend(agent: number): void {
-    const cell = this.#cells.cellOf(agent);
-    if (cell === undefined) return;
-    this.end(cell, "restarting");
-    this.#thread.view.registry.state[agent] = OFFLINE;
+  /** A row's new occupant does not inherit the restarts of the last one. */
+  #clearRestarts(agent: number): void {
+    const { restarts, childRestarts } = this.#thread.view.registry;
+    restarts[agent] = 0;
+    childRestarts[agent] = 0;
+  }
+
+  /** Takes agents offline until their delayed restart, the last one first. Their mailboxes keep filling, within limits. */
+  suspend(agents: readonly number[]): void {
+    this.#endInReverse(agents, "restarting");
+    for (const agent of agents)
+      if (this.#cells.cellOf(agent) !== undefined)
+        this.#thread.view.registry.state[agent] = OFFLINE;
   }
 
   /**
@@ -463,9 +539,9 @@ export class ActorLifecycle implements LifecycleHooks {
     const cell = this.#cells.cellOf(agent);
     if (cell?.alive !== true) return;
     this.willEnd(cell, { reason: "moved" });
-    this.#parts.stopHooks.bid(cell);
+    this.#parts.stopHooks.callStopped(cell);
     this.#hooks.turns.cutOff(cell, false);
-    this.suspend(agent);
+    this.suspend([agent]);
   }
 
   /** Sets the reason that `cleanup` gets for an incarnation that is about to end. */
@@ -473,18 +549,24 @@ export class ActorLifecycle implements LifecycleHooks {
     if (cell.behavior.cleanup !== undefined) this.#endings.set(cell, why);
   }
 
-  /** Ends the current incarnation: its turn, timers, children and signal. The mailbox stays. */
+  /** Ends the current incarnation: its turn, timers, watches, children and signal. The mailbox stays. */
   end(cell: AgentCell, reason: Ending): void {
-    if (!cell.alive) return;
+    if (cell.alive) this.#end(cell, reason, undefined, false);
+  }
+
+  /** The incarnation and its descendants end at once, but their hooks follow `after` and each other. */
+  #end(cell: AgentCell, reason: Ending, after: Promise<void> | undefined, isStop: boolean): void {
     const controller = this.#interrupt(cell, reason);
-    if (this.#cells.children.has(cell.self)) this.#stopDescendants(cell);
-    this.#dispose(cell, reason, controller);
+    const last = this.#cells.children.has(cell.self) ? this.#stopDescendants(cell, after) : after;
+    this.#callHooks(cell, reason, controller, last, isStop);
   }
 
   /** The part of {@link end} before the children stop. Returns the controller of the turn's signal, if it has one. */
   #interrupt(cell: AgentCell, reason: Ending): AbortController | undefined {
     const { turns } = this.#hooks;
     const { extras } = cell;
+    if (this.#stopping) turns.cutOff(cell, true);
+    else this.#parts.deathWatch.unwatchAll(cell);
     // Read it first: ending the turn clears it.
     const controller = extras?.controller;
     // A pending reload would convert, and might save, the half-changed state of the turn that is cut short.
@@ -497,32 +579,58 @@ export class ActorLifecycle implements LifecycleHooks {
     return controller;
   }
 
-  /** {@link stop} for each child, the youngest first. Not recursive: a chain of children can be deeper than the stack. */
-  #stopDescendants(root: AgentCell): void {
+  /**
+   * Stops each child after its own children, the youngest first. Returns the promise of the last hook, if any is still
+   * running. Not recursive: a chain of children can be deeper than the stack.
+   */
+  #stopDescendants(root: AgentCell, first: Promise<void> | undefined): Promise<void> | undefined {
+    const { stopHooks } = this.#parts;
+    let after = first;
     const steps: (AgentCell | (() => void))[] = [];
     const addChildren = ({ self }: AgentCell): void => {
       for (const child of this.#cells.children.youngestFirst(self).toReversed())
         steps.push(this.#cells.cellOf(child) as AgentCell);
     };
+    const finish = (cell: AgentCell): void => {
+      after = stopHooks.pendingOf(cell) ?? after;
+      this.#finishStop(cell, "stopped");
+    };
     addChildren(root);
     for (let step = steps.pop(); step !== undefined; step = steps.pop()) {
       if (typeof step === "function") step();
-      else if (!step.alive || !this.#cells.children.has(step.self)) this.stop(step, "stopped");
-      else {
+      else if (!step.alive) {
+        // It waits for a restart, or is in quarantine.
+        stopHooks.waitFor(step, after);
+        finish(step);
+      } else {
         const cell = step;
-        this.#beginStop(cell);
-        if (!cell.alive) continue;
         const controller = this.#interrupt(cell, "stopped");
         steps.push(() => {
-          this.#dispose(cell, "stopped", controller);
-          this.#finishStop(cell, "stopped");
+          this.#callHooks(cell, "stopped", controller, after, true);
+          finish(cell);
         });
         addChildren(cell);
       }
     }
+    return after;
   }
 
-  /** The part of {@link end} after the children have stopped. */
+  /** The part of {@link end} after the children have stopped. At shutdown no agent's hooks wait for another's. */
+  #callHooks(
+    cell: AgentCell,
+    reason: Ending,
+    controller: AbortController | undefined,
+    after: Promise<void> | undefined,
+    isStop: boolean,
+  ): void {
+    const { stopHooks } = this.#parts;
+    const begin = this.#stopping ? undefined : stopHooks.waitFor(cell, after);
+    if (begin !== undefined) this.#hooksBegin.set(cell, begin);
+    if (isStop && cell.behavior.stopped !== undefined && !this.#stateless.has(cell))
+      stopHooks.callStopped(cell, begin);
+    this.#dispose(cell, reason, controller);
+  }
+
   #dispose(cell: AgentCell, reason: Ending, controller: AbortController | undefined): void {
     const { extras } = cell;
     // Only when something waits for it: an error's stack trace costs more than all the rest of a stop.
@@ -547,17 +655,15 @@ export class ActorLifecycle implements LifecycleHooks {
 
   /** Stops an agent permanently: `stopped` runs, waiting messages become dead letters, and watchers are notified. */
   stop(cell: AgentCell, reason: EndReason): void {
-    // An agent that waits for a restart (offline) or a restore has no incarnation, but has a mailbox and watchers.
-    const isOffline = this.#thread.view.registry.state[cell.self] === OFFLINE;
-    if (!cell.alive && !isOffline && !this.#isUnrestored(cell.self)) return;
-    this.#beginStop(cell);
-    this.end(cell, reason);
+    if (cell.alive) this.#end(cell, reason, undefined, true);
+    else if (!this.#isDown(cell)) return;
     this.#finishStop(cell, reason);
   }
 
-  #beginStop(cell: AgentCell): void {
-    if (cell.alive) this.#parts.stopHooks.bid(cell);
-    if (this.#stopping) this.#hooks.turns.cutOff(cell, true);
+  /** Whether an agent without an incarnation still has to be stopped: it has a mailbox and watchers, or a child's row. */
+  #isDown({ self, parent }: AgentCell): boolean {
+    const state = this.#thread.view.registry.state[self];
+    return state === OFFLINE || (state === QUARANTINED && parent >= 0) || this.#isUnrestored(self);
   }
 
   #finishStop(cell: AgentCell, reason: EndReason): void {
@@ -568,7 +674,11 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#cells.children.remove(cell.parent, cell.self);
     this.#cells.set(cell.self, undefined);
     if (cell.extras?.remote !== undefined) this.#thread.remotes.reset(cell.self);
-    this.#childSlots.release(cell.self);
+    this.#parts.stopHooks.addChild(this.#cells.cellOf(cell.parent), cell);
+    // The row identifies the sender of what `stopped` sends.
+    const begin = this.#hooksBegin.get(cell);
+    if (begin === undefined) this.#childSlots.release(cell.self);
+    else begin.then(() => this.#childSlots.release(cell.self));
   }
 
   /** Quarantines an agent until an operator releases it; its messages become dead letters. */
@@ -595,13 +705,26 @@ export class ActorLifecycle implements LifecycleHooks {
       this.#parts.checkpoints.forget(cell.self);
     for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self)) {
       if (operations.has(slot)) operations.skip(slot, cell.self, isElsewhere);
-      else if (isElsewhere) this.#parts.inbox.closed.forward(slot);
+      else if (isElsewhere && (frameFlags(view.overflow.typeOf(slot)) & FrameFlag.TIMER) === 0)
+        this.#parts.inbox.closed.forward(slot);
       else this.#parts.inbox.closed.deadLetter(slot, code);
     }
     // An agent that moves to another node has not terminated.
-    if (!isElsewhere) this.#parts.deathWatch.ended(cell.context.self, reason);
+    if (!isElsewhere) this.#notifyWatchers(cell, reason);
     this.#thread.touch();
     if (!this.#stopping) this.#hooks.roles.ended(cell.self);
+  }
+
+  /** Watchers hear of an end after the children's hooks, and after what `stopped` has sent. */
+  #notifyWatchers(cell: AgentCell, reason: EndReason): void {
+    const { deathWatch } = this.#parts;
+    const { self } = cell.context;
+    const begin = this.#hooksBegin.get(cell);
+    if (begin === undefined) deathWatch.ended(self, reason);
+    else {
+      deathWatch.willEnd(self);
+      begin.then(() => deathWatch.ended(self, reason));
+    }
   }
 
   /** Stops after the current turn, or at once between turns. */
@@ -628,11 +751,12 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#cells.children.add(parent.self, index);
     parent.recordEffects()?.children.add(index);
     seedProfile(view.registry, index, view.registry.class[parent.self]);
+    this.#clearRestarts(index);
     this.#start(index, behavior, parent.self, parent.turn);
     return refOf(view.topology, view.registry, index);
   }
 
-  /** Stops all agents in reverse order of start. Resolves when the last hook has finished; main limits the wait. */
+  /** Stops all agents in reverse order of start, concurrently. Resolves when the last hook has finished; main limits the wait. */
   async stopAll(): Promise<void> {
     this.#stopping = true;
     this.#hooks.operations.leaveToJournal();

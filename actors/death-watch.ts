@@ -1,3 +1,13 @@
+/**
+ * Death watch. A watch belongs to the watcher's incarnation, and is registered on the watched actor's thread. Across
+ * threads that takes a request, which is repeated when that thread is replaced. Actors are named by ref, not by row.
+ *
+ * `terminated` must follow the messages that the dead actor has sent to the watcher. Those travel in two ordered streams,
+ * urgent and bulk, so the signal is sent once in each, and the watcher gets the copy that leaves its mailbox last. The
+ * bulk copy has priority 1, and so follows priority 2 as well. Behind messages of priority 0 it queues again.
+ */
+
+import type { Signal } from "../api/actor/signal.ts";
 import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
 import {
   NOT_STARTED,
@@ -5,84 +15,219 @@ import {
   STOPPED,
   VACANT_SLOT,
 } from "../coordination/registry/agent-state.ts";
-import { refOf, rowOfRef, tagOf } from "../coordination/registry/child-ref.ts";
+import { refOf, refWithTag, rowOfRef, tagOf } from "../coordination/registry/child-ref.ts";
 import { FLAG_LOST } from "../coordination/registry/registry.ts";
+import type { WatchResource } from "../mailbox/actor-resource.ts";
+import { FrameKind, frameType } from "../mailbox/frame.ts";
+import * as Frame from "../mailbox/frame-fields.ts";
+import { SLOT_FRAME } from "../mailbox/layout.ts";
+import { isOverflowed } from "../mailbox/overflow-store.ts";
 import type { EndReason } from "./actor-lifecycle.ts";
+import type { AgentCell } from "./cell.ts";
 import type { Outbox } from "./sending/outbox.ts";
 import type { ThreadContext } from "./thread/context.ts";
+import type { DeathWatchRequest } from "./thread/control-requests.ts";
 
-/**
- * Death watch. A watch is kept on the watched actor's thread. A watch across threads is registered there by a request,
- * which is repeated when that thread is replaced. Actors are named by ref, not by row.
- */
+const URGENT = 3;
+const BULK = 1;
+
+/** A signal as it is sent. A `terminated` from 0.6.0 or earlier has no `watchId`, and comes only once. */
+type SentSignal = Signal & { readonly watchId?: number };
+
+/** The watcher's side of a watch. */
+interface Watch {
+  readonly watched: number;
+  readonly id: number;
+  /** It comes from a frozen mesh, whose signals may still be waiting under another id. */
+  isRestored: boolean;
+  hasUrgentCopy: boolean;
+  hasBulkCopy: boolean;
+}
+
+/** The watches of one incarnation. */
+interface Watches {
+  /** By watched actor. */
+  readonly pending: Map<number, Watch>;
+  /** The watch whose signal had the latest turn, which may yet stash it or be repeated. */
+  delivered: { readonly watch: Watch; readonly turn: number } | undefined;
+}
+
+/** The signal as a behavior gets it. */
+export function withoutWatchId({ watchId, ...signal }: SentSignal): Signal {
+  return signal;
+}
+
+/** Both sides of the death watches of a thread's actors. */
 export class DeathWatch {
   readonly #thread: ThreadContext;
   readonly #outbox: Outbox;
-  /** By watched actor of this thread. */
-  readonly #watchers = new Map<number, Set<number>>();
-  /** Actors of other threads, with their watchers on this one. */
-  readonly #remote = new Map<number, Set<number>>();
+  readonly #watches = new Map<AgentCell, Watches>();
+  /** By watched actor of this thread: its watchers, with the id of each one's watch. */
+  readonly #watchers = new Map<number, Map<number, number | undefined>>();
+  /** Actors that have ended, but whose `stopped` hook may still send. */
+  readonly #stopping = new Set<number>();
+  /** Sends that wait for {@link releaseSignals}. */
+  #held: (() => void)[] | undefined = undefined;
 
   constructor(thread: ThreadContext, outbox: Outbox) {
     this.#thread = thread;
     this.#outbox = outbox;
   }
 
-  watch(watcher: number, watched: number): void {
-    if (this.#isLocal(watched)) {
-      const end = this.#endOf(watched);
-      if (end !== undefined) this.#tell(watcher, watched, end);
-      else getOrCreate(this.#watchers, watched, () => new Set()).add(watcher);
-      return;
-    }
-    getOrCreate(this.#remote, watched, () => new Set()).add(watcher);
-    this.#ask("watch", watcher, watched);
+  /** Watching an actor again changes nothing until its signal has been delivered. */
+  watch(cell: AgentCell, watched: number): Watch {
+    const { pending } = getOrCreate(this.#watches, cell, noWatches);
+    const known = pending.get(watched);
+    if (known !== undefined) return known;
+    const id = this.#outbox.nextSequence();
+    const watch = { watched, id, isRestored: false, hasUrgentCopy: false, hasBulkCopy: false };
+    pending.set(watched, watch);
+    this.#request("watch", cell, watch);
+    return watch;
   }
 
-  unwatch(watcher: number, watched: number): void {
-    if (this.#isLocal(watched)) {
-      this.#watchers.get(watched)?.delete(watcher);
-      return;
-    }
-    this.onSignalReceived(watcher, watched);
-    this.#ask("unwatch", watcher, watched);
+  unwatch(cell: AgentCell, watched: number): void {
+    const watches = this.#watches.get(cell);
+    if (watches?.delivered?.watch.watched === watched) watches.delivered = undefined;
+    const watch = watches?.pending.get(watched);
+    if (watch === undefined) return;
+    watches?.pending.delete(watched);
+    this.#request("unwatch", cell, watch);
   }
 
-  /** A local watcher has received the signal, so its watch need not be registered again. */
-  onSignalReceived(watcher: number, watched: number): void {
-    const watchers = this.#remote.get(watched);
-    if (watchers?.delete(watcher) === true && watchers.size === 0) this.#remote.delete(watched);
+  /** Ends the watches of an incarnation that has ended. */
+  unwatchAll(cell: AgentCell): void {
+    const watches = this.#watches.size === 0 ? undefined : this.#watches.get(cell);
+    if (watches === undefined) return;
+    this.#watches.delete(cell);
+    for (const watch of watches.pending.values()) this.#request("unwatch", cell, watch);
+  }
+
+  /**
+   * Decides on a signal that has left its watcher's mailbox: it has its turn, is in the mailbox again, or is to be
+   * discarded. `isRepeat` says that its turn had begun before, and has to be repeated.
+   */
+  admit(
+    cell: AgentCell,
+    slot: number,
+    signal: SentSignal,
+    isRepeat: boolean,
+  ): "deliver" | "requeued" | "void" {
+    if (signal.type !== "terminated") return "deliver";
+    const watches = this.#watches.get(cell);
+    if (signal.watchId === undefined || isRepeat) {
+      watches?.pending.delete(signal.actor);
+      return "deliver";
+    }
+    const watch = watches?.pending.get(signal.actor);
+    if (watches === undefined || watch === undefined) return "void";
+    if (watch.id !== signal.watchId && !watch.isRestored) return "void";
+    const { custody } = this.#thread.view;
+    const priority = Frame.priority(custody.words, slot + SLOT_FRAME);
+    if (priority === BULK && this.#requeueBehindBackground(cell, slot)) return "requeued";
+    if (priority === URGENT) watch.hasUrgentCopy = true;
+    else watch.hasBulkCopy = true;
+    if (!watch.hasUrgentCopy || !watch.hasBulkCopy) return "void";
+    watches.pending.delete(signal.actor);
+    watches.delivered = { watch, turn: custody.sequenceOf(slot) };
+    return "deliver";
+  }
+
+  /** Gives the signal in `slot` priority 0, if a message of that priority from its sender may be waiting. */
+  #requeueBehindBackground(cell: AgentCell, slot: number): boolean {
+    const { mailboxes, view } = this.#thread;
+    const { words } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const sender = Frame.source(words, at);
+    const mayBeFromSender = (entry: number): boolean =>
+      isOverflowed(entry) || Frame.source(words, entry + SLOT_FRAME) === sender;
+    if (!mailboxes.some(cell.self, 0, mayBeFromSender)) return false;
+    Frame.setType(words, at, frameType(FrameKind.SIGNAL, 0, Frame.flags(words, at)));
+    mailboxes.push(cell.self, 0, slot, Frame.length(words, at));
+    return true;
+  }
+
+  /** The open turn has stashed its signal, so that watch is pending again. */
+  onStashed(cell: AgentCell): void {
+    const watch = this.#watchOfTurn(cell);
+    const pending = this.#watches.get(cell)?.pending;
+    if (watch !== undefined && pending?.has(watch.watched) === false)
+      pending.set(watch.watched, watch);
+  }
+
+  #watchOfTurn(cell: AgentCell): Watch | undefined {
+    const delivered = this.#watches.get(cell)?.delivered;
+    return delivered?.turn === cell.turn ? delivered.watch : undefined;
   }
 
   /** Registers watches again on a replaced thread, which has lost them. */
   renew(thread: number): void {
     const { placement } = this.#thread.view;
-    for (const [watched, watchers] of this.#remote) {
-      if (placement[this.#rowOf(watched)] !== thread) continue;
-      for (const watcher of watchers) this.#ask("watch", watcher, watched);
+    for (const [cell, { pending }] of this.#watches)
+      for (const watch of pending.values())
+        if (placement[this.#rowOf(watch.watched)] === thread) this.#request("watch", cell, watch);
+  }
+
+  /** The watches of this thread's watchers, including those whose signal's turn is open. */
+  *save(): Iterable<WatchResource> {
+    const { topology } = this.#thread.view;
+    for (const [cell, { pending }] of this.#watches) {
+      const open = this.#watchOfTurn(cell);
+      for (const ref of open === undefined ? pending.keys() : [...pending.keys(), open.watched]) {
+        const watch = { kind: "watch", watcher: cell.self, watched: this.#rowOf(ref) } as const;
+        const endedTag = tagOf(topology, ref);
+        if (this.#isCurrent(ref)) yield watch;
+        else if (endedTag) yield { ...watch, endedTag };
+      }
     }
   }
 
-  /** The watches of this thread's watchers, by row. Children whose row has been reused are left out. */
-  *ofThisThread(): Iterable<readonly [watcher: number, watched: number]> {
-    for (const [watcher, watched] of this.#pairs())
-      if (this.#isCurrent(watcher) && this.#isCurrent(watched))
-        yield [this.#rowOf(watcher), this.#rowOf(watched)];
+  /** Sets a watch that {@link save} has saved. */
+  restore(cell: AgentCell, { watched, endedTag }: WatchResource): void {
+    const { topology, registry } = this.#thread.view;
+    const ref =
+      endedTag === undefined
+        ? refOf(topology, registry, watched)
+        : refWithTag(topology, watched, endedTag);
+    this.watch(cell, ref).isRestored = true;
   }
 
-  *#pairs(): Iterable<readonly [watcher: number, watched: number]> {
-    for (const [watched, watchers] of this.#watchers)
-      for (const watcher of watchers) if (this.#isLocal(watcher)) yield [watcher, watched];
-    for (const [watched, watchers] of this.#remote)
-      for (const watcher of watchers) yield [watcher, watched];
+  /** Registers or removes a watch of a local actor. */
+  onRequest({ verb, watcher, watched, watchId }: DeathWatchRequest): void {
+    if (verb === "unwatch") {
+      const watchers = this.#watchers.get(watched);
+      if (watchers?.delete(watcher) === true && watchers.size === 0) this.#watchers.delete(watched);
+      return;
+    }
+    const end = this.#stopping.has(watched) ? undefined : this.#endOf(watched);
+    if (end !== undefined) this.#tell(watcher, watchId, watched, end);
+    else getOrCreate(this.#watchers, watched, () => new Map()).set(watcher, watchId);
   }
 
-  /** Notifies the watchers of a local actor that has ended. */
+  /** Keeps the watchers of a local actor that has ended waiting until {@link ended}. */
+  willEnd(watched: number): void {
+    this.#stopping.add(watched);
+  }
+
+  /** Notifies the watchers of a local actor that has ended, and sends nothing more. */
   ended(watched: number, reason: EndReason): void {
+    if (this.#stopping.size > 0) this.#stopping.delete(watched);
     const watchers = this.#watchers.get(watched);
     if (watchers === undefined) return;
     this.#watchers.delete(watched);
-    for (const watcher of watchers) this.#tell(watcher, watched, reason);
+    for (const [watcher, watchId] of watchers) this.#tell(watcher, watchId, watched, reason);
+  }
+
+  /** On a replacement worker: its agents start, and watch, before the old messages are back in their mailboxes. */
+  holdSignals(): void {
+    this.#held = [];
+  }
+
+  /** Sends the signals since {@link holdSignals}. */
+  releaseSignals(): void {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const send of held) send();
   }
 
   /**
@@ -109,22 +254,32 @@ export class DeathWatch {
     }
   }
 
-  #tell(watcher: number, watched: number, reason: EndReason): void {
+  #tell(watcher: number, watchId: number | undefined, watched: number, reason: EndReason): void {
+    if (this.#held !== undefined) {
+      this.#held.push(() => this.#tell(watcher, watchId, watched, reason));
+      return;
+    }
     const signal = { type: "terminated", actor: watched, reason };
+    const [source, target] = [this.#rowOf(watched), this.#rowOf(watcher)];
     const tag = tagOf(this.#thread.view.topology, watcher);
-    this.#outbox.signal(this.#rowOf(watched), this.#rowOf(watcher), signal, tag);
+    if (watchId === undefined) this.#outbox.signal(source, target, signal, tag);
+    else {
+      this.#outbox.signal(source, target, { ...signal, watchId }, tag, URGENT);
+      this.#outbox.signal(source, target, { ...signal, watchId }, tag, BULK);
+    }
     this.#thread.nudge();
   }
 
-  #ask(verb: "watch" | "unwatch", watcher: number, watched: number): void {
-    const request = { verb, watcher, watched };
-    this.#outbox.posts.control(this.#rowOf(watched), 0, request, this.#rowOf(watcher));
-    this.#thread.nudge();
-  }
-
-  #isLocal(actor: number): boolean {
+  #request(verb: DeathWatchRequest["verb"], cell: AgentCell, { watched, id }: Watch): void {
     const { view } = this.#thread;
-    return view.placement[this.#rowOf(actor)] === view.thread;
+    const request = { verb, watcher: cell.context.self, watched, watchId: id };
+    const row = this.#rowOf(watched);
+    if (view.placement[row] === view.thread) {
+      this.onRequest(request);
+      return;
+    }
+    this.#outbox.posts.control(row, 0, request, cell.self);
+    this.#thread.nudge();
   }
 
   #rowOf(ref: number): number {
@@ -135,4 +290,8 @@ export class DeathWatch {
     const { topology, registry } = this.#thread.view;
     return refOf(topology, registry, this.#rowOf(ref)) === ref;
   }
+}
+
+function noWatches(): Watches {
+  return { pending: new Map(), delivered: undefined };
 }

@@ -230,12 +230,14 @@ export interface DetectedFault {
 
 /** Decides what happens to an agent that has failed or ended. Implemented by `SupervisionTree`. */
 export interface SupervisorHooks {
-  /** The agent's behavior threw. */
-  fail(cell: AgentCell, error: unknown): void;
+  /** The agent's behavior threw. If that turn has been ended already, `message` is from {@link describeMessage}. */
+  fail(cell: AgentCell, error: unknown, message?: string): void;
+  /** The start of the message of the cell's open turn, for an incident; undefined if there is none to show. */
+  describeMessage(cell: AgentCell): string | undefined;
   /** The agent stopped itself. */
   ended(cell: AgentCell): void;
   /** Reports a turn that was rolled back because its snapshot could not be saved. */
-  rolledBack(agent: number, error: Error): void;
+  rolledBack(cell: AgentCell, error: Error): void;
   /** Reports an agent that was stopped because its snapshot could not be restored. */
   restoreFailed(cell: AgentCell, error: unknown): void;
   /** Records an ask from this thread that the agent could have answered and did not. */

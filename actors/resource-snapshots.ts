@@ -1,7 +1,6 @@
 import type { Behavior } from "../api/actor/behavior.ts";
 import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
 import { QUARANTINED, STOPPED } from "../coordination/registry/agent-state.ts";
-import { refOf } from "../coordination/registry/child-ref.ts";
 import {
   type ActorResource,
   type ChildResource,
@@ -10,7 +9,9 @@ import {
   type TimerResource,
   type WatchResource,
 } from "../mailbox/actor-resource.ts";
-import { CONTROL_UNKEPT } from "../mailbox/layout.ts";
+import { FrameFlag } from "../mailbox/frame.ts";
+import * as Frame from "../mailbox/frame-fields.ts";
+import { CONTROL_UNKEPT, SLOT_FRAME } from "../mailbox/layout.ts";
 import { FULL } from "../mailbox/ring.ts";
 import type { AgentCell } from "./cell.ts";
 import type { CellTable } from "./cell-table.ts";
@@ -76,6 +77,9 @@ export class ResourceSnapshots {
     // Children are appended during the loop, so each comes after its parent.
     for (let i = 0; i < cells.length; i++) {
       const cell = cells[i];
+      // A saved timer stands for its waiting message, but not for one whose turn is open and will be repeated.
+      if (cell.slot !== 0)
+        Frame.clearFlags(view.custody.words, cell.slot + SLOT_FRAME, FrameFlag.TIMER);
       for (const { message, periodMs, dueMs } of cell.extras?.timers?.waiting() ?? []) {
         const length = codec.encodeForwarded(message);
         const bytes = codec.bytes.slice(0, length);
@@ -90,9 +94,10 @@ export class ResourceSnapshots {
         else unkept++;
       }
     }
-    for (const [watcher, watched] of this.#deathWatch.ofThisThread())
-      if (!unborn.has(watcher) && !unborn.has(watched))
-        this.#keep({ kind: "watch", watcher, watched });
+    for (const watch of this.#deathWatch.save()) {
+      const isOfUnborn = watch.endedTag === undefined && unborn.has(watch.watched);
+      if (!unborn.has(watch.watcher) && !isOfUnborn) this.#keep(watch);
+    }
     view.control[CONTROL_UNKEPT] = unkept;
     this.#thread.touch();
   }
@@ -180,10 +185,9 @@ export class ResourceSnapshots {
    */
   settle(): void {
     const { view } = this.#thread;
-    for (const { watcher, watched } of this.#watches) {
-      const cell = this.#cells.cellOf(watcher);
-      if (cell?.alive === true)
-        this.#deathWatch.watch(cell.context.self, refOf(view.topology, view.registry, watched));
+    for (const watch of this.#watches) {
+      const cell = this.#cells.cellOf(watch.watcher);
+      if (cell?.alive === true) this.#deathWatch.restore(cell, watch);
     }
     this.#watches = [];
     for (const agent of this.#timers.keys())

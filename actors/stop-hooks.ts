@@ -4,7 +4,7 @@ import type { AgentCell } from "./cell.ts";
 import type { ThreadContext } from "./thread/context.ts";
 import { isThenable } from "./turns/awaiting-turns.ts";
 
-/** How long an asynchronous `stopped` or `cleanup` holds up what follows it, ms. */
+/** How long an asynchronous hook holds up what follows it, ms. */
 const HOOK_MS = 5_000;
 
 /** Calls the hooks of agents that end, `stopped` and `cleanup`. What they throw is logged, and is not a failure. */
@@ -12,19 +12,44 @@ export class StopHooks {
   readonly #thread: ThreadContext;
   /** Asynchronous hooks that are still running. */
   readonly #open = new Set<Promise<void>>();
-  /** The latest unfinished hook of each incarnation. */
+  /** The latest unfinished hook of each incarnation, or the hooks of others that it waits for. */
   readonly #pending = new WeakMap<AgentCell, Promise<void>>();
+  /** By parent: the hooks of its children that have stopped. */
+  readonly #ofChildren = new WeakMap<AgentCell, Promise<void>>();
 
   constructor(thread: ThreadContext) {
     this.#thread = thread;
   }
 
-  /** Calls `stopped` for a live agent. */
-  bid(cell: AgentCell): void {
+  /**
+   * Makes an incarnation's further hooks wait for `after`, and for the children that it has stopped. Returns all that they
+   * wait for; undefined if they can run at once.
+   */
+  waitFor(cell: AgentCell, after: Promise<void> | undefined): Promise<void> | undefined {
+    if (after === undefined && this.#open.size === 0) return undefined;
+    const all = both(both(after, this.#ofChildren.get(cell)), this.#pending.get(cell));
+    this.#keep(cell, all);
+    return all;
+  }
+
+  /** Has the parent's end wait for the hooks of a child that has stopped. */
+  addChild(parent: AgentCell | undefined, child: AgentCell): void {
+    const pending = this.pendingOf(child);
+    if (parent === undefined || pending === undefined) return;
+    this.#keep(parent, both(this.#ofChildren.get(parent), pending), this.#ofChildren);
+  }
+
+  /** Calls `stopped`: at once, or when `after` resolves. Until it first awaits, the hook may send. */
+  callStopped(cell: AgentCell, after?: Promise<void>): void {
     const { behavior, state, context } = cell;
     if (behavior.stopped === undefined) return;
-    const ending = this.#call(cell, "stopped", () => behavior.stopped?.(state, context));
-    this.#keep(cell, ending);
+    const call = (): Promise<void> | undefined => {
+      cell.more.isInStoppedHook = true;
+      const ending = this.#call(cell, "stopped", () => behavior.stopped?.(state, context));
+      cell.more.isInStoppedHook = false;
+      return ending;
+    };
+    this.#keep(cell, after === undefined ? call() : after.then(call));
   }
 
   /** Calls `cleanup` for a state that the agent no longer uses, after an earlier hook of the same incarnation. */
@@ -47,7 +72,7 @@ export class StopHooks {
   }
 
   #call(cell: AgentCell, hook: string, call: () => unknown): Promise<void> | undefined {
-    const { wheel, ports } = this.#thread;
+    const { ports } = this.#thread;
     const complain = (error: unknown): void => {
       const exception = describeError(error);
       const fields = { actor: cell.address, error: summaryOf(exception), exception };
@@ -60,7 +85,12 @@ export class StopHooks {
       complain(error);
     }
     if (!isThenable(returned)) return undefined;
-    const ending = Promise.resolve(returned).catch(complain);
+    return this.limit(cell, hook, Promise.resolve(returned).catch(complain));
+  }
+
+  /** Resolves when a hook's promise does, which must not reject, or when it has held up the next hook long enough. */
+  limit(cell: AgentCell, hook: string, ending: Promise<unknown>): Promise<void> {
+    const { wheel, ports } = this.#thread;
     return new Promise((resolve) => {
       const onTimer = (): void => {
         ports.log.warn({ actor: cell.address }, `${hook}() has not finished after ${HOOK_MS} ms`);
@@ -75,13 +105,20 @@ export class StopHooks {
     });
   }
 
-  #keep(cell: AgentCell, ending: Promise<void> | undefined): void {
+  #keep(cell: AgentCell, ending: Promise<void> | undefined, latest = this.#pending): void {
     if (ending === undefined) return;
     this.#open.add(ending);
-    this.#pending.set(cell, ending);
+    latest.set(cell, ending);
     ending.then(() => {
       this.#open.delete(ending);
-      if (this.#pending.get(cell) === ending) this.#pending.delete(cell);
+      if (latest.get(cell) === ending) latest.delete(cell);
     });
   }
+}
+
+function both(
+  first: Promise<void> | undefined,
+  second: Promise<void> | undefined,
+): Promise<void> | undefined {
+  return first === undefined || second === undefined ? (first ?? second) : first.then(() => second);
 }

@@ -32,6 +32,8 @@ export interface WatchResource {
   readonly kind: "watch";
   readonly watcher: number;
   readonly watched: number;
+  /** The tag of a watched child that has ended, if another child has its row by now. */
+  readonly endedTag?: number;
 }
 
 /**
@@ -86,8 +88,8 @@ export function rowOf(resource: ActorResource): ResourceRow {
       return { ...BLANK, kind: Kind.CHILD, owner: child, peer: parent, module, bytes };
     }
     case "watch": {
-      const { watcher, watched } = resource;
-      return { ...BLANK, kind: Kind.WATCH, owner: watcher, peer: watched };
+      const { watcher, watched, endedTag = 0 } = resource;
+      return { ...BLANK, kind: Kind.WATCH, owner: watcher, peer: watched, leftMs: endedTag };
     }
     case "sent": {
       const { agent, place, sequence, createdMs, digest } = resource;
@@ -111,7 +113,12 @@ export function resourceOf(row: ResourceRow): ActorResource | undefined {
       return { kind: "child", child: owner, parent: peer, module, name };
     }
     case Kind.WATCH:
-      return { kind: "watch", watcher: owner, watched: peer };
+      return {
+        kind: "watch",
+        watcher: owner,
+        watched: peer,
+        ...(leftMs > 0 && { endedTag: leftMs }),
+      };
     case Kind.SENT: {
       if (bytes.length !== 8) return undefined;
       const [digest] = new Float64Array(bytes.slice().buffer);

@@ -106,6 +106,8 @@ export const FrameFlag = {
    * because its action is void as a whole. See `network/nodes/replication/fenced-turns.ts`.
    */
   PROVISIONAL: 16384,
+  /** A TELL from an agent's own timer, whose key is `operation`. It is void once the timer has ended: see `cell-timers.ts`. */
+  TIMER: 32768,
 } as const;
 
 /** The `source` of a frame that comes from outside the mesh. */

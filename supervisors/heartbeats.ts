@@ -216,7 +216,8 @@ export class Heartbeats implements Probes, TimerTarget {
 
   #observe(agent: number, probe: Probe | undefined, sentMs: number): void {
     if (probe === undefined) return;
-    const { clockMs, rttMs = 0 } = probe;
+    const { clockMs, queueDepth, rttMs = 0 } = probe;
+    if (queueDepth !== undefined) this.#thread.remotes.setQueueDepth(agent, queueDepth);
     // Only the round trip and the remote time are known, so assume that the probe arrived halfway.
     if (clockMs !== undefined)
       this.#thread.remotes.clocks.observe(agent, sentMs, clockMs, clockMs, sentMs + rttMs);

@@ -28,11 +28,21 @@ export const DEFAULT_SUPERVISION: Supervision = Object.freeze({
   whenExceeded: "quarantine",
 });
 
+/** Every {@link RestartType}. */
+export const RESTART_TYPES: readonly RestartType[] = ["permanent", "transient", "temporary"];
 const STRATEGIES: readonly RestartStrategy[] = ["one-for-one", "one-for-all", "rest-for-one"];
 const EXCEEDED_ACTIONS: readonly ExceededAction[] = ["quarantine", "escalate"];
 
-/** Applies defaults and validates. Throws a RangeError that names the field, the value and what was expected. */
-export function completeSupervision(options: SupervisionOptions = {}): Supervision {
+/** Applies defaults and validates. Throws a RangeError that names the field under `path`, the value and what was expected. */
+export function completeSupervision(
+  options: SupervisionOptions = {},
+  path = "supervision",
+): Supervision {
+  const expect = (field: string, value: unknown, isValid: boolean, expected: string): void => {
+    if (isValid) return;
+    const shown = typeof value === "string" ? JSON.stringify(value) : String(value);
+    throw new ArgumentError(`${path}.${field}`, expected, value, shown);
+  };
   const fallback = DEFAULT_SUPERVISION;
   const intensity = { ...fallback.intensity, ...options.intensity };
   const backoff = { ...fallback.backoff, ...options.backoff };
@@ -78,10 +88,4 @@ export function restartGroup(strategy: RestartStrategy, child: number, count: nu
   if (strategy === "one-for-one") return [child];
   const first = strategy === "one-for-all" ? 0 : child;
   return Array.from({ length: count - first }, (_, index) => first + index);
-}
-
-function expect(field: string, value: unknown, isValid: boolean, expected: string): void {
-  if (isValid) return;
-  const shown = typeof value === "string" ? JSON.stringify(value) : String(value);
-  throw new ArgumentError(`supervision.${field}`, expected, value, shown);
 }

@@ -137,8 +137,10 @@ export class Roles implements RoleHooks {
   #resetSupervision(cluster: number): void {
     const { view } = this.#thread;
     this.#supervisionTree.forgetLead(cluster);
-    for (const agent of agentsOfCluster(view.topology, cluster))
-      if (view.registry.state[agent] === OFFLINE) this.#lifecycle.restart(agent);
+    const agents = agentsOfCluster(view.topology, cluster);
+    this.#lifecycle.restartInOrder(
+      agents.filter((agent) => view.registry.state[agent] === OFFLINE),
+    );
   }
 
   adopt(cluster: number, why: string): boolean {

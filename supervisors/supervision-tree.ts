@@ -3,22 +3,34 @@ import type { AgentCell } from "../actors/cell.ts";
 import type { CellTable } from "../actors/cell-table.ts";
 import type { Checkpoints } from "../actors/checkpoints.ts";
 import type { DetectedFault, Hooks, SupervisorHooks } from "../actors/hooks.ts";
+import { printedMessage } from "../actors/inspection/printed.ts";
+import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { describeError, type ErrorDetails, summaryOf } from "../api/actor/error-details.ts";
+import type { SupervisionPolicy } from "../api/mesh/supervision.ts";
 import type { FailureClass } from "../api/services/failure-api.ts";
 import { BY_OPERATOR, type Incident } from "../api/services/incident-api.ts";
 import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
+import { defined } from "../coordination/primitives/values.ts";
 import { isOver, OFFLINE, STARTING } from "../coordination/registry/agent-state.ts";
-import { agentsOfCluster, clusterOf, leadOf } from "../coordination/topology/topology.ts";
+import {
+  agentsOfCluster,
+  clusterOf,
+  coordinatorOf,
+  isNamedRow,
+  leadOf,
+} from "../coordination/topology/topology.ts";
 import { FailureDetector } from "./failure-detector.ts";
+import { policyOf } from "./policies.ts";
 import { type ExitReason, wantsRestart } from "./restart.ts";
 import { type RestartDecision, Supervisor } from "./supervisor.ts";
 
 /** An incident as a shard reports it. Main formats the subject's address, to keep that off the restart path. */
-export interface ShardIncident extends Omit<Incident, "subject"> {
+export interface ShardIncident extends Omit<Incident, "subject" | "parents"> {
   /** Index of an agent, or of a lead for its cluster; with the decision `continue`, of the thread. */
   readonly subject: number;
+  readonly parents?: readonly number[];
   /** Turns that the subject had completed by then: one more shows that it has recovered. */
   readonly handled?: number;
 }
@@ -27,15 +39,19 @@ export interface ShardIncident extends Omit<Incident, "subject"> {
 const LOGGED_RESTORES = 10;
 /** Characters of a failure's text that are kept. */
 const MAX_ERROR_TEXT = 500;
+/** Spawned ancestors that an incident names. */
+const MAX_PARENTS = 8;
+/** Characters of the message in an incident. */
+const MAX_INCIDENT_MESSAGE = 500;
 /** Maximum size of an incident's exception, bytes. */
 const MAX_EXCEPTION_BYTES = 4096;
-/** Encoded bytes of an incident at most, without its text and exception. */
+/** Encoded bytes of an incident at most, without its text, exception and message. */
 const INCIDENT_BYTES = 300;
 /** Incidents that may wait for main before stray errors are no longer added: a frozen thread reports nothing. */
 const MAX_WAITING_STRAYS = 1_000;
 
 /** The error fields of an incident, other than its text. */
-type Thrown = Pick<Incident, "exception" | "isStartFailure">;
+type Thrown = Pick<Incident, "exception" | "message" | "isStartFailure">;
 
 /** The collaborators of {@link SupervisionTree}. */
 export interface SupervisionTreeParts {
@@ -43,6 +59,7 @@ export interface SupervisionTreeParts {
   readonly hooks: Pick<Hooks, "roles">;
   readonly cells: CellTable;
   readonly checkpoints: Checkpoints;
+  readonly payloadReader: PayloadReader;
   readonly outbox: Outbox;
   readonly lifecycle: ActorLifecycle;
 }
@@ -70,12 +87,17 @@ export class SupervisionTree implements SupervisorHooks {
     this.#lifecycle = parts.lifecycle;
   }
 
-  fail(cell: AgentCell, error: unknown): void {
+  fail(
+    cell: AgentCell,
+    error: unknown,
+    message: string | undefined = this.describeMessage(cell),
+  ): void {
     if (!cell.alive) return;
     const exception = this.#describe(error);
     const isStarting = this.#thread.view.registry.state[cell.self] === STARTING;
     const thrown: Thrown = {
       exception,
+      ...defined({ message }),
       ...(isStarting && cell.parent < 0 && { isStartFailure: true }),
     };
     this.#end(cell, "failed", summaryOf(exception).slice(0, MAX_ERROR_TEXT), error, thrown);
@@ -93,10 +115,24 @@ export class SupervisionTree implements SupervisorHooks {
     this.#thread.nudge();
   }
 
-  /** The exception and the text of an incident each get half of a frame's space. */
+  /** A named agent's calls stay out of incidents, where they would outlast its `destroy`. */
+  describeMessage({ self, slot }: AgentCell): string | undefined {
+    const { view } = this.#thread;
+    if (slot === 0 || isNamedRow(view.topology, self)) return undefined;
+    const limit = Math.min(MAX_INCIDENT_MESSAGE, Math.floor(this.#room / 12));
+    return printedMessage(view, this.#parts.payloadReader, slot, limit);
+  }
+
   #describe(error: unknown): ErrorDetails {
-    const room = (this.#thread.plan.maxPayloadBytes - INCIDENT_BYTES) / 2;
-    return describeError(error, Math.min(MAX_EXCEPTION_BYTES, room));
+    return describeError(error, Math.min(MAX_EXCEPTION_BYTES, this.#room / 2));
+  }
+
+  /**
+   * Bytes of a frame for an incident's texts. The exception gets half, the message up to a quarter, and the error's text
+   * the rest. A character takes up to three bytes.
+   */
+  get #room(): number {
+    return this.#thread.plan.maxPayloadBytes - INCIDENT_BYTES;
   }
 
   restoreFailed(cell: AgentCell, error: unknown): void {
@@ -112,15 +148,18 @@ export class SupervisionTree implements SupervisorHooks {
     this.#report(cell.self, text, "keep-state", 0, { exception });
   }
 
-  rolledBack(agent: number, error: Error): void {
-    const exception = this.#describe(error);
-    this.#report(agent, error.message.slice(0, MAX_ERROR_TEXT), "rollback", 0, { exception });
+  rolledBack(cell: AgentCell, error: Error): void {
+    const message = this.describeMessage(cell);
+    const thrown = { exception: this.#describe(error), ...defined({ message }) };
+    this.#report(cell.self, error.message.slice(0, MAX_ERROR_TEXT), "rollback", 0, thrown);
   }
 
   /** The operator ends the incarnation; whether another follows is the supervisor's decision. */
   kill(agent: number): void {
     const cell = this.#parts.cells.cellOf(agent);
-    if (cell?.alive === true) this.#end(cell, "killed", BY_OPERATOR, undefined);
+    if (cell?.alive !== true) return;
+    const message = this.describeMessage(cell);
+    this.#end(cell, "killed", BY_OPERATOR, undefined, defined({ message }));
   }
 
   quarantine(agent: number, text: string, failure: FailureClass): void {
@@ -144,6 +183,7 @@ export class SupervisionTree implements SupervisorHooks {
     this.#unreported.push({
       atMs: this.#thread.nowMs,
       subject: agent,
+      ...this.#parentsOf(agent),
       handled: this.#thread.view.registry.handled[agent],
       error: text.slice(0, MAX_ERROR_TEXT),
       decision,
@@ -218,15 +258,16 @@ export class SupervisionTree implements SupervisorHooks {
     error: unknown,
     thrown?: Thrown,
   ): void {
-    const { nowMs, plan } = this.#thread;
+    const { nowMs } = this.#thread;
     const child = cell.self;
+    const policy = this.#policyOf(cell.identity);
     // The usual end of a child needs no supervisor.
-    if (reason === "stopped" && !wantsRestart(plan.restart, "normal")) {
+    if (reason === "stopped" && !wantsRestart(policy.restart, "normal")) {
       this.#parents.delete(child);
       this.#lifecycle.stop(cell, reason);
       return;
     }
-    const supervisor = getOrCreate(this.#parents, child, () => this.#newSupervisor(1));
+    const supervisor = getOrCreate(this.#parents, child, () => this.#newSupervisor(1, policy));
     const decision = supervisor.decide(0, exitOf(reason), nowMs);
     const { parent } = cell;
     if (reason !== "stopped") {
@@ -259,28 +300,30 @@ export class SupervisionTree implements SupervisorHooks {
     isInForce: () => boolean,
   ): void {
     const { wheel, nowMs, view } = this.#thread;
-    for (const child of decision.stopFirst) this.#lifecycle.suspend(first + child);
     switch (decision.action) {
       case "restart": {
         const children = decision.children.map((child) => first + child);
         if (decision.delayMs === 0) {
-          for (const agent of children) this.#lifecycle.restart(agent);
+          this.#lifecycle.restartInOrder(children);
           return;
         }
-        for (const agent of children) this.#lifecycle.suspend(agent);
+        this.#lifecycle.suspend(children);
         const onTimer = (): void => {
-          if (!isInForce()) return;
           // Skip agents that were restarted, stopped or quarantined meanwhile.
-          for (const agent of children)
-            if (view.registry.state[agent] === OFFLINE) this.#lifecycle.restart(agent);
+          const offline = children.filter((agent) => view.registry.state[agent] === OFFLINE);
+          if (isInForce()) this.#lifecycle.restartInOrder(offline);
         };
         wheel.schedule(nowMs + decision.delayMs, { onTimer }, 0);
         return;
       }
-      case "quarantine":
+      case "quarantine": {
+        const siblings = decision.stopFirst.map((child) => first + child);
+        if (siblings.length > 0)
+          this.#lifecycle.suspend([failed, ...siblings].sort((a, b) => a - b));
         this.#lifecycle.quarantine(failed, reason);
-        for (const child of decision.stopFirst) this.#lifecycle.stopIndex(first + child, "stopped");
+        for (const agent of siblings) this.#lifecycle.stopIndex(agent, "stopped");
         return;
+      }
       case "stop":
         this.#lifecycle.stopIndex(failed, reason);
     }
@@ -293,7 +336,10 @@ export class SupervisionTree implements SupervisorHooks {
     const sector = Math.floor(cluster / topology.clustersPerSector);
     const firstCluster = sector * topology.clustersPerSector;
     const coordinator = getOrCreate(this.#coordinators, sector, () =>
-      this.#newSupervisor(topology.clustersPerSector),
+      this.#newSupervisor(
+        topology.clustersPerSector,
+        this.#policyOf(coordinatorOf(topology, sector)),
+      ),
     );
     const decision = coordinator.decide(cluster - firstCluster, "failed", nowMs);
     this.#report(leadOf(topology, cluster), text, decision.action, decision.delayMs);
@@ -302,14 +348,18 @@ export class SupervisionTree implements SupervisorHooks {
       return;
     }
     const clusters = decision.children.map((child) => firstCluster + child);
+    const agents = clusters.flatMap((each) => [...agentsOfCluster(topology, each)]);
     const restart = (): void => {
       if (this.#coordinators.get(sector) !== coordinator) return;
-      for (const each of clusters) this.#restartCluster(each);
+      for (const each of clusters) this.#leads.delete(each);
+      this.#lifecycle.restartInOrder(agents);
+      // Their leads have failed with them.
+      for (const each of clusters) this.#parts.hooks.roles.elect(each);
     };
     if (decision.delayMs === 0) restart();
     else {
       this.#thread.wheel.schedule(nowMs + decision.delayMs, { onTimer: restart }, 0);
-      for (const each of clusters) this.#eachOf(each, (agent) => this.#lifecycle.suspend(agent));
+      this.#lifecycle.suspend(agents);
     }
   }
 
@@ -323,13 +373,6 @@ export class SupervisionTree implements SupervisorHooks {
     this.#eachOf(cluster, (agent) => this.#lifecycle.quarantine(agent, "failed"));
   }
 
-  #restartCluster(cluster: number): void {
-    this.#leads.delete(cluster);
-    this.#eachOf(cluster, (agent) => this.#lifecycle.restart(agent));
-    // Its lead has failed with it.
-    this.#parts.hooks.roles.elect(cluster);
-  }
-
   #eachOf(cluster: number, act: (agent: number) => void): void {
     for (const agent of agentsOfCluster(this.#thread.view.topology, cluster)) act(agent);
   }
@@ -338,7 +381,10 @@ export class SupervisionTree implements SupervisorHooks {
     const known = this.#leads.get(cluster);
     if (known !== undefined) return known;
     const { registry, topology, roleTable } = this.#thread.view;
-    const lead = this.#newSupervisor(topology.agentsPerCluster, roleTable.adopterOf(cluster) >= 0);
+    const policy = this.#policyOf(leadOf(topology, cluster));
+    // An adopted agent never escalates to its adopter.
+    const whenExceeded = roleTable.adopterOf(cluster) >= 0 ? "quarantine" : policy.whenExceeded;
+    const lead = this.#newSupervisor(topology.agentsPerCluster, { ...policy, whenExceeded });
     this.#leads.set(cluster, lead);
     // On a replacement worker: a sibling's restart must not revive agents that the previous lead had ended.
     this.#eachOf(cluster, (agent) => {
@@ -347,12 +393,12 @@ export class SupervisionTree implements SupervisorHooks {
     return lead;
   }
 
-  #newSupervisor(children: number, areAdopted = false): Supervisor {
-    const { plan, ports } = this.#thread;
-    // An adopted agent never escalates to its adopter.
-    const whenExceeded = areAdopted ? "quarantine" : plan.supervision.whenExceeded;
-    const supervision = { ...plan.supervision, whenExceeded };
-    return new Supervisor(children, plan.restart, supervision, ports.random);
+  #policyOf(index: number): SupervisionPolicy {
+    return policyOf(this.#thread.plan, this.#thread.view.topology, index);
+  }
+
+  #newSupervisor(children: number, policy: SupervisionPolicy): Supervisor {
+    return new Supervisor(children, policy.restart, policy, this.#thread.ports.random);
   }
 
   #report(
@@ -364,11 +410,11 @@ export class SupervisionTree implements SupervisorHooks {
   ): void {
     if (decision !== "continue")
       this.#thread.view.lastErrors.set(subject, error, this.#thread.nowMs);
-    // A character takes up to three bytes.
-    const room = (this.#thread.plan.maxPayloadBytes - INCIDENT_BYTES) / (thrown ? 6 : 3);
+    const room = this.#room / (thrown?.exception ? 6 : 3) - (thrown?.message?.length ?? 0);
     this.#unreported.push({
       atMs: this.#thread.nowMs,
       subject,
+      ...(decision !== "continue" && this.#parentsOf(subject)),
       handled: this.#thread.view.registry.handled[subject],
       error: error.slice(0, Math.floor(room)),
       ...thrown,
@@ -376,6 +422,12 @@ export class SupervisionTree implements SupervisorHooks {
       delayMs,
     });
     this.#thread.touch();
+  }
+
+  #parentsOf(agent: number): Pick<ShardIncident, "parents"> {
+    if (agent < this.#thread.view.topology.spawnBase) return {};
+    const parents = [...this.#parts.cells.ancestorsOf(agent)];
+    return { parents: parents.filter((_, i) => i < MAX_PARENTS || i === parents.length - 1) };
   }
 
   /** True if there are incidents that main has not been sent. */
@@ -390,7 +442,8 @@ export class SupervisionTree implements SupervisorHooks {
     let bytes = 0;
     for (const incident of this.#unreported) {
       const size =
-        INCIDENT_BYTES + Buffer.byteLength(JSON.stringify([incident.error, incident.exception]));
+        INCIDENT_BYTES +
+        Buffer.byteLength(JSON.stringify([incident.error, incident.exception, incident.message]));
       if (batch.length === 64 || (batch.length > 0 && bytes + size > plan.maxPayloadBytes)) {
         this.#parts.outbox.posts.incidents(batch);
         batch = [];

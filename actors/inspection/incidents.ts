@@ -6,6 +6,20 @@ const KEPT = 5000;
 /** Incidents logged individually per second; the rest are counted in one line. */
 const LINES_PER_SECOND = 200;
 
+/** Incidents in an inspection. */
+const INSPECTED = 20;
+
+/** Of a list that is newest first, the latest incidents of an address and of everything below it. */
+export function incidentsBelow(address: string, incidents: readonly Incident[]): Incident[] {
+  // A slash in a key is only text.
+  const isName = address.includes(":");
+  const isWithin = (actor: string): boolean =>
+    actor === address || (!isName && actor.startsWith(`${address}/`));
+  const isMeant = ({ subject, parents }: Incident): boolean =>
+    address === "orchestrator" || isWithin(subject) || parents?.some(isWithin) === true;
+  return incidents.filter(isMeant).slice(0, INSPECTED);
+}
+
 /** Failures and their supervisors' decisions. Each is logged, listed and emitted to listeners. */
 export class Incidents {
   readonly #log: Log;
@@ -48,12 +62,8 @@ export class Incidents {
   }
 
   /** The incidents of an address and of everything below it, newest first. */
-  of(address: string, limit = 20): readonly Incident[] {
-    // A slash in a key is only text.
-    const isName = address.includes(":");
-    const isMeant = ({ subject }: Incident): boolean =>
-      subject === address || (!isName && subject.startsWith(`${address}/`));
-    return this.#incidents.filter(isMeant).reverse().slice(0, limit);
+  of(address: string): readonly Incident[] {
+    return incidentsBelow(address, this.list());
   }
 
   /** Rate-limited, so that a thousand simultaneous crashes do not cause a thousand blocking writes. */

@@ -1,4 +1,12 @@
 import { inspect } from "node:util";
+import { errorText } from "../../coordination/primitives/values.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
+import type { PayloadReader } from "../messaging/payload-reader.ts";
+import type { ThreadView } from "../thread/memory.ts";
+import { HEADER_VERB, KEYED_VERB } from "../thread/names.ts";
 
 /** Longest text of a state that is shown. */
 export const MAX_STATE_TEXT = 8192;
@@ -12,4 +20,30 @@ export function printed(value: unknown, limit: number): string {
     breakLength: 100,
   });
   return text.slice(0, limit);
+}
+
+/** {@link printed} for a message in this thread's custody or overflow. Never throws. */
+export function printedMessage(
+  { custody, overflow, topology }: ThreadView,
+  payloadReader: PayloadReader,
+  entry: MessageEntry,
+  limit: number,
+): string {
+  try {
+    const { words, bytes } = isOverflowed(entry) ? overflow.read(entry) : custody;
+    const at = (isOverflowed(entry) ? 0 : entry) + SLOT_FRAME;
+    const message = payloadReader.decodeAt(words, bytes, at);
+    const isNamed = isNamedRow(topology, Frame.target(words, at));
+    return printed(isNamed ? withoutSecrets(message) : message, limit);
+  } catch (error) {
+    return `(cannot be read: ${errorText(error)})`.slice(0, limit);
+  }
+}
+
+/** A named call without its header, which has a client's session, and without the ids in a built-in action's arguments. */
+function withoutSecrets(message: unknown): unknown {
+  if (!Array.isArray(message)) return message;
+  if (message[1] === KEYED_VERB) return withoutSecrets(message[3]);
+  const call = message[1] === HEADER_VERB ? message.toSpliced(1, 2) : message;
+  return typeof call[1] === "string" && call[1].startsWith("\0") ? call.slice(0, 2) : call;
 }

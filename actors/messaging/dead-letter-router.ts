@@ -5,6 +5,7 @@ import { type Header, writeHeader } from "../../mailbox/header.ts";
 import { type DeadMark, entryMemory, entryRoom } from "../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import type { CellTable } from "../cell-table.ts";
 import type { DeadLetterSink, Hooks } from "../hooks.ts";
 import { ABANDONED_LETTER, DeadLetterCode, STORED_LETTER } from "../sending/dead-letter-code.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -52,10 +53,24 @@ function isSpareAttempt(words: Int32Array, at: number, code: number): boolean {
   return isTask && !MESSAGE_FAULTS.includes(code);
 }
 
+/** The reasons that say that a message's agent has ended. */
+const ENDED: readonly number[] = [
+  DeadLetterCode.STOPPED,
+  DeadLetterCode.QUARANTINED,
+  DeadLetterCode.MESH_STOPPING,
+];
+
+/** Whether a message is a signal or a timer's, whose agent has ended. It was meant for that incarnation alone. */
+function isVoid(words: Int32Array, at: number, code: number): boolean {
+  const isOwn = Frame.kind(words, at) === FrameKind.SIGNAL || Frame.has(words, at, FrameFlag.TIMER);
+  return isOwn && ENDED.includes(code);
+}
+
 /** The collaborators of {@link DeadLetterRouter}. */
 export interface DeadLetterRouterParts
   extends Pick<ReplyRouterParts, "thread" | "payloadReader" | "outbox"> {
   readonly hooks: Pick<Hooks, "cycle" | "journal">;
+  readonly cells: CellTable;
   readonly replyRouter: ReplyRouter;
 }
 
@@ -80,6 +95,12 @@ export class DeadLetterRouter implements DeadLetterSink {
     const { view, counters, trust } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
+    if (isVoid(words, at, code)) {
+      this.discard(slot);
+      return;
+    }
+    if (Frame.has(words, at, FrameFlag.TIMER))
+      this.#parts.cells.cellOf(Frame.target(words, at))?.extras?.timers?.onDeadLetter(slot);
     if (code === DeadLetterCode.REVOKED) trust?.refusedRevoked();
     if (Frame.kind(words, at) === FrameKind.ASK) {
       if (code !== DeadLetterCode.EXPIRED)
@@ -102,7 +123,7 @@ export class DeadLetterRouter implements DeadLetterSink {
     this.#parts.hooks.cycle.finish(slot, false);
   }
 
-  /** Ends an ask that its sender has withdrawn and will send again. Nothing is lost, so it is no dead letter. */
+  /** Ends a message that is void, or an ask that its sender has withdrawn and will send again. Nothing is lost, so it is no dead letter. */
   discard(slot: number): void {
     const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;

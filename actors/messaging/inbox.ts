@@ -262,7 +262,8 @@ export class Inbox implements LocalDelivery {
       !hasRoom(plan.bounds, mailboxes.depth[agent], mailboxes.heldBytes[agent], bytes);
     if (isOverLimit) {
       const policy = plan.bounds.overflow[priority];
-      if (policy === "drop-newest" || policy === "drop-oldest") {
+      const mayDrop = policy === "drop-newest" || policy === "drop-oldest";
+      if (mayDrop && Frame.kind(words, at) !== FrameKind.SIGNAL) {
         const oldest = policy === "drop-oldest" ? this.#oldestDroppable(agent, priority) : EMPTY;
         if (oldest === EMPTY) {
           this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.MAILBOX_FULL);
@@ -343,13 +344,14 @@ export class Inbox implements LocalDelivery {
     wheel.schedule(nowMs + ON_LANE_MS, { onTimer: forget }, 0);
   }
 
-  /** The oldest message of the lowest priority not above `priority`; never an operation, which agents share. */
+  /** The oldest message of the lowest priority not above `priority`; never a signal, or an operation, which agents share. */
   #oldestDroppable(agent: number, priority: number): number {
     const { mailboxes, view } = this.#thread;
     for (let p = 0; p <= priority; p++) {
       const slot = mailboxes.popOldest(agent, p);
       if (slot === EMPTY) continue;
-      if (frameKind(view.overflow.typeOf(slot)) !== FrameKind.OPERATION) return slot;
+      const kind = frameKind(view.overflow.typeOf(slot));
+      if (kind !== FrameKind.OPERATION && kind !== FrameKind.SIGNAL) return slot;
       mailboxes.pushFront(agent, p, slot, 0);
     }
     return EMPTY;

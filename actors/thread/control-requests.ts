@@ -1,5 +1,6 @@
 /** The control requests that threads send each other, and their replies. */
 
+import type { Children } from "../../api/mesh/supervision.ts";
 import type { AccessRequest } from "../../api/named/kind-context.ts";
 import type { FailureClass } from "../../api/services/failure-api.ts";
 import type { RemoteClockReading } from "../../coordination/clocks/remote-clocks.ts";
@@ -175,9 +176,18 @@ export interface ListUnreachedRequest {
   readonly from: number;
 }
 
+/** Registers or removes a death watch on the watched actor's thread. */
+export interface DeathWatchRequest {
+  readonly verb: "watch" | "unwatch";
+  readonly watcher: number;
+  readonly watched: number;
+  /** Identifies the watch in its signals. Absent from a node of 0.6.0 or earlier. */
+  readonly watchId?: number;
+}
+
 /** A control request from main to a shard, or from one thread to another. */
 export type Request =
-  | { readonly verb: "watch" | "unwatch"; readonly watcher: number; readonly watched: number }
+  | DeathWatchRequest
   | { readonly verb: "inspect" }
   | { readonly verb: "stop-named" }
   | { readonly verb: "flush-named"; readonly isFinal: boolean; readonly name?: string }
@@ -222,7 +232,9 @@ export type Request =
 /** A shard's description of one of its agents, as text. */
 export interface InspectReply {
   readonly state: string;
-  readonly children: readonly string[];
+  readonly children?: Children;
+  /** Messages in its stash; absent if there are none. */
+  readonly stashed?: number;
   /** The message of the current turn. */
   readonly message?: string;
   readonly waitsFor?: string;

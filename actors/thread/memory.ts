@@ -1,4 +1,4 @@
-import type { RestartType, Supervision } from "../../api/mesh/supervision.ts";
+import type { RestartType, Supervision, SupervisionPolicy } from "../../api/mesh/supervision.ts";
 import { type WaitGraphSize, waitGraphBytes } from "../../coordination/deadlocks/wait-edges.ts";
 import { WaitGraph } from "../../coordination/deadlocks/wait-graph.ts";
 import {
@@ -100,6 +100,8 @@ export interface MeshPlan {
   readonly supervision: Supervision;
   /** Whether agents that stop are restarted. */
   readonly restart: RestartType;
+  /** The sectors and clusters that differ in those two, by address. */
+  readonly regions?: ReadonlyMap<string, SupervisionPolicy> | undefined;
   /** Distinct behavior modules, as URLs. */
   readonly modules: readonly string[];
   /** Module of each agent: an index into `modules`; all 0 when absent. */

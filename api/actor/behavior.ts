@@ -84,7 +84,10 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
     signal: Signal,
     ctx: ActorContext<Message, NoInfer<State>>,
   ): void | Promise<void>;
-  /** Runs when the agent is stopped gracefully; limited by the supervisor's shutdown timeout. */
+  /**
+   * Runs when the agent is stopped gracefully, after its children have ended. It may send messages until it first awaits.
+   * The next hook waits for it, at most 5 s.
+   */
   stopped?(state: State, ctx: ActorContext<Message, NoInfer<State>>): void | Promise<void>;
   /**
    * Releases what `init` or `restore` opened: intervals, sockets, files. Runs once for each state that they returned,
@@ -200,6 +203,8 @@ export interface Probe {
   readonly rttMs?: number;
   /** Processing time at the external system, ms. */
   readonly processingMs?: number;
+  /** Messages that wait at the external system, as for `ctx.remote.setQueueDepth`. Omitted, the last value stays. */
+  readonly queueDepth?: number;
   /**
    * The external clock's time when it received the probe, ms since the epoch. The mesh estimates the clock offset from
    * it and converts T to that clock (`operation.localArrivalMs`).

@@ -82,6 +82,8 @@ export interface Timer {
 /**
  * Timers of one agent. A timer is a priority-1 message to the agent itself, and waits for its turn like any other.
  *
+ * A timer that was cancelled, or that an earlier incarnation set, delivers nothing, even if it was already due.
+ *
  * Timers end with the incarnation and are in no snapshot, so start them in `restore` as well as in `init`. A frozen
  * file keeps them with their remaining time, unless that hook starts its own; an old handle cannot cancel a restored
  * timer.
@@ -89,7 +91,10 @@ export interface Timer {
 export interface Timers<Message> {
   /** Tells the agent itself `message` after `delayMs` (≥ 0). */
   once(delayMs: number, message: Message): Timer;
-  /** Tells the agent itself `message` every `periodMs` (≥ 1), counted from the due time. Missed periods are skipped. */
+  /**
+   * Tells the agent itself `message` every `periodMs` (≥ 1), counted from the due time. Missed periods are skipped: at
+   * most one of its messages waits in the mailbox or the stash.
+   */
   every(periodMs: number, message: Message): Timer;
   /** Resolves after `delayMs`. Rejects at the current message's deadline, and when the agent stops or restarts. */
   sleep(delayMs: number): Promise<void>;
@@ -206,14 +211,15 @@ export interface ActorContext<Message = unknown, State = unknown> {
    */
   stop(child?: ActorRef): void;
   /**
-   * Death watch: `signal` is called once with `terminated` when the actor ends, and immediately if it has ended or
-   * never existed. A restart, even a delayed one, does not count as an end, nor does the death of a topology agent's
-   * worker.
+   * Death watch: `signal` is called once with `terminated` when the actor ends, or if it has ended or never existed.
+   * The signal follows every message that the actor has sent to the watcher. A restart, even a delayed one, does not
+   * count as an end, nor does the death of a topology agent's worker.
    *
-   * A watch is lost with the watcher's worker: set it again in `restore`. A spawned child that died with its worker is
-   * reported as `lost`, or as `stopped` once its slot has been reused.
+   * A watch ends with the watcher's incarnation: set it again in `init` and `restore`. A spawned child that died with its
+   * worker is reported as `lost`, or as `stopped` once its slot has been reused.
    */
   watch(actor: ActorRef): void;
+  /** Ends a death watch. No `terminated` follows, even if the actor has already ended. */
   unwatch(actor: ActorRef): void;
   /**
    * Puts the current message aside until `unstashAll`. The mailbox limit also limits the stash.

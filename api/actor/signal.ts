@@ -1,6 +1,9 @@
 import type { ActorRef } from "./ref.ts";
 
-/** A system notification to an actor, such as another actor's termination. Delivered before waiting messages. */
+/**
+ * A system notification to an actor. It is delivered before waiting messages, except that `terminated` follows the
+ * messages of the actor that has ended.
+ */
 export type Signal =
   | {
       /** A watched actor has ended and will not come back under this incarnation. */

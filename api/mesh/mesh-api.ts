@@ -73,7 +73,12 @@ import type {
   Routes,
   SkipCounts,
 } from "./operation-api.ts";
-import type { RestartType, SupervisionOptions } from "./supervision.ts";
+import type {
+  Children,
+  RestartType,
+  SupervisionOptions,
+  SupervisionPolicy,
+} from "./supervision.ts";
 import type { TaskCounts, Tasks } from "./task-api.ts";
 
 /** The status of a mesh, as the `status` command shows it. Read from shared memory, without involving agents. */
@@ -195,8 +200,13 @@ export interface Inspection {
     /** The turn is awaiting something, so its thread is free for other agents. */
     readonly suspended: boolean;
   };
-  readonly queue: { readonly depth: number; readonly bytes: number };
-  /** Last failures and what the supervisor decided, newest first; bounded. */
+  /** `stashed` counts the messages that it has put aside; absent if there are none, or its worker does not answer. */
+  readonly queue: { readonly depth: number; readonly bytes: number; readonly stashed?: number };
+  /** Absent if it has spawned none, or its worker does not answer. */
+  readonly children?: Children;
+  /** The policy that a supervisor applies, or that applies to a fixed agent and its children. */
+  readonly policy?: SupervisionPolicy;
+  /** The last 20 failures of it and of everything below it, and what their supervisors decided, newest first. */
   readonly incidents: readonly Incident[];
   /**
    * The agent's state, printed by its worker, or why the state is unavailable, for example because the worker is
@@ -318,12 +328,16 @@ export interface AgentListFilter extends AgentFilter {
   readonly worst?: boolean;
   /** Only agents that stand for a device, a service or an adapter's remote system. */
   readonly remote?: boolean;
+  /** Only agents that have restarted, have children that did, or stay down after a failure. Most restarts first. */
+  readonly restarts?: boolean;
 }
 
 /** An agent's row of the registry, with its health. */
 export interface ListedAgent extends AgentImpedance, AgentHealth {
   /** Whether operations and tasks are routed around it, for a reason other than a circuit breaker or a freeze. */
   readonly isAvoided: boolean;
+  /** Its restarts, and those of its spawned descendants; absent if there are none. */
+  readonly restarts?: number;
   /** False while its times are only those that its class assumes. */
   readonly isMeasured: boolean;
   /** False until it has handled a message; a probe or heartbeat measures only the latency. */
@@ -700,6 +714,7 @@ export interface MeshOptions {
    * worker waits for a core does not count. Default 2,000.
    */
   readonly watchdogMs?: number;
+  /** How failed agents are restarted, in the whole mesh and in `regions` of it. */
   readonly supervision?: SupervisionOptions;
   /** The method that predicts how long each agent needs to be READY. Default "arrival". */
   readonly predictor?: PredictorKind;

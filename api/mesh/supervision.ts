@@ -38,10 +38,41 @@ export interface Supervision {
   readonly whenExceeded: ExceededAction;
 }
 
+/** The policy that applies in one part of the tree. */
+export interface SupervisionPolicy extends Supervision {
+  readonly restart: RestartType;
+}
+
+/** The children that an agent has spawned, and that have not stopped. */
+export interface Children {
+  readonly count: number;
+  /** At most 20: those with the most restarts, and then the oldest. */
+  readonly listed: readonly ChildSummary[];
+}
+
+/** A spawned child, as its parent's inspection lists it. */
+export interface ChildSummary {
+  readonly address: string;
+  readonly state: "active" | "degraded" | "offline" | "quarantined";
+  /** Its restarts, and those of its descendants. */
+  readonly restarts: number;
+  readonly hasChildren: boolean;
+}
+
+/** What differs in one sector or cluster. Omitted fields are those of the sector, or of the mesh. */
+export interface RegionSupervisionOptions extends Omit<SupervisionOptions, "regions"> {
+  readonly restart?: RestartType;
+}
+
 /** A partial supervision policy. Omitted fields default to {@link DEFAULT_SUPERVISION}. */
 export interface SupervisionOptions {
   readonly strategy?: RestartStrategy;
   readonly intensity?: Partial<RestartIntensity>;
   readonly backoff?: Partial<Backoff>;
   readonly whenExceeded?: ExceededAction;
+  /**
+   * Policies by the address of a sector or a cluster, such as `sector-2/cluster-1`. The narrower one wins, field by field.
+   * A sector's policy is that of its coordinator and its leads. Spawned children have their parent's.
+   */
+  readonly regions?: Readonly<Record<string, RegionSupervisionOptions>>;
 }

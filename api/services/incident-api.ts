@@ -9,9 +9,16 @@ export interface Incident {
   readonly atMs: number;
   /** Address of the agent, or `worker-1`. */
   readonly subject: string;
+  /** For a spawned child: the addresses of its nearest ancestors, at most 8, and last of the agent that they belong to. */
+  readonly parents?: readonly string[];
   readonly error: string;
   /** What was thrown, with its code, stack and causes, in at most 4 KiB; absent if nothing was thrown. */
   readonly exception?: ErrorDetails;
+  /**
+   * The start of the message that a fixed agent or a child was handling, as text of at most 500 characters. It is neither
+   * logged nor a dead letter: a replay would repeat the effects that its turn has had.
+   */
+  readonly message?: string;
   /** The agent failed before its first turn: its `init` threw. */
   readonly isStartFailure?: true;
   readonly decision:

@@ -2,11 +2,13 @@
 
 import { formatError } from "../../api/actor/error-details.ts";
 import type { Inspection } from "../../api/mesh/mesh-api.ts";
+import type { Children, SupervisionPolicy } from "../../api/mesh/supervision.ts";
 import type { Frozen } from "../../api/services/freeze-api.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
 import type { LeadReport } from "../../api/services/roles-api.ts";
 import {
   formatBytes,
+  formatCount,
   formatDuration,
   formatMoment,
   formatMs,
@@ -14,7 +16,7 @@ import {
   formatRatio,
 } from "../terminal/format.ts";
 import { shownLatency, shownProcessing, shownState, stateOf } from "../terminal/row.ts";
-import type { Style } from "../terminal/style.ts";
+import { type Style, styleState } from "../terminal/style.ts";
 import { type Fact, facts } from "../terminal/table.ts";
 import { escapeControls, escapeLines } from "../terminal/text-width.ts";
 import { frozenLine } from "./barriers.ts";
@@ -42,6 +44,8 @@ export function renderInspection(found: InspectionReport, style: Style): string 
     ...(hasRow && found.named?.active !== false ? rowFacts(found, style) : []),
     ...storedFacts(found),
     ...summaryFacts(found),
+    ["policy", found.policy && policyOf(found.policy)],
+    ["children", found.children && childLines(found.children, style)],
     ["own state", ownState(found, style)],
     ...detailFacts(found),
     ["incidents", incidentLines(found.incidents, style)],
@@ -99,7 +103,7 @@ function detailFacts({ named }: Inspection): Fact[] {
   ];
 }
 
-/** Failures and what was decided, newest first, one a line. */
+/** Failures and what was decided, newest first, each with the message that was being handled. */
 function incidentLines(incidents: readonly Incident[], style: Style): string {
   if (incidents.length === 0) return "none";
   return incidents
@@ -109,9 +113,34 @@ function incidentLines(incidents: readonly Incident[], style: Style): string {
       const kind = incident.class === undefined ? "" : `${incident.class}: `;
       const more = incident.escalated === true ? style.red(", escalated") : "";
       const what = `${kind}${escapeControls(incident.error.split("\n")[0])}`;
-      return `${formatMoment(incident.atMs)} ${incident.subject}: ${what} → ${decision}${more}`;
+      const { subject, parents, message } = incident;
+      const who = parents?.length ? `${subject} of ${parents.at(-1)}` : subject;
+      const line = `${formatMoment(incident.atMs)} ${escapeControls(who)}: ${what} → ${decision}${more}`;
+      if (message === undefined) return line;
+      return `${line}\n  message: ${escapeControls(message.replaceAll(/\n */g, " "))}`;
     })
     .join("\n");
+}
+
+function policyOf({
+  strategy,
+  restart,
+  intensity,
+  backoff,
+  whenExceeded,
+}: SupervisionPolicy): string {
+  const limit = `${formatCount(intensity.maxRestarts, "restart")} in ${formatDuration(intensity.withinMs)}`;
+  const delays = `${formatDuration(backoff.firstMs)} to ${formatDuration(backoff.maxMs)}`;
+  return `${strategy}, ${restart}, at most ${limit}, then ${whenExceeded}; back-off ${delays}`;
+}
+
+function childLines({ count, listed }: Children, style: Style): string {
+  const lines = listed.map(
+    ({ address, state, restarts }) =>
+      `${address} ${styleState(state, style)}, ${formatCount(restarts, "restart")}`,
+  );
+  if (count > listed.length) lines.push(`and ${formatNumber(count - listed.length)} more`);
+  return lines.join("\n");
 }
 
 function rowFacts(found: InspectionReport, style: Style): Fact[] {
@@ -124,6 +153,10 @@ function rowFacts(found: InspectionReport, style: Style): Fact[] {
     ["current message", currentOf(found, style)],
     ["waits on", found.current?.waitsOn.join(" → ") || "nothing"],
     ["queue", `${formatNumber(found.queue.depth)} messages, ${formatBytes(found.queue.bytes)}`],
+    [
+      "stash",
+      found.queue.stashed === undefined ? undefined : formatCount(found.queue.stashed, "message"),
+    ],
     ["handled", `${formatNumber(found.handled)}, ${formatNumber(found.failed)} failed`],
     ["restarts", `${formatNumber(found.restarts)}, incarnation ${formatNumber(found.generation)}`],
     ["impedance", `${formatNumber(row.impedanceScore)} of 1,000`],

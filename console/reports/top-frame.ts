@@ -1,9 +1,10 @@
 /** One frame of `top`: mesh and worker activity, and the top rows by a column. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import type { ListedAgent, Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import type { RankedAgent } from "../../api/named/named-agents.ts";
 import { SHORTEST_RATE_MS } from "../../coordination/primitives/count-rates.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { formatBytes, formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
@@ -35,17 +36,16 @@ const NAMED_SORTS = ["calls", "size"] as const;
 /** A column that something can be sorted by. */
 export type TopSort =
   | (typeof AGENT_SORTS)[number]
+  | "restarts"
   | (typeof NAMED_SORTS)[number]
   | (typeof GROUP_SORTS)[number];
 
 /** All columns of all lists. */
-export const TOP_SORTS: readonly TopSort[] = [
-  ...new Set([...AGENT_SORTS, ...NAMED_SORTS, ...GROUP_SORTS]),
-];
+export const TOP_SORTS: readonly TopSort[] = [...new Set([...sortsOf("agent"), ...GROUP_SORTS])];
 
 /** The sort columns of a list, default first. */
 export function sortsOf(per: TopList): readonly TopSort[] {
-  return per === "agent" ? [...AGENT_SORTS, ...NAMED_SORTS] : GROUP_SORTS;
+  return per === "agent" ? [...AGENT_SORTS, "restarts", ...NAMED_SORTS] : GROUP_SORTS;
 }
 
 /** Options of a frame. */
@@ -64,7 +64,7 @@ export interface TopFrame {
   readonly sort: TopSort;
   readonly within: string | undefined;
   /** Only one of `agents` and `groups` is filled, depending on `per`. */
-  readonly agents: readonly AgentRow[];
+  readonly agents: readonly (AgentRow & Pick<ListedAgent, "restarts">)[];
   readonly groups: readonly GroupRow[];
   /** In place of `agents`, if the sort is by calls or size. */
   readonly named?: readonly RankedAgent[];
@@ -111,6 +111,22 @@ export function namedFrame(
     agents: [],
     groups: [],
     named,
+  }));
+}
+
+/** The frame of the agents that have restarted; undefined for another sort. Only an agent's own node counts them. */
+export function restartsFrame(
+  mesh: Mesh,
+  { per = "agent", sort, within, limit = 20 }: TopArguments,
+): Promise<TopFrame> | undefined {
+  if (sort !== "restarts" || per !== "agent") return undefined;
+  return mesh.listAgents({ ...defined({ within }), restarts: true, limit }).then((agents) => ({
+    status: statusDocument(mesh.status()),
+    per,
+    sort,
+    within,
+    agents,
+    groups: [],
   }));
 }
 
@@ -163,9 +179,22 @@ export function renderFrame(frame: TopFrame, style: Style): string {
     frame.named !== undefined
       ? list(frame.named, namedColumns(frame.sort))
       : per === "agent"
-        ? list(frame.agents, agentColumns(style))
+        ? list(
+            frame.agents,
+            frame.sort === "restarts"
+              ? withRestartsColumn(agentColumns(style))
+              : agentColumns(style),
+          )
         : list(frame.groups, groupColumns(per, style)),
   ].join("\n");
+}
+
+/** The columns with RESTARTS after the agent's address, where a narrow terminal still shows it. */
+export function withRestartsColumn<Row extends AgentRow>({
+  AGENT,
+  ...others
+}: Columns<Row>): Columns<Row & Pick<ListedAgent, "restarts">> {
+  return { AGENT, RESTARTS: { right: ({ restarts = 0 }) => formatNumber(restarts) }, ...others };
 }
 
 function namedColumns(sort: TopSort): Columns<RankedAgent> {

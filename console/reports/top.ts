@@ -36,9 +36,9 @@ export function sortOfKey(per: TopList, key: string): TopSort | undefined {
   return sortsOf(per).find((sort) => keyOf(sort) === key);
 }
 
-/** The key of a column is its first letter, except for queue, because q quits. */
+/** The key of a column is its first letter, except for queue, because q quits, and restarts, because r is taken. */
 function keyOf(sort: TopSort): string {
-  return sort === "queue" ? "u" : sort[0];
+  return sort === "queue" || sort === "restarts" ? sort[1] : sort[0];
 }
 
 function listAfter(per: TopList): TopList {

@@ -1,7 +1,9 @@
 /** The tree of the mesh as summaries: what each sector, cluster and agent is doing. */
 import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { formatNumber } from "../terminal/format.ts";
+import type { ChildSummary } from "../../api/mesh/supervision.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import { formatCount, formatNumber } from "../terminal/format.ts";
 import { type Branch, outline } from "../terminal/outline.ts";
 import {
   type AgentRow,
@@ -20,13 +22,55 @@ export interface TreeNode {
   readonly agents: number;
   readonly active: number;
   readonly meanImpedance: number;
+  /** Restarts of the agents and children at or below it; absent if there are none. */
+  readonly restarts?: number;
   /** Only for an agent. */
   readonly agent?: AgentRow;
+  /** Only for a spawned child. */
+  readonly child?: ChildSummary;
+  /** Spawned children that `below` leaves out. */
+  readonly moreChildren?: number;
   readonly below: readonly TreeNode[];
 }
 
 /** The tree below an address (the whole mesh when undefined), `depth` levels deep. */
-export function treeOf(mesh: Mesh, address: string | undefined, depth: number): TreeNode {
+export async function treeOf(
+  mesh: Mesh,
+  address: string | undefined,
+  depth: number,
+): Promise<TreeNode> {
+  const tree = topologyOf(mesh, address, depth);
+  return withRestarts(await withChildren(mesh, tree, depth), await restartsBelow(mesh, address));
+}
+
+/** Adds the spawned children that are at most `depth` levels below a node. Each parent's worker is asked. */
+async function withChildren(mesh: Mesh, node: TreeNode, depth: number): Promise<TreeNode> {
+  if (depth === 0 || node.child?.hasChildren === false) return node;
+  const isParent = node.agent !== undefined || node.child !== undefined;
+  const children = isParent ? (await mesh.inspect(node.address)).children : undefined;
+  const nodes = children?.listed.map(childNode) ?? node.below;
+  const below = await Promise.all(nodes.map((each) => withChildren(mesh, each, depth - 1)));
+  const moreChildren = children === undefined ? 0 : children.count - below.length;
+  return { ...node, below, ...(moreChildren > 0 && { moreChildren }) };
+}
+
+/** By address of an agent, a cluster or a sector: the restarts at or below it. */
+async function restartsBelow(mesh: Mesh, within: string | undefined): Promise<Map<string, number>> {
+  const filter = { ...defined({ within }), restarts: true, limit: mesh.topology.agents };
+  const sums = new Map<string, number>();
+  for (const { agentId, clusterId, sectorId, restarts = 0 } of await mesh.listAgents(filter))
+    for (const address of [agentId, clusterId, sectorId, "orchestrator"])
+      sums.set(address, (sums.get(address) ?? 0) + restarts);
+  return sums;
+}
+
+function withRestarts(node: TreeNode, sums: ReadonlyMap<string, number>): TreeNode {
+  const restarts = node.child?.restarts ?? sums.get(node.address) ?? 0;
+  const below = node.below.map((each) => withRestarts(each, sums));
+  return { ...node, ...(restarts > 0 && { restarts }), below };
+}
+
+function topologyOf(mesh: Mesh, address: string | undefined, depth: number): TreeNode {
   if (address === undefined) {
     const { agents, meanImpedance } = mesh.status();
     const counts = { agents: agents.total, active: agents.active };
@@ -102,14 +146,26 @@ function agentNode(agent: AgentRow): TreeNode {
   };
 }
 
+function childNode(child: ChildSummary): TreeNode {
+  const active = child.state === "active" ? 1 : 0;
+  return { address: child.address, agents: 1, active, meanImpedance: 0, child, below: [] };
+}
+
 function branchOf(node: TreeNode, parent: string, style: Style): Branch {
   // Below its parent a node needs only the last part of its address.
   const inside = parent !== "" && node.address.startsWith(`${parent}/`);
   const name = inside ? node.address.slice(parent.length + 1) : node.address;
-  return {
-    text: `${style.bold(name)}  ${node.agent === undefined ? health(node, style) : work(node.agent, style)}`,
-    below: node.below.map((child) => branchOf(child, node.address, style)),
-  };
+  const restarts =
+    node.restarts === undefined ? "" : `, ${style.yellow(formatCount(node.restarts, "restart"))}`;
+  const below = node.below.map((child) => branchOf(child, node.address, style));
+  if (node.moreChildren !== undefined)
+    below.push({ text: style.dim(`and ${formatNumber(node.moreChildren)} more`), below: [] });
+  return { text: `${style.bold(name)}  ${summary(node, style)}${restarts}`, below };
+}
+
+function summary(node: TreeNode, style: Style): string {
+  if (node.child !== undefined) return styleState(node.child.state, style);
+  return node.agent === undefined ? health(node, style) : work(node.agent, style);
 }
 
 function health(node: TreeNode, style: Style): string {

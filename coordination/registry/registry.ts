@@ -55,6 +55,8 @@ export const REGISTRY_LAYOUT = {
   generation: "u32",
   /** Restarts after a failure. */
   restarts: "u32",
+  /** Restarts of the children that it has spawned, and of their descendants. */
+  childRestarts: "u32",
   /** Low word of the sequence of the message being handled. */
   currentMessage: "u32",
   /** Hash of the context that is loaded; 0 for none. */

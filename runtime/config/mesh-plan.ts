@@ -54,6 +54,7 @@ export function planMesh(
     heartbeatMs: settings.heartbeatMs,
     supervision: settings.supervision,
     restart: settings.restart,
+    regions: settings.regions,
     modules: settings.modules,
     moduleOptions: settings.moduleOptions,
     moduleMemory: modules.memory,

@@ -3,7 +3,6 @@ import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import type { RestartType } from "../../api/mesh/supervision.ts";
 import type { ReloadOptions } from "../../api/services/reload-api.ts";
 import { TRUST_LEVELS } from "../../api/services/trust-api.ts";
 import { PREDICTOR_KINDS } from "../../coordination/prediction/prediction.ts";
@@ -29,7 +28,8 @@ import type { TrustLevel } from "../../platform/trust/lanes/trust-plan.ts";
 import { spawnRowsNeeded } from "../../storage/freeze/cut-rows.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { readStore, type StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
-import { completeSupervision } from "../../supervisors/restart.ts";
+import { completeRegions } from "../../supervisors/policies.ts";
+import { completeSupervision, RESTART_TYPES } from "../../supervisors/restart.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
 import { readWebhooks, type Webhook } from "./alert-webhooks.ts";
 import { type BackupPlan, readBackupPlan } from "./backup-plan.ts";
@@ -42,7 +42,7 @@ import { defaultPayloadBytes, MAX_PAYLOAD_BYTES } from "./payload-size.ts";
 export interface Settings
   extends AgentModules,
     Pick<MeshPlan, "bounds" | "maxPayloadBytes" | "maxDeliveries" | "heartbeatMs" | "seed">,
-    Pick<MeshPlan, "supervision" | "restart" | "predictor"> {
+    Pick<MeshPlan, "supervision" | "restart" | "regions" | "predictor"> {
   readonly topology: Topology;
   readonly workers: number;
   readonly watchdogMs: number;
@@ -67,7 +67,6 @@ export interface Settings
 }
 
 const MIB = 1024 * 1024;
-const RESTART_TYPES: readonly RestartType[] = ["permanent", "transient", "temporary"];
 type LogLevel = NonNullable<MeshOptions["log"]>;
 const LOG_LEVELS: readonly LogLevel[] = ["debug", "info", "warn", "error", "silent"];
 const POLICIES: readonly OverflowPolicy[] = ["block", "drop-oldest", "drop-newest", "reject"];
@@ -120,10 +119,7 @@ export function readOptions(options: MeshOptions): Settings {
       options.overflowBytes === undefined
         ? undefined
         : checkWholeNumber("overflowBytes", options.overflowBytes, MIB, maxOverflowBytes),
-    supervision: named("supervision", options.supervision, () =>
-      completeSupervision(options.supervision),
-    ),
-    restart: oneOf("restart", options.restart ?? "transient", RESTART_TYPES),
+    ...readSupervision(options, topology),
     predictor: oneOf("predictor", options.predictor ?? "arrival", PREDICTOR_KINDS),
     dataDir: readFolder("dataDir", options.dataDir),
     store: readStore(options.store, process.env),
@@ -194,6 +190,19 @@ function readWatch(watch: MeshOptions["watch"]): ReloadOptions | undefined {
   if (watch === true) return {};
   if (typeof watch === "object" && watch !== null) return watch;
   throw new InvalidOptionError("watch", watch, "true, false or { windowMs }");
+}
+
+function readSupervision(
+  options: MeshOptions,
+  topology: Topology,
+): Pick<Settings, "supervision" | "restart" | "regions"> {
+  return named("supervision", options.supervision, () => {
+    const supervision = completeSupervision(options.supervision);
+    const restart = oneOf("restart", options.restart ?? "transient", RESTART_TYPES);
+    const ofMesh = { ...supervision, restart };
+    const regions = completeRegions(options.supervision?.regions, ofMesh, topology);
+    return { supervision, restart, regions };
+  });
 }
 
 function oneOf<T extends string | boolean>(field: string, value: T, allowed: readonly T[]): T {

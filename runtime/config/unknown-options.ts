@@ -47,6 +47,8 @@ const NAMES: Names<MeshOptions> = {
     intensity: { maxRestarts: true, withinMs: true },
     backoff: { firstMs: true, factor: true, maxMs: true, jitter: true },
     whenExceeded: true,
+    // An unknown name in a region is an error.
+    regions: true,
   },
   predictor: true,
   restart: true,

@@ -1,5 +1,6 @@
 import { inspect } from "node:util";
-import { MAX_STATE_TEXT, printed } from "../../actors/inspection/printed.ts";
+import { MAX_STATE_TEXT, printed, printedMessage } from "../../actors/inspection/printed.ts";
+import { childrenOf } from "../../actors/inspection/restarts.ts";
 import { GATEWAY_IDS } from "../../actors/messaging/gateway.ts";
 import { outsideAsk } from "../../actors/messaging/inbox.ts";
 import type {
@@ -8,23 +9,20 @@ import type {
   MoveRequest,
   Request,
 } from "../../actors/thread/control-requests.ts";
-import { HEADER_VERB, KEYED_VERB } from "../../actors/thread/names.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
-import { defined, errorText } from "../../coordination/primitives/values.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { OFFLINE, staysDown } from "../../coordination/registry/agent-state.ts";
 import { rowOfRef } from "../../coordination/registry/child-ref.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import {
   clusterOf,
-  isNamedRow,
   kindOf,
   sectorOf,
   type Topology,
 } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
-import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
-import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
+import type { MessageEntry } from "../../mailbox/overflow-store.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import { backupCoordinator } from "../../supervisors/backup-coordinator.ts";
 import { RepairHandler } from "../../supervisors/healing/repair-handler.ts";
@@ -33,14 +31,6 @@ import type { ThreadComponents } from "./thread-components.ts";
 
 /** Longest text of a message that is shown. */
 const MAX_MESSAGE_TEXT = 1024;
-
-/** A named call without its header, which has a client's session, and without the ids in a built-in action's arguments. */
-function withoutSecrets(message: unknown): unknown {
-  if (!Array.isArray(message)) return message;
-  if (message[1] === KEYED_VERB) return withoutSecrets(message[3]);
-  const call = message[1] === HEADER_VERB ? message.toSpliced(1, 2) : message;
-  return typeof call[1] === "string" && call[1].startsWith("\0") ? call.slice(0, 2) : call;
-}
 
 /** Agents may only watch, unwatch and abort their own asks; all other requests must come from main. */
 function isOwnBusiness(request: Request, asker: number, topology: Topology): boolean {
@@ -65,9 +55,8 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
   function execute(target: number, request: Request, asker: number): unknown {
     switch (request.verb) {
       case "watch":
-        return deathWatch.watch(request.watcher, request.watched);
       case "unwatch":
-        return deathWatch.unwatch(request.watcher, request.watched);
+        return deathWatch.onRequest(request);
       case "abort":
         return aborts.receive(asker, target, request);
       case "list-named":
@@ -269,32 +258,21 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
 
   function inspectAgent(agent: number): InspectReply {
     const cell = cells.cellOf(agent);
-    const children = cells.children
-      .youngestFirst(agent)
-      .map((child) => addressOf(view.topology, child));
+    const children = childrenOf(view, cells, agent, thread.plan.maxPayloadBytes / 4);
+    const stashed = cell?.extras?.stash?.length || undefined;
     const head = thread.mailboxes.peek(agent);
     const clock = thread.remotes.clocks.reading(agent);
     const { waitsFor, waitedFor, unreadableState } = cell?.extras ?? {};
     return {
       state: printed(cell?.state, MAX_STATE_TEXT),
-      children,
       ...(cell !== undefined && cell.slot !== 0 && { message: messageIn(cell.slot) }),
-      ...defined({ waitsFor, waitedFor, unreadableState, clock }),
+      ...defined({ waitsFor, waitedFor, unreadableState, clock, children, stashed }),
       ...(head !== EMPTY && { head: messageIn(head) }),
     };
   }
 
   function messageIn(entry: MessageEntry): string {
-    const { custody, overflow } = view;
-    try {
-      const { words, bytes } = isOverflowed(entry) ? overflow.read(entry) : custody;
-      const at = (isOverflowed(entry) ? 0 : entry) + SLOT_FRAME;
-      const message = payloadReader.decodeAt(words, bytes, at);
-      const isNamed = isNamedRow(view.topology, Frame.target(words, at));
-      return printed(isNamed ? withoutSecrets(message) : message, MAX_MESSAGE_TEXT);
-    } catch (error) {
-      return `(cannot be read: ${errorText(error)})`;
-    }
+    return printedMessage(view, payloadReader, entry, MAX_MESSAGE_TEXT);
   }
 
   return function onControl(ring: FrameMemory, word: number): void {

@@ -59,6 +59,7 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
     ? new Set<number>()
     : findSuspects(dispatcher, found.messages, death.current, traced);
   const poison = poisonAmong(dispatcher, suspects);
+  dispatcher.deathWatch.holdSignals();
   dispatcher.resourceSnapshots.adopt(found.belongings);
   dispatcher.deduplicator.keep(found.messages);
   resetRows(dispatcher);
@@ -69,6 +70,7 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
       const { words } = view.custody;
       const earlier = found.messages.filter((slot) => words[slot + SLOT_DEATHS] > 0);
       redeliver(dispatcher, messages, suspects, poison, death.current - 1);
+      dispatcher.deathWatch.releaseSignals();
       if (death.current === 0 && earlier.length > 0) traceSuspects(dispatcher, earlier);
     },
   };

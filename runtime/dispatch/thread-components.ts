@@ -97,6 +97,7 @@ export class ThreadComponents {
     const deadLetterRouter = new DeadLetterRouter({
       thread,
       hooks,
+      cells,
       payloadReader,
       outbox,
       replyRouter,
@@ -178,6 +179,7 @@ export class ThreadComponents {
       thread,
       hooks,
       cells,
+      payloadReader,
       checkpoints,
       outbox,
       lifecycle,

@@ -65,6 +65,7 @@ const PASSING: ReadonlySet<string> = new Set([
   "waitsOn",
   "isQueued",
   "turnClass",
+  "childRestarts",
   "currentMessage",
   "isProgram",
   "isUnclassified",
@@ -96,6 +97,7 @@ export function takeCut(
     messages: [],
     operations: [],
     belongings: [],
+    timerMessages: 0,
   };
   const { snapshots, messages, operations, belongings } = into;
   for (let thread = 1; thread < plan.threads; thread++) readThread(thread, into);
@@ -126,7 +128,7 @@ export function takeCut(
     arrivals: { kind: plan.predictor, shares: readArrivals(plan, view) },
     routes,
     guards,
-    counts: readTotals(plan, accepted, waiting),
+    counts: readTotals(into, accepted, waiting),
   });
 }
 
@@ -145,6 +147,8 @@ interface Collected {
   readonly messages: CutMessage[];
   readonly operations: CutOperation[];
   readonly belongings: ActorResource[];
+  /** Waiting messages of timers. The cut has the timers instead, unless they were cancelled, and counts these as handled. */
+  timerMessages: number;
 }
 
 function readThread(thread: number, into: Collected): void {
@@ -167,6 +171,10 @@ function readThread(thread: number, into: Collected): void {
   for (const entry of overflow.survey(committed, found).messages) {
     if (frameKind(overflow.typeOf(entry)) === FrameKind.OPERATION) {
       into.operations.push(readOperation({ ...view, custody }, entry, committed));
+      continue;
+    }
+    if ((frameFlags(overflow.typeOf(entry)) & FrameFlag.TIMER) !== 0) {
+      into.timerMessages++;
       continue;
     }
     const [memory, slot] = isOverflowed(entry) ? [overflow.read(entry), 0] : [custody, entry];
@@ -286,7 +294,11 @@ function readArrivals(plan: MeshPlan, view: ThreadView): ArrivalShare[] {
   return shares;
 }
 
-function readTotals(plan: MeshPlan, inCustody: number, onLanes: number): CutCounts {
+function readTotals(
+  { plan, timerMessages }: Collected,
+  inCustody: number,
+  onLanes: number,
+): CutCounts {
   const threads = Array.from({ length: plan.threads }, (_, thread) => {
     const counts = new Float64Array(COUNT_COUNT);
     readCounts(controlDoublesOf(plan.memory.control, thread), counts);
@@ -295,5 +307,6 @@ function readTotals(plan: MeshPlan, inCustody: number, onLanes: number): CutCoun
   const sums = cutCounts((name) => threads.reduce((sum, of) => sum + of[COUNTERS[name]], 0));
   // Messages that main holds for remote agents are in those nodes' cuts.
   const accepted = sums.accepted - threads[0][Count.IN_FLIGHT] + onLanes;
-  return { ...sums, accepted, inFlight: inCustody + onLanes };
+  const handled = sums.handled + timerMessages;
+  return { ...sums, accepted, handled, inFlight: inCustody + onLanes };
 }

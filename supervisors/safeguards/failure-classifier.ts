@@ -63,11 +63,15 @@ export class FailureClassifier implements FailureReport {
   }
 
   /** Classifies a shard's incident. A kill by an operator, or an agent that is only watched, is not a failure. */
-  take({ handled, ...incident }: ShardIncident): Incident {
+  take({ handled, parents, ...incident }: ShardIncident): Incident {
     const { topology } = this.#ports.thread.view;
     const { subject, atMs, error, decision } = incident;
     if (decision === "continue") return { ...incident, subject: `worker-${subject}` };
-    const whole = { ...incident, subject: this.#addressOf(subject) };
+    const whole = {
+      ...incident,
+      subject: this.#addressOf(subject),
+      ...defined({ parents: parents?.map((row) => this.#addressOf(row)) }),
+    };
     if (error === BY_OPERATOR || decision === "watch") return whole;
     // A hung action, or a snapshot that cannot be saved or restored, says nothing about the agent's neighbours.
     if (decision === "abort" || decision === "rollback" || decision === "keep-state") return whole;

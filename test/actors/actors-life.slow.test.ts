@@ -48,8 +48,7 @@ describe("timers, stash, become", () => {
     const after = (await call(mesh, FAR, { do: "seen" })) as unknown[];
     await pause(60);
     expect(await call(mesh, FAR, { do: "seen" })).toEqual(after);
-    // At most the tick that was already in the mailbox, which a restart keeps.
-    expect(after.length).toBeLessThanOrEqual(1);
+    expect(after).toEqual([]);
   });
 
   test("a timer's message is checked when it is set, not when it is due", async () => {
@@ -255,6 +254,15 @@ describe("probe", () => {
     await until("the incident", () => probing.incidents().length > 0);
     expect(probing.incidents()[0]).toMatchObject({ subject: FAR, decision: "restart" });
     expect(await call(probing, FAR, { do: "echo", value: 1 })).toBe(1);
+  });
+
+  test("a probe's queueDepth counts as the agent's queue, until it reports another", async () => {
+    await using probing = await startMesh("commanded", { heartbeatMs: 50 });
+    const depth = async () => (await probing.inspect(HERE)).impedance.currentQueueDepth;
+    for (const queueDepth of [42, 0]) {
+      await call(probing, HERE, { do: "probeAs", probed: { rttMs: 2, queueDepth } });
+      await until("its row", async () => (await depth()) === queueDepth);
+    }
   });
 });
 

@@ -76,8 +76,9 @@ test("a chain of children of any depth stops completely, with its hooks in order
     await call(mesh, FIRST, { do: "stop", ref });
   }
   expect(await call(mesh, FIRST, { do: "hooks" })).toEqual([
-    ...["stopped a", "stopped ax", "stopped axx"],
-    ...["cleanup axx", "cleanup ax", "cleanup a"],
+    ...["stopped axx", "cleanup axx"],
+    ...["stopped ax", "cleanup ax"],
+    ...["stopped a", "cleanup a"],
   ]);
   expect(await call(mesh, FIRST, { do: "fill" })).toMatchObject({ count: 100_000 });
 });

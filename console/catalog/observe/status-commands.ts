@@ -23,6 +23,7 @@ import {
   measuredFrame,
   namedFrame,
   renderFrame,
+  restartsFrame,
   sortsOf,
   TOP_LISTS,
   TOP_SORTS,
@@ -61,7 +62,8 @@ export const treeCommand: MeshCommand = meshCommand({
   name: "tree",
   help: "Show the tree of the mesh, or of one sector or cluster.",
   details:
-    "Without an address, shows the sectors. For a sector it shows the clusters, and for a cluster the agents.",
+    "Without an address, shows the sectors. For a sector it shows the clusters, and for a cluster the agents, whose " +
+    "spawned children are one level deeper. Each line counts the restarts at or below it.",
   parameters: {
     address: addressArgument(
       groupOrName().optional(),
@@ -86,7 +88,8 @@ export const topCommand: MeshCommand = meshCommand({
     "Keys: g switches lists (agents, clusters, sectors), space pauses, and q quits. The bottom line shows the " +
     `key that sorts by each column. Agents can be sorted by ${sortsOf("agent").join(", ")}; clusters and sectors ` +
     `by ${sortsOf("sector").join(", ")}. TOTAL is the time until a new message would be handled: latency, queued ` +
-    "work and processing. Agents that have not been measured yet come last. Calls lists the active named " +
+    "work and processing. Agents that have not been measured yet come last. Restarts lists only the agents that have " +
+    "restarted, with their children's restarts. Calls lists the active named " +
     "agents by their calls since they were loaded, and size all named agents by their stored bytes. With --json, or if the output is not " +
     "a terminal, prints a single frame.",
   parameters: {
@@ -122,6 +125,7 @@ export const topCommand: MeshCommand = meshCommand({
   },
   run: ({ mesh, watch }, args) =>
     namedFrame(mesh, args) ??
+    restartsFrame(mesh, args) ??
     (watch?.isWatch === true ? topFrame(mesh, args) : measuredFrame(mesh, args)),
   render: renderFrame,
   show: showTop,

@@ -1,3 +1,4 @@
+import { incidentsBelow } from "../../../actors/inspection/incidents.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { WaitingReceipt } from "../../../api/actor/receipt.ts";
 import { dataOf, isRefusal, RefusalError, reasonOf } from "../../../api/actor/refusal.ts";
@@ -15,8 +16,6 @@ const ASK_MS = 5_000;
 const GRACE_MS = 1_000;
 /** Timeout for a remote inspection, ms. A node answers within two seconds even if the agent's worker hangs. */
 const INSPECT_MS = 3_000;
-/** Maximum incidents in an inspection. */
-const INCIDENTS = 20;
 
 /** The addresses of a child and of a worker, as seen from another node. */
 const REMOTE_CHILD = /^([^/:]+)\/(spawned-\d+)$/;
@@ -136,12 +135,11 @@ export function distributedActors(
         return { ...inspection, worker: `${child.node}/${inspection.worker}` };
       }
       const host = nodes.remoteHostOf(address);
-      if (host === undefined) return actors.inspect(address);
-      const incidents = gossip
-        .incidents()
-        .filter(({ subject }) => subject === address || subject.startsWith(`${address}/`));
+      if (host === undefined && address !== "orchestrator") return actors.inspect(address);
+      const incidents = incidentsBelow(address, gossip.incidents());
+      if (host === undefined) return { ...(await actors.inspect(address)), incidents };
       // Use the local rows, which include the latency to that node and use this node's clock.
-      const local = admin.rowsOf(address, incidents.slice(0, INCIDENTS));
+      const local = admin.rowsOf(address, incidents);
       const remote = await nodes.ask(host, "inspect", [address], INSPECT_MS).catch(ifSilent);
       if (remote === undefined)
         return { ...local, state: { unavailable: `node ${host} does not answer` } };

@@ -1,3 +1,4 @@
+import { hasCrashed } from "../../../actors/inspection/restarts.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
 import type { AgentListFilter, ListedAgent, Mesh } from "../../../api/mesh/mesh-api.ts";
 import { severityOf } from "../../../coordination/registry/agent-health.ts";
@@ -13,7 +14,7 @@ const LIST_MS = 1_000;
 
 /**
  * `mesh.listAgents` on several nodes. Gossip carries neither names nor errors, so each node lists its own named agents,
- * and for `worst` or `remote` all its agents. Other rows are this node's, which include the latency to their node.
+ * and for `worst`, `remote` or `restarts` all its agents. Other rows are this node's, which include the latency to their node.
  */
 export function distributedAgentList(
   { agentRows, ensureServiceRows }: LocalServices,
@@ -21,8 +22,10 @@ export function distributedAgentList(
   endpoint: NodeEndpoint,
   { clock, later }: { readonly clock: Clock; readonly later: Scheduler },
 ): Mesh["listAgents"] {
-  const isListedByHost = ({ worst, remote }: AgentListFilter, isNamed: boolean): boolean =>
-    isNamed || worst === true || remote === true;
+  const isListedByHost = (
+    { worst, remote, restarts }: AgentListFilter,
+    isNamed: boolean,
+  ): boolean => isNamed || worst === true || remote === true || restarts === true;
   function isAnyMoving(): boolean {
     for (let sector = 0; sector < endpoint.topology.sectors; sector++) {
       const isHere = endpoint.isHere(sector);
@@ -51,7 +54,10 @@ export function distributedAgentList(
     const own = agentRows.list(filter, (sector, isNamed) => {
       return !(hosts.has(nodes.hostOf(sector) ?? "") && isListedByHost(filter, isNamed));
     });
-    const all = [...own, ...answers.flatMap(({ value }) => value)];
+    const all = [...own, ...answers.flatMap(({ value }) => value)].filter(
+      // A node of 0.6.0 or earlier ignores this filter.
+      (row) => filter.restarts !== true || hasCrashed(row),
+    );
     const rankOf = rankFor(filter, clock.nowMs());
     const rows = all.sort((a, b) => rankOf(b) - rankOf(a)).slice(0, filter.limit ?? 100);
     const silent = [
@@ -64,7 +70,11 @@ export function distributedAgentList(
 }
 
 /** The order of a list, highest first. */
-function rankFor({ worst, slow }: AgentListFilter, nowMs: number): (row: ListedAgent) => number {
+function rankFor(
+  { worst, slow, restarts }: AgentListFilter,
+  nowMs: number,
+): (row: ListedAgent) => number {
+  if (restarts === true) return (row) => row.restarts ?? 0;
   const delayOf = (row: ListedAgent): number =>
     row.isMeasured
       ? totalDelayMs(row.currentLatencyMs, row.currentProcessingMs, row.currentQueueDepth)

@@ -1,0 +1,49 @@
+/** What the console shows of restarts and spawned children. */
+
+import type { ListedAgent } from "../../api/mesh/mesh-api.ts";
+import type { Children, ChildSummary } from "../../api/mesh/supervision.ts";
+import { operationalState } from "../../coordination/registry/agent-state.ts";
+import type { Registry } from "../../coordination/registry/registry.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import type { CellTable } from "../cell-table.ts";
+import type { ThreadView } from "../thread/memory.ts";
+
+/** Children of one parent that are listed. */
+const MAX_LISTED_CHILDREN = 20;
+/** Encoded bytes of a listed child at most. */
+const CHILD_BYTES = 100;
+
+/** The restarts of an actor and of all its descendants, including those that have ended. */
+export function restartsOf(registry: Registry, row: number): number {
+  return registry.restarts[row] + registry.childRestarts[row];
+}
+
+/** Whether an agent belongs in a list by restarts. One that has failed without a restart does. */
+export function hasCrashed({
+  restarts = 0,
+  downReason,
+  lastError,
+}: Pick<ListedAgent, "restarts" | "downReason" | "lastError">): boolean {
+  return restarts > 0 || (lastError !== undefined && downReason !== undefined);
+}
+
+/** The children of an actor of this thread, listing as many as fit into `maxBytes`; undefined if it has none. */
+export function childrenOf(
+  { registry, topology }: ThreadView,
+  cells: CellTable,
+  parent: number,
+  maxBytes: number,
+): Children | undefined {
+  const rows = cells.children.youngestFirst(parent).reverse();
+  if (rows.length === 0) return undefined;
+  const summaryOf = (row: number): ChildSummary => ({
+    address: addressOf(topology, row),
+    state: operationalState(registry.state[row]),
+    restarts: restartsOf(registry, row),
+    hasChildren: cells.children.has(row),
+  });
+  const listed = rows
+    .sort((a, b) => restartsOf(registry, b) - restartsOf(registry, a))
+    .slice(0, Math.min(MAX_LISTED_CHILDREN, maxBytes / CHILD_BYTES));
+  return { count: rows.length, listed: listed.map(summaryOf) };
+}

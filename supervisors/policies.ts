@@ -1,0 +1,94 @@
+/** The supervision policies of the parts of the tree. */
+
+import type { MeshPlan } from "../actors/thread/memory.ts";
+import type {
+  RegionSupervisionOptions,
+  SupervisionOptions,
+  SupervisionPolicy,
+} from "../api/mesh/supervision.ts";
+import { ArgumentError } from "../coordination/primitives/check.ts";
+import {
+  addressOf,
+  clusterAddress,
+  indexOfAddress,
+  sectorAddress,
+} from "../coordination/topology/address.ts";
+import { clusterOf, kindOf, sectorOf, type Topology } from "../coordination/topology/topology.ts";
+import { completeSupervision, RESTART_TYPES } from "./restart.ts";
+
+type Policies = Pick<MeshPlan, "supervision" | "restart" | "regions">;
+
+/** The policy of a supervisor, or of a topology agent's lead. `index` is its row. */
+export function policyOf(plan: Policies, topology: Topology, index: number): SupervisionPolicy {
+  const { regions } = plan;
+  const [cluster, sector] = [clusterOf(topology, index), sectorOf(topology, index)];
+  return (
+    (cluster < 0 ? undefined : regions?.get(clusterAddress(topology, cluster))) ??
+    (sector < 0 ? undefined : regions?.get(sectorAddress(sector))) ?? {
+      ...plan.supervision,
+      restart: plan.restart,
+    }
+  );
+}
+
+/**
+ * The complete policy of each region, by address; undefined if there are none. Throws an ArgumentError that names the
+ * field, the value and what was expected.
+ */
+export function completeRegions(
+  regions: SupervisionOptions["regions"],
+  ofMesh: SupervisionPolicy,
+  topology: Topology,
+): MeshPlan["regions"] {
+  if (regions === undefined) return undefined;
+  checkObject("regions", regions, 'policies by address, such as { "sector-2": { … } }');
+  const policies = new Map<string, SupervisionPolicy>();
+  // A sector sorts before its clusters.
+  for (const address of Object.keys(regions).sort()) {
+    checkAddress(address, topology);
+    const wider = policies.get(address.split("/")[0]) ?? ofMesh;
+    policies.set(address, narrow(wider, regions[address], `regions.${address}`));
+  }
+  return policies;
+}
+
+function checkAddress(address: string, topology: Topology): void {
+  const index = indexOfAddress(topology, address);
+  const kind = index < 0 ? undefined : kindOf(topology, index);
+  if ((kind === "lead" || kind === "coordinator") && addressOf(topology, index) === address) return;
+  const last = clusterAddress(topology, topology.clusters - 1);
+  const expected = `addresses of sectors and clusters, from sector-1 to ${last}`;
+  throw new ArgumentError("regions", expected, address, JSON.stringify(address));
+}
+
+function narrow(
+  wider: SupervisionPolicy,
+  options: RegionSupervisionOptions,
+  path: string,
+): SupervisionPolicy {
+  checkFields(path, options, wider);
+  for (const part of ["intensity", "backoff"] as const)
+    if (options[part] !== undefined) checkFields(`${path}.${part}`, options[part], wider[part]);
+  const { restart = wider.restart, strategy = wider.strategy } = options;
+  if (!RESTART_TYPES.includes(restart))
+    throw new ArgumentError(`${path}.restart`, `one of ${RESTART_TYPES.join(", ")}`, restart);
+  const supervision = {
+    strategy,
+    intensity: { ...wider.intensity, ...options.intensity },
+    backoff: { ...wider.backoff, ...options.backoff },
+    whenExceeded: options.whenExceeded ?? wider.whenExceeded,
+  };
+  return { ...completeSupervision(supervision, path), restart };
+}
+
+function checkFields(path: string, given: object, known: object): void {
+  const expected = `an object with any of ${Object.keys(known).join(", ")}`;
+  checkObject(path, given, expected);
+  const unknown = Object.keys(given).find((name) => !Object.hasOwn(known, name));
+  if (unknown !== undefined) throw new ArgumentError(path, expected, unknown);
+}
+
+function checkObject(path: string, value: unknown, expected: string): void {
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw new ArgumentError(path, expected, value);
+}
