@@ -47,6 +47,27 @@ const ABSENT: FaultProfile = { ...profile("crashes"), workerOutagesAnHour: 1200 
 
 const MUTANTS: readonly Mutant[] = [
   {
+    name: "a terminated that overtakes the last messages of its actor",
+    found: ["terminated"],
+    sabotage: {
+      thread: ({ outbox }) => {
+        const signal = outbox.signal.bind(outbox);
+        outbox.signal = (source, target, message, tag) =>
+          signal(source, target, { ...message, watchId: undefined }, tag);
+      },
+    },
+  },
+  {
+    name: "a terminated that a replacement worker sends before it has redelivered the old messages",
+    found: ["terminated"],
+    sabotage: {
+      thread: ({ deathWatch }) => {
+        deathWatch.holdSignals = () => {};
+      },
+    },
+    faults: ABSENT,
+  },
+  {
     name: "a failure that deletes the agent's snapshot",
     found: ["stored"],
     sabotage: {
@@ -216,7 +237,7 @@ const MUTANTS: readonly Mutant[] = [
     sabotage: {
       thread: ({ lifecycle }) => {
         lifecycle.restart = (agent) => {
-          lifecycle.suspend(agent);
+          lifecycle.suspend([agent]);
           return undefined;
         };
       },

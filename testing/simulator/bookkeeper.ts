@@ -4,6 +4,7 @@ import type { ActorRef } from "../../api/actor/ref.ts";
 import { type Ready, ready } from "../../api/actor/result.ts";
 import type { AgentFaults } from "./agent-faults.ts";
 import type { Oracle } from "./oracle.ts";
+import { handleJob, isJobMessage, type Jobs, noteTerminated } from "./watched-jobs.ts";
 
 /** A numbered message in a stream. A stream has one sender, one target and one priority. */
 export interface Entry {
@@ -16,7 +17,7 @@ export interface Entry {
 }
 
 /** A bookkeeper's state: what it has handled and sent. */
-export interface Books {
+export interface Books extends Jobs {
   /** By stream: the last number and the message count. */
   readonly handled: Map<string, { last: number; count: number }>;
   /** By target: the number of messages sent. */
@@ -35,19 +36,21 @@ type Snapshot = readonly [
   sent: readonly number[],
   prepared: readonly string[],
   acted: readonly string[],
+  watched: readonly ActorRef[],
+  ended: readonly ActorRef[],
 ];
 
-function snapshot({ handled, sent, prepared, acted }: Books): Snapshot {
+function snapshot({ handled, sent, prepared, acted, watched, ended }: Books): Snapshot {
   const lines: (string | number)[] = [];
   for (const [stream, { last, count }] of handled) lines.push(stream, last, count);
   const targets: number[] = [];
   for (const [to, count] of sent) targets.push(to, count);
-  return [lines, targets, prepared, acted];
+  return [lines, targets, prepared, acted, watched, ended];
 }
 
 /** The books that a bookkeeper's decoded snapshot stands for. */
 export function restoreBooks(saved: unknown): Books {
-  const [lines, targets, prepared, acted] = saved as Snapshot;
+  const [lines, targets, prepared, acted, watched, ended] = saved as Snapshot;
   const handled: Books["handled"] = new Map();
   const sent: Books["sent"] = new Map();
   for (let i = 0; i < lines.length; i += 3) {
@@ -55,7 +58,14 @@ export function restoreBooks(saved: unknown): Books {
     handled.set(stream, { last, count });
   }
   for (let i = 0; i < targets.length; i += 2) sent.set(targets[i], targets[i + 1]);
-  return { handled, sent, prepared: [...prepared], acted: [...acted] };
+  return {
+    handled,
+    sent,
+    prepared: [...prepared],
+    acted: [...acted],
+    watched: [...watched],
+    ended: [...ended],
+  };
 }
 
 /** The name of the stream from one bookkeeper to another. */
@@ -71,9 +81,13 @@ export function bookkeeper(oracle: Oracle, agentFaults: AgentFaults): Behavior<B
   return defineAgent<Books, unknown, unknown>({
     capabilities: ["books"],
 
-    init: (): Books => ({ handled: new Map(), sent: new Map(), prepared: [], acted: [] }),
+    init: (): Books => restoreBooks([[], [], [], [], [], []]),
     snapshot,
-    restore: restoreBooks,
+    restore(saved, ctx) {
+      const books = restoreBooks(saved);
+      for (const reporter of books.watched) ctx.watch(reporter);
+      return books;
+    },
     // The default of a mesh with a data directory, which a simulated one does not have.
     onFailure: "restore",
 
@@ -83,6 +97,7 @@ export function bookkeeper(oracle: Oracle, agentFaults: AgentFaults): Behavior<B
       oracle.turn(self, envelope.sequence, envelope.deadlineMs);
       if (envelope.operation !== undefined)
         return prepare(books, envelope.operation, ctx, oracle, agentFaults);
+      if (isJobMessage(message)) return handleJob(books, message, ctx, oracle);
       if (!isEntry(message)) return ready(books.acted.length);
       const { takesMs, n } = message;
       const booked = (): Ready<number> => {
@@ -91,6 +106,10 @@ export function bookkeeper(oracle: Oracle, agentFaults: AgentFaults): Behavior<B
         return ready(n);
       };
       return takesMs === undefined ? booked() : ctx.timers.sleep(takesMs).then(booked);
+    },
+
+    signal(books, signal, { self }) {
+      if (signal.type === "terminated") noteTerminated(books, signal.actor, self, oracle);
     },
 
     act(books, _message, { self, envelope }) {

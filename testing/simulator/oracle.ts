@@ -9,6 +9,7 @@ export const INVARIANTS = {
   stored: "no stored state is lost",
   once: "nothing acts twice",
   order: "messages of one sender, target and priority are handled in their order",
+  terminated: "terminated comes once for a watch, after the messages of the actor that has ended",
   deadline: "no work begins after its deadline",
   accounted: "every agent of an operation is accounted for exactly once",
   healing: "the tree is whole, or healing",

@@ -9,6 +9,8 @@ const CLUSTERS_PER_SECTOR = 10;
 const MAX_SECTORS = 65_536;
 /** Workers of a large mesh; losing one loses a quarter of the mesh. */
 const WORKERS = 4;
+/** Few, so that the rows of the jobs' children are reused. */
+const SPAWN_CAPACITY = 64;
 /** From this size on, a mesh gets the hourly load instead of the dense one. */
 const LARGE_AGENTS = 3000;
 
@@ -40,7 +42,7 @@ export function shapeOf(agents: number): Shape {
       sectors,
       clustersPerSector: perSector,
       agentsPerCluster: perCluster,
-      spawnCapacity: 0,
+      spawnCapacity: SPAWN_CAPACITY,
     },
     workers: Math.min(isSmall ? 3 : WORKERS, sectors),
     load: isSmall ? DENSE_LOAD : HOURLY_LOAD,

@@ -14,6 +14,8 @@ export interface Load {
   readonly delegateEveryMs: number;
   /** Numbered messages to bookkeepers, some of which they forward. */
   readonly tellEveryMs: number;
+  /** Jobs for a bookkeeper's child, which another bookkeeper watches. Default never. */
+  readonly jobEveryMs?: number;
 }
 
 /** The load of an ordinary hour. */
@@ -23,6 +25,7 @@ export const HOURLY_LOAD: Load = Object.freeze({
   askEveryMs: 1000,
   delegateEveryMs: 5000,
   tellEveryMs: 100,
+  jobEveryMs: 2000,
 });
 
 /** A load dense enough that a short run of a small mesh exercises everything. */
@@ -32,6 +35,7 @@ export const DENSE_LOAD: Load = Object.freeze({
   askEveryMs: 90,
   delegateEveryMs: 400,
   tellEveryMs: 15,
+  jobEveryMs: 120,
 });
 
 /** An operation that is overdue by this much counts as lost, ms. */
@@ -75,6 +79,7 @@ export function startWorkload(ports: WorkloadPorts): Workload {
   repeatEvery(load.askEveryMs, ask);
   repeatEvery(load.delegateEveryMs, delegate);
   repeatEvery(load.tellEveryMs, tell);
+  if (topology.spawnCapacity > 0) repeatEvery(load.jobEveryMs ?? 0, startJob);
 
   function repeatEvery(everyMs: number, act: () => void): void {
     if (everyMs <= 0) return;
@@ -228,6 +233,11 @@ export function startWorkload(ports: WorkloadPorts): Workload {
     };
     if (receipt.status === "waiting") receipt.then(settle);
     else settle(receipt.status);
+  }
+
+  function startJob(): void {
+    if (bookkeepers.length === 0) return;
+    mainServices.tell(chance.pick(bookkeepers), { watcher: chance.pick(bookkeepers) }, undefined);
   }
 
   function pickHops(): number[] {
