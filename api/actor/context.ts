@@ -94,6 +94,8 @@ export interface Timers<Message> {
   /**
    * Tells the agent itself `message` every `periodMs` (≥ 1), counted from the due time. Missed periods are skipped: at
    * most one of its messages waits in the mailbox or the stash.
+   *
+   * A timer of 2 s or more may fire up to 16 ms late, so that timers share a wakeup. It still does not drift.
    */
   every(periodMs: number, message: Message): Timer;
   /** Resolves after `delayMs`. Rejects at the current message's deadline, and when the agent stops or restarts. */
