@@ -23,7 +23,7 @@ import { lockNode, type NodeLock } from "../supervisors/conflicts/store/node-loc
 import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";
 import { withRowsOf } from "./config/named-topology.ts";
 import { readOptions, type Settings } from "./config/options.ts";
-import { readRemoteKinds } from "./config/remote-kinds.ts";
+import { hasKinds, readRemoteKinds } from "./config/remote-kinds.ts";
 import { needsStoredToken, shareJoinTokens } from "./join-tokens.ts";
 import { followDatabase } from "./restored-database.ts";
 
@@ -48,7 +48,15 @@ export async function bootNode(given: MeshOptions, boot: Boot): Promise<Mesh> {
   const { dataDir, dataWaitMs } = settings;
   const beginsAgain = settings.fresh || isRestored || given.from !== undefined;
   if (dataDir !== undefined)
-    await followDatabase({ plan, mesh, dataDir, dataWaitMs, beginsAgain, signal: given.signal });
+    await followDatabase({
+      plan,
+      mesh,
+      dataDir,
+      dataWaitMs,
+      beginsAgain,
+      hasAgents: hasKinds(given),
+      signal: given.signal,
+    });
   const found = await MeshDatabase.use(plan, mesh, async (database) => {
     const noTables = await migrateIfAllowed(database);
     if (noTables && readRemoteKinds(given).some(needsStoredToken)) throw noTables;

@@ -8,8 +8,9 @@ import {
 } from "../../coordination/topology/topology.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { JOURNAL_DIRECTORY, openJournalFiles } from "./journal-files.ts";
-import { recoverJournal } from "./journal-recovery.ts";
+import { type RecoveredJournal, recoverJournal } from "./journal-recovery.ts";
 import { segmentName, segmentNumbers } from "./journal-segments.ts";
+import type { JournalPlace } from "./journal-writer.ts";
 
 /**
  * The size of the mesh that last ran in a data directory; undefined if there was none or it cannot be read. Read errors
@@ -28,9 +29,24 @@ export function readSizeOfJournal(dataDir: string): TopologySize | undefined {
 
 /** For a mesh without a population file, which had no growth reserve and never changed size. */
 function sizeInSegments(directory: string): TopologySize | undefined {
-  const files = openJournalFiles(directory);
-  // Every segment records the size, but the last one may be empty.
-  const newest = segmentNumbers(files.list()).slice(-2).map(segmentName);
-  const { mesh } = recoverJournal({ list: () => newest, read: files.read });
+  const { mesh } = newestSegments(directory);
   return mesh && topologySize(createTopology(mesh.topology));
+}
+
+/**
+ * The name of a stopped mesh's journal, as in `JournalTail`, and the end of its last whole batch. Undefined if it is
+ * empty. Throws if it cannot be read.
+ */
+export function endOfJournal(dataDir: string): { name: string; end: JournalPlace } | undefined {
+  const { mesh, read } = newestSegments(join(dataDir, JOURNAL_DIRECTORY));
+  const last = read.segments.at(-1);
+  if (mesh === undefined || last === undefined) return undefined;
+  return { name: mesh.id.toString(36), end: { segment: last.number, offset: last.bytes } };
+}
+
+function newestSegments(directory: string): RecoveredJournal {
+  const files = openJournalFiles(directory);
+  // Every segment describes its mesh, but the last one may be empty.
+  const newest = segmentNumbers(files.list()).slice(-2).map(segmentName);
+  return recoverJournal({ list: () => newest, read: files.read });
 }

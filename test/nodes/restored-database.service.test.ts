@@ -1,5 +1,13 @@
 // Nodes with named agents whose PostgreSQL goes back in time, and the other steps that move or erase its data.
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, vi } from "vitest";
@@ -36,6 +44,7 @@ async function setUp() {
       }),
     warnings: () => warn.mock.calls.map(([text, { code }]) => `${code}: ${text}`).join("\n"),
     setAside: () => warn.mock.calls.filter(([, { code }]) => code === "MESH_STORE_BEHIND").length,
+    outdated: () => warn.mock.calls.filter(([, { code }]) => code === "MESH_DISK_BEHIND").length,
   };
 }
 
@@ -68,6 +77,54 @@ test("an old disk follows a restored database, also one that has advanced since"
   expect(setAside()).toBe(1);
   expect(existsSync(join(disk("old"), "journal.aside-1", "conflicts-store.head"))).toBe(true);
   expect(await mesh.conflicts.verify()).toMatchObject({ ok: true });
+});
+
+const copyDisk = (from, to) =>
+  cpSync(from, to, { recursive: true, filter: (path) => !/\.sock$|lock/.test(path) });
+
+test("a disk from before a stop or a handover is set aside, and a current one is not", async () => {
+  const { start, disk, outdated } = await setUp();
+  let mesh = await start("data");
+  await add(mesh, 100);
+  copyDisk(disk("data"), disk("running"));
+  await add(mesh, 10);
+  await mesh.stop();
+  copyDisk(disk("data"), disk("stopped"));
+  mesh = await start("data");
+  await add(mesh, 1);
+  const other = await start("other");
+  await mesh.stop();
+  await other.stop();
+  await (await start("data")).stop();
+  await (await start("other")).stop();
+  expect(outdated()).toBe(0);
+
+  for (const [i, name] of ["running", "stopped"].entries()) {
+    mesh = await start(name);
+    expect(await add(mesh, 0)).toBe(111);
+    expect(outdated()).toBe(i + 1);
+    await mesh.stop();
+  }
+});
+
+test("a disk that lacks only the end of its journal is set aside, also without a mark", async () => {
+  const { postgres, start, disk, outdated } = await setUp();
+  const mesh = await start("data");
+  const markOf = (name) => join(disk(name), "journal", "database-mark");
+  await add(mesh, 100);
+  for (const name of ["marked", "unmarked"]) copyDisk(disk("data"), disk(name));
+  await add(mesh, 10);
+  const restore = postgres.dump();
+  cpSync(markOf("data"), markOf("marked"));
+  rmSync(markOf("unmarked"));
+  await mesh.stop();
+  for (const [i, name] of ["marked", "unmarked"].entries()) {
+    restore();
+    const again = await start(name);
+    expect(await add(again, 0)).toBe(110);
+    expect(outdated()).toBe(i + 1);
+    await again.stop();
+  }
 });
 
 test("a marked directory refuses an empty database without touching it, and another mesh's", async () => {
@@ -123,7 +180,7 @@ test("a running node survives a restart of its database, and stops serving after
 });
 
 test("the loss of only the last entry of the journal's copy is noticed, and a kill is no loss", async () => {
-  const { postgres, start, disk, setAside } = await setUp();
+  const { postgres, start, disk, setAside, outdated } = await setUp();
   // With this lease, no renewal follows the call.
   const nodes = { leaseMs: 8_000 };
   const mesh = await start("data", { nodes });
@@ -132,16 +189,13 @@ test("the loss of only the last entry of the journal's copy is noticed, and a ki
   await expect.poll(() => add(mesh, 1).then(() => markOf().entry), PATIENT).toBeDefined();
   const [mark, restore] = [markOf(), postgres.dump()];
   for (const name of ["killed", "behind"]) {
-    cpSync(disk("data"), disk(name), {
-      recursive: true,
-      filter: (path) => !/\.sock$|lock/.test(path),
-    });
+    copyDisk(disk("data"), disk(name));
     writeFileSync(join(disk(name), "journal", "database-mark"), JSON.stringify(mark));
   }
   await mesh.stop();
   restore();
   await (await start("killed", { nodes })).stop();
-  expect(setAside()).toBe(0);
+  expect(setAside() + outdated()).toBe(0);
   restore();
   postgres.sql(`DELETE FROM mesh_30k_nodes.log_entries WHERE number >= ${mark.entry.number}`);
   await start("behind", { nodes });

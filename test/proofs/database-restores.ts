@@ -1,4 +1,4 @@
-// Returns the database of the hosted starter to an earlier moment, and compares the ledger with that of a new node.
+// Returns the database or the disks of the hosted starter to an earlier moment, and compares the ledger with that of a new node.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { HostingPlatform, PATIENCE_MS } from "../support/hosting-platform.ts";
@@ -91,4 +91,38 @@ export async function returnDatabase(postgres, how: "dump" | "base backup", node
   assert.deepEqual(onOldDisks, expected, `${how}, ${nodes} on old disks: another ledger`);
   assert.deepEqual(onNewDisks, expected, `${how}, ${nodes} on new disks: another ledger`);
   return 2;
+}
+
+/**
+ * Copies the disks of running nodes, ends the nodes later with `signal`, and starts them from those copies. Resolves with
+ * the number of answered payments.
+ */
+export async function returnDisks(postgres, signal: "SIGTERM" | "SIGKILL", nodes: number, random) {
+  const database = `disks_${signal.toLowerCase()}_${nodes}`;
+  postgres.sql(`CREATE DATABASE ${database}`);
+  await using platform = new HostingPlatform(postgres, database);
+  while (platform.serving.length < nodes) await platform.start(OPTIONS);
+  const paying = startPaying(platform, random);
+  await paying.after(PAYMENTS);
+  const copies = platform.serving.map((instance) => platform.snapshot(instance));
+  await paying.after(PAYMENTS);
+  await paying.stop();
+  const answered = await paying.after(0);
+  await platform.stopAll(signal);
+  const restore = postgres.dump(database);
+
+  async function ledgerOn(homes) {
+    await Promise.all(homes.map((home) => platform.start(OPTIONS, {}, home)));
+    const ledger = await ledgerOf(platform);
+    await platform.stopAll();
+    return ledger;
+  }
+
+  const onCopies = await ledgerOn(copies);
+  restore();
+  const expected = await ledgerOn([undefined]);
+  const payments = expected.slice(0, PAYERS.length).flatMap(({ ids }) => ids).length;
+  assert.equal(payments, answered, `the database has ${payments} of ${answered} payments`);
+  assert.deepEqual(onCopies, expected, `${signal}, ${nodes} on earlier disks: another ledger`);
+  return answered;
 }

@@ -6,7 +6,7 @@ import { HostedTraffic } from "../support/hosted-traffic.ts";
 import { HostingPlatform, PATIENCE_MS } from "../support/hosting-platform.ts";
 import { pause, randomOf, until } from "../support/mesh.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
-import { returnDatabase } from "./database-restores.ts";
+import { returnDatabase, returnDisks } from "./database-restores.ts";
 import { count, type Proof } from "./proof.ts";
 
 const EVENTS = ["deploy", "kill", "scale to zero", "kill all", "database restart"];
@@ -110,6 +110,28 @@ async function restores(random: () => number, tell: (line: string) => void) {
   }
 }
 
+/** The proof's row for the returns of the disks to an earlier moment. */
+async function earlierDisks(random: () => number, tell: (line: string) => void) {
+  const fault =
+    "one and two nodes stopped or killed, and started from copies of their disks that were taken while they ran";
+  const postgres = await PostgresServer.start();
+  try {
+    let payments = 0;
+    for (const signal of ["SIGTERM", "SIGKILL"] as const)
+      for (const nodes of [1, 2]) {
+        tell(`earlier disks after ${signal}, with ${count(nodes, "running")}`);
+        payments += await returnDisks(postgres, signal, nodes, random);
+      }
+    const outcome =
+      "each ledger had every payment once, and equalled that of a node without a disk";
+    return { fault, count: count(payments, "payments"), outcome, holds: true };
+  } catch (error) {
+    return { fault, count: "not counted", outcome: error.message, holds: false };
+  } finally {
+    await postgres.stop();
+  }
+}
+
 export const hosting: Proof = {
   name: "hosting",
   question:
@@ -123,7 +145,7 @@ export const hosting: Proof = {
       .sort(([a], [b]) => a - b)
       .map(([, event]) => event);
     const fault = `${events.length} overlapping deploys, kills, scalings to zero and database restarts, with changing options`;
-    const restored = await restores(random, tell);
+    const returns = [await restores(random, tell), await earlierDisks(random, tell)];
     const postgres = await PostgresServer.start();
     try {
       const { calls, runs, schedules, letters } = await host(postgres, events, seed, { tell });
@@ -135,9 +157,9 @@ export const hosting: Proof = {
       ];
       const outcome =
         "0 lost, 0 twice; none failed or was overtaken in a deploy; the device and the inbox stayed";
-      return [{ fault, count: counts.join(", "), outcome, holds: true }, restored];
+      return [{ fault, count: counts.join(", "), outcome, holds: true }, ...returns];
     } catch (error) {
-      return [{ fault, count: "not counted", outcome: error.message, holds: false }, restored];
+      return [{ fault, count: "not counted", outcome: error.message, holds: false }, ...returns];
     } finally {
       await postgres.stop();
     }

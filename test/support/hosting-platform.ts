@@ -1,6 +1,6 @@
 // Imitates a hosting platform: it runs the starter with a database's URL, and a new disk and home for each instance.
 import assert from "node:assert/strict";
-import { fork } from "node:child_process";
+import { execFileSync, fork } from "node:child_process";
 import { once } from "node:events";
 import {
   cpSync,
@@ -71,6 +71,13 @@ export class HostingPlatform {
     await instance.ready();
     this.serving.push(instance);
     return instance;
+  }
+
+  /** Copies an instance's disk as of one moment, as a snapshot of its machine does. Returns the copy's home. */
+  snapshot(instance): string {
+    const home = mkdtempSync(join(this.#root, "snapshot-"));
+    instance.whilePaused(() => execFileSync("cp", ["-a", `${instance.home}/.`, home]));
+    return home;
   }
 
   /** The end of the last instances' logs. */
@@ -168,6 +175,15 @@ class HostedInstance {
     const request = Promise.race([promise, ended]).finally(() => this.requests.delete(request));
     this.requests.add(request);
     return request;
+  }
+
+  whilePaused(act: () => void): void {
+    this.#child.kill("SIGSTOP");
+    try {
+      act();
+    } finally {
+      this.#child.kill("SIGCONT");
+    }
   }
 
   /** Resolves with its exit code. */

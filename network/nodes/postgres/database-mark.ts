@@ -5,6 +5,8 @@
  * Each data directory has a counter in the database. Only its own node raises it, so nothing that the database does
  * after a restore can hide the loss. The node raises it with each write of records, and after each write of agents.
  * An append to the journal's copy is too frequent for a second row's update, so the entry itself is marked.
+ *
+ * The counter also shows the opposite case, a disk that has gone back in time: see `outdated-disk.ts`.
  */
 import { randomUUID } from "node:crypto";
 import { MeshError } from "../../../api/actor/errors.ts";
@@ -108,6 +110,8 @@ export class DatabaseMark implements CommitMark {
   nextRaise(): Raise {
     if (this.failure !== undefined) throw this.failure;
     const [before, count] = [this.#mark, ++this.#sentCount];
+    // Note it first, so that a kill before the reply does not make the disk look outdated.
+    if (before !== undefined) this.#set(before);
     return {
       values: [...markValues(before), count],
       confirm: () => {
@@ -145,7 +149,7 @@ export class DatabaseMark implements CommitMark {
   #set(mark: Mark): void {
     if (this.failure !== undefined) return;
     this.#mark = mark;
-    this.#file?.write(mark);
+    this.#file?.write({ ...mark, sentCount: this.#sentCount });
   }
 
   /** Syncs and closes the mark's file. */

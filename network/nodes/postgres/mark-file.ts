@@ -25,6 +25,8 @@ export interface Mark {
   readonly id: string;
   /** The value that the counter has at least. */
   readonly count: number;
+  /** The value that the counter has at most, unless the disk is outdated. Only in the file; release 0.6.0 wrote none. */
+  readonly sentCount?: number | undefined;
   /** The last entry that was appended since the counter was raised. */
   readonly entry?: MarkedEntry | undefined;
 }
@@ -41,12 +43,13 @@ export function markPathOf(dataDir: string): string {
 export function readMark(dataDir: string): StoredMark | undefined {
   const text = readIfPresent(markPathOf(dataDir));
   if (text === undefined) return undefined;
-  const { id, count, entry } = Object(parseJson(text));
+  const { id, count, sentCount = count, entry } = Object(parseJson(text));
   const hasValidEntry =
     entry === undefined ||
     (typeof entry?.log === "string" && [entry.number, entry.writtenMs].every(Number.isSafeInteger));
-  const isValid = typeof id === "string" && Number.isSafeInteger(count) && hasValidEntry;
-  return isValid ? { id, count, entry } : "void";
+  const isValid =
+    typeof id === "string" && [count, sentCount].every(Number.isSafeInteger) && hasValidEntry;
+  return isValid ? { id, count, sentCount, entry } : "void";
 }
 
 /** The mark's file, open for writing. */

@@ -100,7 +100,7 @@ function raiseMark(first: number): string {
 type Statement =
   | ("mesh" | "register" | "setOwner" | "clear" | "move")
   | ("secret" | "addSecret" | "deleteSecret")
-  | ("beginMark" | "hasMark" | "raiseMark")
+  | ("beginMark" | "hasMark" | "raiseMark" | "markCount" | "latestEntry")
   | ("records" | "setRecord" | "handoffNames" | "discard" | "logs" | "setEntries")
   | ("write" | "changes" | "keep" | "kept" | "append" | "last" | "entries" | "forget");
 
@@ -131,6 +131,11 @@ export const SQL: Readonly<Record<Statement, string>> = {
     RETURNING ${COUNT} AS count`,
   hasMark: `SELECT ${hasMark(2)} AS has_mark`,
   raiseMark: raiseMark(2),
+  markCount: `SELECT ${COUNT} AS count FROM ${NODES}.handoffs WHERE mesh = $1 AND name = ${MARK} || $2`,
+  /** The latest entry but `$3` in the logs of the journal `$2`. Their names are `$2`, `$2-1`, `$2-2` and so on. */
+  latestEntry: `
+    SELECT bytes FROM ${NODES}.log_entries WHERE mesh = $1 AND split_part(log, '-', 1) = $2
+    ORDER BY length(log) DESC, log DESC, number DESC LIMIT 1 OFFSET $3`,
   records: `SELECT key, revision, value FROM ${NODES}.records WHERE mesh = $1 AND key LIKE $2`,
   setRecord: `UPDATE ${NODES}.records SET value = $3 WHERE mesh = $1 AND key = $2`,
   /** A row's `xmin` changes whenever the row is written. */
