@@ -82,7 +82,8 @@ async function compare(
   const isOwn = row.id === readIfPresent(join(dataDir, JOURNAL_DIRECTORY, ID_FILE));
   if (!isOwn || row.shared_store !== "postgres") return "current";
   if (mark === "void") return "behind";
+  // This comes first, because the database may have deleted the entry that an old disk has marked.
+  if (await isDiskOutdated(dataDir, mark, database)) return "ahead";
   const [{ has_mark }] = await database.query(SQL.hasMark, ...markValues(mark));
-  if (has_mark !== true) return "behind";
-  return (await isDiskOutdated(dataDir, mark, database)) ? "ahead" : "current";
+  return has_mark === true ? "current" : "behind";
 }
