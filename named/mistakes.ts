@@ -7,6 +7,9 @@ export type MistakeCode =
   | "MESH_HELD_BACK"
   | "MESH_REPLAY_DIFFERS"
   | "MESH_STEP_NOT_AWAITED"
+  | "MESH_STEP_REFUSAL"
+  | "MESH_FETCH_REPEATED"
+  | "MESH_DELAY_IS_DATE"
   | "MESH_CODE_CHANGED"
   | "MESH_FIELD_MISSING";
 
@@ -30,6 +33,11 @@ export class Mistakes {
   constructor(log: Log, listener?: MistakeListener) {
     this.#log = log;
     this.#listener = listener;
+  }
+
+  /** Whether this is a strict test mesh, which also makes the checks that would cost a server too much. */
+  get isStrict(): boolean {
+    return this.#listener !== undefined;
   }
 
   /** Whether this warning has been given, so that its check can be skipped. */

@@ -105,6 +105,10 @@ export class CommittedContext implements ReadContext {
     return this.#parts.thread.ports.clock;
   }
 
+  get now(): never {
+    throw readOnly(this.address, "use ctx.now", "use ctx.clock.nowMs() for the date");
+  }
+
   get log(): Log {
     return namedLog(this.#parts.thread.ports.log, this.address);
   }
@@ -126,7 +130,7 @@ export class CommittedContext implements ReadContext {
   }
 }
 
-const OF_ACTIONS = "schedule emit step llm get all delegate ask tell sleep receive now destroy";
+const OF_ACTIONS = "schedule emit step llm get all delegate ask tell sleep receive destroy";
 for (const member of OF_ACTIONS.split(" "))
   Object.defineProperty(CommittedContext.prototype, member, {
     get(this: CommittedContext): never {
@@ -153,9 +157,9 @@ export function runRead(
   }
 }
 
-function readOnly(name: string, what: string): MeshError {
+function readOnly(name: string, what: string, fix = "use a plain action"): MeshError {
   return new MeshError(
     "MESH_READ_ONLY",
-    `${name}: read, onLoad and onUnload cannot ${what}; use a plain action`,
+    `${name}: read, onLoad and onUnload cannot ${what}; ${fix}`,
   );
 }

@@ -35,6 +35,8 @@ export interface Supervision {
    * Departures.isAmbiguous}.
    */
   departAmbiguous(step: Operation): void;
+  /** Fails the run because the code asks for an operation whose entry another one has taken. See `Run.displaced`. */
+  departDisplaced(operation: Operation): void;
   /** Fails the run because `error` keeps the replay from making the changes of a finished step again. */
   departUnrepeatable(step: Entry, error: unknown): void;
   readonly departures: Departures;
@@ -244,6 +246,7 @@ export class RunHistory {
   }
 
   #place(wait: Wait): void {
+    if (this.#run.displaced !== undefined && this.#departsAt(wait)) return;
     const isPaired = wait.entry !== undefined || this.#pair(wait);
     const { entry } = wait;
     if (entry?.order !== undefined) {
@@ -251,6 +254,16 @@ export class RunHistory {
       this.#changes?.onRecorded(wait, entry);
     } else if (!isPaired || this.#mustHold(wait)) this.#held.push(wait);
     else this.#start(wait);
+  }
+
+  /** Fails the run if `wait` would repeat the operation of a displaced entry. Returns whether the run has departed. */
+  #departsAt({ entry, operation }: Wait): boolean {
+    if (this.#run.departure !== undefined) return true;
+    const request = entry === undefined ? operation.request?.() : undefined;
+    if (request === undefined || !this.#run.displaced?.has(request)) return false;
+    if (this.#unasked.get(keyOf(operation))?.some((each) => each.request === request)) return false;
+    this.#depart().departDisplaced(operation);
+    return true;
   }
 
   #mustHold({ entry, operation }: Wait): boolean {
@@ -271,6 +284,7 @@ export class RunHistory {
     const isLoose = entries[0].order === undefined && !isEffect(entries[0].type);
     if (same < 0 && !isLoose && !this.#run.varying.has(key)) return false;
     const [entry] = entries.splice(Math.max(0, same), 1);
+    if (same < 0 && !isLoose) this.#run.onOtherArguments(entry);
     wait.entry = entry;
     this.#departures?.begun.delete(entry);
     wait.operation.onPaired?.(entry);
@@ -502,6 +516,7 @@ export class RunHistory {
   #replay(): void {
     const entry = this.recorded.at(-1) as Entry;
     this.#placeHeld();
+    if (this.#isClosed) return;
     const wait = this.asked.get(entry);
     if (wait === undefined && entry.type !== "cancel") {
       if (this.#held.length + this.asked.size > 0 || this.#onReplayed) this.awaitGrace(entry);

@@ -1,9 +1,11 @@
 /** Checks a run for the mistakes that `docs/workflows.md` lists. */
 import { isDeepStrictEqual } from "node:util";
 import { attempt, isPlainObject } from "../../coordination/primitives/values.ts";
+import type { ActionFunction } from "../catalog.ts";
 import type { MistakeSite, Mistakes } from "../mistakes.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Transaction } from "../transaction.ts";
+import { watchFetches } from "./replayed-fetches.ts";
 import { digestOf, type Entry, hasChanges, type RunRecord } from "./stored/records.ts";
 
 /** What this file needs of a `Run`. */
@@ -32,6 +34,37 @@ export function reportDroppedStep({ mistakes, transaction }: CheckedRun, name: s
 export function reportDroppedReceive({ mistakes, transaction }: CheckedRun, name: string): void {
   const problem = `ended without awaiting its receive of the signal ${JSON.stringify(name)}, so the code after that did not wait for the signal; await it`;
   mistakes.report("MESH_STEP_NOT_AWAITED", transaction, problem);
+}
+
+/** Call it when the function of a step has returned a refusal. */
+export function reportReturnedRefusal({ mistakes, transaction }: CheckedRun, name: string): void {
+  const problem = `returns a refusal from the step ${JSON.stringify(name)}, which counts as the step's success, so the action continues; write throw refuse(…) inside a step`;
+  mistakes.report("MESH_STEP_REFUSAL", transaction, problem);
+}
+
+/** Call it when an operation takes an entry that was recorded for other arguments. */
+export function reportOtherArguments({ mistakes, transaction }: CheckedRun, entry: Entry): void {
+  const problem =
+    `makes the ${entry.type} ${JSON.stringify(entry.name)} with other arguments in a replay, and gets the outcome of the earlier ones; ` +
+    "return random values and outside data from a step, read the date with ctx.now(), and put a changed workflow into a new action";
+  mistakes.report("MESH_REPLAY_DIFFERS", transaction, problem);
+}
+
+/** In a strict test mesh, makes a resumed action warn if it repeats a `fetch` with an effect outside its steps. */
+export function checkingFetches(
+  run: CheckedRun & { readonly isRepeating: boolean },
+  action: ActionFunction,
+): ActionFunction {
+  const { mistakes, transaction } = run;
+  if (!mistakes.isStrict) return action;
+  const onFetch = (method: string, url: string): void => {
+    if (!run.isRepeating) return;
+    // The rest of a URL may be a secret.
+    const to = URL.canParse(url) ? ` to ${new URL(url).origin}` : "";
+    const problem = `sends a ${method} request${to} outside a step, so each replay sends it again; put the fetch into ctx.step`;
+    mistakes.report("MESH_FETCH_REPEATED", transaction, problem);
+  };
+  return (ctx, ...args) => watchFetches(onFetch, () => action(ctx, ...args));
 }
 
 /** Warns if an open run's action no longer has the code that the run last had. Releases up to 0.5.0 stored no hash. */

@@ -20,6 +20,7 @@ import { Children } from "./children.ts";
 import { Departures } from "./departures.ts";
 import { RunHistory } from "./history.ts";
 import type { Operation, Wait } from "./operation.ts";
+import { withoutFetchWatch } from "./replayed-fetches.ts";
 import { rollBack } from "./rollback.ts";
 import {
   checkCode,
@@ -27,6 +28,7 @@ import {
   checkReplayedState,
   reportDroppedReceive,
   reportDroppedStep,
+  reportOtherArguments,
   stateDigestOf,
 } from "./run-mistakes.ts";
 import { RunSignals } from "./signals.ts";
@@ -91,6 +93,11 @@ export class Run {
   readonly history: RunHistory;
   /** Names of operations whose requests have been seen to differ between attempts. */
   readonly varying: Set<string> = new Set();
+  /**
+   * Set once changed code has taken an entry that was recorded for other arguments: the requests of such entries. If the
+   * code then makes one of them, its earlier operation was a new one.
+   */
+  displaced: Set<string> | undefined = undefined;
   readonly running: Set<RunningStep> = new Set();
   /** The run as an earlier attempt left it. */
   readonly stored: StoredRun | undefined;
@@ -142,6 +149,7 @@ export class Run {
   #entered: Set<Entry> | undefined;
   /** The record of a suspended run, until its replay has reached the same wait. */
   #suspended: RunRecord | undefined;
+  #hasNewOutcome = false;
   #id: string | undefined;
   #log: RunLog | undefined;
   #stepChanges: RunChanges | undefined;
@@ -177,10 +185,14 @@ export class Run {
         departures: new Departures(stored, this.#hasStateChanged()),
         depart: (missing, instead) => this.#departFrom(missing, instead),
         departAmbiguous: ({ name }) => this.#departAmbiguous(name),
+        departDisplaced: (operation) => this.#departDisplaced(operation),
         departUnrepeatable: ({ name }, error) => this.#departUnrepeatable(name, error),
         mayInterrupt: () => this.uncancellableSteps === 0 && this.children.stopAll(),
         onInterrupted: (isFinal) => this.#onInterrupted(isFinal),
-        onNewOutcome: () => this.#checkReplay(),
+        onNewOutcome: () => {
+          this.#hasNewOutcome = true;
+          this.#checkReplay();
+        },
         onWaiting: () => this.hasLongWait && parts.suspensions.watch(this),
         isListening: () => getEventListeners(cell.signal, "abort").length > 0,
         abortSignal: (error) => void (cell.signal.aborted || cell.more.controller?.abort(error)),
@@ -275,6 +287,11 @@ export class Run {
   /** Whether this attempt continues the run's first one, which a crash or a suspension has ended. */
   get wasCutOff(): boolean {
     return this.stored?.record.status === "open" && this.stored.record.failures === 0;
+  }
+
+  /** Whether the action is running code that an earlier attempt may have run too. */
+  get isRepeating(): boolean {
+    return this.stored !== undefined && !this.#hasNewOutcome;
   }
 
   /** If the run only waits for a time: when it must continue, ms since the epoch. Otherwise undefined. */
@@ -568,6 +585,16 @@ export class Run {
     this.#log?.touch(entry);
   }
 
+  /** Called when an operation takes an entry that was recorded for other arguments. */
+  onOtherArguments(entry: Entry): void {
+    const { kind, action } = this.transaction;
+    reportOtherArguments(this, entry);
+    if (this.stored === undefined || this.stored.record.codeHash === kind.codeHashes.get(action))
+      return;
+    this.displaced ??= new Set();
+    this.displaced.add(entry.request as string);
+  }
+
   /** Starts an operation, and calls {@link RunHistory.settle} when it has ended. */
   start(wait: Wait): void {
     if (isTimer(wait.operation.type)) this.#launch(wait, wait.operation.start);
@@ -662,7 +689,7 @@ export class Run {
     }
     if (this.isRun) replaceLabel(this.transaction, undefined, entry);
     // Start the operation before its entry is updated below, so that it sees the entry as the last attempt left it.
-    new Promise((resolve) => resolve(start(wait))).then(
+    new Promise((resolve) => resolve(withoutFetchWatch(start, wait))).then(
       (value) => history.settle(wait, false, value),
       (error) => history.settle(wait, true, error),
     );
@@ -849,6 +876,14 @@ export class Run {
     );
   }
 
+  #departDisplaced({ type, name }: Operation): void {
+    const { action, activation } = this.transaction;
+    this.#depart(
+      `${action} of ${activation.name} has a new ${type} ${JSON.stringify(name)} before the one in its history, and would repeat that one; ` +
+        "deploy code that follows the run's history and replay it, and give changed workflows a new action",
+    );
+  }
+
   #departUnrepeatable(name: string, error: unknown): void {
     const { action, activation } = this.transaction;
     this.#depart(
@@ -907,8 +942,9 @@ export class Run {
     const { kind, action } = this.transaction;
     this.#checkReplay();
     checkHeldBack(this);
-    const codeHash = kind.codeHashes.get(action);
-    const digest = stateDigestOf(this);
+    // The next replay must still know that the code has changed, because a displaced call may follow this wait.
+    const codeHash = this.displaced ? this.stored?.record.codeHash : kind.codeHashes.get(action);
+    const digest = this.displaced ? undefined : stateDigestOf(this);
     const waitState = digest === undefined ? digest : ([kind.version, this.size, digest] as const);
     if (waitState ?? this.stored) this.amend({ codeHash, waitState });
     this.history.suspend();

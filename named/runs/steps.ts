@@ -3,6 +3,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
+import { isRefusal } from "../../api/actor/refusal.ts";
 import { BUILT_IN, CHANGES_NOTHING } from "../../api/named/ai-port.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { RunningStep, StepContext, StepOptions } from "../../api/named/steps.ts";
@@ -22,7 +23,7 @@ import {
 import type { RunHistory } from "./history.ts";
 import type { Operation, Wait } from "./operation.ts";
 import type { Run } from "./run.ts";
-import { reportChangingStep } from "./run-mistakes.ts";
+import { reportChangingStep, reportReturnedRefusal } from "./run-mistakes.ts";
 import { idleUntil } from "./sleeps.ts";
 import { AttemptContext } from "./step-context.ts";
 import { checkStep } from "./step-options.ts";
@@ -175,6 +176,7 @@ async function attempts(
         entry.failedAttempts = shown.attempt;
         continue;
       }
+      if (isRefusal(result) && !wait.operation.isBuiltIn) reportReturnedRefusal(run, name);
       const copy = isReplay ? undefined : run.copyOf(result, `the result of step ${name}`);
       changes.onSuccess();
       return isReplay ? run.outcomeOf(entry) : copy;

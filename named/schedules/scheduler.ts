@@ -3,6 +3,7 @@ import type { Clock } from "../../api/actor/ports.ts";
 import type { CronOptions, Schedule, ScheduledCall } from "../../api/named/kind-context.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { unknownAction } from "../calls/stubs.ts";
+import type { Mistakes } from "../mistakes.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Transaction } from "../transaction.ts";
 import { firstCronMs } from "./cron.ts";
@@ -10,6 +11,9 @@ import { isPeriodic, MAX_SCHEDULED, type ScheduleEntry, withCall } from "./sched
 
 /** The latest time that a Date can hold, ms. */
 const LAST_MS = 8.64e15;
+const YEAR_MS = 365.25 * 86_400_000;
+/** A delay this close to the present date was probably meant as a date, ms. */
+const NEAR_DATE_MS = 10 * YEAR_MS;
 const CRON_OPTIONS: readonly string[] = ["timeZone", "args"];
 
 type Timing = Pick<ScheduleEntry, "dueMs" | "isDelay" | "cron"> & { readonly everyMs?: number };
@@ -18,20 +22,31 @@ type Timing = Pick<ScheduleEntry, "dueMs" | "isDelay" | "cron"> & { readonly eve
 export class Scheduler implements Schedule {
   readonly #transaction: Transaction;
   readonly #codec: StateCodec;
+  readonly #mistakes: Mistakes;
   readonly #clock: Clock;
   readonly #startOf: (of: Transaction) => number;
 
   /** `startOf` gives the date from which the action's delays count, ms since the epoch. */
-  constructor(transaction: Transaction, codec: StateCodec, startOf: (of: Transaction) => number) {
+  constructor(
+    transaction: Transaction,
+    { codec, mistakes }: { readonly codec: StateCodec; readonly mistakes: Mistakes },
+    startOf: (of: Transaction) => number,
+  ) {
     this.#startOf = startOf;
     this.#transaction = transaction;
     this.#codec = codec;
+    this.#mistakes = mistakes;
     this.#clock = transaction.cell.clock;
   }
 
   after(delayMs: number, action: string, ...args: unknown[]): number {
     checkMs("schedule.after: delayMs", delayMs, 0);
-    const dueMs = this.#startOf(this.#transaction) + delayMs;
+    const startMs = this.#startOf(this.#transaction);
+    if (delayMs > NEAR_DATE_MS && Math.abs(delayMs - startMs) < NEAR_DATE_MS) {
+      const problem = `passes ${delayMs} to schedule.after, which looks like a date, and delays ${action} by ${Math.round(delayMs / YEAR_MS)} years; use schedule.at for a date`;
+      this.#mistakes.report("MESH_DELAY_IS_DATE", this.#transaction, problem);
+    }
+    const dueMs = startMs + delayMs;
     return this.#add({ dueMs, isDelay: true }, action, args);
   }
 

@@ -30,6 +30,7 @@ import type { Loader } from "../loading/loader.ts";
 import { CommittedContext, runRead } from "../reads/read-context.ts";
 import type { DeviceHost } from "../remote/device-host.ts";
 import type { Run } from "../runs/run.ts";
+import { checkingFetches } from "../runs/run-mistakes.ts";
 import { RESUME } from "../runs/stored/records.ts";
 import { afterRun, dueOf, hasOutdatedDelays, NO_SCHEDULE } from "../schedules/schedule-table.ts";
 import type { Wakeups } from "../schedules/wakeups.ts";
@@ -515,6 +516,7 @@ export class ActionRunner implements TurnSteps {
         const error = unknownAction(kind.outline, actionOf(call));
         return this.rejectUnknown(transaction, actionOf(call), message, error);
       }
+      if (transaction.run !== undefined) action = checkingFetches(transaction.run as Run, action);
       if (kind.reads?.has(actionOf(call) as string)) action = this.#readOnly(transaction, action);
       else if (typeof transaction.header === "object")
         action = this.#once(transaction, transaction.header, action);

@@ -98,7 +98,7 @@ export class ActionContext implements KindContext {
   }
 
   get schedule(): Schedule {
-    return new Scheduler(this.#transaction, this.#parts.codec, delayStartOf);
+    return new Scheduler(this.#transaction, this.#parts, delayStartOf);
   }
 
   get tables(): object {

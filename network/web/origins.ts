@@ -1,6 +1,7 @@
 /** Keeps the pages of other sites from acting with a visitor's cookies. */
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { MeshError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
 
 /** `token`: only "*" admits the origin, so what a browser adds to its requests does not count. */
 export type Trust = "full" | "token" | "none";
@@ -10,8 +11,34 @@ export function isOrigin(value: unknown): boolean {
   return typeof value === "string" && /^(\*|[a-z][a-z\d+.-]*:\/\/[^/*\sA-Z]+)$/.test(value);
 }
 
+/** Maximum refused origins that one server logs, because any page can make up more. */
+const MAX_LOGGED = 20;
+
+/** Makes a {@link trustOf} for these origins that logs each origin when it is first refused. */
+export function originCheck(
+  origins: readonly string[],
+  log: Log,
+): (request: IncomingMessage) => Trust {
+  const logged = new Set<string | undefined>();
+  return (request) => {
+    const trust = trustOf(request, origins);
+    if (trust !== "none" || logged.size === MAX_LOGGED) return trust;
+    const { headers } = request;
+    const [origin, host] = [headers.origin, headers[":authority"] ?? headers.host].map((value) =>
+      String(value).slice(0, 100),
+    );
+    if (!logged.has(origin))
+      log.warn(
+        { origin, host },
+        "a page was refused, because its Origin differs from the request's Host; make your proxy keep the Host header (in Vite, no changeOrigin), or add the page to origins",
+      );
+    logged.add(origin);
+    return trust;
+  };
+}
+
 /** A request without an origin does not come from a page. */
-export function trustOf(request: IncomingMessage, origins: readonly string[]): Trust {
+function trustOf(request: IncomingMessage, origins: readonly string[]): Trust {
   const { origin } = request.headers;
   if (origin === undefined || origins.includes(origin) || isOwn(origin, request)) return "full";
   return origins.includes("*") ? "token" : "none";

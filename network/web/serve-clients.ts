@@ -14,7 +14,7 @@ import { sendClientScript } from "./client-script.ts";
 import { ClientEndpoint } from "./endpoint.ts";
 import { TransientError } from "./error-audience.ts";
 import { intercept } from "./intercept.ts";
-import { isOrigin, trustOf } from "./origins.ts";
+import { isOrigin, originCheck } from "./origins.ts";
 import { postRoute } from "./post-route.ts";
 import { WebSocketRoute } from "./websocket-route.ts";
 
@@ -75,6 +75,7 @@ export function serveClients(
   const endpoint = new ClientEndpoint(access, setImmediate);
   const sockets = new WebSocketRoute(endpoint);
   const answerPost = postRoute(access, allowHeaders);
+  const trustOf = originCheck(origins, named.port.log);
   const prefix = `${path}/`;
   let wasClosed = false;
   let refusal = refusalIn(nodes?.outage);
@@ -101,14 +102,13 @@ export function serveClients(
       return (response) => {
         // A closed server waits for its connections, and a client that keeps calling would keep its own open.
         if (wasClosed && !server.listening) response.shouldKeepAlive = false;
-        return answerPost(request, response, segments, trustOf(request, origins), refusal);
+        return answerPost(request, response, segments, trustOf(request), refusal);
       };
     },
     upgrade(request) {
       const asked = request.url?.split("?", 1)[0];
       if (asked !== path && asked !== prefix) return undefined;
-      return (socket, head) =>
-        sockets.accept(request, socket, head, trustOf(request, origins), refusal);
+      return (socket, head) => sockets.accept(request, socket, head, trustOf(request), refusal);
     },
     onClose() {
       wasClosed = true;

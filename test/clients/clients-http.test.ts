@@ -189,6 +189,17 @@ describe("a POST", () => {
     expect(await status("https://app.test.other.test:8443")).toBe(403);
   });
 
+  test("of a refused page is logged once, with its Origin and Host", async () => {
+    const warn = vi.spyOn(mesh.named.port.log, "warn");
+    onTestFinished(() => warn.mockRestore());
+    const { url } = await serve(mesh);
+    for (const origin of ["http://app.test", "http://page.test", "http://page.test"])
+      await post(`${url}/room/a/who`, "", { host: "app.test", origin });
+    expect(warn.mock.calls).toEqual([
+      [{ origin: "http://page.test", host: "app.test" }, expect.stringContaining("changeOrigin")],
+    ]);
+  });
+
   test("works on an HTTP/2 server, also one without a handler", async () => {
     const server = http2.createServer();
     await once(server.listen(0, "127.0.0.1"), "listening");

@@ -1,7 +1,7 @@
 // The warnings of a program's mistakes, and `strict`.
 import { randomUUID } from "node:crypto";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { defineKind, event, signal } from "../../dist/index.js";
+import { defineKind, event, refuse, signal } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 import { account, down } from "../support/runs.ts";
 
@@ -48,6 +48,16 @@ const MISTAKES = [
     waitAfter((ctx) => ctx.get(account, "b", { oneWay: true }).debit(1)),
   ],
   ["MESH_REPLAY_DIFFERS", "changed note", waitAfter((ctx) => (ctx.state.note = randomUUID()))],
+  [
+    "MESH_REPLAY_DIFFERS",
+    'call "account:b.debit" with other arguments',
+    async (ctx) => {
+      await ctx.get(account, "b").debit(1, randomUUID());
+      await ctx.sleep(2000);
+    },
+  ],
+  ["MESH_STEP_REFUSAL", 'step "pay"', (ctx) => ctx.step("pay", async () => refuse("DECLINED"))],
+  ["MESH_DELAY_IS_DATE", "schedule.at", (ctx) => ctx.schedule.after(ctx.now() + 60_000, "note")],
   ["MESH_STEP_NOT_AWAITED", 'step "mail"', (ctx) => void ctx.step("mail", () => {})],
   ["MESH_STEP_NOT_AWAITED", 'signal "go"', (ctx) => void ctx.receive("go")],
   [
