@@ -1,6 +1,6 @@
 /** The line `failed runs` of `health`. */
 import type { DeadLetter, Mesh } from "../../api/mesh/mesh-api.ts";
-import type { Runs } from "../../api/named/runs.ts";
+import type { RunSummary, Runs } from "../../api/named/runs.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import { shownAddress } from "../terminal/names.ts";
 
@@ -20,11 +20,12 @@ type Lines = readonly CheckLine<"attention">[];
  */
 export async function failedRunLines({ named, deadLetters }: Mesh): Promise<Lines> {
   if (named === undefined) return [];
-  const letters = deadLetters
-    .list({ limit: ALL })
-    .filter(({ run, signalRun }) => (run ?? signalRun) !== undefined)
+  const letters = deadLetters.list({ limit: ALL }).filter((letter) => {
     // A deploy may have removed a letter's kind.
-    .filter(({ target }) => named.kinds.some(({ name }) => target.startsWith(`${name}:`)));
+    const kind = named.kinds.find(({ name }) => letter.target.startsWith(`${name}:`));
+    if (kind === undefined) return false;
+    return (letter.run ?? letter.signalRun) !== undefined || kind.actions[signalOf(letter)]?.signal;
+  });
   const failed = await failureLines(named.runs, letters);
   return failed.length > 0 ? failed : missedSignalLines(named.runs, letters);
 }
@@ -47,10 +48,10 @@ async function failureLines(runs: Runs, letters: readonly DeadLetter[]): Promise
 
 /** Many such letters are no fault in themselves, because a signal that comes twice leaves one. */
 async function missedSignalLines(runs: Runs, letters: readonly DeadLetter[]): Promise<Lines> {
-  const signals = letters.filter(({ signalRun }) => signalRun !== undefined);
+  const signals = letters.filter(({ run }) => run === undefined);
   for (const agent of agentsOf(signals).slice(0, MAX_READ)) {
     const [run] = await runs.list({ agent, status: "open" });
-    const own = signals.filter(({ signalRun }) => signalRun === run?.id);
+    const own = signals.filter((letter) => run !== undefined && isMeantFor(run, letter));
     if (own.length === 0) continue;
     const awaited = await awaitedSignalsOf(runs, agent, run.id);
     // The oldest, because a run gets its signals in order.
@@ -63,6 +64,12 @@ async function missedSignalLines(runs: Runs, letters: readonly DeadLetter[]): Pr
     ];
   }
   return [];
+}
+
+/** A signal that was sent while its run had failed is bound to no run. */
+function isMeantFor(run: RunSummary, { signalRun, target, atMs }: DeadLetter): boolean {
+  if (signalRun !== undefined) return signalRun === run.id;
+  return target === run.agent && run.failures > 0 && atMs >= run.startedMs;
 }
 
 async function awaitedSignalsOf(runs: Runs, agent: string, id: string): Promise<readonly string[]> {
@@ -80,5 +87,5 @@ function agentsOf(letters: readonly DeadLetter[]): string[] {
 }
 
 function signalOf({ message }: DeadLetter): string {
-  return (message as readonly string[])[1];
+  return String(Object(message)[1]);
 }

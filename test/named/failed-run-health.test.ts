@@ -86,3 +86,54 @@ test.each([
   await mesh.advance(600_000);
   expect([await job.result(), await runs()]).toEqual(["done", []]);
 });
+
+test("health names a signal that was sent while its run had failed, but none from before the run", async () => {
+  let isDown = true;
+  const work = async (ctx, step) => {
+    await step("pay", () => isDown && down());
+    await ctx.receive("approved");
+    return "done";
+  };
+  const { mesh, job, oneWay, runs } = await start(work, {
+    definition: { signals: { approved: signal() } },
+  });
+  const advice = async () => {
+    await mesh.advance(5000);
+    return JSON.stringify(await failedRunLines(mesh));
+  };
+  await oneWay.approved();
+  await mesh.advance(5000);
+  await oneWay.work();
+  await mesh.advance(1000);
+  await oneWay.approved();
+  await mesh.advance(1000);
+  await mesh.crash();
+  isDown = false;
+  await mesh.named.runs.replay("job:a", (await runs())[0].id);
+  const [, letter] = (await advice()).match(/signal approved.*dead-letters replay (\d+)/);
+  expect(Number(letter)).toBe(mesh.deadLetters.list()[0].id);
+  await mesh.deadLetters.replay(Number(letter));
+  expect([await advice(), await job.result()]).toEqual(["[]", "done"]);
+});
+
+test("one-way repeats of a waiting run's call join it, and are no stall", async () => {
+  let payments = 0;
+  const work = async (ctx, step) => {
+    await step("pay", () => ++payments);
+    await ctx.receive("approved");
+    return "done";
+  };
+  const { mesh, job, get } = await start(work, { definition: { signals: { approved: signal() } } });
+  const deliver = (...args) => get({ oneWay: true, idempotencyKey: "event" }).work(...args);
+  for (const copies of [2, 1, 100]) {
+    await Promise.all(Array.from({ length: copies }, () => deliver(1)));
+    await mesh.advance(15_000);
+    expect(mesh.status().stalled).toBeUndefined();
+  }
+  await mesh.crash();
+  await deliver(2);
+  await job.approved();
+  await mesh.advance(5000);
+  expect([await job.result(), payments]).toEqual(["done", 1]);
+  expect(mesh.deadLetters.list()).toMatchObject([{ message: ["job:a", "work", 2] }]);
+});

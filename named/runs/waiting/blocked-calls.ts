@@ -2,19 +2,21 @@
 import { deadlineOf } from "../../../actors/current-message.ts";
 import { takesCalls } from "../../../actors/sending/call-targets.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
-import { actionOf, type ErrorReply, isWake } from "../../../api/named/call.ts";
+import { actionOf, argumentsOf, type ErrorReply, isWake } from "../../../api/named/call.ts";
 import { FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
 import { isOverflowed } from "../../../mailbox/overflow-store.ts";
 import { admits } from "../../access/rule.ts";
 import type { Activation } from "../../activation.ts";
-import { headerOf, withoutHeader } from "../../calls/call-header.ts";
+import { fieldsOf, headerOf, withoutHeader } from "../../calls/call-header.ts";
 import { errorReply, peekVerb } from "../../calls/calls.ts";
 import { Verb } from "../../calls/protocol.ts";
+import { argumentsDigest } from "../../idempotency/keyed-calls.ts";
+import { thawed } from "../../thread.ts";
 import type { WorkerParts } from "../../worker-parts.ts";
 import type { Run } from "../run.ts";
-import { originOfCall } from "../stored/kept-runs.ts";
+import { keyOf, originOfCall } from "../stored/kept-runs.ts";
 import { signalsText } from "../wait-labels.ts";
 import { openRunOf } from "./interrupts.ts";
 import { answerWaiting, entriesOf, readCall, type WaitingCall } from "./waiting-calls.ts";
@@ -27,6 +29,8 @@ const EARLY_SHARE = 0.1;
 const MAX_EARLY_MS = 250;
 /** Minimum time between two scans of a mailbox for calls that are about to time out, ms. */
 const MIN_SCAN_MS = 5;
+/** Repeats of a run's call are looked for among this many calls at the front of its mailbox, and then among the next. */
+const MAX_REPEATS = 64;
 
 /** Says what an idle run waits for, as the end of a sentence about its agent. Undefined unless the run is idle. */
 export function whyBlocked(run: Run): string | undefined {
@@ -59,8 +63,9 @@ export class BlockedCalls {
   onArrival(slot: number, activation: Activation): void {
     const run = activation.awaiting === undefined ? undefined : openRunOf(activation);
     if (!run?.hasLongWait) return;
+    const { depth } = this.#parts.thread.mailboxes;
     if (this.#isAsk(slot)) this.#scanAt(run, this.#isProbe(slot) ? 0 : this.#answerMsOf(slot));
-    else if (this.#mayBeWake(slot)) this.#scanAt(run, 0);
+    else if (this.#mayBeWake(slot) || depth[activation.row] < MAX_REPEATS) this.#scanAt(run, 0);
   }
 
   /** Called when a run begins a long wait, or signals have left its agent's mailbox. */
@@ -85,6 +90,7 @@ export class BlockedCalls {
     this.#scans.set(run, { atMs: Number.POSITIVE_INFINITY, cancel() {} });
     if (openRunOf(activation) !== run) return;
     this.#dropWakes(activation);
+    this.#dropRepeats(run);
     const nowMs = thread.ports.clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
     let isFirst = true;
@@ -116,6 +122,45 @@ export class BlockedCalls {
       // The run's end or suspension sets the agent's timer again.
       else if (answerWaiting(thread, activation.row, call, undefined)) activation.wokenMs = 0;
     }
+  }
+
+  /**
+   * A one-way repeat of the run's own call has joined the run, as a webhook that is delivered twice has. It would look
+   * like a stalled call, and keep the run in memory.
+   */
+  #dropRepeats(run: Run): void {
+    const { thread } = this.#parts;
+    const { activation, header } = run.transaction;
+    // Without a key, the only call with the run's origin is its own message, whose turn must end the run.
+    if (keyOf(header) === undefined) return;
+    const repeats = entriesOf(thread, activation.row)
+      .slice(0, MAX_REPEATS)
+      .flatMap((entry) => readCall(thread, entry) ?? [])
+      .filter((call) => this.#isRepeat(run, call));
+    if (repeats.length === 0) return;
+    // Until the run is stored, a crash may need the repeat.
+    void run.flush().then(
+      async () => {
+        await thawed(thread);
+        if (openRunOf(activation) !== run) return;
+        const dropped = repeats.filter((call) =>
+          answerWaiting(thread, activation.row, call, undefined),
+        );
+        if (dropped.length > 0) this.watch(run);
+        run.continueSoon();
+      },
+      // The repeats stay, and the run's own writes report the store's error.
+      () => {},
+    );
+  }
+
+  /** Other arguments are a mistake, which the call's own turn reports. */
+  #isRepeat({ log }: Run, { frameKind, message, origin }: WaitingCall): boolean {
+    if (frameKind !== FrameKind.TELL || origin !== log?.record.origin) return false;
+    if (fieldsOf(headerOf(message)).storedArguments !== undefined) return false;
+    const { request } = log.record;
+    const args = argumentsOf(withoutHeader(message));
+    return request === undefined || request === argumentsDigest(this.#parts.codec, args);
   }
 
   /** Whether the message is one-way and from a sector's coordinator, as a wake is. */
