@@ -206,6 +206,7 @@ export class NamedClient implements NamedAgents {
       ...parts,
       directory: options.disk?.dataDir,
       importUnchanged: transfer.importUnchanged,
+      importAll: (lines) => transfer.import(lines, { replace: true, force: true }),
       wallMs: () => wallNowMs(parts.main.thread.ports.clock),
     });
     this.export = transfer.export;

@@ -4,6 +4,7 @@ import type { ArgumentRequest } from "./arguments/argument-store.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";
 import type { DeliveryRequest } from "./calls/delivery-holds.ts";
 import type { FetchRequest } from "./calls/large-results.ts";
+import type { CopyResetRequest } from "./calls/protocol.ts";
 import type { EventRequest } from "./events/notices.ts";
 import type { GroupRequest } from "./groups/group-rpc.ts";
 import type { DeviceRequest } from "./remote/protocol.ts";
@@ -11,7 +12,6 @@ import { type ClassWarning, classWarner } from "./state/stored-classes.ts";
 import type { StoreAccess } from "./stores/store.ts";
 import { type StoreRequest, serveStore } from "./stores/store-rpc.ts";
 import { type BlockingReport, blockingLogger } from "./turns/blocking-actions.ts";
-import type { CopyResetRequest } from "./turns/state-resets.ts";
 
 /** The requests that `NamedClient.serve` answers. */
 export type ClientRequest =

@@ -8,9 +8,15 @@ export interface RestartOptions {
    * 100 restarts, up to `custodyBytes` in all. Rejects with MESH_NO_RESET when they are gone.
    *
    * With a `dataDir`, named agents can also be restored for a day after those copies are gone, as after a restart of
-   * the process. Agents that have changed since their reset are then left as they are, and listed in `skipped`.
+   * the process.
    */
   readonly restore?: string;
+  /**
+   * With `restore`, for named agents that have changed since their reset: true leaves them as they are, and lists them
+   * in `skipped`. False overwrites them. By default they are overwritten while their worker still has its copy, and
+   * skipped afterwards.
+   */
+  readonly skipChanged?: boolean;
 }
 
 /** What `mesh.restart` did. */

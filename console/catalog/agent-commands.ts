@@ -187,7 +187,10 @@ export const restartCommand: MeshCommand = meshCommand({
     restore: textOption(
       "id",
       "the reset id of an earlier restart",
-      "restore the stored states that an earlier restart reset",
+      "restore the stored states that an earlier restart reset, over any later changes",
+    ),
+    skipChanged: flagOption(
+      "with --restore: skip the named agents that have changed since, as undo does",
     ),
     yes: flagOption("do not ask"),
   },
@@ -213,8 +216,13 @@ export const restartCommand: MeshCommand = meshCommand({
     isNameIn(mesh, address) && !WHOLE_KIND.test(address) && restore === undefined
       ? mesh.why(address)
       : undefined,
-  run: async ({ mesh }, { address, keepState, restore }) => {
-    const options = { ...(keepState === true && { keepState }), ...defined({ restore }) };
+  run: async ({ mesh }, { address, keepState, restore, skipChanged }) => {
+    const restoresNamed = restore !== undefined && isNameIn(mesh, address);
+    const options = {
+      ...(keepState === true && { keepState }),
+      ...defined({ restore }),
+      ...((restoresNamed || skipChanged) && { skipChanged: skipChanged === true }),
+    };
     const isRemote = isNameIn(mesh, address) && mesh.devices?.kinds.has(kindOfName(address));
     return { address, ...(await mesh.restart(address, options)), ...(isRemote && { isRemote }) };
   },

@@ -118,7 +118,7 @@ function earlierReset(mesh: Mesh): string {
   const reset = dataDir && undoEntriesOf(mesh).findLast((entry) => isCopiedReset(dataDir, entry));
   if (!reset) return "";
   const { address, restore } = (reset.inverse as Step).args;
-  return `. An earlier restart can: restart ${typedAddress(String(address))} --restore ${restore}`;
+  return `. An earlier restart can: restart ${typedAddress(String(address))} --restore ${restore} --skip-changed`;
 }
 
 /** Like {@link lastUndoEntries}, but removes the changes from the history. The caller runs their inverses. */

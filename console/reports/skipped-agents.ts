@@ -10,6 +10,7 @@ export function renderSkipped({ skipped }: Partial<RestartResult>, style: Style)
   return [
     style.yellow(`Not restored, because ${count} changed since the restart:`),
     ...skipped.map((name) => `  ${escapeControls(name)}`),
-    "Their earlier states are in the export in the data directory's resets/, for a day.",
+    "To overwrite one with its earlier state, run restart NAME --restore with the same id.",
+    "With a data directory, those states are in the export in its resets/, for a day.",
   ];
 }

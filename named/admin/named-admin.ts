@@ -22,7 +22,7 @@ import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts
 import { restartOrder } from "../../supervisors/healing/admin-actions.ts";
 import { NOT_LOADED } from "../activation.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
-import { RESET, UNDO_RESET } from "../calls/protocol.ts";
+import { CHANGED, RESET, UNDO_RESET } from "../calls/protocol.ts";
 import { outlineIn } from "../calls/stubs.ts";
 import type { NamedClient } from "../client.ts";
 import { readHead, withBody } from "../state/record.ts";
@@ -60,25 +60,33 @@ export function namedAdmin(
   const codec = new StateCodec();
   const { resets } = client;
 
-  /** A worker's own copy replaces whatever its agent has now. The export serves once that copy is gone. */
-  async function undo(address: string, resetId: string): Promise<RestartResult> {
+  /** Restores each agent from its worker's copy, or from the export once that copy is gone. */
+  async function undo(
+    address: string,
+    resetId: string,
+    skipChanged: boolean | undefined,
+  ): Promise<RestartResult> {
     const isMeant = (name: string): boolean => [name, `${kindOfName(name)}:*`].includes(address);
     const names = resets.namesOf(resetId).filter(isMeant);
     const done = new Set<string>();
-    await countOf(names, async (name) => {
-      if (await send([name, UNDO_RESET, resetId])) done.add(name);
-      return done.has(name);
+    const skipped: string[] = [];
+    let restored = await countOf(names, async (name) => {
+      const outcome = await send([name, UNDO_RESET, resetId, skipChanged === true]);
+      if (outcome !== false) done.add(name);
+      if (outcome === CHANGED) skipped.push(name);
+      return outcome === true;
     });
-    const exported = await resets.restore(resetId, (name) => isMeant(name) && !done.has(name));
-    const { skipped } = exported;
-    const restored = done.size + exported.restored.length;
+    const isLeft = (name: string): boolean => isMeant(name) && !done.has(name);
+    const exported = await resets.restore(resetId, isLeft, skipChanged !== false);
+    restored += exported.restored.length;
     // The export lacks only agents that had stored nothing.
-    const isComplete = resets.isExported(resetId) || restored === names.length;
-    if (restored + skipped.length > 0 && isComplete)
+    const isComplete = resets.isExported(resetId) || done.size === names.length;
+    const allSkipped = [...skipped, ...exported.skipped].sort();
+    if (restored + allSkipped.length > 0 && isComplete)
       return {
         restarted: restored,
         statesRestored: restored,
-        ...(skipped.length > 0 && { skipped }),
+        ...(allSkipped.length > 0 && { skipped: allSkipped }),
       };
     throw new MeshError(
       "MESH_NO_RESET",
@@ -103,7 +111,7 @@ export function namedAdmin(
     return (await rows.restart(addressOf(view.topology, row), { keepState: true })).restarted > 0;
   }
 
-  async function send(call: Call): Promise<boolean> {
+  async function send(call: Call): Promise<unknown> {
     const target = coordinatorOfName(view.topology, agentOf(call));
     const options = { timeoutMs: CALL_TIMEOUT_MS, priority: 2 } as const;
     const answer = (await rows.ask(target, call, options)) as Answer;
@@ -111,7 +119,7 @@ export function namedAdmin(
       const text = `${agentOf(call)} did not answer within ${CALL_TIMEOUT_MS} ms, and may be unchanged; see what it waits for with why, and retry`;
       throw new MeshError("MESH_TIMEOUT", text);
     }
-    return resultOf(answer, call) === true;
+    return resultOf(answer, call);
   }
 
   /**
@@ -303,7 +311,7 @@ export function namedAdmin(
       if (name === undefined) return rows.restart(address, options);
       const order = restartOrder(options);
       assertNotFrozen("restart");
-      if (order.verb === "undo-restart") return undo(name, order.restore);
+      if (order.verb === "undo-restart") return undo(name, order.restore, options.skipChanged);
       const names = await selected(name);
       const restarted = await countOf(names, (each) => restartRow(each));
       if (order.verb !== "restart" || names.length === 0 || isRemote(name)) return { restarted };
@@ -331,7 +339,7 @@ interface StoredView {
 /** The number of names for which `act` resolves to true. */
 async function countOf(
   names: readonly string[],
-  act: (name: string) => Promise<boolean>,
+  act: (name: string) => Promise<unknown>,
 ): Promise<number> {
   let count = 0;
   for (let from = 0; from < names.length; from += BATCH)

@@ -6,8 +6,9 @@ import { getOrCreate, setNewest } from "../../coordination/primitives/bounded-ma
 import { batched } from "../../platform/batch-queue.ts";
 import { logFailure } from "../../platform/log-failure.ts";
 import { startTicker } from "../../platform/ticker.ts";
+import type { CopyResetRequest } from "../calls/protocol.ts";
 import type { TransferPorts } from "../transfer/ports.ts";
-import { type CopyResetRequest, MAX_RESETS } from "../turns/state-resets.ts";
+import { MAX_RESETS } from "../turns/state-resets.ts";
 import { type CopyFilter, type ResetCopy, ResetFiles } from "./reset-files.ts";
 
 /** How often expired exports are looked for, ms. */
@@ -17,6 +18,8 @@ const EXPIRY_MS = 60_000;
 export interface ResetCopiesParts extends Pick<TransferPorts, "store" | "codec" | "directory"> {
   /** Imports the agents that are absent or as new, and resolves to the names of the others. */
   importUnchanged(lines: readonly string[]): Promise<readonly string[]>;
+  /** Imports all the agents, whatever they have now. */
+  importAll(lines: readonly string[]): Promise<unknown>;
   /** In ms since the epoch. */
   wallMs(): number;
 }
@@ -74,19 +77,20 @@ export class ResetCopies {
     return requests.map(() => undefined);
   });
 
-  /** Restores the wanted agents from a reset's export, except those that have changed since. Rejects as an import does. */
+  /** Restores the wanted agents from a reset's export. Rejects as an import does. */
   async restore(
     id: string,
     isWanted: (name: string) => boolean,
+    skipsChanged: boolean,
   ): Promise<{ readonly restored: readonly string[]; readonly skipped: readonly string[] }> {
     await this.#removeExpired();
     const agents = [...((await this.#files?.read(id)) ?? [])].filter(([name]) => isWanted(name));
     if (agents.length === 0) return { restored: [], skipped: [] };
-    const skipped = new Set(
-      await this.#parts.importUnchanged(agents.flatMap(([, lines]) => lines)),
-    );
+    const lines = agents.flatMap(([, own]) => own);
+    if (!skipsChanged) await this.#parts.importAll(lines);
+    const skipped = new Set(skipsChanged ? await this.#parts.importUnchanged(lines) : []);
     const restored = agents.flatMap(([name]) => (skipped.has(name) ? [] : name));
-    return { restored, skipped: [...skipped].sort() };
+    return { restored, skipped: [...skipped] };
   }
 
   /** Keeps every undo from bringing back the chosen agents. Resolves to the number that had a copy on disk. */

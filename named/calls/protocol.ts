@@ -45,5 +45,14 @@ export const DESTROYED = "MESH_DESTROYED";
 
 /** The built-in actions behind `mesh.restart`. Each takes a reset id, and returns whether it changed the agent. */
 export const RESET = "\0reset";
-/** The built-in action that undoes a {@link RESET}. */
+/** The built-in action that undoes a {@link RESET}. Its second argument says whether to skip a changed agent. */
 export const UNDO_RESET = "\0undo-reset";
+/** What {@link UNDO_RESET} returns for an agent that it has skipped. */
+export const CHANGED = "changed";
+
+/** Asks main to export an agent from the store, before the reset with this id. */
+export interface CopyResetRequest {
+  readonly type: "copy reset";
+  readonly id: string;
+  readonly name: string;
+}

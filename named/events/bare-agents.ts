@@ -6,6 +6,7 @@
 import type { StateCodec } from "../state/state-codec.ts";
 import { encodeScalar } from "../stores/ordered-keys.ts";
 import type { Transaction } from "../transaction.ts";
+import { keepUnchanged } from "../unchanged-agents.ts";
 import { SUBSCRIBE, SWEEP, UNSUBSCRIBE } from "./notices.ts";
 import { SUBSCRIBER_TABLE, type Subscribers } from "./subscribers.ts";
 
@@ -18,10 +19,15 @@ export function settleBareAgent(transaction: Transaction, codec: StateCodec): vo
   const subscribers = activation.subscribers as Subscribers;
   const isBare =
     subscribers.bareAt === activation.revision || (action === SUBSCRIBE && !activation.exists);
-  if (!isBare || transaction.isDestroying) return;
+  if (transaction.isDestroying) return;
   if (!OWN_ACTIONS.includes(action) || hasHookChanged(transaction, codec)) {
     // A call creates its agent even if it changes nothing.
-    activation.mustCommit = true;
+    if (isBare) activation.mustCommit = true;
+    return;
+  }
+  if (!isBare) {
+    if ((transaction.rowWrites ?? transaction.newSchedule) !== undefined)
+      keepUnchanged(transaction);
     return;
   }
   if (events?.leaving !== undefined && subscribers.byId.size === 1) {

@@ -12,8 +12,11 @@ import type { Activation } from "../activation.ts";
 import type { HeaderFields } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
 import type { StateCodec } from "../state/state-codec.ts";
+import { encodeScalar, HIGHEST, rangeAfter } from "../stores/ordered-keys.ts";
+import { type Row, sizeOfWrite } from "../stores/row-writes.ts";
 import { ActionScope } from "../tables/action-scope.ts";
 import { AgentTable, type TableScope } from "../tables/agent-table.ts";
+import { readRows } from "../tables/row-reader.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import { startInRunQueue } from "./queued-start.ts";
@@ -26,6 +29,7 @@ const DAY_MS = 86_400_000;
 const PURGED = 8;
 /** Bytes that a stored result counts against a user's quota in addition to its value. */
 const ROW_BYTES = 100;
+const PAGE_ROWS = 1024;
 
 /** What a call with a key has returned. */
 export interface StoredResult {
@@ -107,6 +111,28 @@ export function renewResult(
 ): void {
   const isToday = dayOf(storedMs) === dayOf(wallNowMs(parts.thread.ports.clock));
   if (!isToday) storeResult(parts, scope, key, stored, []);
+}
+
+/** The rows of an agent's results that have not expired; undefined if they exceed `maxBytes`. Rejects with MESH_STORE. */
+export async function storedResultRows(
+  { thread, store }: Parts,
+  activation: Activation,
+  maxBytes: number,
+): Promise<Row[] | undefined> {
+  const table = encodeScalar(TABLE);
+  const from = table + encodeScalar(dayOf(wallNowMs(thread.ports.clock), -1));
+  const rows: Row[] = [];
+  let range = { from, to: table + HIGHEST, reverse: false, limit: PAGE_ROWS };
+  for (let bytes = 0; bytes <= maxBytes; ) {
+    const page = await readRows(store, activation, range, undefined);
+    if (page.length === 0) return rows;
+    for (const [key, value] of page) {
+      rows.push([key, new Uint8Array(value)]);
+      bytes += sizeOfWrite(key, value);
+    }
+    range = rangeAfter(range, page[page.length - 1][0]);
+  }
+  return undefined;
 }
 
 function rowIdOf(key: CallKey): string {

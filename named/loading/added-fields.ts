@@ -39,14 +39,14 @@ export class AddedFields {
   #compare(activation: Activation, kind: KindEntry, state: unknown): void {
     let expected = this.#expected.get(kind);
     if (expected === undefined) {
-      expected = this.#fieldsOf(kind, activation.key);
+      expected = initialFields(this.#codec, kind, activation.key);
       this.#expected.set(kind, expected);
     }
     if (expected.length === 0 || !isPlainObject(state)) return;
     const lacks = (field: string): boolean => !Object.hasOwn(state, field);
     if (!expected.some(lacks)) return;
     // The fields may depend on the key.
-    const missing = this.#fieldsOf(kind, activation.key).filter(lacks);
+    const missing = initialFields(this.#codec, kind, activation.key).filter(lacks);
     this.#expected.set(kind, missing.length > 0 ? [] : expected.filter((field) => !lacks(field)));
     if (missing.length === 0) return;
     const problem =
@@ -54,13 +54,18 @@ export class AddedFields {
       `set version: ${kind.version + 1} and fill it in migrate, or, if an action deletes it, assign undefined instead`;
     this.#mistakes.report("MESH_FIELD_MISSING", { kind, activation }, problem);
   }
+}
 
-  #fieldsOf({ usualState, definition }: KindEntry, key: string): string[] {
-    // The first call to a new agent reports an error of `state()`.
-    const state = attempt(() =>
-      usualState === undefined ? definition.state(key) : this.#codec.decode(usualState),
-    );
-    if (!isPlainObject(state)) return [];
-    return Object.keys(state).filter((field) => state[field] !== undefined);
-  }
+/** The top-level fields that a new agent's state has, except those that are undefined. */
+export function initialFields(
+  codec: StateCodec,
+  { usualState, definition }: KindEntry,
+  key: string,
+): string[] {
+  // The first call to a new agent reports an error of `state()`.
+  const state = attempt(() =>
+    usualState === undefined ? definition.state(key) : codec.decode(usualState),
+  );
+  if (!isPlainObject(state)) return [];
+  return Object.keys(state).filter((field) => state[field] !== undefined);
 }

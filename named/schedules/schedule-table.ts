@@ -64,6 +64,8 @@ export interface ScheduleTable {
    * `events/bare-agents.ts`.
    */
   readonly bareAt?: number;
+  /** If this equals the record's revision, no action has ever changed the agent. See `unchanged-agents.ts`. */
+  readonly unchangedAt?: number;
   /** Set while the agent has rows that an import has staged. See `transfer/staged-rows.ts`. */
   readonly importStage?: ImportStage | undefined;
 }

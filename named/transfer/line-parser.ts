@@ -26,6 +26,10 @@ const MAX_ROW_KEY_BYTES = 1024;
 /** The latest time that a Date can hold, ms. */
 const MAX_TIME_MS = 8.64e15;
 const ARRAY_ADVICE = "write one object on each line, as jq -c '.[]' does with an array";
+/** Has a delimiter, and no bracket or control character before it, as JSON or a binary file would. */
+const CSV_LINE = /^[^[{\p{Cc}]{0,200}[,;\t]/u;
+const CSV_ADVICE =
+  "it looks like CSV, and import reads one JSON object on each line; convert the file as in docs/changing-an-app.md#import-a-spreadsheet";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -55,7 +59,8 @@ export class LineParser {
         `it is too long; write one agent or row on each line, in at most ${MAX_LINE_BYTES} bytes`,
       );
     this.#isText = given instanceof Uint8Array;
-    const fields = given instanceof Uint8Array ? parseText(given) : given;
+    const fields =
+      given instanceof Uint8Array ? parseText(given, this.#agent === undefined) : given;
     if (fields === undefined) return undefined;
     if (this.#isText && Array.isArray(fields)) throw new Error(`it is an array; ${ARRAY_ADVICE}`);
     if (!isPlainObject(fields))
@@ -193,10 +198,11 @@ export class LineParser {
   }
 }
 
-function parseText(bytes: Uint8Array): unknown {
-  if (!isUtf8(bytes)) throw new Error("it is not UTF-8; save the file in that encoding");
+function parseText(bytes: Uint8Array, isFirst: boolean): unknown {
   // `trim` also removes a byte order mark and a carriage return.
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString().trim();
+  if (isFirst && CSV_LINE.test(text)) throw new Error(CSV_ADVICE);
+  if (!isUtf8(bytes)) throw new Error("it is not UTF-8; save the file in that encoding");
   let value: unknown;
   try {
     value = text === "" ? undefined : JSON.parse(text);

@@ -35,6 +35,16 @@ export interface LineProblem {
   readonly problem: string;
 }
 
+/** An agent whose state lacks top-level fields of its kind's `state()`. */
+export interface MissingFields {
+  readonly line: number;
+  readonly name: string;
+  readonly fields: readonly string[];
+}
+
+/** The first agent that cannot be imported, or else the first agent that lacks each field. Release 0.6.0 gives no `missing`. */
+export type StatesCheck = LineProblem | { readonly missing?: readonly MissingFields[] };
+
 /** A transfer's access to the agents, either of a running mesh or of the data directory of a stopped mesh. */
 export interface TransferPorts {
   readonly store: AgentStore;
@@ -52,8 +62,8 @@ export interface TransferPorts {
     where: Where,
     onUnindexed?: (name: string) => void,
   ): AsyncIterable<{ readonly key: string }>;
-  /** Finds the first agent whose state is rejected by its kind's `migrate` or `index`. Undefined if there is none. */
-  check(agents: readonly ImportedAgent[]): Promise<LineProblem | undefined>;
+  /** Passes the agents' states to their kinds' `migrate` and `index`, and compares their fields with `state()`. */
+  check(agents: readonly ImportedAgent[]): Promise<StatesCheck>;
   /**
    * Commits an agent with these pages of row writes, and resolves to whether the agent already existed. Rejects with
    * MESH_IMPORT if `mode` forbids replacing it.

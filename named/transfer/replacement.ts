@@ -1,13 +1,17 @@
 /** How an imported agent replaces a stored one, in a running mesh and in a stopped data directory alike. */
 import { thrownMessage } from "../../api/actor/error-details.ts";
-import { kindOfName } from "../../api/named/name.ts";
+import { keyOfName, kindOfName } from "../../api/named/name.ts";
+import { isPlainObject } from "../../coordination/primitives/values.ts";
 import type { Catalog, KindEntry } from "../catalog.ts";
+import { initialFields } from "../loading/added-fields.ts";
 import { currentState } from "../loading/loader.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";
 import { createRecord } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
-import type { ImportedAgent, ImportMode, LineProblem } from "./ports.ts";
+import type { ImportedAgent, ImportMode, MissingFields, StatesCheck } from "./ports.ts";
 
+/** Maximum agents that an import reports for missing fields. */
+const MAX_MISSING = 10;
 const NOTHING = new Uint8Array(0);
 
 /** Why `mode` forbids replacing an agent that exists with this revision; undefined if it does not. */
@@ -16,7 +20,8 @@ export function conflictOf(
   current: number,
   mode: ImportMode,
 ): string | undefined {
-  if (mode === "create") return `${name} exists; to overwrite it, import with --replace`;
+  if (mode === "create")
+    return `${name} exists; to overwrite it, import with --replace, which also replaces the rows and schedule of every agent in the file. To keep it, remove its lines`;
   if (mode === "force" || revision === undefined || revision === current) return undefined;
   return `${name} has changed since revision ${revision}, and is at ${current}; export it again, or import with --replace --force`;
 }
@@ -47,7 +52,8 @@ export function checkStates(
   codec: StateCodec,
   catalog: Catalog,
   agents: readonly ImportedAgent[],
-): LineProblem | undefined {
+): StatesCheck {
+  const missing: MissingFields[] = [];
   for (const agent of agents) {
     let step = "migrated";
     try {
@@ -56,6 +62,10 @@ export function checkStates(
       if (agent.version !== kind.version) codec.encode(state, "state");
       step = "indexed";
       kind.fields?.encode(state);
+      const { line, name } = agent;
+      const expected = isPlainObject(state) ? initialFields(codec, kind, keyOfName(name)) : [];
+      const fields = expected.filter((field) => !Object.hasOwn(state as object, field));
+      addMissing(missing, { line, name, fields });
     } catch (error) {
       return {
         line: agent.line,
@@ -63,7 +73,22 @@ export function checkStates(
       };
     }
   }
-  return undefined;
+  return { missing };
+}
+
+/** Adds those fields of `next` to `known` that no earlier agent of its kind lacks. */
+export function addMissing(known: MissingFields[], next: MissingFields): void {
+  const isKnown = (field: string): boolean =>
+    known.some(
+      ({ name, fields }) => kindOfName(name) === kindOfName(next.name) && fields.includes(field),
+    );
+  const fields = next.fields.filter((field) => !isKnown(field));
+  if (fields.length > 0 && known.length < MAX_MISSING) known.push({ ...next, fields });
+}
+
+/** The text of MESH_FIELD_MISSING for an import. It continues a sentence that begins with the kind's name. */
+export function missingFieldsProblem({ line, name, fields }: MissingFields): string {
+  return `has ${fields.join(", ")} in state(), which the imported ${name} (line ${line}) lacks and would read as undefined; give every state in the file all its fields`;
 }
 
 /**

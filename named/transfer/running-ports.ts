@@ -20,7 +20,7 @@ import { findAgents } from "../queries/finder.ts";
 import { deletionOf } from "./destroy.ts";
 import { importAgents } from "./import.ts";
 import { PARCELS, type Parcel, removeParcel } from "./parcels.ts";
-import type { LineProblem, TransferPorts } from "./ports.ts";
+import type { StatesCheck, TransferPorts } from "./ports.ts";
 import { agentTransfer } from "./transfer.ts";
 import { unindexedAgents } from "./unjudged.ts";
 import { DESTROY, IMPORT } from "./worker-actions.ts";
@@ -155,8 +155,7 @@ export function runningTransfer(parts: RunningTransferParts): RunningTransfer {
     check: (agents) =>
       withParcels([codec.copyOf(agents, "import")], async ([parcel]) => {
         const target = coordinatorOfName(topology, agents[0].name);
-        const reply = (await request(target, { verb: "check-import", agents: parcel })) as object;
-        return "problem" in reply ? (reply as LineProblem) : undefined;
+        return (await request(target, { verb: "check-import", agents: parcel })) as StatesCheck;
       }),
     write(agent, pages, mode) {
       function* blocks(): Iterable<Uint8Array> {

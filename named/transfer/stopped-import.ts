@@ -8,6 +8,7 @@ import { dueOf, NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-ta
 import { createRecord, hasRows, readHead, resultsIn, stateAt } from "../state/record.ts";
 import { appendWrites, KEEP_ROWS, type RowWrite } from "../stores/row-writes.ts";
 import type { StoredAgent } from "../stores/store.ts";
+import { isUnchangedAt } from "../unchanged-agents.ts";
 import type { ImportedAgent, TransferPorts } from "./ports.ts";
 import { migratedRevision, migratedState, replacedSchedule } from "./replacement.ts";
 import { rowKeyOf } from "./row-keys.ts";
@@ -89,7 +90,7 @@ export async function importStopped(
   if (stage ?? old?.schedule.importStage) await after.commit(writes, stage);
   else await save(imported, hadRows || writes.length > 0 ? writes : undefined);
   if (stage !== undefined) await finishStagedRows(after, stage);
-  return old !== undefined && old.schedule.absentAt !== old.revision;
+  return old !== undefined && !isUnchangedAt(old.revision, old.schedule);
 }
 
 /** A new agent that is stored only for its staged rows. */

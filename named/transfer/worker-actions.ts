@@ -1,22 +1,29 @@
 /** A worker's part of an import and of `destroy`. */
 
-import { isDeepStrictEqual } from "node:util";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
-import type { Table } from "../../api/named/tables.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import type { ActionFunction } from "../catalog.ts";
+import type { Mistakes } from "../mistakes.ts";
 import { meets, parseWhere } from "../queries/conditions.ts";
 import { decodeFields } from "../queries/fields.ts";
 import type { ImportStage } from "../schedules/schedule-table.ts";
 import type { StoreAccess } from "../stores/store.ts";
 import { isOneWay } from "../stores/store-outages.ts";
 import type { SideCommitter, Transaction } from "../transaction.ts";
+import { isAsNew, isUnchanged, keepUnchanged } from "../unchanged-agents.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
 import { openParcel, type Parcel } from "./parcels.ts";
-import type { ImportedAgent, ImportMode } from "./ports.ts";
-import { checkStates, conflictOf, migratedState, replacedSchedule } from "./replacement.ts";
+import type { ImportedAgent, ImportMode, StatesCheck } from "./ports.ts";
+import {
+  checkStates,
+  conflictOf,
+  migratedState,
+  missingFieldsProblem,
+  replacedSchedule,
+} from "./replacement.ts";
 import { finishStagedRows, prepareRows, type RowTarget } from "./staged-rows.ts";
 import { unjudged } from "./unjudged.ts";
 
@@ -72,15 +79,18 @@ export function transferAction(
   };
 }
 
-/** The reply to a `check-import` request: a `LineProblem`, or an empty object. */
+/** The reply to a `check-import` request: see `TransferPorts.check`. Also logs the missing fields. */
 export async function checkImport(
-  { store, codec, catalog }: Parts,
-  agents: Parcel,
-): Promise<object> {
-  return (
-    checkStates(codec, catalog, codec.decode(await openParcel(store, agents)) as ImportedAgent[]) ??
-    {}
-  );
+  { store, codec, catalog, mistakes }: Parts & { readonly mistakes: Mistakes },
+  parcel: Parcel,
+): Promise<StatesCheck> {
+  const agents = codec.decode(await openParcel(store, parcel)) as ImportedAgent[];
+  const check = checkStates(codec, catalog, agents);
+  for (const missing of "problem" in check ? [] : (check.missing ?? [])) {
+    const site = { kind: { name: kindOfName(missing.name) }, activation: missing };
+    mistakes.report("MESH_FIELD_MISSING", site, missingFieldsProblem(missing));
+  }
+  return check;
 }
 
 async function importAgent(
@@ -93,9 +103,9 @@ async function importAgent(
   const { store, codec, writeBehind } = parts;
   const { activation, kind } = transaction;
   const agent = codec.decode(await openParcel(store, head)) as ImportedAgent;
-  const { exists, revision } = activation;
-  const isOverwritten = !exists || (mode === "restore" && (await isAsNew(parts, transaction, ctx)));
-  const conflict = isOverwritten ? undefined : conflictOf(agent, revision, mode);
+  const exists = !isUnchanged(activation);
+  const isOverwritten = !exists || (mode === "restore" && (await isAsNew(codec, transaction, ctx)));
+  const conflict = isOverwritten ? undefined : conflictOf(agent, activation.revision, mode);
   if (conflict !== undefined) throw new MeshError("MESH_IMPORT", conflict);
   const state = migratedState(codec, kind, agent);
   if (activation.rows !== undefined && writeBehind.isBehind(activation))
@@ -103,32 +113,16 @@ async function importAgent(
   const { writes, stage } = await prepareRows(rowTarget(parts, transaction), eachOf(store, pages));
   ctx.state = state;
   for (const [key, value] of writes) transaction.writeRow(key, value);
-  if (activation.hasSchedule || agent.lastId > 0)
+  // Setting the schedule commits a new agent even if its state equals the kind's initial `state()`.
+  if (!exists || activation.hasSchedule || agent.lastId > 0)
     transaction.schedule = replacedSchedule(transaction.schedule, agent);
   if (stage !== undefined) transaction.schedule = { ...transaction.schedule, importStage: stage };
-  // Commit a new agent even if its state equals the kind's initial `state()`: it must be on disk when the import ends.
-  if (!exists) activation.mustCommit = true;
   // Unload the imported agent once it is saved, so that it does not displace agents that are in use.
   transaction.whenCommitted(() => {
     activation.isLeaving = true;
     writeBehind.save(activation);
   });
   return stage === undefined ? exists : { exists };
-}
-
-/** Any call creates an agent again after its reset, even one that changes nothing. */
-async function isAsNew(
-  { codec }: Parts,
-  { activation, kind, schedule }: Transaction,
-  ctx: KindContext,
-): Promise<boolean> {
-  const [state, initial] = [ctx.state, kind.definition.state(activation.key)].map((each) =>
-    codec.decode(codec.copyOf(each, "state")),
-  );
-  if (!isDeepStrictEqual(state, initial) || schedule.calls.length > 0) return false;
-  for (const table of Object.values<Table>(ctx.tables))
-    if ((await table.list({ limit: 1 })).length > 0) return false;
-  return true;
 }
 
 /** Deals with the agent's staged rows at the start of a turn. Rejects with MESH_STORE, or as a commit does. */
@@ -157,6 +151,7 @@ function rowTarget(
         side.rowWrites = new Map(writes);
         // Staged rows must not create their agent.
         const absence = !activation.exists && { absentAt: activation.revision + 1 };
+        keepUnchanged(side);
         side.schedule = { ...side.schedule, ...absence, importStage };
       });
       await writeBehind.flush([activation]);

@@ -45,6 +45,7 @@ import { deadLetterCall, fitsDeadLetter } from "../schedules/scheduled-letters.t
 import { fromStore, waitsOutOutages } from "../stores/store-outages.ts";
 import type { NamedThread } from "../thread.ts";
 import { Transaction } from "../transaction.ts";
+import { keepUnchanged } from "../unchanged-agents.ts";
 import { ActionDeadline } from "./action-deadline.ts";
 import { commitQueue, type EnqueueCommit } from "./commit-queue.ts";
 import { type Committer, PendingCommit } from "./committer.ts";
@@ -198,7 +199,9 @@ export class ActionOutcomes {
     if (run !== undefined || activation.runs !== undefined || isDestroying) {
       try {
         (run as Run | undefined)?.close(false);
+        const onlyCreates = activation.isAbsent && transaction.hasOnlyRead(this.#parts.codec);
         finishRun(this.#parts, transaction, result);
+        if (onlyCreates) keepUnchanged(transaction);
         if (transaction.newSchedule !== undefined) this.#relistWith(transaction);
       } catch (error) {
         return this.fail(transaction, message, error);
@@ -220,6 +223,8 @@ export class ActionOutcomes {
     try {
       if (transaction.hasLocal) this.#parts.onLocal(activation.name);
       if (activation.subscribers !== undefined) this.#parts.events.beforeCommit(transaction);
+      if (activation.mustCommit && transaction.hasOnlyRead(this.#parts.codec))
+        keepUnchanged(transaction);
       transaction.answer = this.resultOutcome(transaction, result);
       const commit = this.#parts.committer.commitTransaction(transaction);
       if (activation.record === undefined) this.setListed(activation, false);

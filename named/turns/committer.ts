@@ -32,6 +32,7 @@ import { fromStore, waitsOutOutages } from "../stores/store-outages.ts";
 import { adoptWrites, nextRows } from "../tables/row-commits.ts";
 import { type NamedThread, pause } from "../thread.ts";
 import { Transaction } from "../transaction.ts";
+import { keepUnchanged } from "../unchanged-agents.ts";
 import type { ListHost } from "../watches/lists/list-host.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
@@ -327,7 +328,7 @@ export class Committer implements SnapshotListener {
    * as {@link commitDuring} does.
    */
   commitMigration(activation: Activation, kind: KindEntry, cell: AgentCell): Promise<void> {
-    return this.commitDuring(new Transaction(activation, kind, cell), () => {});
+    return this.commitDuring(new Transaction(activation, kind, cell), keepUnchanged);
   }
 
   async #commitSide(during: Transaction, change: (side: Transaction) => void): Promise<void> {

@@ -94,6 +94,8 @@ export class AdminActions {
   async restart(address: string, options: RestartOptions = {}): Promise<RestartResult> {
     const { thread, status, requests, assertNotFrozen } = this.#ports;
     const order = restartOrder(options);
+    if (options.skipChanged)
+      throw new InvalidOptionError("address", address, "the name of an agent, for skipChanged");
     assertNotFrozen("restart");
     const resetId = `reset-${Math.round(thread.ports.clock.nowMs()).toString(36)}-${++this.#restarts}`;
     let restarted = 0;
@@ -163,12 +165,19 @@ export type RestartOrder =
 export function restartOrder({
   keepState = false,
   restore,
+  skipChanged,
   ...rest
 }: RestartOptions): RestartOrder {
   const [other] = Object.keys(rest);
   if (other !== undefined) throw new InvalidOptionError("options", other, "keepState or restore");
   if (typeof keepState !== "boolean")
     throw new InvalidOptionError("keepState", keepState, "true or false");
+  if (skipChanged !== undefined && (typeof skipChanged !== "boolean" || restore === undefined))
+    throw new InvalidOptionError(
+      "skipChanged",
+      skipChanged,
+      "true or false, together with restore",
+    );
   if (restore === undefined) return { verb: keepState ? "restart-keeping-state" : "restart" };
   if (typeof restore !== "string")
     throw new InvalidOptionError("restore", restore, "the resetId of an earlier restart");

@@ -47,6 +47,28 @@ test("after a restart of the app, undo restores the agents that were only read, 
   expect((await run("undo")).code).toBe(1);
 });
 
+test.each([false, true])(
+  "undo skips a changed agent and keeps keys, and --restore overwrites it (app restarted: %s)",
+  async (restarts) => {
+    let { dataDir, mesh, run } = await setUp();
+    const pay = (key) => mesh.get("account", key, { idempotencyKey: "payment" }).add(10);
+    for (const key of KEYS) await pay(key);
+    const { resetId } = JSON.parse((await run("restart 'account:*' --json")).stdout);
+    await pay("ada");
+    await mesh.get("account", "bob").add(7);
+    if (restarts) {
+      await mesh.stop();
+      mesh = await start(dataDir);
+    }
+    expect((await run("undo")).stdout).toMatch(/1 agent has changed.*\n {2}account:bob\n/);
+    for (const key of KEYS) await pay(key);
+    expect(await balances(mesh)).toEqual([110, 7, 110]);
+    expect(await run(`restart account:bob --restore ${resetId}`)).toMatchObject({ code: 0 });
+    await pay("bob");
+    expect(await balances(mesh)).toEqual([110, 110, 110]);
+  },
+);
+
 test("the copy has every call that was answered before the reset", async () => {
   const { dataDir, mesh } = await setUp();
   let [last, isReset] = [100, false];

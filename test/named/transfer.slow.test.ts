@@ -21,7 +21,7 @@ import fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
 import { projectWith, ROOT } from "../support/project.ts";
-import { blocksOf, consoleOf } from "../support/snippets.ts";
+import { blocksOf, consoleOf, fileOf } from "../support/snippets.ts";
 
 const kinds = new URL("../agents/transfer-kinds.mjs", import.meta.url);
 const jsonLines = (...lines: unknown[]): string =>
@@ -621,3 +621,35 @@ test("the commands of the guide page do what it says", async () => {
   );
   expect(filesWith(join(directory, ".mesh-30k"), "hello")).toEqual([]);
 }, 180_000);
+
+test.each([
+  ["commas", 'email,name,credit\nada@a.test,"Löve; Ada, Lady",12.50\n\n'],
+  ["a BOM and semicolons", '\ufeffemail;name;credit\r\nada@a.test;"Löve; Ada, Lady";12,50\r\n'],
+])(
+  "the guide's recipe imports a spreadsheet with %s",
+  async (_, csv) => {
+    const { directory } = projectWith({
+      "kinds.js": `import { defineKind } from "mesh-30k";
+      export const member = defineKind({ state: () => ({ name: "", creditCents: 0 }), actions: { none() {} } });`,
+      "convert.js": fileOf("docs/changing-an-app.md", "convert.js").text,
+      "members.csv": csv,
+      "short.jsonl": '{"kind":"member","key":"bob","state":{"name":"Bob"}}',
+    });
+    symlinkSync(join(ROOT, "node_modules/papaparse"), join(directory, "node_modules/papaparse"));
+    const shell = async (script: string): Promise<string> => {
+      const line = script.replaceAll("npx mesh-30k", `node "${join(ROOT, "runtime/index.js")}"`);
+      return (await promisify(execFile)("sh", ["-ec", line], { cwd: directory })).stdout;
+    };
+    const { typed } = consoleOf("docs/changing-an-app.md", "node convert.js");
+    expect(await shell(typed.join("\n"))).toBe("Imported 1 agent and 0 rows\n");
+    expect(JSON.parse(await shell("npx mesh-30k export member"))).toMatchObject({
+      key: "ada@a.test",
+      state: { name: "Löve; Ada, Lady", creditCents: 1250 },
+    });
+    await expect(shell("npx mesh-30k import members.csv")).rejects.toThrow(/looks like CSV/);
+    expect(await shell("npx mesh-30k import short.jsonl --dry-run")).toMatch(
+      /MESH_FIELD_MISSING: member has creditCents/,
+    );
+  },
+  180_000,
+);

@@ -1,10 +1,13 @@
 /** `undo`: reverts the last change. */
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { OperationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { meshCommandNamed } from "../../command/line.ts";
+import { isNameIn } from "../../command/named-call.ts";
 import { flagOption } from "../../command/parameters.ts";
 import { lastUndoEntries, remember, takeLastUndoEntries } from "../../command/undo-entries.ts";
 import { writtenCommand } from "../../command/written-command.ts";
+import type { Step } from "../../operator/step-digest.ts";
 import { renderSkipped } from "../../reports/skipped-agents.ts";
 import { formatCount } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -43,7 +46,7 @@ export const undoCommand: MeshCommand = meshCommand({
   run: async ({ mesh, commands, perform }, { dryRun = false }): Promise<Undone> => {
     const entries = dryRun ? lastUndoEntries(mesh) : await takeLastUndoEntries(mesh);
     const ways = entries.flatMap((entry) =>
-      entry.inverse == null ? [] : [{ entry, ...entry.inverse }],
+      entry.inverse == null ? [] : [{ entry, ...keepingChanges(mesh, entry.inverse) }],
     );
     const by: Undone["by"][number][] = [];
     try {
@@ -63,6 +66,13 @@ export const undoCommand: MeshCommand = meshCommand({
   },
   render: renderUndone,
 });
+
+/** The stored inverse lacks the flag, because nodes of release 0.6.0 write and read the same history. */
+function keepingChanges(mesh: Mesh, inverse: Step): Step {
+  const { command, args } = inverse;
+  const isNamedReset = command === "restart" && isNameIn(mesh, String(args.address));
+  return isNamedReset ? { command, args: { ...args, skipChanged: true } } : inverse;
+}
 
 function renderUndone({ dryRun, undone, by, kept }: Undone, style: Style): string {
   const ways = by.map(({ line }) => style.bold(line));

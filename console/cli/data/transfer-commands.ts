@@ -242,9 +242,12 @@ export const importCommand: MeshCommand = dataCommand({
     });
     return { ...result, dryRun };
   },
-  render: ({ agents, rows, replaced, dryRun }, style) =>
-    `${style.green(dryRun ? "Would import" : "Imported")} ${formatCount(agents, "agent")} and ${formatCount(rows, "row")}` +
-    (replaced > 0 ? `, replacing ${formatNumber(replaced)}` : ""),
+  render: ({ agents, rows, replaced, dryRun, warnings = [] }, style) =>
+    [
+      `${style.green(dryRun ? "Would import" : "Imported")} ${formatCount(agents, "agent")} and ${formatCount(rows, "row")}` +
+        (replaced > 0 ? `, replacing ${formatNumber(replaced)}` : ""),
+      ...warnings.map(({ code, message }) => style.yellow(`${code}: ${escapeControls(message)}`)),
+    ].join("\n"),
 });
 
 /** `destroy KIND:KEY`, or `destroy KIND [--where …]`. */

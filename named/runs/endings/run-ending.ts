@@ -118,7 +118,9 @@ export function finishRun(parts: LogParts, last: Transaction, result: unknown): 
     if (!last.isDestroying) renewSignalKeys(parts, last, run.signals.all);
   }
   if (last.isDestroying) {
-    if (run?.awaitsMessage || fieldsOf(last.header).isRunCall) keepResultOnly(parts, last, result);
+    const mayRepeat = run?.awaitsMessage || fieldsOf(last.header).isRunCall;
+    if (mayRepeat) last.rowWrites = undefined;
+    if (mayRepeat || last.leavesAbsentRecord) leaveAbsentRecord(parts, last, result);
     return;
   }
   const verdict = kind.interrupts?.has(action)
@@ -170,12 +172,11 @@ function writeResult(
 }
 
 /**
- * For a call that destroys its agent: keeps only the call's result, so that a copy of the call does not create the
- * agent and run again.
+ * For a call that destroys its agent: keeps the call's result and the transaction's rows for as long as a key lasts, so
+ * that a copy of a call does not create the agent and run again.
  */
-function keepResultOnly(parts: LogParts, last: Transaction, result: unknown): void {
+function leaveAbsentRecord(parts: LogParts, last: Transaction, result: unknown): void {
   const { activation } = last;
-  last.rowWrites = undefined;
   const record = writeResult(parts, last, result, KEY_MS);
   last.newSchedule = withAbsence(NO_SCHEDULE, activation.revision + 1, [record]);
   last.leavesAbsentRecord = true;
