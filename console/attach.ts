@@ -29,7 +29,7 @@ export const attachCommand: FrontEndCommand = frontEndCommand({
   help: "Open a REPL on a running mesh. The mesh keeps running when you leave.",
   details:
     "Reads one command per line from stdin, which may be a pipe. Each command finishes before the next starts. " +
-    "With --json, each prints one line of JSON. Exit code 1 if any command failed.",
+    "With --json, each prints one line of JSON. Alerts are printed on stderr. Exit code 1 if any command failed.",
   parameters: { ...ATTACH_PARAMETERS, ...MODEL_PARAMETERS },
   examples: [
     "attach",
@@ -42,6 +42,7 @@ export const attachCommand: FrontEndCommand = frontEndCommand({
     const line = await ControlClient.connect(dataFolder(frontEnd, data), frontEnd.env);
     if (role !== undefined) line.narrow("socket", role);
     const repl = new Repl(frontEnd, line, model);
+    line.followAlerts((alert) => repl.noticeAlert(alert));
     try {
       if (repl.interactive)
         say(

@@ -20,6 +20,7 @@ import { undoTargetOf } from "./command/undo-entries.ts";
 import { writtenCommand } from "./command/written-command.ts";
 import { LanguageModelError } from "./grammar/language-model.ts";
 import { mayForbid } from "./grammar/negation-guard.ts";
+import { asOvernightOutages } from "./grammar/overnight.ts";
 import { replyIn } from "./grammar/reply.ts";
 import { StandIns } from "./grammar/stand-ins.ts";
 import {
@@ -66,9 +67,6 @@ const BETWEEN = /(?:\s*[;,]\s*(?:and\s+)?(?:then\s+)?|\s+and\s+then\s+|\s+and\s+
 const AS_TYPED = /["'`]|\s--|\b(?:sector|worker)-\d/;
 /** A command whose first argument is `kind:key`. It is meant as typed, whatever words its key has. */
 const NAMED_ARGUMENT = /^\S+\s+(?:\$?['"])?[\p{L}_$][\p{L}\p{N}_$-]*:(?!\s)/u;
-/** A question about the night, and how far back its answer goes. */
-const OVERNIGHT = /\b(?:overnight|night|asleep|slept)\b/i;
-const NIGHT = "12h";
 /** Maximum number of agents named in an offer. */
 const MAX_NAMED = 10;
 
@@ -422,10 +420,7 @@ export class Dialogue {
   #read(sentence: string): Understanding {
     const { commands, services = [] } = this.#ports;
     const meaning = this.#standIns.read(sentence, (said) => understand(said, commands));
-    // The grammar knows nothing of the mesh. With services, their outages answer this better than the daily check.
-    if (services.length === 0 || meaning.command !== "health" || !OVERNIGHT.test(sentence))
-      return meaning;
-    return { ...meaning, command: "outages", arguments: { since: NIGHT } };
+    return services.length === 0 ? meaning : (asOvernightOutages(meaning, sentence) ?? meaning);
   }
 
   #understood(sentence: string): Understanding | undefined {

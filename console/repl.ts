@@ -3,7 +3,9 @@
  * from a pipe. Each command finishes before the next starts. node:repl does not guarantee that for piped lines, so this
  * uses readline and a queue.
  */
+
 import { createInterface, type Interface } from "node:readline";
+import type { Alert } from "../api/services/alert-api.ts";
 import type { Command } from "./command/command.ts";
 import { complete } from "./command/completion.ts";
 import { reasonToConfirm } from "./command/confirmation.ts";
@@ -25,7 +27,7 @@ import { replyIn } from "./grammar/reply.ts";
 import { codeOf, errorMessageOf, problemOf, UsageError } from "./terminal/exit.ts";
 import { HISTORY_LINES, History, historyPath } from "./terminal/history.ts";
 import { styleFor } from "./terminal/style.ts";
-import { escapePage } from "./terminal/text-width.ts";
+import { escapeControls, escapePage } from "./terminal/text-width.ts";
 
 /** Summary of a REPL session. */
 export interface ReplOutcome {
@@ -68,7 +70,7 @@ export class Repl {
   constructor(frontEnd: FrontEnd, line: MeshConnection, model?: LanguageModel) {
     this.interactive = frontEnd.stdin.isTTY === true;
     // Inside the REPL, --json and --data apply per command.
-    this.#frontEnd = frontEnd;
+    this.#frontEnd = { ...frontEnd, meshSize: line.size };
     this.#line = line;
     this.#history = new History(historyPath(frontEnd.env));
     this.#dialogue = new Dialogue({
@@ -118,6 +120,11 @@ export class Repl {
     this.#running?.abort(new Error("cancelled"));
     this.#closeReader();
     this.#wake?.();
+  }
+
+  /** Prints an alert above the line being typed. */
+  noticeAlert({ state, text }: Alert): void {
+    this.notice(`${state.toUpperCase()}: ${escapeControls(text)}`);
   }
 
   /** Prints a message above the line being typed. */

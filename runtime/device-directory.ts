@@ -1,6 +1,6 @@
 import type { Log } from "../api/actor/ports.ts";
 import type { Devices } from "../api/named/device-access.ts";
-import type { DeviceHub } from "../api/named/devices.ts";
+import { type DeviceHub, hasMembers } from "../api/named/devices.ts";
 import { keyOfName, kindOfName } from "../api/named/name.ts";
 import type { Enrolment } from "../named/groups/kind-selections.ts";
 import { JoinEndpoint } from "../network/devices/endpoint.ts";
@@ -11,6 +11,7 @@ import { KeyRegistry } from "../network/devices/key-registry.ts";
 import { MqttBridge } from "../network/devices/mqtt/bridge.ts";
 import { ServiceBridge } from "../network/services/bridge.ts";
 import { type FleetSurroundings, ServiceFleet } from "../network/services/fleet.ts";
+import type { MemberSource } from "../network/services/member-source.ts";
 import { connectionLimit } from "../platform/files/open-files.ts";
 
 /** Maximum device connections of a node. Further ones are closed as `busy`. */
@@ -26,13 +27,13 @@ export interface DevicesPorts extends Omit<EnrolmentsPorts, "keys"> {
  * before the hub.
  */
 export class DeviceDirectory {
-  /** Set by {@link openBridges} if a kind has `http`. */
+  /** Set by {@link openBridges} if a kind has `http` or `docker`. */
   services: ServiceFleet | undefined;
   readonly #ports: DevicesPorts;
   readonly #keys: KeyRegistry;
   readonly #enrolled: (kind: string) => Promise<Enrolment>;
   /** By kind. */
-  readonly #bridges = new Map<string, MqttBridge | ServiceBridge>();
+  readonly #bridges = new Map<string, MqttBridge | MemberSource>();
   /** By kind of services: resolves after the first probes. */
   readonly #probed = new Map<string, Promise<unknown>>();
 
@@ -68,8 +69,9 @@ export class DeviceDirectory {
 
   /** After the hub has closed: resolves when the store knows which requests to services were not sent. Never rejects. */
   async settled(): Promise<void> {
-    const services = [...this.#bridges.values()].filter((each) => each instanceof ServiceBridge);
-    await Promise.all(services.map((bridge) => bridge.settled()));
+    await Promise.all(
+      Array.from(this.services?.bridges.values() ?? [], (bridge) => bridge.settled()),
+    );
   }
 
   /** Adds the keys and a join endpoint to a hub. */
@@ -82,7 +84,7 @@ export class DeviceDirectory {
     return Object.assign(hub, { keys, tags: keys.tags, endpoint, listMqtt });
   }
 
-  /** Connects the kinds with `mqtt` or `http` to their brokers and services, until the hub stops. Rejects with MESH_MQTT. */
+  /** Connects the kinds with `mqtt`, `http` or `docker`, until the hub stops. Rejects with MESH_MQTT or MESH_DOCKER. */
   async openBridges(hub: LocalDevices, surroundings: FleetSurroundings): Promise<void> {
     const records = new KeyRecords(this.#ports.store);
     const ports = { ...this.#ports, ...surroundings, tags: this.#keys.tags, records };
@@ -92,15 +94,14 @@ export class DeviceDirectory {
     };
     for (const kind of hub.kinds.values())
       if (kind.mqtt) this.#bridges.set(kind.name, new MqttBridge(hub, kind, kind.mqtt, ports));
-    if ([...hub.kinds.values()].some(({ http }) => http))
-      this.services = new ServiceFleet(hub, ports);
+    if ([...hub.kinds.values()].some(hasMembers)) this.services = new ServiceFleet(hub, ports);
     for (const [kind, bridge] of this.services?.bridges ?? []) this.#bridges.set(kind, bridge);
-    void this.services?.retireRemovedMembers();
     const openings = Array.from(this.#bridges, ([kind, bridge]) => {
       const opening = bridge.open();
-      if (bridge instanceof ServiceBridge) this.#probed.set(kind, Promise.allSettled([opening]));
+      if (!(bridge instanceof MqttBridge)) this.#probed.set(kind, Promise.allSettled([opening]));
       return opening;
     });
     await Promise.all(openings);
+    void this.services?.retireRemovedMembers();
   }
 }

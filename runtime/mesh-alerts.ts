@@ -10,7 +10,7 @@ import { systemLater } from "../platform/scheduler.ts";
 import { warnOfVariables } from "../platform/variable-hint.ts";
 import { AlertBoard } from "../supervisors/alerts/alert-board.ts";
 import { AlertChannel } from "../supervisors/alerts/alert-channel.ts";
-import { alertMessage } from "../supervisors/alerts/alert-message.ts";
+import { alertBody } from "../supervisors/alerts/alert-formats.ts";
 import type { Webhook } from "./config/alert-webhooks.ts";
 
 /** Creates the alerts of a node. */
@@ -43,12 +43,11 @@ function channelOf(webhook: Webhook, log: Log): AlertChannel {
     later: systemLater,
     log,
     post(alerts: readonly Alert[], dropped: number) {
-      const message = alertMessage(alerts, dropped);
-      const json = JSON.stringify(message);
+      const json = JSON.stringify({ alerts, dropped });
       // A retry with the same alerts has the same key.
       const id = createHash("sha256").update(json).digest("base64url").slice(0, 22);
       return client.then(
-        (ready) => ready.post(id, format === "text" ? message.text : json),
+        (ready) => ready.post(id, alertBody(webhook, alerts, dropped)),
         (error) => ({ why: `the HTTP client could not be loaded: ${error}` }),
       );
     },

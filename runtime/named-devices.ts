@@ -3,7 +3,8 @@
 import type { Log } from "../api/actor/ports.ts";
 import type { Mesh, MeshEvents, MeshOptions } from "../api/mesh/mesh-api.ts";
 import type { Devices } from "../api/named/device-access.ts";
-import type { DeviceHub } from "../api/named/devices.ts";
+import { type DeviceHub, hasMembers } from "../api/named/devices.ts";
+import { keyOfName } from "../api/named/name.ts";
 import type { GrowingCapabilityTable } from "../coordination/registry/capability.ts";
 import type { NamedClient } from "../named/client.ts";
 import type { RemoteKindSettings } from "../named/remote/protocol.ts";
@@ -34,7 +35,7 @@ export interface DeviceParts {
   open(hub: DeviceHub, log: Log): Devices;
   /** Checks the remote kinds, and on several nodes lets devices join through NATS. Returns what ends that. */
   listen(log: Log): Promise<(() => Promise<void>) | undefined>;
-  /** Lets MQTT devices join, and probes the services. Call it once the mesh runs. Rejects with MESH_MQTT. */
+  /** Lets MQTT devices join, and probes the services. Call it once the mesh runs. Rejects with MESH_MQTT or MESH_DOCKER. */
   openBridges(alerts: AlertSink, listAgents: Mesh["listAgents"]): Promise<void>;
   /** Answers a worker's request about devices. */
   readonly serve: (...request: Parameters<LocalDevices["serve"]>) => unknown;
@@ -70,8 +71,8 @@ export async function prepareDevices(
       listedCapabilities = [...capabilities.names];
       if (main.route.names !== undefined)
         main.route.names.membersOf = (kind) => {
-          const members = kinds.get(kind)?.http?.members;
-          return members && Object.keys(members);
+          const names = directory.services?.bridges.get(kind)?.enrolment.valid;
+          return names && Array.from(names, keyOfName);
         };
       main.listeners.on("outage", (outage) => opened.endpoint.setCutOff(outage?.isLocal === true));
       local = new LocalDevices({
@@ -88,7 +89,7 @@ export async function prepareDevices(
     openRelay: (nodes, endpoint) => relay?.distributedDevices({ local, nodes, endpoint, ...time }),
     open(hub, log) {
       opened = directory.openDevices(hub, log);
-      if (plans.every(({ http }) => http === undefined)) return opened;
+      if (!plans.some(hasMembers)) return opened;
       const parts = {
         directory,
         hub: local,

@@ -1,4 +1,4 @@
-/** Main's side of the kinds with `http`: what their probes need to know of the mesh, and `mesh.devices.services`. */
+/** Main's side of the kinds with `http` or `docker`: what their probes need to know of the mesh, and `mesh.devices.services`. */
 import { MeshStoppedError } from "../api/actor/errors.ts";
 import type { RemoteKind } from "../api/named/devices.ts";
 import type { MemberChanges, Services } from "../api/named/services.ts";
@@ -23,10 +23,7 @@ export function isUnderMaintenance(
   if (freezer.isFrozen) return true;
   const row = names?.rowOf(name) ?? -1;
   if (row >= 0) return routes.isAvoided(row, ~OPERATOR_MARKS);
-  return (
-    freezer.frozen.some(({ scope }) => scope === name) ||
-    route.list().some(({ target }) => target === name)
-  );
+  return freezer.frozen.some(({ scope }) => scope === name) || route.names?.covers(name) === true;
 }
 
 /** The dependencies of {@link servicesOf}. */
@@ -67,6 +64,7 @@ export function servicesOf(parts: ServicesParts): Services {
 
   return {
     states: () => fleet().states(),
+    engines: () => fleet().engines(),
     outages: (query = {}) => fleet().outages(query),
     reload: (remoteKinds) => reloads.run(() => reload(remoteKinds)),
   };

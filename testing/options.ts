@@ -98,11 +98,13 @@ export function readTestOptions(options: TestMeshOptions & Definitions): TestSet
   checkOptions(clients, POLICY_RULES);
   if (options.remoteKinds && !code.kinds)
     throw new InvalidOptionError("kinds", code.kinds, "kinds too, with remoteKinds");
-  const served = Object.entries(options.remoteKinds ?? {}).find(([, kind]) => kind?.http);
+  const served = Object.entries(options.remoteKinds ?? {}).find(
+    ([, kind]) => kind?.http || kind?.docker !== undefined,
+  );
   if (served !== undefined) {
-    const expected =
-      "no http, which needs real time and sockets; let mesh.join() stand in for each service";
-    throw new InvalidOptionError(`remoteKinds.${served[0]}`, "http", expected);
+    const field = served[1].http ? "http" : "docker";
+    const expected = `no ${field}, which needs real time and sockets; let mesh.join() stand in for each service`;
+    throw new InvalidOptionError(`remoteKinds.${served[0]}`, field, expected);
   }
   const given = MESH_OPTIONS.filter((name) => options[name] !== undefined);
   const { script, ...llm } = (options.llm ?? {}) as Partial<ScriptedLlm>;

@@ -4,7 +4,13 @@ import type { AgentHealth } from "../../coordination/registry/agent-health.ts";
 export interface ProbedHealth
   extends Pick<
     AgentHealth,
-    "probeStatus" | "lastRestart" | "isSuspect" | "isGivenUp" | "isRestartWithheld"
+    | "probeStatus"
+    | "closesAtOnce"
+    | "containerState"
+    | "lastRestart"
+    | "isSuspect"
+    | "isGivenUp"
+    | "isRestartWithheld"
   > {
   /** Whether probes have shown it to be down. An unreachable row may only not have been probed yet. */
   readonly isDown: boolean;

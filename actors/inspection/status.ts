@@ -329,8 +329,11 @@ export class StatusReader {
 
   healthOf(row: number): AgentHealth {
     const { registry, lastErrors } = this.#view;
-    const down = this.isUnprobed(row) ? "starting" : downReason(registry, row);
-    const { isDown, downSinceMs, ...probed } = this.#probed(row) ?? {};
+    const found = this.#probed(row);
+    const down = this.isUnprobed(row)
+      ? (found?.containerState ?? "starting")
+      : downReason(registry, row);
+    const { isDown, downSinceMs, ...probed } = found ?? {};
     return {
       ...probed,
       ...defined({ downReason: down, lastError: lastErrors.of(row) }),
@@ -388,11 +391,11 @@ export class StatusReader {
     };
     const name = names?.nameOf(index);
     if (name === undefined) return row;
-    const { probeStatus } = this.services?.healthOf(name) ?? {};
+    const { probeStatus, closesAtOnce, containerState } = this.services?.healthOf(name) ?? {};
     return {
       ...row,
       agentId: name,
-      ...defined({ probeStatus }),
+      ...defined({ probeStatus, closesAtOnce, containerState }),
       ...(this.isUnprobed(index) && { isUnprobed: true }),
     };
   }

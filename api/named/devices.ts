@@ -5,7 +5,7 @@ import type { ConflictDetail } from "../actor/result.ts";
 import type { CallTicket } from "./client-port.ts";
 import type { Kind } from "./kind.ts";
 import type { MqttOptions } from "./mqtt.ts";
-import type { ServiceOptions } from "./services.ts";
+import type { DockerOptions, ServiceOptions } from "./services.ts";
 
 /** A kind whose agents join from outside. */
 export interface RemoteKindOptions {
@@ -47,6 +47,13 @@ export interface RemoteKindOptions {
    * if every action were in `atMostOnce`.
    */
   readonly http?: ServiceOptions | undefined;
+  /** Its members are the containers of this machine's Docker engine. They are watched, and take no calls. Requires a single node. */
+  readonly docker?: DockerOptions | undefined;
+}
+
+/** Whether a kind's agents are services or containers, which the mesh watches and which do not join. */
+export function hasMembers(kind: RemoteKindOptions | undefined): boolean {
+  return (kind?.http ?? kind?.docker) !== undefined;
 }
 
 /** A remote kind with its defaults. */

@@ -51,7 +51,30 @@ export interface ServiceMember extends ServiceSettings {
   readonly impedanceClass?: ImpedanceClass | undefined;
 }
 
-/** A service is `unknown` until its first probe has ended. */
+/** The containers of one remote kind. Access to Docker's socket is as powerful as root. */
+export interface DockerOptions {
+  /** The path of the engine's socket. Default: that of `DOCKER_HOST` if it begins with `unix://`, or else `/var/run/docker.sock`. */
+  readonly socket?: string | undefined;
+  /** Restarts a container that is `unhealthy`, and lets `heal` start one that has crashed. Default false. */
+  readonly restart?: boolean | undefined;
+  /** The names of containers that get no agent. A `*` stands for any text. */
+  readonly except?: readonly string[] | undefined;
+  /** How long a container may take to boot, ms. It is not restarted sooner after a start. Default 60,000. */
+  readonly startupMs?: number | undefined;
+}
+
+/** The Docker engine of one kind. */
+export interface EngineStatus {
+  readonly kind: string;
+  readonly socket: string;
+  /** Why it has not answered the latest request; absent if it has. */
+  readonly failure?: string;
+  /** How many of its containers run, and how many of those have no health check. */
+  readonly running: number;
+  readonly unchecked: number;
+}
+
+/** A service is `unknown` until its first probe has ended, and a container while it is starting or stopped. */
 export type ServiceState = "up" | "down" | "unknown";
 
 /** A time in which a service was down. */
@@ -87,10 +110,12 @@ export interface MemberChanges {
   readonly removed: readonly string[];
 }
 
-/** The services of all kinds with `http`. */
+/** The services of all kinds with `http`, and the containers of those with `docker`. */
 export interface Services {
   /** The state of each service that this node probes, by name. */
   states(): ReadonlyMap<string, ServiceState>;
+  /** One entry for each kind with `docker`. */
+  engines?(): EngineStatus[];
   /** The outages of the last 30 days on all nodes, newest first. Rejects with InvalidOptionError or MESH_STORE. */
   outages(query?: OutageQuery): Promise<ServiceOutage[]>;
   /**

@@ -15,8 +15,11 @@ export interface Alert {
 export interface AlertWebhook {
   /** An http or https URL. No log, listing or error shows it. */
   readonly url: Secret;
-  /** `json` posts `{ "text": "…", "alerts": […] }`, which Slack and Mattermost accept. `text` posts only the text. Default `json`. */
-  readonly format?: "json" | "text" | undefined;
+  /**
+   * `json` posts `{ "text": "…", "alerts": […] }`, which Slack and Mattermost accept. `text` posts only the text. The others
+   * post what the receiver of that name expects; for `pushover`, put `token` and `user` into the URL's query. Default `json`.
+   */
+  readonly format?: "json" | "text" | "discord" | "gotify" | "pushover" | undefined;
   readonly headers?: Readonly<Record<string, Secret>> | undefined;
 }
 
@@ -28,6 +31,8 @@ export interface WebhookStatus {
   readonly waiting: number;
   /** Why the latest delivery failed; absent if it did not. */
   readonly failure?: string;
+  /** Why it has refused a message, which was not retried. It stays until the webhook accepts a test. */
+  readonly refusal?: string;
 }
 
 /** What a periodic check has found about one subject. */

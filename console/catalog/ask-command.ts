@@ -141,8 +141,8 @@ export const askCommand: MeshCommand = meshCommand({
 async function absenceOf(mesh: Mesh, address: string): Promise<Absence | undefined> {
   const { devices } = mesh;
   if (!isNameIn(mesh, address) || !devices?.kinds.has(kindOfName(address))) return undefined;
-  const { http, mqtt } = devices.kinds.get(kindOfName(address)) ?? {};
-  const enrolls = http === undefined && mqtt === undefined;
+  const { http, mqtt, docker } = devices.kinds.get(kindOfName(address)) ?? {};
+  const enrolls = (http ?? mqtt ?? docker) === undefined;
   if (enrolls && (await devices.keys.get(address)) === undefined) return "unknown";
   return (await mesh.why(address)).state === "offline" ? "offline" : undefined;
 }

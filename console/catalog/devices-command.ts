@@ -10,6 +10,7 @@ import type {
   OnlineDevice,
   Tags,
 } from "../../api/named/device-access.ts";
+import { hasMembers } from "../../api/named/devices.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { addressArgument, choiceArgument, countOption, textOption } from "../command/parameters.ts";
@@ -158,7 +159,7 @@ async function keyOf({ keys, kinds }: Devices, address: string): Promise<DeviceK
       address,
       "a device with a key; MQTT devices are managed at their broker",
     );
-  if (kinds.get(kindOfName(address))?.http)
+  if (hasMembers(kinds.get(kindOfName(address))))
     throw new UnknownActorError(address, "a device with a key; `agents` lists services");
   throw new UnknownActorError(address, "a device that has enrolled; `devices` lists them");
 }

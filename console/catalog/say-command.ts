@@ -1,16 +1,19 @@
 /** `say`: shows the command for a natural-language sentence, without running it. */
+import { DATA } from "../command/arguments.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
-import { type FrontEnd, type LanguageModel, say } from "../command/front-end.ts";
+import { dataFolder, type FrontEnd, type LanguageModel, say } from "../command/front-end.ts";
 import { text } from "../command/values.ts";
 import { writtenCommand } from "../command/written-command.ts";
+import { ControlClient } from "../control/control-client.ts";
 import {
   LanguageModelError,
   languageModel,
   MODEL_PARAMETERS,
   proposedBy,
 } from "../grammar/language-model.ts";
+import { asOvernightOutages } from "../grammar/overnight.ts";
 import { type Understanding, understand } from "../grammar/understand.ts";
-import { errorMessageOf } from "../terminal/exit.ts";
+import { errorMessageOf, NoMeshError } from "../terminal/exit.ts";
 import type { Style } from "../terminal/style.ts";
 
 interface Said {
@@ -32,16 +35,19 @@ export const sayCommand: FrontEndCommand = frontEndCommand({
     "Exit code 1 if the sentence was not understood.",
   parameters: {
     words: { schema: text("a sentence"), help: "the sentence to interpret", place: "rest" },
+    data: DATA,
     ...MODEL_PARAMETERS,
   },
   examples: [`say "what's happening in sector 7?"`, `say "route around cluster 7-4" --json`],
   inRepl: true,
-  run: async (frontEnd, { words, ...flags }): Promise<Said> => {
+  run: async (frontEnd, { words, data, ...flags }): Promise<Said> => {
     const model = languageModel(frontEnd.env, flags);
     const heard = understand(words, frontEnd.commands);
     const proposal =
       heard.understood || model === undefined ? undefined : await ask(frontEnd, model, words);
-    const understanding = proposal ?? heard;
+    const outages = asOvernightOutages(heard, words);
+    const understanding =
+      outages && (await hasServices(frontEnd, data)) ? outages : (proposal ?? heard);
     const command = frontEnd.commands.find(({ name }) => name === understanding.command);
     return {
       understanding,
@@ -53,6 +59,19 @@ export const sayCommand: FrontEndCommand = frontEndCommand({
   toJson: ({ understanding }) => understanding,
   exitCode: ({ understanding }) => (understanding.understood ? 0 : 1),
 });
+
+/** Whether the mesh that a prompt would talk to has services or containers. */
+async function hasServices(frontEnd: FrontEnd, data: string | undefined): Promise<boolean> {
+  if (frontEnd.meshSize !== undefined) return frontEnd.meshSize.services !== undefined;
+  try {
+    const client = await ControlClient.connect(dataFolder(frontEnd, data), frontEnd.env);
+    client.close();
+    return client.size.services !== undefined;
+  } catch (error) {
+    if (error instanceof NoMeshError) return false;
+    throw error;
+  }
+}
 
 /** Asks the model. If that fails, prints the error and leaves the grammar's result in place. */
 async function ask(

@@ -1,4 +1,5 @@
 /** The front end's environment: streams, variables, signals and the command table. */
+
 import type { EventEmitter } from "node:events";
 import { resolve } from "node:path";
 import type { LlmAnswer, LlmMessage } from "../../api/mesh/llm-api.ts";
@@ -7,6 +8,7 @@ import type { Input, Output } from "../terminal/streams.ts";
 import { type Style, styleFor } from "../terminal/style.ts";
 import { escapePage, jsonText } from "../terminal/text-width.ts";
 import type { Command } from "./command.ts";
+import type { Size } from "./mesh-connection.ts";
 import { SETTINGS } from "./settings.ts";
 
 /** Everything the console uses from its process, so that tests can replace it. */
@@ -27,6 +29,8 @@ export interface FrontEnd {
   readonly json: boolean;
   /** `--data`, when it was given. */
   readonly data: string | undefined;
+  /** In a REPL: the size of its mesh. */
+  readonly meshSize?: Size;
   createMesh(options: MeshOptions): Promise<Mesh>;
   /** Sends one request to a model. Rejects with CONSOLE_MODEL if it fails or times out. */
   askModel(model: LanguageModel, message: LlmMessage, signal?: AbortSignal): Promise<LlmAnswer>;

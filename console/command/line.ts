@@ -124,8 +124,12 @@ export function sizeOf(mesh: Mesh): Size {
   const kinds = mesh.named?.kinds.map(({ name }) => name);
   const remoteKinds = [...(mesh.devices?.kinds.keys() ?? [])];
   const workers = mesh.status().workers.length;
-  const services = [...(mesh.devices?.kinds.values() ?? [])].flatMap(({ name, http }) =>
-    Object.keys(http?.members ?? {}).map((key) => `${name}:${key}`),
+  const services = [...(mesh.devices?.kinds.values() ?? [])].flatMap(({ name, http, docker }) =>
+    docker === undefined
+      ? Object.keys(http?.members ?? {}).map((key) => `${name}:${key}`)
+      : [...(mesh.devices?.services?.states().keys() ?? [])].filter((each) =>
+          each.startsWith(`${name}:`),
+        ),
   );
   return {
     sectors,

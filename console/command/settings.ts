@@ -63,6 +63,7 @@ export interface Settings {
   /** Path of the module of named agents' kinds. */
   readonly kinds: string | undefined;
   readonly remoteKinds: Readonly<Record<string, RemoteKindOptions>> | undefined;
+  readonly docker: boolean | undefined;
   readonly maxActive: number | undefined;
   readonly traces: string | undefined;
   /** File of a frozen mesh to start from. */
@@ -203,6 +204,9 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     ),
     alias: "remoteKind",
   },
+  docker: yesOrNo(
+    "watch this machine's Docker containers as the kind `container`; restarts nothing",
+  ),
   maxActive: count(1, 1_000_000, "named agents that can be in memory at once (default: 30,000)"),
   watch: yesOrNo("when their files change, reload agent modules, or restart with the new kinds"),
   traces: directory("directory of latency traces to replay"),

@@ -297,6 +297,8 @@ export function remoteKinds(): ValueType<Readonly<Record<string, object>>> {
 /** The options of a kind and of its services may have dashes, as the keys of mesh.yaml do. Names stay as they are. */
 function remoteKindOptions(given: unknown): unknown {
   const options = withCamelCaseKeys(given ?? {});
+  if (isRecord(options) && options.docker !== undefined)
+    return { ...options, docker: serviceOptions(options.docker ?? {}) };
   if (!isRecord(options) || !isRecord(options.http) || !isRecord(options.http.members))
     return options;
   const members = Object.entries(options.http.members).map(([key, member]) => [

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { reviveError } from "../../api/actor/error-details.ts";
+import type { Alert } from "../../api/services/alert-api.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { PendingRequests, type Waiter } from "../../platform/pending-requests.ts";
 import { Deferred, withDeadline } from "../../platform/promises.ts";
@@ -35,6 +36,8 @@ export class ControlClient implements MeshConnection {
   /** Set by the greeting, before `connect` hands the client out. */
   size!: Size;
   pid!: number;
+  #sendsAlerts = false;
+  #onAlert: ((alert: Alert) => void) | undefined;
 
   private constructor(socket: Socket) {
     this.#socket = socket;
@@ -54,6 +57,12 @@ export class ControlClient implements MeshConnection {
   /** Declares the front end of this connection, and permanently lowers its role to `role`. */
   narrow(face: "socket" | "mcp", role?: Role): void {
     this.#send({ as: { face, ...(role !== undefined && { role }) } });
+  }
+
+  /** Passes the mesh's alerts to `listener` from now on. A mesh of version 0.6.0 or earlier sends none. */
+  followAlerts(listener: (alert: Alert) => void): void {
+    this.#onAlert = listener;
+    if (this.#sendsAlerts) this.#send({ alerts: true });
   }
 
   get gone(): AbortSignal {
@@ -143,11 +152,14 @@ export class ControlClient implements MeshConnection {
       const { protocol, version, size, pid } = response.hello;
       this.size = size;
       this.pid = pid;
+      this.#sendsAlerts = response.hello.sendsAlerts === true;
       const message =
         `the mesh is version ${version} and uses a different control protocol ` +
         `(${protocol}, expected ${PROTOCOL})`;
       if (protocol === PROTOCOL) this.#greeted.resolve();
       else this.#greeted.reject(new ConsoleError("CONSOLE_PROTOCOL", message));
+    } else if ("alert" in response) {
+      this.#onAlert?.(response.alert);
     } else if ("error" in response) {
       const error = new RemoteError(response.error.code, response.error.message);
       if (response.error.cause !== undefined) error.cause = reviveError(response.error.cause);

@@ -40,6 +40,7 @@ export function serveConnection(
   /** By request: takes the client's reply to its output, or to its request for input. */
   const awaitedReplies = new Map<number, (bytes: string | undefined) => void>();
   let caller: Caller = ownerOf("socket", authorizer?.options.socketRole);
+  let stopAlerts: Promise<() => void> | undefined;
   const lines = new LineReader(MAX_REQUEST_BYTES, onLine, () => {
     fail(null, "CONSOLE_REQUEST", `a request is longer than ${MAX_REQUEST_BYTES} bytes`);
     socket.end();
@@ -48,8 +49,17 @@ export function serveConnection(
   socket.on("close", () => {
     lines.close();
     endAll();
+    void stopAlerts?.then((stop) => stop());
   });
-  send({ hello: { protocol: PROTOCOL, version: packageVersion(), pid: process.pid, size } });
+  send({
+    hello: {
+      protocol: PROTOCOL,
+      version: packageVersion(),
+      pid: process.pid,
+      size,
+      sendsAlerts: true,
+    },
+  });
 
   function onLine(line: string): void {
     const request = readRequest(line);
@@ -57,7 +67,16 @@ export function serveConnection(
     else if ("cancel" in request) end(request.cancel);
     else if ("as" in request) become(request);
     else if ("reply" in request) awaitedReplies.get(request.reply)?.(request.bytes);
+    else if ("alerts" in request) stopAlerts ??= followAlerts();
     else take(request);
+  }
+
+  function followAlerts(): Promise<() => void> {
+    return mesh.then(
+      (started) => started.on("alert", (alert) => send({ alert })),
+      // The client's calls report a start that has failed.
+      () => () => {},
+    );
   }
 
   function become({ as: { face, role = caller.role } }: AsRequest): void {

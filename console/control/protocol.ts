@@ -18,10 +18,14 @@
  *
  *   client  {"as":{"face":"mcp","role":"observe"}}       lowers the role of this connection
  *
+ *   client  {"alerts":true}                              only if the greeting has "sendsAlerts":true
+ *   server  {"alert":{…}}                                for each alert from then on
+ *
  * An unparsable request gets an error with a null id. A client can do nothing beyond what the commands offer.
  */
 
 import type { ErrorDetails } from "../../api/actor/error-details.ts";
+import type { Alert } from "../../api/services/alert-api.ts";
 import { defined, isCount, isRecord, parseJson } from "../../coordination/primitives/values.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import { ROLES, type Role } from "../operator/role.ts";
@@ -41,10 +45,17 @@ export interface Hello {
   readonly version: string;
   readonly pid: number;
   readonly size: Size;
+  /** Absent in version 0.6.0 and earlier. */
+  readonly sendsAlerts?: true;
 }
 
 /** A line from the client. */
-export type Request = CallRequest | CancelRequest | AsRequest | StreamReply;
+export type Request =
+  | CallRequest
+  | CancelRequest
+  | AsRequest
+  | StreamReply
+  | { readonly alerts: true };
 
 /** Runs a command, once or (with `everyMs`) until it is cancelled. */
 export interface CallRequest {
@@ -79,6 +90,7 @@ export interface AsRequest {
 /** A line from the server. */
 export type Response =
   | { readonly hello: Hello }
+  | { readonly alert: Alert }
   | { readonly id: number; readonly data: unknown; readonly more?: boolean }
   | { readonly id: number; readonly progress: string }
   | { readonly id: number; readonly output: string }
@@ -112,6 +124,7 @@ function requestOf(document: unknown): Request | undefined {
   if (!isRecord(document)) return undefined;
   if ("as" in document) return asOf(document);
   if ("reply" in document) return replyOf(document);
+  if (document.alerts === true && Object.keys(document).length === 1) return { alerts: true };
   const { cancel, ...fields } = document;
   if (cancel !== undefined)
     return isCount(cancel) && Object.keys(fields).length === 0 ? { cancel } : undefined;

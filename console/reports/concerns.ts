@@ -130,7 +130,7 @@ export async function concernsOf(mesh: Mesh, within?: string): Promise<readonly 
     if (isReported && !concerns.has(address))
       concerns.set(address, { address, problem, what, isAvoided });
   };
-  for (const row of worst) {
+  for (const row of worst.filter(({ isUnprobed }) => !isUnprobed)) {
     if (row.downReason === "unreachable")
       add(row, "unreachable", `is ${describeDown(row)}${restartNote(row)}`);
     else if (row.downReason === "quarantined" || row.downReason === "stopped")

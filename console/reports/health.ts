@@ -80,6 +80,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
   const lines = [
     modeLine(mesh, unreachable.length),
     ...remoteLines(unreachable, await failingAgents(mesh)),
+    ...containerLines(mesh),
     ...(await absentLines(mesh)),
     threatLine(mesh),
     breakerLine(mesh),
@@ -97,7 +98,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     kpiLine(mesh),
     conflictTrend(mesh, nowMs),
     ...(await unresolvedLines(mesh)),
-    churnLine(mesh, nowMs, unreachable.length),
+    await churnLine(mesh, nowMs, unreachable.length),
     workerLine(mesh, nowMs),
     ...impedanceLines(surveyImpedance(mesh)),
     await backupLine(mesh, nowMs),
@@ -157,6 +158,21 @@ function remoteLines(
   ]).join("; ");
   if (found === "") return [];
   return [checkLine("devices and services", "attention", found, "agents --remote --worst")];
+}
+
+/** One line for each kind with `docker`. */
+function containerLines({ devices }: Mesh): readonly HealthLine[] {
+  return (devices?.services?.engines?.() ?? []).map(({ kind, failure, running, unchecked }) => {
+    if (failure !== undefined)
+      return checkLine(
+        "containers",
+        "attention",
+        `${firstLine(failure)}; each keeps its last state`,
+        "alerts",
+      );
+    const found = `${formatNumber(running)} of ${kind}:* running, ${formatNumber(unchecked)} of them without a health check`;
+    return checkLine("containers", "ok", found);
+  });
 }
 
 /** Empty unless enrolled devices have been offline for so long that the counts of agents no longer include them. */
@@ -351,11 +367,13 @@ function unknownRuns({ message }: Error): readonly HealthLine[] {
 function webhookLines({ alerts }: Mesh): readonly HealthLine[] {
   const webhooks = alerts?.webhooks() ?? [];
   if (webhooks.length === 0) return [];
-  const failing = webhooks.flatMap(({ name, failure, waiting }) =>
-    failure === undefined
+  const failing = webhooks.flatMap(({ name, failure, refusal, waiting }) => {
+    if (failure !== undefined && failure !== refusal)
+      return `${name} fails, with ${formatNumber(waiting)} waiting: ${firstLine(failure)}`;
+    return refusal === undefined
       ? []
-      : `${name} fails, with ${formatNumber(waiting)} waiting: ${firstLine(failure)}`,
-  );
+      : `${name} has refused a message (${refusal}); check its url and format`;
+  });
   if (failing.length === 0) return [checkLine("alerts", "ok", "no delivery has failed")];
   return [checkLine("alerts", "attention", failing.join("; "), "alerts test")];
 }
@@ -460,15 +478,27 @@ async function unresolvedLines(mesh: Mesh): Promise<readonly HealthLine[]> {
 }
 
 /** An unreachable device or service is no churn: the mesh has not lost its agent, and another line reports it. */
-function churnLine(mesh: Mesh, nowMs: number, unreachable: number): HealthLine {
-  const { agents, restarts } = mesh.status();
+async function churnLine(mesh: Mesh, nowMs: number, unreachable: number): Promise<HealthLine> {
+  const { agents, restarts, uptimeMs } = mesh.status();
   const offline = Math.max(0, agents.offline - unreachable);
   const besides = unreachable > 0 ? ` besides the ${formatNumber(unreachable)} unreachable` : "";
   const lastDay = mesh.incidents().filter(({ atMs }) => atMs > nowMs - DAY_MS);
   const restarted = lastDay.filter(({ decision }) => decision === "restart").length;
+  const fromMs = nowMs - Math.max(DAY_MS, uptimeMs);
+  const [outages] = await Promise.allSettled([mesh.devices?.services?.outages({ fromMs })]);
+  const ofServices =
+    outages.status === "fulfilled"
+      ? (outages.value ?? []).flatMap((outage) => outage.restarts)
+      : [];
+  const servicesWithin = (ms: number): number =>
+    ofServices.filter(({ atMs }) => atMs > nowMs - ms).length;
   const found =
     `${formatNumber(offline)} offline${besides}, ${formatNumber(agents.quarantined)} quarantined; ` +
-    `${formatNumber(restarted)} restarts in the last day, ${formatNumber(restarts.agents)} since the start`;
+    `${formatNumber(restarted + servicesWithin(DAY_MS))} restarts in the last day, ` +
+    `${formatNumber(restarts.agents + servicesWithin(uptimeMs))} since the start` +
+    (outages.status === "rejected"
+      ? ", without those of services, whose outages cannot be read"
+      : "");
   const fix = agents.quarantined > 0 ? "agents --state quarantined" : "agents --state offline";
   const lost = offline + agents.quarantined;
   if (lost > (1 - AVAILABLE) * agents.total) return checkLine("churn", "critical", found, fix);

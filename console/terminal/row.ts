@@ -32,12 +32,14 @@ export function delayOf(row: AgentRow): number {
 export function stateOf({
   operationalState,
   isUnprobed,
-}: Pick<AgentRow, "operationalState" | "isUnprobed">): string {
-  return isUnprobed ? "unknown" : operationalState;
+  containerState,
+}: Pick<AgentRow, "operationalState" | "isUnprobed" | "containerState">): string {
+  return isUnprobed ? (containerState ?? "unknown") : operationalState;
 }
 
-/** What follows the state of a service that counts as up without a 2xx; otherwise empty. */
-export function probeNote({ probeStatus }: AgentRow): string {
+/** What follows the state of a service that counts as up without a 2xx or an open connection; otherwise empty. */
+export function probeNote({ probeStatus, closesAtOnce }: AgentRow): string {
+  if (closesAtOnce) return ", closes at once";
   return probeStatus === undefined ? "" : `, probe ${probeStatus}`;
 }
 

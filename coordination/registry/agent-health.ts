@@ -45,6 +45,10 @@ export interface AgentHealth {
   readonly isFailing?: true;
   /** The status of its service's latest probe, if that is no 2xx and counts as good only because `expect` is not set. */
   readonly probeStatus?: number;
+  /** Its `tcp://` service has always closed each connection at once. That counts as up, although a proxy without a server does it too. */
+  readonly closesAtOnce?: true;
+  /** Its container is neither up nor down: its health check has not passed yet, or it was stopped on purpose. */
+  readonly containerState?: "starting" | "stopped";
   /** Its service is still up, but has failed its latest probe. */
   readonly isSuspect?: true;
   /** The latest run of its service's restart command. */

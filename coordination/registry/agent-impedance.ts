@@ -28,6 +28,10 @@ export interface AgentImpedance {
   readonly isProcessingMeasured?: boolean;
   /** The status of its service's latest probe, if that is no 2xx and counts as good only because `expect` is not set. */
   readonly probeStatus?: number;
+  /** Its `tcp://` service has always closed each connection at once. That counts as up, although a proxy without a server does it too. */
+  readonly closesAtOnce?: true;
+  /** Its container is neither up nor down: its health check has not passed yet, or it was stopped on purpose. */
+  readonly containerState?: "starting" | "stopped";
   /** Its service has not been probed yet, so it is neither up nor down, although `operationalState` is `offline`. */
   readonly isUnprobed?: true;
   /** Whether it is treated as a person. A program is not, even if the default class mix labels it CLASS_F_HUMAN. */

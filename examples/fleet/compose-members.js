@@ -31,7 +31,8 @@ const members = urls
 console.log(`remote-kinds:
   service:
     http:
-      restart: [docker, compose, --project-name, ${JSON.stringify(project)}, restart, "{key}"]
+      # Each URL is a guess. Enable restarts once status shows all members as up.
+      # restart: [docker, compose, --project-name, ${JSON.stringify(project)}, restart, "{key}"]
       members:${members.join("") || " {}"}`);
 
 const unreachable = urls.filter(([, url]) => !url).map(([name]) => name);

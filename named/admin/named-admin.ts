@@ -228,7 +228,7 @@ export function namedAdmin(
     if (http)
       return new UnknownActorError(
         name,
-        `a member of remoteKinds.${kindOfName(name)}.http.members`,
+        `a member of remoteKinds.${kindOfName(name)}.http.members, or a container of its docker`,
       );
     if (remote)
       return new UnknownActorError(

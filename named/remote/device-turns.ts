@@ -129,7 +129,7 @@ export class DeviceTurns implements TimerTarget {
     if (isService && memberOf(activation.kind?.remote, keyOfName(activation.name))?.isWatchedOnly)
       return refuse(
         "MESH_UNSUPPORTED",
-        `${activation.name} has a tcp:// URL, so it is only watched and takes no calls`,
+        `${activation.name} is only watched and takes no calls, because it is a container or has a tcp:// URL`,
       );
     if (part?.hedges.has(row - part.firstAgent) === true)
       return refuse(
@@ -631,7 +631,10 @@ function withStatus<Thrown extends Error>(error: Thrown, status: number | undefi
 function unknownMember({ name, kind }: Activation): UnknownActorError | undefined {
   const remote = kind?.remote;
   if (remote?.members === undefined || memberOf(remote, keyOfName(name))) return undefined;
-  return new UnknownActorError(name, `a member of remoteKinds.${remote.name}.http.members`);
+  return new UnknownActorError(
+    name,
+    `a member of remoteKinds.${remote.name}.http.members, or a container of its docker`,
+  );
 }
 
 function topicError(

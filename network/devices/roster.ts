@@ -78,6 +78,11 @@ export class DeviceRoster {
         "unknown-kind",
         `kind: the members of ${kind.name} are listed in its option http, so nothing can join it`,
       );
+    if (kind.docker !== undefined)
+      throw new DeviceRefusalError(
+        "unknown-kind",
+        `kind: the members of ${kind.name} are containers, so nothing can join it`,
+      );
     checkKey(frame.key);
     const { signature } = frame;
     const isProof = signature !== undefined && frame.publicKey !== undefined;

@@ -4,25 +4,32 @@ import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { RemoteKind } from "../../api/named/devices.ts";
 import type { MemberChanges, ServiceState } from "../../api/named/services.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import type { Enrolment } from "../../named/groups/kind-selections.ts";
 import { HttpPool } from "../../platform/http/http-pool.ts";
 import { prepareProbe } from "../../platform/http/http-probe.ts";
 import { LoopBatches } from "../../platform/loop-batches.ts";
 import { Deferred, withinMs } from "../../platform/promises.ts";
+import type { CommandEnd } from "../../platform/run-command.ts";
 import { warnOfVariables } from "../../platform/variable-hint.ts";
 import type { LocalDevices } from "../devices/hub/hub.ts";
 import type { TagRegistry } from "../devices/tags.ts";
-import { type HealthPorts, ServiceHealth } from "./health.ts";
+import { CLOSED_AT_ONCE, type HealthPorts, ServiceHealth } from "./health.ts";
 import { KindSupervisor, type KindSupervisorPorts } from "./kind-supervisor.ts";
+import type { MemberSource } from "./member-source.ts";
 import { isSuccess } from "./messages.ts";
 import { type Member, readMembers } from "./options.ts";
-import { warnOfMissingPrograms } from "./restart-command.ts";
+import { restartCommandOf, warnOfMissingPrograms } from "./restart-command.ts";
 import { ServiceSession, type SessionPorts } from "./session.ts";
-import { SupervisedService, type SupervisionPorts } from "./supervised-service.ts";
+import {
+  type RestartSettings,
+  SupervisedService,
+  type SupervisionPorts,
+} from "./supervised-service.ts";
 import { Workload } from "./workload.ts";
 
 /** How soon a service is probed after its sector has come to this node, and how often restarts are considered, ms. */
-const TICK_MS = 1000;
+export const TICK_MS = 1000;
 /** The time between the first probes of two members, ms. A probe that waits for this thread overstates the latency. */
 const FIRST_PROBE_MS = 3;
 /** Waking the thread costs about as much as a probe, so this many share a wakeup. More would overstate the latency. */
@@ -32,9 +39,9 @@ const MIN_SLOTS = 32;
 /** Probes that are all due at once begin in at most this many turns of the event loop. */
 const TURNS_PER_ROUND = 200;
 /** How long the start of a mesh waits for the first probes, ms. */
-const START_MS = 2000;
+export const START_MS = 2000;
 /** How long the stop of a mesh waits for the records of sent requests and of outages, ms. */
-const STOP_MS = 5000;
+export const STOP_MS = 5000;
 const NO_KEYS: ReadonlySet<string> = new Set();
 
 /** The dependencies of {@link ServiceBridge}. */
@@ -43,6 +50,8 @@ export interface ServiceBridgePorts
     Omit<KindSupervisorPorts, "memberCount">,
     SupervisionPorts {
   readonly tags: TagRegistry;
+  /** Runs a restart command. Never rejects. */
+  readonly run: (command: readonly string[]) => Promise<CommandEnd>;
 }
 
 /** One member on this node. */
@@ -60,7 +69,7 @@ interface Service {
 }
 
 /** The services of one kind. A node probes, serves and supervises those of its own sectors. */
-export class ServiceBridge {
+export class ServiceBridge implements MemberSource {
   /** Replaced at each change of the members. */
   enrolment!: Enrolment;
   readonly supervisor: KindSupervisor;
@@ -163,7 +172,7 @@ export class ServiceBridge {
   async settled(): Promise<void> {
     const writes = [
       ...Array.from(this.#services.values(), ({ session }) => session.settled),
-      ...Array.from(this.supervisor.services.values(), ({ log }) => log.syncing),
+      this.supervisor.synced(),
     ];
     await withinMs(Promise.all(writes), STOP_MS, this.#ports.later);
   }
@@ -173,9 +182,9 @@ export class ServiceBridge {
     return this.#keysByClass.get(impedanceClass) ?? NO_KEYS;
   }
 
-  /** The probes of a member. */
-  healthOf(name: string): ServiceHealth | undefined {
-    return this.#services.get(name)?.health;
+  remarksOn(name: string): { probeStatus?: number; closesAtOnce?: true } {
+    const { doubtfulStatus, closesAtOnce } = this.#services.get(name)?.health ?? {};
+    return defined({ probeStatus: doubtfulStatus, closesAtOnce: closesAtOnce || undefined });
   }
 
   /** Whether a member is up and can be called. */
@@ -213,7 +222,14 @@ export class ServiceBridge {
     session.target = { member, workload };
     health.retarget(member, workload);
     const supervised = this.supervisor.services.get(name);
-    if (supervised !== undefined) supervised.member = member;
+    if (supervised !== undefined) supervised.member = this.#restartSettingsOf(member);
+  }
+
+  #restartSettingsOf({ key, restart, startupMs }: Member): RestartSettings {
+    return {
+      restart: restart && (() => this.#ports.run(restartCommandOf(key, restart))),
+      startupMs,
+    };
   }
 
   #remove(name: string): void {
@@ -258,9 +274,16 @@ export class ServiceBridge {
       supervised.delete(name);
       return;
     }
-    health.start();
     if (!supervised.has(name))
-      supervised.set(name, new SupervisedService(name, member, health, this.#ports));
+      supervised.set(
+        name,
+        new SupervisedService(name, this.#restartSettingsOf(member), health, this.#ports),
+      );
+    const { log, isReady } = supervised.get(name) as SupervisedService;
+    if (log.open?.reason === CLOSED_AT_ONCE) health.expectOpenConnections();
+    // The stored outage decides what the first probe of a TCP port means.
+    if (isReady || !member.isTcp) health.start();
+    else void log.syncing?.then(() => this.#serve(service));
     if (health.state !== "up") {
       session.detach();
       void this.#hub.ensureRow(name);

@@ -10,6 +10,7 @@ import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
 import type { RemoteKind } from "../../api/named/devices.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type {
+  EngineStatus,
   MemberChanges,
   OutageQuery,
   ServiceOutage,
@@ -24,18 +25,28 @@ import { runCommand } from "../../platform/run-command.ts";
 import type { LocalDevices } from "../devices/hub/hub.ts";
 import type { KeyRecords } from "../devices/key-records.ts";
 import { ServiceBridge, type ServiceBridgePorts } from "./bridge.ts";
+import { ContainerBridge } from "./container-bridge.ts";
 import type { Trouble } from "./kind-supervisor.ts";
+import type { MemberSource } from "./member-source.ts";
 import { readMembers } from "./options.ts";
 import { listOutages } from "./outage-history.ts";
+import { MAX_COMMAND_MS } from "./restart-policy.ts";
 import { SupervisedService } from "./supervised-service.ts";
 
-/** Restart commands that one node runs at once, and how long each may take, ms. */
+/** Restart commands that one node runs at once. */
 const MAX_COMMANDS = 2;
-const MAX_COMMAND_MS = 60_000;
 /** After its command, `heal` waits for a service for its `startupMs` and two heartbeats, but at most this long, ms. */
 const MAX_HEAL_WAIT_MS = 30_000;
 const HEAL_POLL_MS = 100;
-const UNPROBED = { state: "unknown", failure: undefined, failingSinceMs: 0 } as const;
+/** How often the records of removed members are revisited, ms. Containers come and go without a restart of the mesh. */
+const RETIRE_MS = 86_400_000;
+const UNPROBED = {
+  state: "unknown",
+  failure: undefined,
+  failingSinceMs: 0,
+  remedy: "none",
+  bootingSinceMs: undefined,
+} as const;
 
 /** What the mesh around the services provides. */
 export interface FleetSurroundings
@@ -54,13 +65,15 @@ export interface FleetPorts
   readonly records: KeyRecords;
 }
 
-/** The services of all kinds, on one node. */
+/** The services and containers of all kinds, on one node. */
 export class ServiceFleet implements ServiceWatch {
   /** By kind. */
-  readonly bridges: Map<string, ServiceBridge> = new Map();
+  readonly bridges: Map<string, MemberSource> = new Map();
   readonly #hub: LocalDevices;
   readonly #records: KeyRecords;
   readonly #ports: Omit<ServiceBridgePorts, "troubleElsewhere">;
+  #cancelRetire: (() => void) | undefined;
+  #isStopped = false;
 
   constructor(hub: LocalDevices, ports: FleetPorts) {
     const { records, clock, later, listAgents } = ports;
@@ -77,8 +90,17 @@ export class ServiceFleet implements ServiceWatch {
       commands: new Semaphore(MAX_COMMANDS),
       run: (command) => runCommand(command, { timeoutMs: MAX_COMMAND_MS, signal, later }),
     };
-    hub.onStop(() => stopped.abort("the mesh stopped"));
+    hub.onStop(() => {
+      this.#isStopped = true;
+      this.#cancelRetire?.();
+      stopped.abort("the mesh stopped");
+    });
     for (const kind of hub.kinds.values()) {
+      if (kind.docker !== undefined)
+        this.bridges.set(
+          kind.name,
+          new ContainerBridge(hub, kind, { ...this.#ports, troubleElsewhere: undefined }),
+        );
       if (kind.http === undefined) continue;
       const filter = { within: `${kind.name}:*`, limit: Number.MAX_SAFE_INTEGER };
       const troubleElsewhere =
@@ -96,6 +118,13 @@ export class ServiceFleet implements ServiceWatch {
     return new Map(all.map(([name, { health }]) => [name, health.state]));
   }
 
+  /** See `Services.engines`. */
+  engines(): EngineStatus[] {
+    return [...this.bridges.values()].flatMap((each) =>
+      each instanceof ContainerBridge ? each.status() : [],
+    );
+  }
+
   /** See `Services.outages`. */
   outages(query: OutageQuery): Promise<ServiceOutage[]> {
     const { wallMs } = this.#ports;
@@ -104,9 +133,11 @@ export class ServiceFleet implements ServiceWatch {
 
   /**
    * Ends the outages and alerts of members that were removed while the mesh was stopped, and deletes their records once
-   * those are too old. Never rejects.
+   * those are too old. Call it once the members are known. Never rejects.
    */
   async retireRemovedMembers(): Promise<void> {
+    if (this.#isStopped) return;
+    this.#cancelRetire = this.#ports.later(RETIRE_MS, () => void this.retireRemovedMembers());
     const settings = { restart: undefined, startupMs: 0 };
     try {
       for (const [kind, bridge] of this.bridges)
@@ -115,7 +146,7 @@ export class ServiceFleet implements ServiceWatch {
             await new SupervisedService(name, settings, UNPROBED, this.#ports).remove();
     } catch (error) {
       const fields = { error: thrownMessage(error, 500) };
-      this.#ports.warn(fields, "the outages of removed services stay open until the next start");
+      this.#ports.warn(fields, "the outages of removed services stay open for another day");
     }
   }
 
@@ -154,6 +185,7 @@ export class ServiceFleet implements ServiceWatch {
   async reload(): Promise<MemberChanges> {
     const all = await Promise.all(
       Array.from(this.bridges, async ([name, bridge]) => {
+        if (!(bridge instanceof ServiceBridge)) return { added: [], changed: [], removed: [] };
         const changes = bridge.setMembers(
           readMembers(name, this.#hub.kinds.get(name) as RemoteKind),
         );
@@ -171,12 +203,13 @@ export class ServiceFleet implements ServiceWatch {
   healthOf(name: string): ProbedHealth | undefined {
     const bridge = this.bridges.get(kindOfName(name));
     if (bridge === undefined) return undefined;
-    const { state, failure, doubtfulStatus } = bridge.healthOf(name) ?? {};
-    const { log, lastRestart } = bridge.supervisor.services.get(name) ?? {};
+    const { log, lastRestart, health } = bridge.supervisor.services.get(name) ?? {};
+    const { state, failure } = health ?? {};
     const open = state === "down" ? log?.open : undefined;
     return {
       isDown: state === "down",
-      ...defined({ probeStatus: doubtfulStatus, lastRestart }),
+      ...bridge.remarksOn(name),
+      ...defined({ lastRestart }),
       ...(state === "up" && failure !== undefined && { isSuspect: true }),
       ...(open && { downSinceMs: open.startMs - wallOffsetMs(this.#ports.clock) }),
       ...(open?.isGivenUp && { isGivenUp: true }),
@@ -188,7 +221,7 @@ export class ServiceFleet implements ServiceWatch {
   *notDown(): Iterable<string> {
     for (const bridge of this.bridges.values())
       for (const name of bridge.enrolment.valid)
-        if (bridge.healthOf(name)?.state !== "down") yield name;
+        if (bridge.supervisor.services.get(name)?.health.state !== "down") yield name;
   }
 
   isRestartable(name: string): boolean {
@@ -211,7 +244,8 @@ export class ServiceFleet implements ServiceWatch {
       };
     const waitMs = Math.min(MAX_HEAL_WAIT_MS, service.member.startupMs + 2 * this.#hub.heartbeatMs);
     const endMs = clock.nowMs() + waitMs;
-    while (service.health.state !== "unknown" && !bridge.isInUse(name) && clock.nowMs() < endMs)
+    const isWatched = (): boolean => !this.#isStopped && bridge.supervisor.services.has(name);
+    while (isWatched() && !bridge.isInUse(name) && clock.nowMs() < endMs)
       await pauseOn(later, HEAL_POLL_MS);
     if (bridge.isInUse(name)) return { hasRun: true };
     return {

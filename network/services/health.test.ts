@@ -18,9 +18,12 @@ async function probed(
   settings = {},
 ) {
   const prepareProbe = () => (done) => {
-    const { status, delayMs } = server;
+    const { status, delayMs, code, isClosedAtOnce } = server;
+    const answer = { status, location: undefined, roundTripMs: delayMs, isClosedAtOnce };
     server.probes++;
-    return systemLater(delayMs, () => done({ status, location: undefined, roundTripMs: delayMs }));
+    return systemLater(delayMs, () =>
+      done(code ? Object.assign(new Error(code), { code }) : answer),
+    );
   };
   const clock = { nowMs: () => Date.now() };
   const ports = {
@@ -48,6 +51,39 @@ async function probed(
 }
 
 const heartbeats = (count: number) => vi.advanceTimersByTimeAsync(count * HEARTBEAT_MS);
+
+test.each([
+  [{ status: 502 }, "restart", true],
+  [{ delayMs: HANGS }, "restart", true],
+  [{ code: "ECONNRESET" }, "restart", true],
+  [{ code: "ECONNREFUSED" }, "restart", false],
+  [{ code: "DEPTH_ZERO_SELF_SIGNED_CERT" }, "heal", true],
+  [{ code: "CERT_HAS_EXPIRED" }, "heal", true],
+  [{ code: "HPE_INVALID_CONSTANT" }, "heal", true],
+])("after %j, the remedy is %s, and that it may be booting is %s", async (how, remedy, mayBoot) => {
+  const { health, server } = await probed();
+  Object.assign(server, how);
+  await heartbeats(4);
+  expect(health).toMatchObject({
+    remedy,
+    bootingSinceMs: mayBoot ? health.failingSinceMs : undefined,
+  });
+});
+
+test("a port that has always closed at once stays up, until it has kept three connections open", async () => {
+  const { health, server } = await probed({ delayMs: 10, probes: 0, isClosedAtOnce: true });
+  for (const [openProbes, state] of [
+    [2, "up"],
+    [3, "down"],
+  ]) {
+    expect(health).toMatchObject({ state: "up", closesAtOnce: true });
+    server.isClosedAtOnce = false;
+    await heartbeats(openProbes);
+    server.isClosedAtOnce = true;
+    await heartbeats(3);
+    expect(health.state).toBe(state);
+  }
+});
 
 test.each([
   [{ status: 502 }, "GET / answered 502"],

@@ -4,12 +4,15 @@ import type { Probe, ProbeAnswer, ProbeTarget } from "../../platform/http/http-p
 import {
   connectionProblem,
   isDownStatus,
+  isMisconfigured,
+  isNotListening,
   PROBES_UNTIL_DOWN,
 } from "../../platform/http/http-retry.ts";
 import type { LoopBatches } from "../../platform/loop-batches.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Member } from "./options.ts";
 import { maskSecrets } from "./secrets.ts";
+import type { Findings, Remedy } from "./supervised-service.ts";
 import { probeUrlOf, withSlashIfRedirected } from "./urls.ts";
 import type { Workload } from "./workload.ts";
 
@@ -24,6 +27,11 @@ const [QUICK_PROBES, QUICK_SPREADS, MIN_QUICK_MS] = [3, 3, 300];
 const TIMEOUT_SHARE = 0.8;
 /** The time limit is counted in this many steps, so that a pause of this thread is not taken for the service's silence. */
 const TIMEOUT_STEPS = 8;
+/** Consecutive open connections after which a server that has closed them at once counts as one that keeps them. A slow accept looks like one. */
+const OPEN_PROBES = 3;
+/** The failure of a `tcp://` member behind a proxy that has nothing to connect to. It is stored as the reason of outages. */
+export const CLOSED_AT_ONCE =
+  "TCP connect failed: closed at once, as by a proxy whose server is gone";
 
 /** The dependencies of {@link ServiceHealth}. */
 export interface HealthPorts {
@@ -44,6 +52,7 @@ interface Target {
   readonly member: Member;
   readonly workload: Workload;
   readonly url: string;
+  readonly timeoutMs: number;
   readonly probe: Probe;
   /** The probe of the URL with a slash appended; prepared at the first redirect to it. */
   slashProbe?: Probe;
@@ -58,12 +67,16 @@ interface Attempt {
 }
 
 /** Probes one service at each heartbeat, to learn whether it is up, and its latency. */
-export class ServiceHealth {
+export class ServiceHealth implements Findings {
   state: ServiceState = "unknown";
   /** How the latest probe failed, such as `GET /health answered 502`; undefined if it did not. */
   failure: string | undefined;
   /** When the first of the consecutive failed probes ended, ms of the mesh clock. */
   failingSinceMs = 0;
+  remedy: Remedy = "restart";
+  bootingSinceMs: number | undefined;
+  /** Its server closes each connection at once, and always has, so it cannot be told from a proxy without a server. */
+  closesAtOnce = false;
   /** The latest probe's status, if that is no 2xx and counts as good only because the member has no `expect`. */
   doubtfulStatus: number | undefined;
   /** One way, ms; NaN before the first answer. */
@@ -75,6 +88,8 @@ export class ServiceHealth {
   #roundTripsMs: number[] = [];
   #probes = 0;
   #failures = 0;
+  /** The open connections that have yet to be seen before a close at once counts as a failure. */
+  #openProbesLeft = 1;
   #cancelNext: (() => void) | undefined;
   #attempt: Attempt | undefined;
 
@@ -95,7 +110,13 @@ export class ServiceHealth {
   /** Uses new settings from the next probe on. The state stays until probes change it. */
   retarget(member: Member, workload: Workload): void {
     this.#endAttempt();
+    if (member.url !== this.#target.member.url) this.#openProbesLeft = 1;
     this.#target = this.#targetOf(member, workload);
+  }
+
+  /** An earlier process or another node has seen its server keep connections open. */
+  expectOpenConnections(): void {
+    this.#openProbesLeft = 0;
   }
 
   /** Begins to probe, unless it already does. */
@@ -108,7 +129,7 @@ export class ServiceHealth {
     if (this.#cancelNext === undefined) return;
     this.#cancelNext();
     this.#endAttempt();
-    this.#cancelNext = this.failure = this.doubtfulStatus = undefined;
+    this.#cancelNext = this.failure = this.doubtfulStatus = this.bootingSinceMs = undefined;
     this.state = "unknown";
     this.latencyMs = Number.NaN;
     this.#roundTripsMs = [];
@@ -124,7 +145,9 @@ export class ServiceHealth {
 
   #targetOf(member: Member, workload: Workload): Target {
     const url = probeUrlOf(member);
-    return { member, workload, url, probe: this.#ports.prepareProbe({ ...member, url }) };
+    const timeoutMs = member.probeTimeoutMs ?? TIMEOUT_SHARE * this.#ports.heartbeatMs;
+    const probe = this.#ports.prepareProbe({ ...member, url, timeoutMs });
+    return { member, workload, url, timeoutMs, probe };
   }
 
   #schedule(): void {
@@ -161,8 +184,7 @@ export class ServiceHealth {
   }
 
   #awaitStep(attempt: Attempt): void {
-    const { member, workload } = this.#target;
-    const timeoutMs = member.probeTimeoutMs ?? TIMEOUT_SHARE * this.#ports.heartbeatMs;
+    const { timeoutMs, workload } = this.#target;
     attempt.cancelStep = this.#ports.later(timeoutMs / TIMEOUT_STEPS, () => {
       if (++attempt.steps < TIMEOUT_STEPS) return void this.#awaitStep(attempt);
       this.#endAttempt();
@@ -183,7 +205,11 @@ export class ServiceHealth {
     const isRedirect = "location" in outcome && outcome.location !== undefined;
     const url = isRedirect ? withSlashIfRedirected(target.url, outcome, target.member) : undefined;
     if (url === undefined) return void this.#onOutcome(outcome);
-    target.slashProbe ??= this.#ports.prepareProbe({ ...target.member, url });
+    target.slashProbe ??= this.#ports.prepareProbe({
+      ...target.member,
+      url,
+      timeoutMs: target.timeoutMs,
+    });
     (this.#attempt as Attempt).abandon = target.slashProbe(this.#onOutcome);
   };
 
@@ -192,31 +218,46 @@ export class ServiceHealth {
     this.#attempt?.cancelStep?.();
     this.#attempt = undefined;
     if (!("roundTripMs" in outcome))
-      return void this.#failed(`failed: ${maskSecrets(connectionProblem(outcome), member)}`);
+      return void this.#failed(
+        `failed: ${maskSecrets(connectionProblem(outcome), member)}`,
+        outcome,
+      );
     workload.noteProbeAnswered();
-    const { status } = outcome;
+    const { status, isClosedAtOnce = false } = outcome;
+    if (this.#openProbesLeft > 0)
+      this.#openProbesLeft = isClosedAtOnce ? OPEN_PROBES : this.#openProbesLeft - 1;
+    else if (isClosedAtOnce) return void this.#noteFailure(CLOSED_AT_ONCE);
     const isGood =
       status === undefined || (member.expect?.includes(status) ?? !isDownStatus(status));
     if (isGood) this.#succeeded(outcome);
     else this.#failed(`answered ${status}`);
   };
 
-  #succeeded({ status = 0, roundTripMs }: ProbeAnswer): void {
+  #succeeded({ status = 0, roundTripMs, isClosedAtOnce = false }: ProbeAnswer): void {
     const before = this.state;
     if (this.#roundTripsMs.push(roundTripMs) > SAMPLES) this.#roundTripsMs.shift();
     this.latencyMs = usualRoundTripMs(this.#roundTripsMs) / 2;
     this.state = "up";
-    this.failure = undefined;
+    this.failure = this.bootingSinceMs = undefined;
+    this.closesAtOnce = isClosedAtOnce;
     this.doubtfulStatus = status >= 300 && !this.#target.member.expect ? status : undefined;
     this.#failures = 0;
     this.#onProbed(before);
   }
 
-  #failed(how: string): void {
+  #failed(how: string, error?: Error): void {
+    this.#noteFailure(`${probeLabelOf(this.#target.member)} ${how}`, error);
+  }
+
+  #noteFailure(failure: string, error?: Error): void {
     const before = this.state;
-    this.failure = `${probeLabelOf(this.#target.member)} ${how}`;
+    const nowMs = this.#ports.clock.nowMs();
+    this.failure = failure;
+    this.remedy = isMisconfigured(error) ? "heal" : "restart";
+    this.bootingSinceMs = isNotListening(error) ? undefined : (this.bootingSinceMs ?? nowMs);
     this.doubtfulStatus = undefined;
-    if (this.#failures++ === 0) this.failingSinceMs = this.#ports.clock.nowMs();
+    this.closesAtOnce = false;
+    if (this.#failures++ === 0) this.failingSinceMs = nowMs;
     if (this.#failures >= PROBES_UNTIL_DOWN || before === "unknown") this.state = "down";
     this.#onProbed(before);
   }

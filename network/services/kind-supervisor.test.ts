@@ -40,11 +40,6 @@ function fleetOf(count: number, store = new Map(), troubleElsewhere = undefined,
       keep() {},
       forget() {},
     },
-    async run([, key]) {
-      world.restarts.push([key, Math.round((Date.now() - beganMs) / 1000)]);
-      if (world.commandMs > 0) await new Promise((done) => setTimeout(done, world.commandMs));
-      return { exitCode: 0, output: "" };
-    },
     async readOutages(name) {
       if (world.isStoreDown) throw new Error("the store is down");
       const replace = async (value) => {
@@ -55,10 +50,15 @@ function fleetOf(count: number, store = new Map(), troubleElsewhere = undefined,
     },
   };
   const supervisor = new KindSupervisor("service", ports);
-  const member = { restart: ["restart", "{key}"], startupMs: STARTUP_S * 1000 };
+  async function run(key) {
+    world.restarts.push([key, Math.round((Date.now() - beganMs) / 1000)]);
+    if (world.commandMs > 0) await new Promise((done) => setTimeout(done, world.commandMs));
+    return { exitCode: 0, output: "" };
+  }
   for (let i = 0; i < count; i++) {
     const name = `service:s${i}`;
-    const health = { state: "up", failure: undefined, failingSinceMs: 0 };
+    const member = { restart: () => run(`s${i}`), startupMs: STARTUP_S * 1000 };
+    const health = { state: "up", failure: undefined, failingSinceMs: 0, remedy: "restart" };
     supervisor.services.set(name, new SupervisedService(name, member, health, ports));
   }
   const services = [...supervisor.services.values()];
@@ -102,6 +102,34 @@ test("a service that dies is restarted at once, and alerts once each way", async
     "resolved service:s1 is up again after 61 s and 1 restart",
   ]);
   expect(fleet.recoveries).toEqual([61_000]);
+});
+
+test("a service that may be booting gets its startup time from then, and one that no restart fixes only alerts", async () => {
+  const fleet = fleetOf(3);
+  await fleet.pass(100);
+  Object.assign(fleet.kill(0), { bootingSinceMs: Date.now() });
+  Object.assign(fleet.kill(1), { remedy: "heal" });
+  await fleet.pass(STARTUP_S + 10);
+  expect(fleet.restarts).toEqual([["s0", 100 + STARTUP_S]]);
+  expect([fleet.alerts.length, fleet.services[1].isRestartable]).toEqual([2, true]);
+});
+
+test("after a reboot, only the services that are still down after their startup time alert", async () => {
+  const store = new Map();
+  const fleet = fleetOf(8, store);
+  for (const i of range(8)) fleet.kill(i);
+  await fleet.pass(STARTUP_S - 5);
+  for (const i of range(7)) fleet.revive(i);
+  await fleet.pass(4);
+  expect(fleet.alerts).toEqual([]);
+  fleet.isDelivering = false;
+  await fleet.pass(1);
+  expect(fleet.alerts).toEqual(["firing service:s7 is down: refused"]);
+
+  const next = fleetOf(8, store);
+  next.kill(7);
+  await next.pass(1);
+  expect(next.alerts).toEqual(["firing service:s7 is down: refused"]);
 });
 
 test("the waits double from the start, and three restarts are the last, also after a restart of the mesh", async () => {
@@ -233,6 +261,7 @@ test("after five outages in an hour, the alert lasts until ten minutes of being 
 test("an alert that was not delivered is raised again by the next process", async () => {
   const store = new Map();
   const first = Object.assign(fleetOf(1, store), { isDelivering: false });
+  await first.pass(1);
   first.kill(0);
   await first.pass(5);
   const next = fleetOf(1, store);

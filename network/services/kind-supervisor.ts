@@ -60,6 +60,11 @@ export class KindSupervisor {
     this.#askedAtDown = down;
   }
 
+  /** Resolves when the reads and writes of outages that are under way have ended. Never rejects. */
+  synced(): Promise<unknown> {
+    return Promise.all(Array.from(this.services.values(), ({ log }) => log.syncing));
+  }
+
   /** Restarts a service for `heal`, without the policy's waits and counts. Resolves to undefined if no command ran for it. */
   async restartNow(service: SupervisedService): Promise<CommandEnd | undefined> {
     const before = service.lastRestart;
@@ -148,7 +153,7 @@ export class KindSupervisor {
     for (const service of this.services.values()) {
       if (service.health.failure === undefined || service.isUnderMaintenance) continue;
       failing++;
-      if (service.health.state === "down" && service.isReady) down++;
+      if (service.health.state === "down" && service.isReady && !service.isInFirstBoot) down++;
     }
     return failing === 0 ? NO_TROUBLE : { down, failing };
   }

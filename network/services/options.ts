@@ -22,13 +22,15 @@ const MEMBER_FIELDS = ["url", ...SETTINGS, "headers", "tags", "capabilities", "i
 /** The options that mean nothing for a `tcp://` member. */
 const HTTP_FIELDS = ["health", "expect", "insecure", "headers", "capabilities"];
 const MAX_WAIT_MS = 86_400_000;
+/** How long a member may take to boot by default, ms. */
+export const DEFAULT_STARTUP_MS = 60_000;
 const DEFAULTS: Settings = {
   health: undefined,
   expect: undefined,
   probeTimeoutMs: undefined,
   insecure: false,
   restart: undefined,
-  startupMs: 60_000,
+  startupMs: DEFAULT_STARTUP_MS,
 };
 /** Headers that describe one request or its connection, and so are the client's to set. */
 const OWN_HEADERS = [
@@ -154,7 +156,8 @@ function readSettings(read: KindOptions, inherited: Settings): Settings {
   };
 }
 
-function readMs(read: KindOptions, name: string, least: number): number {
+/** Reads a duration of at most a day, ms. Throws InvalidOptionError. */
+export function readMs(read: KindOptions, name: string, least: number): number {
   const ms = read.raw(name);
   if (typeof ms === "number" && ms >= least && ms <= MAX_WAIT_MS) return ms;
   const inFile = `${splitCamelCase(name.replace(/Ms$/, ""), "-")}: 10s`;

@@ -3,14 +3,14 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { OutageQuery, ServiceOutage } from "../../api/named/services.ts";
 import type { KeyRecords } from "../devices/key-records.ts";
-import type { ServiceBridge } from "./bridge.ts";
+import type { MemberSource } from "./member-source.ts";
 import { keptOutages, type OutageRecord, type StoredOutage } from "./outage-log.ts";
 
 /** What the history reads. */
 export interface HistorySources {
   readonly records: Pick<KeyRecords, "outages" | "withOutages">;
   /** By kind. */
-  readonly bridges: ReadonlyMap<string, Pick<ServiceBridge, "enrolment" | "supervisor">>;
+  readonly bridges: ReadonlyMap<string, Pick<MemberSource, "enrolment" | "supervisor">>;
   /** Ms since the epoch. */
   readonly wallMs: () => number;
 }
@@ -48,7 +48,7 @@ export async function listOutages(
     throw new InvalidOptionError(
       "service",
       service,
-      `a member of remoteKinds.${wanted[0]}.http.members`,
+      `a member of remoteKinds.${wanted[0]}.http.members, or a container of its docker`,
     );
   return all.filter(({ endMs = fromMs }) => endMs >= fromMs).sort((a, b) => b.startMs - a.startMs);
 }

@@ -4,6 +4,8 @@ import type { StoredOutage } from "./outage-log.ts";
 
 /** Automatic restarts after which the mesh gives a service up. */
 export const MAX_RESTARTS = 3;
+/** How long one restart may take, ms. */
+export const MAX_COMMAND_MS = 60_000;
 /** Being up for this long resets that count, and resolves the alert of a service that flaps, ms. */
 export const STABLE_MS = 600_000;
 /** A service flaps after this many outages within an hour. */

@@ -1,20 +1,16 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import { keyOfName } from "../../api/named/name.ts";
-import type { ServiceRestart } from "../../api/named/services.ts";
+import type { ServiceRestart, ServiceState } from "../../api/named/services.ts";
 import type { Alert } from "../../api/services/alert-api.ts";
 import { describeRestartEnd } from "../../coordination/registry/agent-health.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
 import type { CommandEnd } from "../../platform/run-command.ts";
 import type { AlertSink } from "../../supervisors/alerts/alert-board.ts";
-import type { ServiceHealth } from "./health.ts";
-import type { Member } from "./options.ts";
 import {
   OutageLog,
   type OutageLogPorts,
   type ServiceAlarm,
   type StoredOutage,
 } from "./outage-log.ts";
-import { restartCommandOf } from "./restart-command.ts";
 import {
   FLAPPING_OUTAGES,
   isFlapping,
@@ -38,19 +34,38 @@ export interface SupervisionPorts extends OutageLogPorts {
   readonly isUnderMaintenance: (name: string) => boolean;
   /** Records an outage's duration in the KPIs, ms. */
   readonly recovered: (ms: number) => void;
-  /** Runs a restart command. Never rejects. */
-  readonly run: (command: readonly string[]) => Promise<CommandEnd>;
 }
 
-/** What supervision reads of the probes. */
-export type ProbeFindings = Pick<ServiceHealth, "state" | "failure" | "failingSinceMs">;
+/** What may restart a member that is down: the policy and `heal`, only `heal`, or nothing. */
+export type Remedy = "restart" | "heal" | "none";
 
-/** One service, for as long as this node probes it: records its outages, alerts, and runs its restart command. */
+/** What supervision knows of a member, from its probes or from Docker. */
+export interface Findings {
+  readonly state: ServiceState;
+  /** What is wrong; undefined if nothing is. */
+  readonly failure: string | undefined;
+  /** Since when it has been failing, ms of the mesh clock. */
+  readonly failingSinceMs: number;
+  readonly remedy: Remedy;
+  /** Since when it may have been booting, ms of the mesh clock; undefined if it is not. */
+  readonly bootingSinceMs: number | undefined;
+  /** It is neither up nor down, because it was stopped on purpose. */
+  readonly isStopped?: boolean;
+}
+
+/** How one member is restarted. */
+export interface RestartSettings {
+  /** Undefined if it never is. Never rejects. */
+  readonly restart: ((isManual: boolean) => Promise<CommandEnd>) | undefined;
+  readonly startupMs: number;
+}
+
+/** One service or container, for as long as this node watches it: records its outages, alerts, and restarts it. */
 export class SupervisedService {
   readonly name: string;
-  readonly health: ProbeFindings;
+  readonly health: Findings;
   readonly log: OutageLog;
-  member: Pick<Member, "restart" | "startupMs">;
+  member: RestartSettings;
   /** Set while a restart waits for its turn or runs. */
   restarting: Promise<unknown> | undefined;
   readonly #ports: SupervisionPorts;
@@ -60,13 +75,11 @@ export class SupervisedService {
   /** What this process has raised, delivered or not; undefined until it has raised something. */
   #raised: { readonly alarm: ServiceAlarm | undefined } | undefined;
   #isReleased = false;
+  /** It has been up in this process, or has an outage from before that. */
+  #isPastBoot = false;
+  #hasBegunOutage = false;
 
-  constructor(
-    name: string,
-    member: SupervisedService["member"],
-    health: ProbeFindings,
-    ports: SupervisionPorts,
-  ) {
+  constructor(name: string, member: RestartSettings, health: Findings, ports: SupervisionPorts) {
     this.name = name;
     this.member = member;
     this.health = health;
@@ -93,7 +106,12 @@ export class SupervisedService {
   /** Whether it is down, has a command, and is not under maintenance. */
   get isRestartable(): boolean {
     if (this.#isReleased || this.health.state !== "down" || !this.member.restart) return false;
-    return !this.isUnderMaintenance;
+    return this.health.remedy !== "none" && !this.isUnderMaintenance;
+  }
+
+  /** Whether it has not been up yet, and still has time to boot before it alerts. */
+  get isInFirstBoot(): boolean {
+    return !this.#isPastBoot && this.#ports.clock.nowMs() - this.#beganMs < this.member.startupMs;
   }
 
   /** Whether the stored outages have been read, or are no longer waited for. */
@@ -118,21 +136,24 @@ export class SupervisedService {
   /** Brings the outages and the alert up to date. Call it after a probe has changed the state, and about once a second. */
   review(): void {
     this.log.sync();
+    if (this.health.state === "up" || (this.log.open !== undefined && !this.#hasBegunOutage))
+      this.#isPastBoot = true;
     if (!this.isReady) return;
     if (this.health.state === "down") this.#reviewDown();
     else if (this.health.state === "up") this.#reviewUp();
+    else if (this.health.isStopped) this.#endOutage("was stopped");
   }
 
-  /** Runs the command, and records that in the open outage. */
+  /** Restarts it, and records that in the open outage. Call it only while it {@link isRestartable}. */
   async restart(isManual: boolean): Promise<CommandEnd> {
-    const { run, log, wallMs } = this.#ports;
+    const { log, wallMs } = this.#ports;
+    const run = this.member.restart as NonNullable<RestartSettings["restart"]>;
     const { startMs } = this.log.open ?? this.#beginOutage(false);
-    const command = restartCommandOf(keyOfName(this.name), this.member.restart);
     const begun: ServiceRestart = { atMs: Math.round(wallMs()), ...(isManual && { isManual }) };
     // Before the command, so that a crash of the mesh does not reset the count.
     this.log.update(startMs, ({ restarts }) => ({ restarts: withRestart(restarts, begun) }));
-    log.warn({ service: this.name, program: command[0] }, "restarting a service");
-    const end = await run(command);
+    log.warn({ service: this.name }, "restarting a service");
+    const end = await run(isManual);
     const { output, ...outcome } = end;
     const level = end.exitCode === 0 ? "info" : "warn";
     log[level]({ service: this.name, ...end }, "the restart command of a service has ended");
@@ -153,21 +174,29 @@ export class SupervisedService {
   async remove(): Promise<void> {
     this.#isReleased = true;
     await this.log.syncing;
+    this.#endOutage("was removed from the members");
+  }
+
+  #endOutage(why: string): void {
     this.log.end();
-    if (this.#alarm !== undefined) this.#raise(undefined, "was removed from the members");
+    if (this.#alarm !== undefined) this.#raise(undefined, why);
   }
 
   #dueStep(): "restart" | "give up" | undefined {
     if (!this.isRestartable || this.log.open === undefined) return undefined;
+    const { remedy, bootingSinceMs = Number.NEGATIVE_INFINITY } = this.health;
+    const { startupMs } = this.member;
+    const nowMs = this.#ports.clock.nowMs();
+    if (remedy !== "restart" || nowMs - bootingSinceMs < startupMs) return undefined;
     const count = restartCount(this.log.outages);
-    const waitedMs = this.#ports.clock.nowMs() - this.#waitsFromMs;
-    if (waitedMs < restartWaitMs(this.member.startupMs, count)) return undefined;
+    if (nowMs - this.#waitsFromMs < restartWaitMs(startupMs, count)) return undefined;
     return count < MAX_RESTARTS ? "restart" : "give up";
   }
 
   #beginOutage(isMaintenance: boolean): StoredOutage {
     const { failure: reason = "", failingSinceMs } = this.health;
     const startMs = Math.round(failingSinceMs + wallOffsetMs(this.#ports.clock));
+    this.#hasBegunOutage = true;
     this.log.begin({ startMs, reason, restarts: [], ...(isMaintenance && { isMaintenance }) });
     return this.log.open as StoredOutage;
   }
@@ -178,6 +207,7 @@ export class SupervisedService {
     if (isMaintenance) return void this.postpone();
     const { failure } = this.health;
     if (this.#alarm === undefined) {
+      if (this.isInFirstBoot) return;
       const flaps = isFlapping(this.log.outages)
         ? `. It has had ${FLAPPING_OUTAGES} outages in an hour, so this alert lasts until it has been up for ${spanOf(STABLE_MS)}`
         : "";

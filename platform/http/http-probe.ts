@@ -10,9 +10,12 @@ import { MAX_HEADER_BYTES } from "./http-connections.ts";
 import { requestHeaders } from "./http-headers.ts";
 import type { HttpPool } from "./http-pool.ts";
 import { bareHost, proxyFor } from "./http-proxy.ts";
+import { wasConnectionClosed } from "./http-retry.ts";
 
 /** How long the rest of an answer is read, ms. Many servers log an error if the connection closes while they write. */
 const END_MS = 500;
+/** How long a TCP probe waits for a greeting or a close, ms. It takes at most half of the time that the probe has left. */
+const HOLD_MS = 250;
 
 /** What a probe has found. */
 export interface ProbeAnswer {
@@ -22,6 +25,8 @@ export interface ProbeAnswer {
   readonly location: string | undefined;
   /** From the end of the handshakes to the response's headers; for a TCP probe, the handshake itself, ms. */
   readonly roundTripMs: number;
+  /** For a TCP probe: the server has closed the connection at once, without a byte. */
+  readonly isClosedAtOnce?: boolean;
 }
 
 /** Sends one probe on a new connection, and returns a function that abandons it. Calls `done` at most once, and never synchronously. */
@@ -34,6 +39,8 @@ export interface ProbeTarget {
   readonly headers: Readonly<Record<string, string>>;
   /** Accepts any certificate. */
   readonly insecure: boolean;
+  /** After this time the probe is abandoned, ms. */
+  readonly timeoutMs: number;
 }
 
 /** Shared by all probes, because each context has its own copy of the settings of TLS. */
@@ -46,7 +53,7 @@ export function prepareProbe(
   clock: Clock,
 ): Probe {
   const url = new URL(target.url);
-  if (url.protocol === "tcp:") return tcpProbe(url, clock);
+  if (url.protocol === "tcp:") return tcpProbe(url, target.timeoutMs, clock);
   return isDirect(url) ? directProbe(url, target, clock) : pooledProbe(target, pool, clock);
 }
 
@@ -59,16 +66,40 @@ function isDirect(url: URL): boolean {
   }
 }
 
-function tcpProbe({ hostname, port }: URL, clock: Clock): Probe {
+function tcpProbe({ hostname, port }: URL, timeoutMs: number, clock: Clock): Probe {
   const address = { host: bareHost(hostname), port: Number(port) };
   return (done) => {
     const startMs = clock.nowMs();
-    const socket = connect(address, () => {
+    let roundTripMs: number | undefined;
+    let hold: NodeJS.Timeout | undefined;
+    let isOver = false;
+    const abandon = (): void => {
+      isOver = true;
+      clearTimeout(hold);
       socket.destroy();
-      done({ status: undefined, location: undefined, roundTripMs: clock.nowMs() - startMs });
+    };
+    const end = (outcome: ProbeAnswer | Error): void => {
+      if (isOver) return;
+      abandon();
+      done(outcome);
+    };
+    const answer = (isClosedAtOnce: boolean): void =>
+      end({
+        status: undefined,
+        location: undefined,
+        roundTripMs: roundTripMs ?? clock.nowMs() - startMs,
+        isClosedAtOnce,
+      });
+    const socket = connect(address, () => {
+      roundTripMs = clock.nowMs() - startMs;
+      // After a pause of this thread, timers run before a close that has already arrived is read.
+      const holdMs = Math.min(HOLD_MS, Math.max(0, timeoutMs - roundTripMs) / 2);
+      hold = setTimeout(() => setImmediate(answer, false), holdMs);
     });
-    socket.on("error", done);
-    return () => void socket.destroy();
+    socket.on("data", () => answer(false)).on("end", () => answer(true));
+    // A reset can arrive before this thread has learned of the connection.
+    socket.on("error", (error) => (wasConnectionClosed(error) ? answer(true) : end(error)));
+    return abandon;
   };
 }
 

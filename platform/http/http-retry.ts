@@ -29,6 +29,11 @@ const UNTRUSTED = [
   "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
   "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
 ];
+/** Errors of a certificate, a proxy, or a port with another protocol. The server's process is running. */
+const MISCONFIGURED =
+  /CERT|^UNABLE_TO_VERIFY|^ERR_SSL_|^EPROTO$|^HPE_INVALID_CONSTANT$|HEADERS?_OVERFLOW$|^UND_ERR_PRX_|^MESH_PROXY_REFUSED$/;
+/** Errors of an address at which nothing listens. */
+const NOT_LISTENING = /^(?:ECONNREFUSED|ENOTFOUND|EHOSTUNREACH)$/;
 const NOT_IMPLEMENTED = 501;
 /** Plain words for the commonest errors of a connection. */
 const PROBLEMS: ReadonlyMap<string, string> = new Map([
@@ -90,6 +95,16 @@ export function wasNeverSent(error: unknown): boolean {
 /** Whether a request failed because the other side closed its connection. */
 export function wasConnectionClosed(error: unknown): boolean {
   return codesOf(error).some((code) => CLOSED.has(code));
+}
+
+/** Whether a request failed because of settings, which a restart of the server leaves as they are. */
+export function isMisconfigured(error: unknown): boolean {
+  return codesOf(error).some((code) => MISCONFIGURED.test(code));
+}
+
+/** Whether a request failed because nothing accepts connections at its address. */
+export function isNotListening(error: unknown): boolean {
+  return codesOf(error).some((code) => NOT_LISTENING.test(code));
 }
 
 /** The codes of an error and its causes. Client libraries wrap the errors of their `fetch`. */

@@ -4,6 +4,7 @@ import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { isRecord } from "../../coordination/primitives/values.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import { variableHint } from "../../platform/variable-hint.ts";
+import type { AlertFormat } from "../../supervisors/alerts/alert-formats.ts";
 
 const FIELDS = ["url", "format", "headers"];
 /** Maximum webhooks in the option `alerts`. */
@@ -14,7 +15,7 @@ export interface Webhook {
   /** Such as `alerts[0]`. */
   readonly name: string;
   readonly url: string;
-  readonly format: "json" | "text";
+  readonly format: AlertFormat;
   readonly headers: Readonly<Record<string, string>>;
 }
 
@@ -38,7 +39,7 @@ export function readWebhooks({ alerts = [] }: MeshOptions): Webhook[] {
     return {
       name,
       url,
-      format: read.oneOf("format", ["json", "text"]),
+      format: read.oneOf("format", ["json", "text", "discord", "gotify", "pushover"]),
       headers: read.headers("headers"),
     };
   });

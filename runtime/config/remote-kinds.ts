@@ -3,7 +3,7 @@
 import { isKindName, MAX_KIND_BYTES } from "../../actors/thread/names.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import type { RemoteKind, RemoteKindOptions } from "../../api/named/devices.ts";
+import { hasMembers, type RemoteKind, type RemoteKindOptions } from "../../api/named/devices.ts";
 import { isRecord } from "../../coordination/primitives/values.ts";
 import {
   IMPEDANCE_CLASSES,
@@ -15,6 +15,7 @@ import {
   firmwareOf,
   joinsWhenCalled,
 } from "../../network/devices/mqtt/options.ts";
+import { readDocker } from "../../network/services/docker-options.ts";
 import { type Member, readMembers } from "../../network/services/options.ts";
 
 const FIELDS: readonly (keyof RemoteKindOptions)[] = [
@@ -28,6 +29,7 @@ const FIELDS: readonly (keyof RemoteKindOptions)[] = [
   "twin",
   "mqtt",
   "http",
+  "docker",
 ];
 const DEFAULT_IDLE_MS = 600_000;
 const MIN_IDLE_MS = 100;
@@ -42,25 +44,31 @@ export function hasKinds({ kinds, remoteKinds }: MeshOptions): boolean {
 }
 
 /** The remote kinds, ordered by name so that all nodes number them alike. Throws InvalidOptionError. */
-export function readRemoteKinds({ remoteKinds }: MeshOptions): RemoteKindPlan[] {
+export function readRemoteKinds({ remoteKinds, nodes }: MeshOptions): RemoteKindPlan[] {
   if (remoteKinds === undefined) return [];
   if (!isRecord(remoteKinds) || Object.keys(remoteKinds).length === 0) {
     const expected = "an object with at least one kind, such as { lamp: {} }";
     throw new InvalidOptionError("remoteKinds", remoteKinds, expected);
+  }
+  const local = Object.keys(remoteKinds).find((name) => remoteKinds[name]?.docker !== undefined);
+  if (nodes !== undefined && local !== undefined) {
+    const expected =
+      "no docker on several nodes, because an engine has only its own machine's containers; run a separate mesh on each machine";
+    throw new InvalidOptionError(`remoteKinds.${local}`, "docker", expected);
   }
   return Object.keys(remoteKinds)
     .sort()
     .map((name) => readKind(name, remoteKinds[name] ?? {}));
 }
 
-/** Whether a kind's devices join with a token. Those of MQTT, and services, do not. */
-export function acceptsJoins({ mqtt, http }: RemoteKindOptions): boolean {
-  return mqtt === undefined && http === undefined;
+/** Whether a kind's devices join with a token. Those of MQTT, services and containers do not. */
+export function acceptsJoins(kind: RemoteKindOptions): boolean {
+  return kind.mqtt === undefined && !hasMembers(kind);
 }
 
 /** What workers get of a remote kind. */
 export function workerSettingsOf(kind: RemoteKindPlan): RemoteKindSettings {
-  const { name, idleMs, atMostOnce, impedanceClass, mqtt, http } = kind;
+  const { name, idleMs, atMostOnce, impedanceClass, mqtt } = kind;
   return {
     name,
     idleMs,
@@ -70,7 +78,9 @@ export function workerSettingsOf(kind: RemoteKindPlan): RemoteKindSettings {
       keyLevels: firmwareOf(mqtt).firmware === "zigbee2mqtt" ? "several" : "one",
       joinsWhenCalled: joinsWhenCalled(mqtt),
     }),
-    ...(http && { members: Object.fromEntries(readMembers(name, kind).map(memberSettingsOf)) }),
+    ...(hasMembers(kind) && {
+      members: Object.fromEntries(readMembers(name, kind).map(memberSettingsOf)),
+    }),
   };
 }
 
@@ -131,5 +141,9 @@ function readKind(name: string, options: RemoteKindOptions): RemoteKindPlan {
         `no ${field} with http, because services do not join`,
       );
   readMembers(name, options);
-  return { ...options, name, idleMs };
+  if (options.docker === undefined) return { ...options, name, idleMs };
+  for (const field of ["http", "mqtt", "joinToken", "capabilities"] as const)
+    if (options[field] !== undefined)
+      throw new InvalidOptionError(at, field, `no ${field} with docker; use another kind for that`);
+  return { ...options, name, idleMs, docker: readDocker(name, options.docker, process.env) };
 }

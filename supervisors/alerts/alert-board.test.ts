@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { systemLater as later } from "../../platform/scheduler.ts";
 import { AlertBoard } from "./alert-board.ts";
 import { AlertChannel } from "./alert-channel.ts";
+import { alertBody } from "./alert-formats.ts";
 import { alertMessage } from "./alert-message.ts";
 
 beforeEach(() => void vi.useFakeTimers({ now: 0 }));
@@ -38,7 +39,7 @@ function boardWith(webhooks: number) {
   return { board, hooks, listener };
 }
 
-test("129 deaths within a heartbeat are two messages, which name them all", async () => {
+test("129 deaths within a heartbeat are two messages, which name or count them all", async () => {
   const { board, hooks } = boardWith(1);
   for (let i = 0; i < 129; i++) {
     board.raise(alertOf(`api-${i}`));
@@ -48,7 +49,11 @@ test("129 deaths within a heartbeat are two messages, which name them all", asyn
   const [{ posts }] = hooks;
   expect(posts.map(({ atS }) => atS)).toEqual([1, 11]);
   expect(posts.flatMap(({ alerts }) => alerts)).toHaveLength(129);
-  expect(new Set(posts.flatMap(({ text }) => text.match(/api-\d+/g))).size).toBe(129);
+  const leftOut = posts.reduce(
+    (sum, { text }) => sum + Number(/left out: (\d+)$/.exec(text)?.[1] ?? 0),
+    0,
+  );
+  expect(new Set(posts.flatMap(({ text }) => text.match(/api-\d+/g))).size + leftOut).toBe(129);
 });
 
 test("a message keeps both ends of a short outage", async () => {
@@ -77,7 +82,7 @@ test("a failing webhook is retried with back-off, keeps the newest alerts, and d
   const { alerts, text } = dead.posts.at(-1);
   expect([alerts.length, alerts[0].subject]).toEqual([1000, "service:s1"]);
   expect(text).toContain("2 older alerts were dropped");
-  expect(Buffer.byteLength(text)).toBeLessThan(4000);
+  expect(Buffer.byteLength(text)).toBeLessThanOrEqual(2000);
   expect(board.webhooks()[0]).toEqual({ name: "alerts[0]", waiting: 0 });
 });
 
@@ -92,6 +97,44 @@ test("an alert counts as delivered only once a webhook has accepted it", async (
   hooks[0].failure = undefined;
   await pass(1);
   expect(onDelivered).toHaveBeenCalledOnce();
+});
+
+test("a refused message blocks no later one, and is shown until a test succeeds", async () => {
+  const { board, hooks } = boardWith(1);
+  hooks[0].failure = { why: "status 400", isRefused: true };
+  board.raise(alertOf("first"));
+  await pass(300);
+  hooks[0].failure = undefined;
+  board.raise(alertOf("second"));
+  await pass(300);
+  expect(hooks[0].posts.map(({ text }) => text)).toEqual([
+    "FIRING: service:first is down",
+    "FIRING: service:second is down\n1 older alerts were dropped before they could be delivered.",
+  ]);
+  expect(board.webhooks()).toEqual([{ name: "alerts[0]", waiting: 0, refusal: "status 400" }]);
+  const tested = board.test();
+  await pass(20);
+  expect(await tested).toEqual([{ name: "alerts[0]", waiting: 0 }]);
+});
+
+test.each([
+  ["json", "text", 2000, {}],
+  ["discord", "content", 2000, { allowed_mentions: { parse: [] } }],
+  ["gotify", "message", 2000, { priority: 5 }],
+  ["pushover", "message", 1024, { token: "a", user: "b" }],
+])("the format %s has its text in %s, of at most %i characters", (format, field, most, others) => {
+  for (const length of [1, 60, 150, 400]) {
+    const alerts = Array.from({ length: 1000 }, (_, i) =>
+      alertOf(`s${i}`, i % 2 ? "firing" : "resolved", "@é".repeat(length)),
+    );
+    const body = JSON.parse(
+      alertBody({ format, url: "https://hooks.example/?token=a&user=b" }, alerts, 123_456),
+    );
+    expect(body).toMatchObject(others);
+    expect(body[field].length).toBeLessThanOrEqual(most);
+    const named = body[field].match(/service:s\d+/g).length;
+    expect(body[field].split("\n").at(-1)).toBe(`Alerts left out: ${1000 - named}`);
+  }
 });
 
 test("a test reports its failure, and is not retried", async () => {

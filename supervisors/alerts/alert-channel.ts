@@ -17,6 +17,8 @@ const MAX_RETRY_AFTER_MS = 600_000;
 export interface DeliveryFailure {
   readonly why: string;
   readonly retryAfterMs?: number | undefined;
+  /** The same message would fail again. */
+  readonly isRefused?: boolean;
 }
 
 /** The dependencies of {@link AlertChannel}. */
@@ -48,6 +50,7 @@ export class AlertChannel {
   #dropped = 0;
   #failures = 0;
   #failure: string | undefined;
+  #refusal: string | undefined;
   #cancelTimer: (() => void) | undefined;
 
   /** `name` stands for the webhook in logs and listings, because its URL is a secret. */
@@ -56,7 +59,7 @@ export class AlertChannel {
     this.#ports = ports;
   }
 
-  /** Queues an alert, which is retried until the webhook accepts it. */
+  /** Queues an alert, which is retried until the webhook accepts or refuses it. */
   add(alert: Alert, onDelivered: () => void): void {
     this.#queue({ alert, onDelivered });
   }
@@ -72,6 +75,7 @@ export class AlertChannel {
       name: this.#name,
       waiting,
       ...(this.#failure !== undefined && { failure: this.#failure }),
+      ...(this.#refusal !== undefined && { refusal: this.#refusal }),
     };
   }
 
@@ -116,6 +120,7 @@ export class AlertChannel {
     this.#posting = [];
     this.#failure = failure?.why;
     if (failure === undefined) this.#delivered(batch, dropped);
+    else if (failure.isRefused) this.#refused(batch, failure);
     else this.#failed(batch, failure);
     for (const { onTried } of batch) onTried?.();
   }
@@ -123,8 +128,18 @@ export class AlertChannel {
   #delivered(batch: readonly Waiting[], dropped: number): void {
     this.#failures = 0;
     this.#dropped -= dropped;
+    if (batch.some(({ onTried }) => onTried !== undefined)) this.#refusal = undefined;
     this.#wait(MIN_MESSAGE_GAP_MS);
     for (const { onDelivered } of batch) onDelivered?.();
+  }
+
+  /** A retry would hold back all later alerts. The next message counts these as dropped. */
+  #refused(batch: readonly Waiting[], { why }: DeliveryFailure): void {
+    this.#ports.log.warn({ webhook: this.#name, why }, "a webhook has refused a message of alerts");
+    this.#failures = 0;
+    this.#refusal = why;
+    this.#dropped += batch.filter(({ onTried }) => onTried === undefined).length;
+    this.#wait(MIN_MESSAGE_GAP_MS);
   }
 
   #failed(batch: readonly Waiting[], { why, retryAfterMs = 0 }: DeliveryFailure): void {

@@ -4,8 +4,8 @@ import type { Alert } from "../../api/services/alert-api.ts";
 /** Alerts that get a line each. Further ones are only named. */
 const MAX_LINES = 8;
 const MAX_LINE_LENGTH = 300;
-/** Slack cuts a longer text into several messages, and ntfy makes it an attachment. */
-const MAX_TEXT_BYTES = 3900;
+/** Discord refuses a text of more than this many characters. Bytes are never fewer, and are what ntfy limits. */
+const MAX_TEXT_BYTES = 2000;
 /** Room for the words around the lists of names. */
 const SUMMARY_BYTES = 200;
 /** Invisible, but it ends a mention or a link. */
@@ -15,12 +15,13 @@ const ZERO_WIDTH_SPACE = "\u200b";
 export function alertMessage(
   given: readonly Alert[],
   dropped: number,
+  maxBytes: number = MAX_TEXT_BYTES,
 ): { text: string; alerts: Alert[] } {
   const alerts = given.map((alert) => ({ ...alert, text: inertText(alert) }));
   // An alert about a whole kind explains the others.
   const ordered = [...alerts.filter(isOfKind), ...alerts.filter((alert) => !isOfKind(alert))];
   const lines: string[] = [];
-  let freeBytes = MAX_TEXT_BYTES - SUMMARY_BYTES;
+  let freeBytes = maxBytes - SUMMARY_BYTES;
   for (const { state, text } of ordered.slice(0, MAX_LINES)) {
     const line = `${state.toUpperCase()}: ${text}`;
     if (Buffer.byteLength(line) >= freeBytes) break;
@@ -31,9 +32,17 @@ export function alertMessage(
   const groups = (["firing", "resolved"] as const)
     .map((state) => rest.filter((alert) => alert.state === state))
     .filter(({ length }) => length > 0);
-  lines.push(...groups.map((group) => summaryOf(group, freeBytes / groups.length)));
+  let leftOut = 0;
+  for (const group of groups) {
+    const named = subjectsWithin(group, freeBytes / groups.length);
+    const unnamed = group.filter(({ subject }) => !named.includes(subject)).length;
+    const list = [...named, ...(unnamed > 0 ? ["…"] : [])].join(", ");
+    lines.push(`${group[0].state.toUpperCase()}: ${group.length} more: ${list}`);
+    leftOut += unnamed;
+  }
   if (dropped > 0)
     lines.push(`${dropped} older alerts were dropped before they could be delivered.`);
+  if (leftOut > 0) lines.push(`Alerts left out: ${leftOut}`);
   return { text: lines.join("\n"), alerts };
 }
 
@@ -41,16 +50,13 @@ function isOfKind({ subject }: Alert): boolean {
   return subject.endsWith(":*");
 }
 
-/** Counts alerts of one state, and names as many as fit. */
-function summaryOf(alerts: readonly Alert[], maxBytes: number): string {
-  const subjects = [...new Set(alerts.map(({ subject }) => subject))];
+/** As many of the alerts' subjects as fit into a list. */
+function subjectsWithin(alerts: readonly Alert[], maxBytes: number): string[] {
   let bytes = 0;
-  const named = subjects.filter((subject) => {
+  return [...new Set(alerts.map(({ subject }) => subject))].filter((subject) => {
     bytes += Buffer.byteLength(subject) + 2;
     return bytes <= maxBytes;
   });
-  const list = [...named, ...(named.length < subjects.length ? ["…"] : [])].join(", ");
-  return `${alerts[0].state.toUpperCase()}: ${alerts.length} more: ${list}`;
 }
 
 /**

@@ -61,7 +61,8 @@ test("the guide's command turns a Compose project into members, and names the co
   });
   expect(stderr.trim()).toBe(shown[0]);
   expect(readRemoteKinds({ remoteKinds: parse(stdout)["remote-kinds"] })[0].http).toEqual({
-    restart: ["docker", "compose", "--project-name", "home", "restart", "{key}"],
     members: { web: "http://127.0.0.1:8080", db: "tcp://[::1]:15432", git: "tcp://127.0.0.1:2222" },
   });
+  const { restart } = parse(stdout.replace("# restart", "restart"))["remote-kinds"].service.http;
+  expect(restart).toEqual(["docker", "compose", "--project-name", "home", "restart", "{key}"]);
 });

@@ -1,5 +1,7 @@
 // Probes, restarts, alerts and reloads of services.
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { meshMetrics } from "../../dist/index.js";
@@ -55,6 +57,31 @@ test("twenty deaths at once are at most two messages, no restart, and no healthy
   expect([sectors.healthy < sectors.total, mode]).toEqual([true, "FULL"]);
   expect(await meshMetrics(mesh)).toContain('mesh_service_up{kind="service",key="s7"} 0');
   expect((await mesh.why("service:s7")).health.isRestartWithheld).toBe(true);
+});
+
+test("a port that begins to close at once is down, also for the next mesh, unless it always did", async () => {
+  let isAlive = true;
+  const members = {};
+  for (const [key, onConnection] of Object.entries({
+    waits: (socket) => (isAlive ? socket.resume() : socket.resetAndDestroy()),
+    greets: (socket) => socket.end(isAlive ? "220 ready" : ""),
+    closes: (socket) => socket.end(),
+  })) {
+    const server = createServer((socket) => onConnection(socket.on("error", () => {})));
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => void server.close());
+    members[key] = `tcp://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  }
+  const options = { dataDir: temporaryDirectory(), control: false };
+  const first = await startFleet({ members }, options);
+  await until("all are up", () => first.status().agents.active === 3);
+  isAlive = false;
+  for (const key of ["waits", "greets"]) await untilState(first, key, "down");
+  expect((await first.why("service:closes")).health).toMatchObject({ closesAtOnce: true });
+  await first.stop();
+  const second = await startFleet({ members }, options);
+  for (const key of ["waits", "greets"]) await untilState(second, key, "down");
+  await untilState(second, "closes", "up");
 });
 
 test("a restart program that could not start gets one warning at the start", async () => {
@@ -278,7 +305,7 @@ test("a failed run and a mode other than FULL alert, until they end", async () =
 });
 
 test("the prompt prints alerts, lists outages, and reloads the config file", async () => {
-  const [{ dead, membersOf }, webhook] = [await sharedServer(), await recordingWebhook()];
+  const [{ server, dead, membersOf }, webhook] = [await sharedServer(), await recordingWebhook()];
   const cwd = temporaryDirectory();
   const write = (keys: string[], more = "") =>
     writeFileSync(
@@ -290,7 +317,6 @@ remote-kinds:
     http: { restart: [sleep, 0], startup: 1h, probe-timeout: 20s, members: ${JSON.stringify(membersOf(...keys))} }`,
     );
   const many = Array.from({ length: 60 }, (_, i) => `s${i}`);
-  for (const key of many) dead.add(key);
   write(["auth"]);
   await using terminal = new Terminal(cwd, {}, { MESH_WORKERS: "1", MESH_WATCHDOG: "1m" });
   const answers = (line: string, pattern: RegExp) => {
@@ -308,6 +334,10 @@ remote-kinds:
   await answers("reload --members", /require a restart of the mesh, got "drain"/);
   write(["auth", ...many]);
   await answers("reload --members", /added: service:s0, /);
+  // One that has never been up would get its hour to boot.
+  const probes = () => server.probes.filter(({ url }) => url !== "/auth").map(({ url }) => url);
+  await until("each has been probed", () => new Set(probes()).size === many.length);
+  for (const key of many) dead.add(key);
   await terminal.says(/FIRING: service:s59 is down: GET \/s59 answered 502/);
   await answers("alerts test", /alerts\[0\] fails: status 500/);
   await answers("status", /and 59 more/);

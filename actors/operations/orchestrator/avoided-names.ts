@@ -33,6 +33,8 @@ export class AvoidedNames {
   #routes = new Map<string, AvoidedRoute>();
   /** The names' hashes, which rule out nearly all rows without decoding a name. */
   #hashes = new Set<number>();
+  /** The kinds that are avoided as a whole. */
+  #kinds = new Set<string>();
   /** By row: the avoided agents on other nodes, as last listed. The name table has only this node's agents. */
   readonly #elsewhere = new Map<number, string>();
   #isListing = false;
@@ -62,15 +64,16 @@ export class AvoidedNames {
     }
   }
 
-  /** Throws InvalidOptionError unless a name can be avoided now, and MESH_UNSUPPORTED during an upgrade from 0.4.0. */
+  /** Throws InvalidOptionError unless a name or `kind:*` can be avoided now, and MESH_UNSUPPORTED while a node runs that could not follow. */
   check(name: string): void {
-    this.checkAgent("target", name);
+    const isKind = this.#names.outline.some((kind) => name === `${kind.name}:*`);
+    if (!isKind) this.checkAgent("target", name);
     if (this.#routes.size >= MAX_AVOIDED_NAMES && !this.#routes.has(name)) {
       const expected = `at most ${MAX_AVOIDED_NAMES} avoided names; allow some first`;
       throw new InvalidOptionError("target", name, expected);
     }
-    if (!this.#names.peersAvoidNames) {
-      const text = `route: ${name} cannot be avoided while a node of version 0.4.0 or earlier runs; finish the upgrade first`;
+    if (!(isKind ? this.#names.peersAvoidKinds : this.#names.peersAvoidNames)) {
+      const text = `route: ${name} cannot be avoided while a node of version ${isKind ? "0.6.0" : "0.4.0"} or earlier runs; finish the upgrade first`;
       throw new MeshError("MESH_UNSUPPORTED", text);
     }
   }
@@ -94,6 +97,11 @@ export class AvoidedNames {
     return [...this.#routes.values()];
   }
 
+  /** Whether an agent is avoided, by its name or with its kind. */
+  covers(name: string): boolean {
+    return this.#routes.has(name) || (this.#kinds.size > 0 && this.#kinds.has(kindOfName(name)));
+  }
+
   /** Records where the avoided agents are among those that a sector has listed for a kind. */
   noteListing(
     kind: string,
@@ -105,7 +113,7 @@ export class AvoidedNames {
       if (kindOfName(name) === kind && sectorOf(this.#view.topology, row) === sector)
         this.#elsewhere.delete(row);
     for (const [row, name] of agents) {
-      if (this.#routes.has(name)) this.#elsewhere.set(row, name);
+      if (this.covers(name)) this.#elsewhere.set(row, name);
       else this.#elsewhere.delete(row);
     }
   }
@@ -119,9 +127,13 @@ export class AvoidedNames {
     if (this.#isListing) return;
     const places = new Map<string, [kind: string, sector: number]>();
     for (const name of this.#routes.keys()) {
-      const [kind, sector] = [kindOfName(name), sectorOfName(name, topology.sectors)];
-      if (placement[sector * topology.agentsPerSector] === 0)
-        places.set(`${kind} ${sector}`, [kind, sector]);
+      const kind = kindOfName(name);
+      const sectors = this.#kinds.has(kind)
+        ? Array(topology.sectors).keys()
+        : [sectorOfName(name, topology.sectors)];
+      for (const sector of sectors)
+        if (placement[sector * topology.agentsPerSector] === 0)
+          places.set(`${kind} ${sector}`, [kind, sector]);
     }
     if (places.size === 0) return;
     this.#isListing = true;
@@ -138,13 +150,17 @@ export class AvoidedNames {
   #apply(routes: Map<string, AvoidedRoute>): void {
     this.#routes = routes;
     this.#hashes = new Set(Array.from(routes.keys(), (name) => hashOf(name) | 0));
-    for (const [row, name] of this.#elsewhere) if (!routes.has(name)) this.#elsewhere.delete(row);
+    this.#kinds = new Set(
+      [...routes.keys()].filter((name) => keyOfName(name) === "*").map(kindOfName),
+    );
+    for (const [row, name] of this.#elsewhere) if (!this.covers(name)) this.#elsewhere.delete(row);
     this.#view.routes.avoidByName(routes.size === 0 ? undefined : (row) => this.#has(row));
   }
 
   #has(row: number): boolean {
     if (!isNamedRow(this.#view.topology, row)) return false;
     if (this.#view.placement[row] === 0) return this.#elsewhere.has(row);
+    if (this.#kinds.size > 0) return this.covers(this.#names.nameOf(row) ?? "");
     return (
       this.#hashes.has(this.#names.hashAt(row)) && this.#routes.has(this.#names.nameOf(row) ?? "")
     );

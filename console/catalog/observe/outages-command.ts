@@ -1,6 +1,7 @@
 /** `outages`: when services were down, why, and what was done. */
 import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import { hasMembers } from "../../../api/named/devices.ts";
 import type { ServiceOutage } from "../../../api/named/services.ts";
 import { describeRestartEnd } from "../../../coordination/registry/agent-health.ts";
 import { wallClock } from "../../../platform/clock.ts";
@@ -51,7 +52,7 @@ export const outagesCommand: MeshCommand = meshCommand({
     if (services === undefined)
       throw new MeshError(
         "MESH_UNKNOWN_KIND",
-        "this mesh has no services; list them under remote-kinds, with http",
+        "this mesh has no services; list them under remote-kinds, with http, or start it with --docker",
       );
     const nowMs = wallClock.nowMs();
     const all = await services.outages({
@@ -65,10 +66,13 @@ export const outagesCommand: MeshCommand = meshCommand({
 
 /** A key alone is enough if only one kind can be meant. */
 function wholeName({ devices }: Mesh, name: string): string {
-  const kinds = [...(devices?.kinds.values() ?? [])].filter(({ http }) => http !== undefined);
+  const kinds = [...(devices?.kinds.values() ?? [])].filter(hasMembers);
   if (name.includes(":")) return name;
   const meant = kinds.filter(
-    ({ http }) => kinds.length === 1 || Object.hasOwn(http?.members ?? {}, name),
+    ({ http, name: kind }) =>
+      kinds.length === 1 ||
+      devices?.services?.states().has(`${kind}:${name}`) ||
+      Object.hasOwn(http?.members ?? {}, name),
   );
   if (meant.length === 1) return `${meant[0].name}:${name}`;
   throw new InvalidOptionError("name", name, `a kind and a key, such as ${kinds[0].name}:${name}`);

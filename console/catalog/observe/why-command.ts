@@ -98,6 +98,7 @@ async function whyOf(mesh: Mesh, address: string): Promise<AgentWhy> {
 }
 
 function covers({ target }: AvoidedRoute, { address, agentClass, isUnclassified }: Why): boolean {
+  if (target.endsWith(":*")) return address.startsWith(target.slice(0, -1));
   if (target === address || (target === agentClass && !isUnclassified)) return true;
   return !address.includes(":") && address.startsWith(`${target}/`);
 }
@@ -146,6 +147,8 @@ function healthLines(health: AgentHealth): string[] {
       `- Last error, at ${formatMoment(lastError.atMs)}: ${escapeControls(lastError.message)}`,
     probeStatus !== undefined &&
       `- Its probe is answered with ${probeStatus}, which counts as up without expect`,
+    health.closesAtOnce &&
+      "- It has always closed each connection at once, which counts as up; a proxy without a server does that too",
     lastRestart && `- Last restart: ${escapeControls(describeRestart(lastRestart))}`,
     isGivenUp && "- Given up: the mesh restarts it no more, but heal does",
     health.isRestartWithheld &&

@@ -1,6 +1,7 @@
 /** `route`: manages the agents and classes that traffic avoids. */
 
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
+import { hasMembers } from "../../../api/named/devices.ts";
 import { kindOfName } from "../../../api/named/name.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
@@ -31,6 +32,8 @@ type Outcome =
       readonly wasAvoided: boolean;
       /** The conflict that still keeps the target avoided. */
       readonly heldFor: string | undefined;
+      /** The route of its whole kind, if that still keeps the target avoided. */
+      readonly heldWith?: string;
     };
 
 /** `route [list|avoid TARGET|allow TARGET]`. */
@@ -45,7 +48,7 @@ export const routeCommand: MeshCommand = meshCommand({
     action: choiceArgument(ACTIONS, "list (default), avoid or allow"),
     target: addressArgument(
       text("an address or an impedance class").optional(),
-      "an address, a name such as service:auth, or an impedance class",
+      "an address, a name such as service:auth, a kind such as service:*, or an impedance class",
     ),
     capability: textOption(
       "name",
@@ -63,11 +66,12 @@ export const routeCommand: MeshCommand = meshCommand({
     "route avoid CLASS_E_LOCAL --capability inference",
     "route allow sector-7/cluster-4/agent-12",
     "route avoid service:auth",
+    "route avoid 'service:*'",
     "route list",
   ],
   changes: ({ action }) => action === "avoid" || action === "allow",
   warnings: ({ action, target = "" }, { devices }) =>
-    action === "avoid" && target.includes(":") && devices?.kinds.get(kindOfName(target))?.http
+    action === "avoid" && target.includes(":") && hasMembers(devices?.kinds.get(kindOfName(target)))
       ? ["it gets no restart and no alert until route allow"]
       : [],
   check: ({ action = "list", target, capability, reason }, refuse) => {
@@ -97,7 +101,16 @@ export const routeCommand: MeshCommand = meshCommand({
         const wasAvoided = mesh.route.allow(String(target), defined({ capability }));
         const holds = mesh.route.list().filter((route) => route.target === target);
         const heldFor = holds.find(({ conflictId }) => conflictId !== undefined)?.conflictId;
-        return { allowed: String(target), capability, before, wasAvoided, heldFor };
+        const kind = target?.includes(":") ? `${kindOfName(target)}:*` : undefined;
+        const heldWith = mesh.route.list().find((route) => route.target === kind)?.target;
+        return {
+          allowed: String(target),
+          capability,
+          before,
+          wasAvoided,
+          heldFor,
+          ...defined({ heldWith }),
+        };
       }
     }
   },
@@ -111,7 +124,8 @@ export const routeCommand: MeshCommand = meshCommand({
   changed: (outcome) =>
     "avoided" in outcome ? outcome.changed : "allowed" in outcome && outcome.wasAvoided,
   failed: (outcome) =>
-    "wasAvoided" in outcome && (!outcome.wasAvoided || outcome.heldFor !== undefined),
+    "wasAvoided" in outcome &&
+    (!outcome.wasAvoided || (outcome.heldFor ?? outcome.heldWith) !== undefined),
 });
 
 function renderOutcome(outcome: Outcome, style: Style): string {
@@ -137,6 +151,10 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       `${allowed} stays excluded until ${heldFor} is resolved: conflicts show ${heldFor}`,
     );
   }
+  if (outcome.heldWith !== undefined)
+    return style.yellow(
+      `${outcome.allowed} stays avoided with its kind, until route allow '${outcome.heldWith}'`,
+    );
   return outcome.wasAvoided
     ? `Routing updated. Traffic${only} reaches ${style.green(outcome.allowed)} again`
     : style.red(`${outcome.allowed} was not avoided${only}`);

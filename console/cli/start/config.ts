@@ -86,6 +86,7 @@ export function readConfig(from: ConfigSources): Config {
   if (settings.agent === undefined) checkTraces(settings.traces, sources.traces, problems);
   settings.data = resolve(from.cwd, String(settings.data));
   const draft = { settings, sources, problems };
+  applyDocker(draft);
   applyKinds(draft);
   if (from.beside === true)
     settings.remoteKinds &&= withoutRestarts(settings.remoteKinds as object);
@@ -204,6 +205,19 @@ function problem(key: string, expected: string, written: Written, more = ""): st
   return `${flagOf(key)}: ${expected}, got ${written.typed ?? rejectedValue(written.value)} (${written.source})${more}`;
 }
 
+/** Adds the kind `container`, unless a kind already has `docker`. */
+function applyDocker({ settings, sources, problems }: Draft): void {
+  const { docker, remoteKinds = {} } = settings as unknown as Settings;
+  if (docker !== true || Object.values(remoteKinds).some((kind) => kind.docker !== undefined))
+    return;
+  if ("container" in remoteKinds)
+    problems.push(
+      `docker: the kind container already exists; give the option docker to another kind instead (${sources.docker})`,
+    );
+  settings.remoteKinds = { ...remoteKinds, container: { docker: {} } };
+  if (sources.remoteKinds === "default") sources.remoteKinds = sources.docker;
+}
+
 /** A mesh of kinds alone gets its shape from `maxActive`, so the settings of a fixed topology would have no effect. */
 function applyKinds({ settings, sources, problems }: Draft): void {
   const isGiven = (key: string): boolean => sources[key] !== "default";
@@ -226,6 +240,7 @@ function withoutRestarts(remoteKinds: object): object {
   const each = (named: object, change: (options: unknown) => unknown): object =>
     Object.fromEntries(Object.entries(named).map(([name, options]) => [name, change(options)]));
   return each(remoteKinds, (kind) => {
+    if (isRecord(kind) && isRecord(kind.docker)) return { ...kind, docker: without(kind.docker) };
     if (!isRecord(kind) || !isRecord(kind.http) || !isRecord(kind.http.members)) return kind;
     return { ...kind, http: without({ ...kind.http, members: each(kind.http.members, without) }) };
   });

@@ -15,8 +15,13 @@ export function joinLines(
     url === undefined
       ? "cannot join by WebSocket, because HTTP is off; they join"
       : `join at ${url}`;
-  return Array.from(devices?.kinds.values() ?? [], ({ name, joinToken, mqtt, http }) => {
+  return Array.from(devices?.kinds.values() ?? [], ({ name, joinToken, mqtt, http, docker }) => {
     if (http) return `${name} has ${formatCount(Object.keys(http.members).length, "HTTP service")}`;
+    const engine = devices?.services?.engines?.().find(({ kind }) => kind === name);
+    if (engine) {
+      const restarts = docker?.restart ? "restarts those that are unhealthy" : "restarts none";
+      return `${name} has ${formatCount(engine.running, "running container")} at ${engine.socket}, and ${restarts}`;
+    }
     if (mqtt) return `devices of ${name} join through the MQTT broker ${new URL(mqtt.url).host}`;
     const token =
       remoteKinds?.[name]?.joinToken === undefined

@@ -210,11 +210,7 @@ export async function runMesh(
       localLine(mesh, frontEnd.commands, { authorizer, caller: ownerOf(face) });
     const repl = settings.repl ? new Repl(frontEnd, lineFor("repl"), model) : undefined;
     const forget = reportEvents(mesh, (message) => (repl ? repl.notice(message) : tell(message)));
-    const forgetAlerts =
-      repl &&
-      mesh.on("alert", ({ state, text }) =>
-        repl.notice(`${state.toUpperCase()}: ${escapeControls(text)}`),
-      );
+    const forgetAlerts = repl && mesh.on("alert", (alert) => repl.noticeAlert(alert));
     const over = new AbortController();
     const ran = runLines(frontEnd, lineFor("run"), plan.lines, over.signal);
     const failed = await untilEnd(mesh, repl, ran, stop).catch((error: unknown) => error);

@@ -6,9 +6,11 @@ import { shrinkHeap } from "../../../platform/heap.ts";
 /** With more services, one call to all of them outgrows a small young generation. */
 const MAX_SERVICES = 500;
 
-/** Whether a mesh has a few services, and no other agents or nodes. */
+/** Whether a mesh has a few services or one machine's containers, and no other agents or nodes. */
 export function isSmallFleet({ agent, kinds, nodes, remoteKinds = {} }: MeshOptions): boolean {
-  const groups = Object.values(remoteKinds).map((kind) => kind?.http?.members);
+  const groups = Object.values(remoteKinds).map((kind) =>
+    kind?.docker ? {} : kind?.http?.members,
+  );
   if ((agent ?? kinds ?? nodes) !== undefined || groups.includes(undefined)) return false;
   return groups.flatMap((members) => Object.keys(members ?? {})).length <= MAX_SERVICES;
 }

@@ -48,7 +48,7 @@ export const startCommand: FrontEndCommand = frontEndCommand({
   details:
     "Every option except --config, --run, --fresh, --beside, --no-repl and --no-http can also be set by a " +
     "variable (--log-file is MESH_LOG_FILE) or a key in the --config YAML file (log-file). Flags override " +
-    "variables, and variables override the file. Without --agent, --kinds or --remote-kind, the agents replay measured latencies. On a " +
+    "variables, and variables override the file. Without --agent, --kinds, --remote-kind or --docker, the agents replay measured latencies. On a " +
     "terminal, leaving the REPL (.exit, Ctrl-D) stops the mesh. From a pipe, commands are read line by line, and " +
     "the end of input stops the mesh unless --for is given; /dev/null never stops it. The mesh resumes with the " +
     "states and messages in its data directory (--fresh sets them aside). SIGINT and SIGTERM stop it gracefully " +
@@ -228,6 +228,7 @@ function startParameters(): Record<string, Parameter> {
     beside: flagOption(
       `run alongside a mesh with the same variables and config file, ignoring its ${NOT_SHARED.map(flagOf).join(", ")}`,
     ),
+    docker: flagOption(SETTINGS.docker.help),
     httpPlain: flagOption(SETTINGS.httpPlain.help),
     requireLogin: flagOption(SETTINGS.requireLogin.help),
     watch: flagOption(SETTINGS.watch.help),

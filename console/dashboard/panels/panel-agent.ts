@@ -51,6 +51,7 @@ interface Inspection {
     readonly driftCoefficient: number;
     readonly operationalState: string;
     readonly isUnprobed?: true;
+    readonly containerState?: string;
     readonly capabilities: readonly string[];
   };
   readonly restarts: number;
@@ -203,7 +204,10 @@ function agentFacts(found: Inspection): string[][] {
   const { downReason, lastError, probeStatus } = found.health ?? {};
   const offset = clock && `${signedMilliseconds(clock.offsetMs)} ± ${milliseconds(clock.boundMs)}`;
   return [
-    ["state", impedance.isUnprobed ? "unknown" : impedance.operationalState],
+    [
+      "state",
+      impedance.isUnprobed ? (impedance.containerState ?? "unknown") : impedance.operationalState,
+    ],
     ...(downReason === undefined ? [] : [["down", downReason]]),
     ...(lastError === undefined ? [] : [["last error", lastError.message]]),
     ...(probeStatus === undefined ? [] : [["probe status", `${probeStatus}`]]),

@@ -23,6 +23,8 @@ interface Member {
   readonly lastError?: { readonly message: string; readonly atMs: number };
   readonly probeStatus?: number;
   readonly isUnprobed?: true;
+  readonly closesAtOnce?: true;
+  readonly containerState?: "starting" | "stopped";
   readonly lastRestart?: { readonly atMs: number };
   readonly isGivenUp?: true;
   readonly isAvoided: boolean;
@@ -134,9 +136,10 @@ function show(
   const listed = members.slice(0, MAX_LISTED);
   const known = listed.filter(({ isUnprobed }) => !isUnprobed);
   const down = known.filter(({ downReason }) => downReason !== undefined).length;
+  const stopped = listed.filter(({ containerState }) => containerState === "stopped").length;
   byId("fleet-title").textContent = isCut
     ? `Fleet (the worst ${count(MAX_LISTED)}, of which ${count(down)} down)`
-    : `Fleet (${count(known.length - down)} of ${count(listed.length)} up)`;
+    : `Fleet (${count(known.length - down)} of ${count(listed.length - stopped)} up)`;
   const focused = (document.activeElement as HTMLElement | null)?.dataset.address;
   const hadFocus = target.contains(document.activeElement);
   const rows = listed.map((member) => row(member, nowMs, stripOf));
@@ -157,6 +160,7 @@ function row(member: Member, nowMs: number, stripOf: StripOf | undefined): HTMLE
   const tone = isDown ? "bad" : isDegraded || probeStatus !== undefined ? "poor" : "";
   const remarks = [
     probeStatus && `probe ${probeStatus}`,
+    member.closesAtOnce && "closes at once",
     isGivenUp && "given up",
     isAvoided && "avoided",
   ];

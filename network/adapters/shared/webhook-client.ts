@@ -2,7 +2,7 @@
 import type { Clock } from "../../../api/actor/ports.ts";
 import { retryAfterMs } from "../../../platform/back-off.ts";
 import { HttpPool } from "../../../platform/http/http-pool.ts";
-import { connectionProblem } from "../../../platform/http/http-retry.ts";
+import { connectionProblem, isRetryableStatus } from "../../../platform/http/http-retry.ts";
 import { type WebhookTarget, webhookHeaders } from "./request-signature.ts";
 
 const TIMEOUT_MS = 10_000;
@@ -13,6 +13,8 @@ export interface WebhookFailure {
   readonly why: string;
   /** How long the server asks to wait, ms. */
   readonly retryAfterMs?: number | undefined;
+  /** It has answered with a 4xx that the same request would get again. */
+  readonly isRefused?: boolean;
 }
 
 /** The connections to one webhook. */
@@ -46,6 +48,7 @@ export class WebhookClient {
       if (status >= 200 && status < 300) return undefined;
       return {
         why: `status ${status}`,
+        isRefused: status >= 400 && status < 500 && !isRetryableStatus(status),
         retryAfterMs: retryAfterMs(retryAfter, this.#clock.nowMs()),
       };
     } catch (error) {

@@ -71,6 +71,8 @@ export class LocalDevices implements DeviceHub {
   readonly #links = new Map<string, Link>();
   readonly #linkOfRow: (Link | undefined)[];
   readonly #stopListeners = new Set<() => void>();
+  /** By kind: the members that have changed since the start. */
+  #members = new Map<string, Members>();
   #lastConnection = 0;
   #cancelCheck: (() => void) | undefined;
   #state: "running" | "stopping" | "stopped" = "running";
@@ -197,9 +199,10 @@ export class LocalDevices implements DeviceHub {
     );
   }
 
-  /** Tells the workers the new members of each kind of services. Resolves when they know, or take too long. */
+  /** Tells the workers the new members of these kinds. Resolves when they know, or take too long. */
   async setMembers(members: ReadonlyMap<string, Members>): Promise<void> {
-    for (const channel of this.#channels) channel.setMembers(members);
+    this.#members = new Map([...this.#members, ...members]);
+    for (const channel of this.#channels) channel.setMembers(this.#members);
     await Promise.all(this.#channels.map((channel) => channel.applied()));
   }
 

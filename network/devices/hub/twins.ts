@@ -1,6 +1,6 @@
 import { thrownMessage } from "../../../api/actor/error-details.ts";
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
-import type { RemoteKind } from "../../../api/named/devices.ts";
+import { hasMembers, type RemoteKind } from "../../../api/named/devices.ts";
 import { keyOfName } from "../../../api/named/name.ts";
 import type { Callees } from "./device-calls.ts";
 import type { Warn } from "./warnings.ts";
@@ -44,8 +44,8 @@ export class Twins {
 
   /** The mesh stops. `hasSuccessor`: other nodes take over its devices. A service is up without the mesh too. */
   close(hasSuccessor: boolean): void {
-    for (const [name, { http }] of this.#online)
-      if (http === undefined) this.offline(name, hasSuccessor);
+    for (const [name, kind] of this.#online)
+      if (!hasMembers(kind)) this.offline(name, hasSuccessor);
     this.#isClosed = true;
   }
 

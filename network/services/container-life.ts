@@ -1,0 +1,196 @@
+/** Whether a container is up, down, starting or stopped. Its state does not show who ended it, so this also reads its events. */
+import type { ContainerDetails, ContainerEvent, ListedContainer } from "./docker-engine.ts";
+import { STABLE_MS } from "./restart-policy.ts";
+import type { Remedy } from "./supervised-service.ts";
+
+/** Docker restarts a container "again and again" after this many early or failed ends within {@link STABLE_MS}. */
+const LOOP_ENDS = 3;
+/** SIGHUP, SIGUSR1 and SIGUSR2, which ask a server to reload. Any other signal may be an image's signal to stop. */
+const RELOAD_SIGNALS = [1, 10, 12];
+/** A process that a signal has killed has this exit code, plus the signal's number. */
+const KILLED = 128;
+/** The exit codes of SIGKILL and SIGTERM. */
+const STOP_CODES = [KILLED + 9, KILLED + 15];
+
+/** What Docker's answers mean for a container's agent. */
+export type Verdict =
+  | { readonly is: "up" | "starting" | "stopped" }
+  | { readonly is: "down"; readonly failure: string; readonly remedy: Remedy };
+
+const [UP, STARTING, STOPPED] = [{ is: "up" }, { is: "starting" }, { is: "stopped" }] as const;
+
+/** The times that the verdicts depend on, ms. */
+export interface LifeTimes {
+  readonly heartbeatMs: number;
+  readonly startupMs: number;
+}
+
+/** One container, from its creation to its removal. An update replaces it with another. Times are ms of the mesh clock. */
+export class ContainerLife {
+  /** When it was last seen to start. */
+  startedMs: number | undefined;
+  readonly #times: LifeTimes;
+  #listed: ListedContainer | undefined;
+  #details: ContainerDetails | undefined;
+  #hasNews = false;
+  #hasRun = false;
+  /** When it was last asked to stop, since its start. */
+  #askedMs: number | undefined;
+  #lastSignal = Number.NaN;
+  #isOutOfMemory = false;
+  /** Its end has been seen as an event. */
+  #hasDied = false;
+  /** Its latest unasked ends that were early or failed, oldest first. */
+  #ends: { readonly atMs: number; readonly how: string }[] = [];
+  /** Its latest unasked end with an error, and when a verdict first had that. */
+  #crash: { readonly how: string; reportedMs?: number } | undefined;
+
+  constructor(times: LifeTimes) {
+    this.#times = times;
+  }
+
+  /** Whether it has been asked to stop since its start. */
+  get isAskedToStop(): boolean {
+    return this.#askedMs !== undefined;
+  }
+
+  noteEvent({ action, signal, exitCode }: ContainerEvent, nowMs: number): void {
+    this.#hasNews = true;
+    if (action === "start") {
+      this.startedMs = nowMs;
+      this.#askedMs = undefined;
+      this.#lastSignal = Number.NaN;
+      this.#hasRun = true;
+      this.#hasDied = this.#isOutOfMemory = false;
+    } else if (action === "oom") this.#isOutOfMemory = true;
+    else if (action === "kill" && RELOAD_SIGNALS.includes(signal)) this.#lastSignal = signal;
+    else if (action === "kill" || action === "stop") this.#noteAsked(nowMs);
+    else if (action === "die") this.#noteDeath(exitCode, nowMs);
+  }
+
+  /** The stream of events has had a gap, in which it may have been started or stopped. */
+  noteGap(): void {
+    this.#hasNews = true;
+    if (this.#listed?.state === "running") this.#askedMs = undefined;
+  }
+
+  /** Takes its row of the list, and returns whether {@link noteDetails} has to follow. `isSuspect`: it has an open outage. */
+  noteListed(listed: ListedContainer, isSuspect: boolean): boolean {
+    const { state, health, isYoung } = listed;
+    const before = this.#listed;
+    this.#listed = listed;
+    if (state === "running" || state === "paused") this.#hasRun = true;
+    const known = this.#details ?? before;
+    const isNew =
+      known === undefined
+        ? isYoung || (isSuspect && state !== "running")
+        : state !== known.state || (state === "running" && health !== known.health);
+    const hasNews = this.#hasNews;
+    this.#hasNews = false;
+    return hasNews || isNew || state === "restarting" || health === "unhealthy";
+  }
+
+  noteDetails(details: ContainerDetails, nowMs: number): void {
+    const { state, restartCount } = details;
+    // The mesh has started in the middle of a loop.
+    if (
+      this.#details === undefined &&
+      restartCount >= LOOP_ENDS &&
+      (state === "restarting" ||
+        (this.#listed?.isYoung && !this.#hasDied && this.startedMs === undefined))
+    ) {
+      const how = state === "restarting" ? endOf(details) : "exited";
+      this.#ends = Array(LOOP_ENDS).fill({ atMs: nowMs, how });
+    }
+    this.#details = details;
+  }
+
+  /** Call it after {@link noteListed}. `openReason` is the reason of its agent's open outage. */
+  verdict(nowMs: number, openReason: string | undefined): Verdict {
+    const { state } = this.#details ?? (this.#listed as ListedContainer);
+    if (state === "running") return this.#whileRunning(nowMs);
+    const details = this.#details;
+    if (details === undefined || state === "paused") return STOPPED;
+    if (details.error !== "" && (this.#hasRun || openReason !== undefined))
+      return { is: "down", failure: `could not start: ${details.error}`, remedy: "heal" };
+    if (this.isAskedToStop) return STOPPED;
+    const failure = endOf(details);
+    if (state === "restarting")
+      return (
+        this.#loop(nowMs) ??
+        (details.exitCode === 0 ? STARTING : { is: "down", failure, remedy: "none" })
+      );
+    if (details.exitCode === 0 || !(this.#hasRun || openReason !== undefined)) return STOPPED;
+    // Without the events, as when the engine shuts down, only the exit code shows a request.
+    const seemsAsked =
+      !this.#hasDied && !details.isOutOfMemory && STOP_CODES.includes(details.exitCode);
+    return seemsAsked && failure !== openReason ? STOPPED : { is: "down", failure, remedy: "heal" };
+  }
+
+  #whileRunning(nowMs: number): Verdict {
+    // It has ignored the signal.
+    if (nowMs - (this.#askedMs ?? nowMs) > STABLE_MS) this.#askedMs = undefined;
+    const loop = this.#loop(nowMs);
+    if (loop !== undefined) {
+      this.#crash = undefined;
+      return loop;
+    }
+    // Docker's restart policy can be faster than any poll.
+    const crash = this.#details?.restartCount ? this.#crash : undefined;
+    if (crash !== undefined) {
+      crash.reportedMs ??= nowMs;
+      if (nowMs - crash.reportedMs < this.#times.heartbeatMs)
+        return { is: "down", failure: crash.how, remedy: "none" };
+    }
+    const { health } = this.#details ?? (this.#listed as ListedContainer);
+    if (health !== "unhealthy") return health === "starting" ? STARTING : UP;
+    if (this.isAskedToStop) return STOPPED;
+    const { failingStreak, checkOutput } = this.#details ?? {};
+    // After a pause, Docker says `unhealthy` until the next check.
+    if (failingStreak === 0) return STARTING;
+    const failure = `its health check fails${checkOutput ? `: ${checkOutput}` : ""}`;
+    return { is: "down", failure, remedy: "restart" };
+  }
+
+  /** A loop is over once the container has run for its time to boot. */
+  #loop(nowMs: number): Verdict | undefined {
+    const { state, restartCount = 0 } = this.#details ?? {};
+    const [first, last] = [this.#ends[0], this.#ends[LOOP_ENDS - 1]];
+    if (last === undefined || restartCount === 0 || last.atMs - first.atMs > STABLE_MS)
+      return undefined;
+    if (state === "running" && nowMs - Math.max(last.atMs, this.startedMs ?? 0) >= this.#bootMs)
+      return undefined;
+    return {
+      is: "down",
+      failure: `Docker restarts it again and again; it last ${last.how}`,
+      remedy: "none",
+    };
+  }
+
+  get #bootMs(): number {
+    return Math.max(this.#times.startupMs, 2 * this.#times.heartbeatMs);
+  }
+
+  #noteAsked(nowMs: number): void {
+    this.#askedMs = nowMs;
+    this.#ends = [];
+    this.#crash = undefined;
+  }
+
+  #noteDeath(exitCode: number, nowMs: number): void {
+    this.#hasDied = this.#hasRun = true;
+    if (exitCode === KILLED + this.#lastSignal) this.#noteAsked(nowMs);
+    const isEarly = nowMs - (this.startedMs ?? Number.NEGATIVE_INFINITY) < this.#bootMs;
+    if (this.isAskedToStop || (exitCode === 0 && !isEarly)) return;
+    const how = endOf({ exitCode, isOutOfMemory: this.#isOutOfMemory });
+    if (exitCode !== 0) this.#crash = { how };
+    this.#ends = [...this.#ends, { atMs: nowMs, how }].slice(-LOOP_ENDS);
+  }
+}
+
+function endOf({
+  exitCode,
+  isOutOfMemory,
+}: Pick<ContainerDetails, "exitCode" | "isOutOfMemory">): string {
+  return `${isOutOfMemory ? "ran out of memory and " : ""}exited with code ${exitCode}`;
+}

@@ -1,0 +1,204 @@
+/**
+ * The four requests that the mesh makes of Docker's Engine API. Their paths name no version, because no version is served by
+ * both old and new engines, and the fields that are read are the same in all.
+ */
+import { createInterface } from "node:readline";
+import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
+import {
+  type Incoming,
+  type SocketConnections,
+  socketConnections,
+} from "../../platform/http/http-connections.ts";
+import { connectionProblem } from "../../platform/http/http-retry.ts";
+import type { CommandEnd } from "../../platform/run-command.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+
+/** Leaves out the three events that each run of a health check causes. */
+const EVENT_FILTER = {
+  type: ["container"],
+  event: [
+    "start",
+    "kill",
+    "stop",
+    "die",
+    "oom",
+    "pause",
+    "unpause",
+    "rename",
+    "destroy",
+    "health_status",
+  ],
+};
+/** Characters that are kept of a check's output, or of an error. */
+const MAX_TEXT = 200;
+const NOT_FOUND = 404;
+const FIXES: Readonly<Record<string, string>> = {
+  ENOENT: "there is no such socket; start Docker, or set socket or DOCKER_HOST to its path",
+  EACCES:
+    "this user may not use the socket; add it to the group docker, which is as powerful as root",
+  ECONNREFUSED: "connection refused; start Docker",
+};
+
+/** A container in the engine's list. */
+export interface ListedContainer {
+  readonly id: string;
+  readonly name: string;
+  /** `created`, `running`, `paused`, `restarting`, `removing`, `exited` or `dead`. */
+  readonly state: string;
+  /** Undefined unless it runs and has a check. */
+  readonly health: string | undefined;
+  /** It has been running for less than a minute. */
+  readonly isYoung: boolean;
+}
+
+/** All that is kept of an inspection, which also has the container's environment. */
+export interface ContainerDetails {
+  readonly state: string;
+  readonly health: string | undefined;
+  readonly exitCode: number;
+  readonly isOutOfMemory: boolean;
+  /** Why it could not start; otherwise empty. */
+  readonly error: string;
+  /** The restarts by its restart policy since it was last started by request. */
+  readonly restartCount: number;
+  /** The consecutive failures of its check, and the output of the last. */
+  readonly failingStreak: number;
+  readonly checkOutput: string;
+}
+
+/** Something that has happened to a container. */
+export interface ContainerEvent {
+  readonly id: string;
+  readonly action: string;
+  /** NaN except for `kill` and `die`, respectively. */
+  readonly signal: number;
+  readonly exitCode: number;
+}
+
+/** A client of one engine. Unless a method says otherwise, it rejects with an error whose message is for operators. */
+export class DockerEngine {
+  readonly #socket: string;
+  readonly #later: Scheduler;
+  #connections: Promise<SocketConnections> | undefined;
+
+  constructor(socket: string, later: Scheduler) {
+    this.#socket = socket;
+    this.#later = later;
+  }
+
+  /** All containers, also those that do not run. */
+  async list(timeoutMs: number): Promise<ListedContainer[]> {
+    const listed = await this.#ask("GET", "/containers/json?all=1", timeoutMs);
+    if (!Array.isArray(listed)) throw new Error("its answer is no list of containers");
+    return listed.flatMap(({ Id: id, Names: names, State: state, Status: status }) => {
+      // A link adds a name such as /web/db. A container that is being removed may have none.
+      const name = (names as string[] | null)
+        ?.find((each) => each.lastIndexOf("/") === 0)
+        ?.slice(1);
+      const health = /\((?:health: )?(starting|healthy|unhealthy)\)$/.exec(status)?.[1];
+      return name ? { id, name, state, health, isYoung: /^Up .*second/.test(status) } : [];
+    });
+  }
+
+  /** Undefined if the container no longer exists. */
+  async inspect(id: string, timeoutMs: number): Promise<ContainerDetails | undefined> {
+    const found = await this.#ask("GET", `/containers/${id}/json`, timeoutMs).catch((error) => {
+      if (error.status !== NOT_FOUND) throw error;
+      return null;
+    });
+    if (found === null) return undefined;
+    const { State: state, RestartCount: restartCount = 0 } = Object(found);
+    if (!isRecord(state)) throw new Error("its answer has no state of a container");
+    const { Status: health, FailingStreak: failingStreak, Log: log } = Object(state.Health);
+    return {
+      state: String(state.Status),
+      health,
+      exitCode: Number(state.ExitCode),
+      isOutOfMemory: state.OOMKilled === true,
+      error: oneLine(state.Error),
+      restartCount,
+      failingStreak,
+      checkOutput: oneLine(log?.at(-1)?.Output),
+    };
+  }
+
+  /** Restarts a container, or starts one that does not run. Success counts as exit code 0. Never rejects. */
+  restart(id: string, timeoutMs: number): Promise<CommandEnd> {
+    return this.#ask("POST", `/containers/${id}/restart`, timeoutMs).then(
+      () => ({ exitCode: 0, output: "" }),
+      (error: Error) => ({ error: error.message, output: "" }),
+    );
+  }
+
+  /** Resolves once the engine sends events. `onEnd` is called when their stream has ended, for any reason. */
+  follow(
+    onEvent: (event: ContainerEvent) => void,
+    onEnd: () => void,
+    timeoutMs: number,
+  ): Promise<void> {
+    const path = `/events?filters=${encodeURIComponent(JSON.stringify(EVENT_FILTER))}`;
+    return this.#request("GET", path, timeoutMs, (body) => {
+      body.on("close", onEnd);
+      createInterface({ input: body })
+        // The stream closes after an error, and the next poll reports what is wrong.
+        .on("error", () => {})
+        .on("line", (line) => {
+          const { Action: action, Actor: actor } = Object(parseJson(line));
+          const { signal, exitCode } = Object(actor?.Attributes);
+          if (actor)
+            onEvent({ id: actor.ID, action, signal: Number(signal), exitCode: Number(exitCode) });
+        });
+    });
+  }
+
+  /** Fails the requests under way, and all later ones. */
+  async close(): Promise<void> {
+    await (await this.#connect()).destroy();
+  }
+
+  #connect(): Promise<SocketConnections> {
+    this.#connections ??= socketConnections(this.#socket);
+    return this.#connections;
+  }
+
+  /** Not `body.json()`, whose errors quote the text. */
+  #ask(method: string, path: string, timeoutMs: number): Promise<unknown> {
+    return this.#request(method, path, timeoutMs, async (body) => parseJson(await body.text()));
+  }
+
+  async #request<T>(
+    method: string,
+    path: string,
+    timeoutMs: number,
+    read: (body: Incoming["body"]) => T,
+  ): Promise<Awaited<T>> {
+    const connections = await this.#connect();
+    const late = new AbortController();
+    const cancel = this.#later(timeoutMs, () =>
+      late.abort(new Error(`no answer within ${timeoutMs / 1000} s`)),
+    );
+    let status: number | undefined;
+    try {
+      const { statusCode, body } = await connections.request({ method, path, signal: late.signal });
+      if (statusCode < 300) return await read(body);
+      status = statusCode;
+      throw new Error(
+        `it answered ${status} ${oneLine(Object(parseJson(await body.text())).message)}`.trim(),
+      );
+    } catch (error) {
+      throw Object.assign(new Error(FIXES[Object(error).code] ?? connectionProblem(error)), {
+        status,
+      });
+    } finally {
+      cancel();
+    }
+  }
+}
+
+function oneLine(text: unknown): string {
+  return String(text ?? "")
+    .replace(/\s+/g, " ")
+    .trim()
+    .slice(0, MAX_TEXT)
+    .toWellFormed();
+}

@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import { readRemoteKinds } from "../../runtime/config/remote-kinds.ts";
+import { readDocker } from "./docker-options.ts";
+
+test.each([
+  [{}, undefined, "/var/run/docker.sock"],
+  [null, "unix:///run/user/1000/docker.sock", "/run/user/1000/docker.sock"],
+  [{}, "ssh://nas", "/var/run/docker.sock"],
+  [{ socket: "unix:///a.sock" }, "unix:///b.sock", "/a.sock"],
+])("with %j and DOCKER_HOST=%s, the socket is %s", (given, DOCKER_HOST, socket) => {
+  expect(readDocker("container", given, { DOCKER_HOST })).toEqual({
+    socket,
+    restart: false,
+    except: [],
+    startupMs: 60_000,
+  });
+});
+
+test("docker is refused on several nodes", () => {
+  expect(() => readRemoteKinds({ remoteKinds: { container: { docker: {} } }, nodes: {} })).toThrow(
+    "no docker on several nodes",
+  );
+});

@@ -1,0 +1,47 @@
+/** Reads the `docker` option of a remote kind. */
+import { isAbsolute } from "node:path";
+import { KindOptions } from "../../platform/kind-options.ts";
+import { maskLogin } from "../../platform/logging/mask-login.ts";
+import { DEFAULT_STARTUP_MS, readMs } from "./options.ts";
+
+const FIELDS = ["socket", "restart", "except", "startupMs"];
+const DEFAULT_SOCKET = "/var/run/docker.sock";
+const SCHEME = "unix://";
+
+/** `DockerOptions` with their defaults. */
+export interface DockerSettings {
+  readonly socket: string;
+  readonly restart: boolean;
+  readonly except: readonly string[];
+  readonly startupMs: number;
+}
+
+/** Reads the option of the kind `name`. Throws InvalidOptionError. */
+export function readDocker(
+  name: string,
+  given: unknown,
+  { DOCKER_HOST = "" }: NodeJS.ProcessEnv,
+): DockerSettings {
+  // In YAML, `docker:` without a value is null.
+  const read = new KindOptions(`remoteKinds.${name}.docker`, given ?? {}, FIELDS);
+  const written =
+    read.text("socket") ?? (DOCKER_HOST.startsWith(SCHEME) ? DOCKER_HOST : DEFAULT_SOCKET);
+  const socket = written.startsWith(SCHEME) ? written.slice(SCHEME.length) : written;
+  if (!isAbsolute(socket)) {
+    const expected = `the full path of a Unix socket, such as ${DEFAULT_SOCKET}; TCP and SSH are not supported`;
+    throw read.invalid("socket", maskLogin(written), expected);
+  }
+  return {
+    socket,
+    restart: read.flag("restart"),
+    except: read.names("except", []),
+    startupMs:
+      read.raw("startupMs") === undefined ? DEFAULT_STARTUP_MS : readMs(read, "startupMs", 0),
+  };
+}
+
+/** Matches the names that `except` lists. */
+export function exceptedNames({ except }: DockerSettings): RegExp {
+  const sources = except.map((name) => name.replace(/[^\w*-]/g, "\\$&").replace(/\*+/g, ".*"));
+  return new RegExp(`^(?:${sources.join("|")})$`);
+}

@@ -1,0 +1,347 @@
+// Containers as agents, against a mock engine on a temporary socket.
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { CONTAINER_SECRET, MockDocker } from "../../bench/harness/mock-docker.ts";
+import { readConfig } from "../../console/cli/start/config.ts";
+import { readRemoteKinds } from "../../runtime/config/remote-kinds.ts";
+import { createMesh, until } from "../support/mesh.ts";
+import { temporaryDirectory } from "../support/named.ts";
+import { ROOT } from "../support/project.ts";
+import { consoleOf, fileOf } from "../support/snippets.ts";
+import { Terminal } from "../support/terminal.ts";
+
+async function mockEngine() {
+  const engine = await new MockDocker(join(temporaryDirectory(), "docker.sock")).start();
+  onTestFinished(() => engine.stop());
+  return engine;
+}
+
+async function watch(engine: MockDocker, docker = {}, options = {}) {
+  const mesh = await createMesh({
+    remoteKinds: {
+      container: { docker: { socket: engine.socket, restart: true, startupMs: 0, ...docker } },
+    },
+    heartbeatMs: 200,
+    maxActive: 1000,
+    workers: 1,
+    watchdogMs: 60_000,
+    log: "silent",
+    ...options,
+  });
+  onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
+  const alerts = [];
+  mesh.on("alert", ({ state, text }) => alerts.push(`${state} ${text}`));
+  const lists = () => engine.requests.filter((each) => each === "GET /containers/json").length;
+  const states = async () => {
+    const rows = await mesh.listAgents({ within: "container:*" });
+    return Object.fromEntries(
+      rows.map(({ agentId, downReason = "up" }) => [agentId.slice(10), downReason]),
+    );
+  };
+  return {
+    mesh,
+    alerts,
+    shows: (expected) => expect.poll(states, { timeout: 20_000 }).toEqual(expected),
+    hasAlerts: (count) => until(`${count} alerts`, () => alerts.length >= count),
+    restarted: () =>
+      engine.requests.flatMap((each) => /^POST \/containers\/(.*)\//.exec(each)?.[1] ?? []),
+    outages: (key) => mesh.devices.services.outages({ service: `container:${key}` }),
+    polls(count = 4) {
+      const before = lists();
+      return until("the polls", () => lists() >= before + count);
+    },
+  };
+}
+
+const withCheck = (engine, name) => engine.create(name, { hasCheck: true }).start();
+
+test("running containers are up, a starting one is in no count, and a heartbeat costs one request", async () => {
+  const engine = await mockEngine();
+  withCheck(engine, "healthy").check();
+  const booting = withCheck(engine, "booting");
+  for (const name of ["plain", "ci-7", "a.b", "a-b"]) engine.create(name).start();
+  const fleet = await watch(engine, { except: ["ci-*", "a.b"] });
+  await fleet.shows({ healthy: "up", booting: "starting", plain: "up", "a-b": "up" });
+  expect(fleet.mesh.status().agents).toMatchObject({ total: 3, active: 3, offline: 0 });
+  expect(fleet.mesh.devices.services.engines()).toMatchObject([{ running: 4, unchecked: 2 }]);
+  engine.requests.length = 0;
+  await fleet.polls();
+  expect(new Set(engine.requests)).toEqual(new Set(["GET /containers/json"]));
+  await expect(fleet.mesh.get("container", "plain").work()).rejects.toThrow("takes no calls");
+  booting.check();
+  await until("it is up", () => fleet.mesh.status().agents.active === 4);
+  expect(fleet.alerts).toEqual([]);
+});
+
+test("an unhealthy container is restarted, and its alert lasts until its check passes", async () => {
+  const engine = await mockEngine();
+  const db = withCheck(engine, "db").check();
+  const fleet = await watch(engine);
+  db.check("no response\n");
+  await until("the restart", () => db.health === "starting");
+  await fleet.shows({ db: "starting" });
+  expect(fleet.alerts).toEqual([
+    "firing container:db is down: its health check fails: no response",
+  ]);
+  db.check();
+  await fleet.hasAlerts(2);
+  expect(fleet.alerts[1]).toMatch(/^resolved .* and 1 restart$/);
+  expect(fleet.restarted()).toEqual(["db"]);
+});
+
+test("three restarts are the last, and one that fails is no stop", async () => {
+  const engine = await mockEngine();
+  const [db, web] = ["db", "web"].map((name) => withCheck(engine, name).check());
+  const fleet = await watch(engine);
+  web.startError = "port is already allocated";
+  web.check("no");
+  await until("db is given up", () => {
+    if (db.health !== "unhealthy") db.check("no");
+    return fleet.alerts.some((text) => text.includes("db is given up"));
+  });
+  await fleet.shows({ db: "unreachable", web: "unreachable" });
+  expect(fleet.restarted().sort()).toEqual(["db", "db", "db", "web"]);
+  expect((await fleet.mesh.why("container:web")).health.lastError.message).toMatch(
+    /could not start: port/,
+  );
+  expect(fleet.alerts.filter((text) => text.startsWith("resolved"))).toEqual([]);
+});
+
+test("without restart, not even heal touches a container", async () => {
+  const engine = await mockEngine();
+  const [db, job] = [withCheck(engine, "db").check(), engine.create("job").start()];
+  const fleet = await watch(engine, { restart: undefined });
+  db.check("no");
+  job.exit(1);
+  await fleet.hasAlerts(2);
+  await fleet.mesh.heal("container:*");
+  await fleet.polls();
+  expect(fleet.restarted()).toEqual([]);
+});
+
+test("an unasked end alerts with its exit code, and only heal starts the container", async () => {
+  const engine = await mockEngine();
+  const [job, greedy, reloaded] = ["job", "greedy", "reloaded"].map((name) =>
+    engine.create(name).start(),
+  );
+  const fleet = await watch(engine);
+  job.exit(137);
+  greedy.exit(137, { isOutOfMemory: true });
+  reloaded.kill(1).exit(2);
+  await fleet.hasAlerts(3);
+  await fleet.polls();
+  expect(fleet.alerts.sort()).toEqual([
+    "firing container:greedy is down: ran out of memory and exited with code 137",
+    "firing container:job is down: exited with code 137",
+    "firing container:reloaded is down: exited with code 2",
+  ]);
+  expect(fleet.restarted()).toEqual([]);
+  await fleet.mesh.heal("container:job");
+  await fleet.shows({ job: "up", greedy: "unreachable", reloaded: "unreachable" });
+  expect(fleet.restarted()).toEqual(["job"]);
+});
+
+test("a container that Docker restarts again and again is down while it runs, also for a new mesh", async () => {
+  const engine = await mockEngine();
+  const [once, loop] = ["once", "loop"].map((name) => engine.create(name).start());
+  const fleet = await watch(engine, { startupMs: 600_000 });
+  once.exit(1, { isRestarted: true }).startByPolicy();
+  for (let i = 0; i < 3; i++) loop.exit(1, { isRestarted: true }).startByPolicy();
+  await fleet.hasAlerts(3);
+  await fleet.shows({ once: "up", loop: "unreachable" });
+  await fleet.mesh.heal("container:loop");
+  expect(fleet.alerts).toContain(
+    "firing container:loop is down: Docker restarts it again and again; it last exited with code 1",
+  );
+  expect(await fleet.outages("once")).toMatchObject([
+    { reason: "exited with code 1", restarts: [] },
+  ]);
+  await (await watch(engine, { startupMs: 600_000 })).shows({ once: "up", loop: "unreachable" });
+  await (await watch(engine)).shows({ once: "up", loop: "up" });
+  expect(fleet.restarted()).toEqual([]);
+});
+
+test("a stopped container is in no count, does not alert, and is never started", async () => {
+  const engine = await mockEngine();
+  const asked = ["stopped", "killed", "paused", "slow", "finished"];
+  const [stopped, killed, paused, slow, finished] = asked.map((name) =>
+    withCheck(engine, name).check(),
+  );
+  engine.create("created");
+  engine.create("old").start().exit(1);
+  const fleet = await watch(engine);
+  Object.assign(stopped, { stopCode: 1 }).stop();
+  killed.kill();
+  paused.pause();
+  slow.kill(15).check("shutting down");
+  finished.exit(0);
+  const all = Object.fromEntries([...asked, "created", "old"].map((name) => [name, "stopped"]));
+  await fleet.shows(all);
+  await until("none counts", () => fleet.mesh.status().agents.total === 0);
+  await fleet.mesh.heal("container:*");
+  paused.unpause();
+  await fleet.shows({ ...all, paused: "starting" });
+  await fleet.polls();
+  expect([fleet.alerts, fleet.restarted(), await fleet.outages("*")]).toEqual([[], [], []]);
+});
+
+test("stopping a container that is down resolves its alert", async () => {
+  const engine = await mockEngine();
+  const db = withCheck(engine, "db").check("no");
+  const fleet = await watch(engine, { restart: false });
+  await fleet.hasAlerts(1);
+  db.stop();
+  await fleet.hasAlerts(2);
+  expect(fleet.alerts[1]).toBe("resolved container:db was stopped");
+});
+
+test.each(["stops", "hangs"])(
+  "while the engine %s, each container keeps its state, and only the engine alerts",
+  async (how) => {
+    const engine = await mockEngine();
+    const [, job] = ["web", "job"].map((name) => engine.create(name).start());
+    const fleet = await watch(engine);
+    if (how === "stops") await engine.stop();
+    else engine.isHung = true;
+    job.stop();
+    await fleet.hasAlerts(1);
+    await fleet.shows({ web: "up", job: "up" });
+    if (how === "stops") await engine.start();
+    engine.isHung = false;
+    await fleet.hasAlerts(2);
+    await fleet.shows({ web: "up", job: "stopped" });
+    expect(fleet.alerts).toEqual([
+      expect.stringMatching(/^firing docker \(container\): the engine at .* does not answer/),
+      "resolved docker (container): the engine answers again",
+    ]);
+    // Only an event shows that this end was not asked for.
+    job.start().exit(143);
+    await fleet.shows({ web: "up", job: "unreachable" });
+  },
+);
+
+test("an agent keeps its history through an update, and goes with its container", async () => {
+  const engine = await mockEngine();
+  const old = withCheck(engine, "web").check("no");
+  const fleet = await watch(engine, { restart: false });
+  await fleet.hasAlerts(1);
+  const next = (await engine.replace(old, () => fleet.polls(1))).check();
+  await fleet.shows({ web: "up" });
+  expect(await fleet.outages("web")).toMatchObject([{ endMs: expect.any(Number) }]);
+  (await engine.replace(next)).exit(1);
+  await fleet.shows({ web: "unreachable" });
+  engine.remove([...engine.containers][0]);
+  await fleet.shows({});
+  expect(fleet.alerts.at(-1)).toBe("resolved container:web was removed from the members");
+  expect(await fleet.outages("web")).toHaveLength(2);
+});
+
+test("an outage outlasts the mesh, and no environment reaches its files", async () => {
+  const [engine, dataDir] = [await mockEngine(), temporaryDirectory()];
+  const job = engine.create("job").start();
+  const first = await watch(engine, {}, { dataDir, control: false });
+  job.exit(137);
+  await first.hasAlerts(1);
+  await first.mesh.stop();
+  const second = await watch(engine, { startupMs: 600_000 }, { dataDir, control: false });
+  await second.shows({ job: "unreachable" });
+  await second.polls();
+  expect(await second.mesh.alerts.list()).toMatchObject([{ subject: "container:job" }]);
+  expect(second.alerts).toEqual([]);
+  await second.mesh.stop();
+  for (const entry of readdirSync(dataDir, { recursive: true, withFileTypes: true }))
+    if (entry.isFile())
+      expect(readFileSync(join(entry.parentPath, entry.name), "latin1")).not.toContain(
+        CONTAINER_SECRET,
+      );
+});
+
+test("route avoid takes a whole kind, with the containers that come later", async () => {
+  const engine = await mockEngine();
+  const db = withCheck(engine, "db").check();
+  const fleet = await watch(engine);
+  fleet.mesh.route.avoid("container:*");
+  db.check("no");
+  engine.create("job").start().exit(1);
+  await fleet.shows({ db: "unreachable", job: "unreachable" });
+  await engine.stop();
+  await until("the engine is silent", () => fleet.mesh.devices.services.engines()[0].failure);
+  await engine.start();
+  await fleet.polls();
+  expect([fleet.alerts, fleet.restarted()]).toEqual([[], []]);
+  expect(fleet.mesh.route.allow("container:*")).toBe(true);
+  await fleet.hasAlerts(2);
+  await until("the restart", () => fleet.restarted().includes("db"));
+});
+
+test("a missing socket and a wrong option are errors at the start", async () => {
+  const socket = join(temporaryDirectory(), "none.sock");
+  // So that no mistake below falls back to this machine's engine.
+  vi.stubEnv("DOCKER_HOST", `unix://${socket}`);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const start = (kind) =>
+    createMesh({ remoteKinds: { container: kind }, maxActive: 64, workers: 1, log: "silent" });
+  await expect(start({ docker: {} })).rejects.toMatchObject({
+    code: "MESH_DOCKER",
+    message: expect.stringContaining(`${socket}: there is no such socket; start Docker`),
+  });
+  await expect(start({ docker: { socket: "tcp://127.0.0.1:1" } })).rejects.toThrow(
+    "TCP and SSH are not supported",
+  );
+  await expect(start({ docker: { restart: ["docker"] } })).rejects.toThrow("docker.restart");
+  await expect(start({ docker: {}, http: { members: {} } })).rejects.toThrow("no http with docker");
+});
+
+test("the guide's file keeps its kind with --docker, and a second mesh restarts nothing", () => {
+  const [cwd, file] = [temporaryDirectory(), "containers.yaml"];
+  writeFileSync(join(cwd, file), fileOf("docs/services.md", "containers.yaml").text);
+  for (const beside of [false, true]) {
+    const { settings } = readConfig({ flags: { docker: true }, env: {}, cwd, file, beside });
+    const docker = { restart: !beside, except: ["watchtower", "ci-*"], startupMs: 60_000 };
+    expect(readRemoteKinds(settings)).toMatchObject([{ name: "container", docker }]);
+  }
+});
+
+test("the guide's start --docker, with health, attach, say and the nightly backup", async () => {
+  const [engine, cwd] = [await mockEngine(), temporaryDirectory()];
+  const [job] = ["backup", "web"].map((name) => engine.create(name).start());
+  engine.create("old");
+  const env = { DOCKER_HOST: `unix://${engine.socket}`, MESH_WORKERS: "1", MESH_WATCHDOG: "1m" };
+  const typed = (line) => line.replaceAll("mesh-30k ", `node ${join(ROOT, "runtime")} `);
+  await using first = new Terminal(cwd, {}, env);
+  await using second = new Terminal(cwd, {}, env);
+  await using third = new Terminal(cwd, {}, env);
+  const answers = (line: string, pattern: RegExp) => {
+    first.type(typed(line));
+    return first.says(pattern);
+  };
+  const [start] = consoleOf("docs/services.md", "$ mesh-30k start --docker").typed;
+  await answers(start, /container has 2 running containers at .*, and restarts none/);
+  await answers("agents", /container:old .* stopped/);
+  await answers("health", /2 of container:\* running, 2 of them without a health check/);
+  second.type(typed("mesh-30k attach"));
+  second.type("status");
+  await second.says(/Mode: FULL/);
+  job.exit(1);
+  await second.says(/FIRING: container:backup is down: exited with code 1/);
+  expect(await third.run(typed('mesh-30k say "what happened overnight?"'))).toMatch(
+    /outages --since 12h/,
+  );
+  await answers('say "what happened overnight?"', /outages --since 12h/);
+
+  // Stand-ins for the two programs, of which the second fails.
+  writeFileSync(join(cwd, "docker"), '#!/bin/sh\necho "docker $*"\n', { mode: 0o755 });
+  writeFileSync(join(cwd, "restic"), `#!/bin/sh\n${typed("mesh-30k route list")}\nexit 1\n`, {
+    mode: 0o755,
+  });
+  writeFileSync(
+    join(cwd, "backup.sh"),
+    typed(consoleOf("docs/services.md", "set -e").typed.join("\n")),
+  );
+  await using fourth = new Terminal(cwd, {}, env);
+  const said = await fourth.run(`PATH=${cwd}:$PATH sh backup.sh || true`);
+  expect(said).toMatch(
+    /now avoids container:\*.*compose stop.*container:\* +any.*compose start.*reaches container:\* again/s,
+  );
+});
