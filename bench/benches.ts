@@ -25,6 +25,7 @@ import { MODELS } from "./models/index.ts";
 import { NAMED } from "./named/index.ts";
 import { NODE_BENCHES } from "./nodes/index.ts";
 import { linkTell } from "./nodes/link-tell.ts";
+import { fixedActAtT, savedActAtT } from "./operations/act-at-t.ts";
 import { arrival } from "./operations/arrival.ts";
 import { delegate } from "./operations/delegate.ts";
 import { firstCascade, firstCascadeBusy } from "./operations/first-cascade.ts";
@@ -52,6 +53,8 @@ export const BENCHES: readonly Bench[] = [
   linkTell,
   trust,
   values,
+  fixedActAtT,
+  savedActAtT,
   release,
   punctuality,
   firstCascade,

@@ -1,8 +1,9 @@
 import { BENCHES } from "./benches.ts";
 import type { Bench } from "./harness/harness.ts";
 
-/** Heartbeats, mailboxes, calls, durable calls and a cascade. Each needs only Node, and is timed by tinybench. */
+/** Acting at T, heartbeats, mailboxes, calls, durable calls and a cascade. Each needs only Node, and runs in tinybench. */
 const NAMES = [
+  "act-at-t",
   "workload.heartbeats",
   "workload.ping-pong",
   "workload.ping-pong-cross",

@@ -11,8 +11,8 @@ const USAGE = `Usage: npm run bench -- [NAME… | --all] [--smoke] [--runs N] [-
                               [--traces DIR] [--tuning] [--against DIR] [--peers DIR] [--accounts N]
                               [--max-active N] [--url URL] [--model NAME] [--without NAME] [--help]
 
-Without a name, runs an overview without peers, in about a minute: heartbeats, mailboxes, calls, durable calls and a
-cascade. Ctrl-C keeps the rows that are finished.
+Without a name, runs an overview without peers, in about a minute: acting at T, heartbeats, mailboxes, calls, durable
+calls and a cascade. Ctrl-C keeps the rows that are finished.
 
   NAME        a bench, or the first part of several (workload), with its peers
   --all       every bench with its peers; takes tens of minutes, and some need servers

@@ -26,7 +26,7 @@ const number = (value) => value.toLocaleString("en-US");
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** One line per participating agent: its class, and its send, READY and act times in ms relative to T. */
-function agentLines(mesh, result) {
+async function agentLines(mesh, result) {
   const classOf = new Map(
     mesh.agents({ limit: mesh.topology.agents }).map((row) => [row.agentId, row.agentClass]),
   );
@@ -36,11 +36,14 @@ function agentLines(mesh, result) {
   for (const plan of result.plan()) {
     const outcome = outcomes.get(plan.address);
     if (plan.status !== "SCHEDULED" || outcome?.readyErrorMs === undefined) continue;
+    // By the agent's own reading of the clock.
+    const acted =
+      outcome.actErrorMs !== undefined && (await mesh.ask(plan.address, { type: "acts" }));
     lines.push({
       class: classOf.get(plan.address),
       sentMs: plan.sendAtMs - result.arrivalMs,
       readyMs: outcome.readyErrorMs,
-      actedMs: outcome.actErrorMs,
+      actedMs: acted ? acted.value.lateMs : undefined,
     });
   }
   return lines;
@@ -119,11 +122,11 @@ function histograms(lines) {
   });
 }
 
-function picture(mesh, result) {
-  const lines = agentLines(mesh, result);
+function picture(mesh, result, lines) {
+  const punctual = lines.filter(({ actedMs }) => Math.abs(actedMs) <= 50).length;
   const tier = ({ reached, expected, elapsedMs }, name) =>
     `${number(reached)} of ${number(expected)} ${name} in ${elapsedMs.toFixed(0)} ms`;
-  const acting = `${(100 * result.acting.within50).toFixed(1)} % act within 50 ms of T`;
+  const acting = `${((100 * punctual) / result.ready).toFixed(1)} % act within 50 ms of T`;
   return sheet({
     width: 880,
     height: 640,
@@ -170,7 +173,7 @@ try {
     await pause(500);
   }
   const result = await mesh.cascade({ ...OPERATION, at: "in 1500ms" }, { strategy: "wave" });
-  writeFileSync(file, picture(mesh, result));
+  writeFileSync(file, picture(mesh, result, await agentLines(mesh, result)));
 } finally {
   await mesh.stop();
 }

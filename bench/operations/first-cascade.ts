@@ -4,16 +4,19 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { loaderFlags, packageUrl } from "../../platform/package-files.ts";
+import type { TraceActs } from "../../testing/demo/trace-agent.ts";
 import { withDirectory } from "../capacity/directory.ts";
 import { type Bench, type Contestant, median, parameter } from "../harness/harness.ts";
 
 /*
- *   start ─▶ "mesh ready" ─▶ a pause of 0 to 4 s ─▶ "cascade sync" at the prompt ─▶ its result
+ *   start ─▶ "mesh ready" ─▶ a pause of 0 to 4 s ─▶ "cascade sync" at the prompt ─▶ its result ─▶ "ask" a sample when they acted
  */
 const SECTORS = parameter("first-cascade sectors of 300 agents", { smoke: 2, full: 100 });
 const STARTS = parameter("first-cascade starts", { smoke: 1, full: 10 });
 const BUSY_STARTS = parameter("first-cascade-busy starts", { smoke: 1, full: 5 });
 const LONGEST_PAUSE_MS = 4000;
+const TOLERANCE_MS = 50;
+const ASK_SAMPLE = `ask --sample 1000 '{"type":"acts"}' --json`;
 const LIMIT_MS = 120_000;
 const BIN = fileURLToPath(packageUrl("runtime/index.js"));
 
@@ -21,11 +24,31 @@ const BIN = fileURLToPath(packageUrl("runtime/index.js"));
 interface Cascade {
   readonly achieved: number;
   readonly p50Ms: number;
-  readonly actWithin50: number;
+}
+
+/** A cascade, and the share of the acts that were within 50 ms of T, 0 to 1. */
+interface Measurement extends Cascade {
+  readonly within50: number;
+}
+
+/** The part of the JSON of `ask` that is measured. */
+interface Sample {
+  readonly groups: readonly { count: number; outcome: { value?: TraceActs } }[];
+}
+
+/** The share of the sampled agents that have acted whose own clock reading is close to T. */
+function punctualShare({ groups }: Sample): number {
+  const count = (matches: (acts: TraceActs) => boolean): number =>
+    groups.reduce(
+      (sum, { count, outcome }) => sum + (outcome.value && matches(outcome.value) ? count : 0),
+      0,
+    );
+  const acted = count(({ acts }) => acts > 0);
+  return acted && count(({ acts, lateMs }) => acts > 0 && Math.abs(lateMs) <= TOLERANCE_MS) / acted;
 }
 
 /** Starts the demo, and types `cascade sync` after `pauseMs`. Throws if the mesh ends without a result. */
-async function cascadeAfter(pauseMs: number, dataDir: string): Promise<Cascade> {
+async function cascadeAfter(pauseMs: number, dataDir: string): Promise<Measurement> {
   const flags = ["--sectors", String(SECTORS), "--data", dataDir, "--no-http"];
   const mesh = spawn(process.execPath, [...loaderFlags(), BIN, "start", ...flags], {
     timeout: LIMIT_MS,
@@ -37,8 +60,13 @@ async function cascadeAfter(pauseMs: number, dataDir: string): Promise<Cascade> 
     mesh.stdin.write("cascade sync --json\n");
   });
   try {
-    for await (const line of createInterface(mesh.stdout))
-      if (line.startsWith('{"command":"cascade"')) return JSON.parse(line);
+    let cascade: Cascade | undefined;
+    for await (const line of createInterface(mesh.stdout)) {
+      if (cascade !== undefined) return { ...cascade, within50: punctualShare(JSON.parse(line)) };
+      if (!line.startsWith('{"command":"cascade"')) continue;
+      cascade = JSON.parse(line);
+      mesh.stdin.write(`${ASK_SAMPLE}\n`);
+    }
     throw new Error("the mesh ended without the result of a cascade");
   } finally {
     mesh.kill("SIGKILL");
@@ -55,7 +83,7 @@ function keepCoreBusy(): ChildProcess {
 function firstCascades(starts: number, busyProcesses: number): Contestant {
   return async (measured) => {
     const neighbours = Array.from({ length: busyProcesses }, keepCoreBusy);
-    const results: Cascade[] = [];
+    const results: Measurement[] = [];
     try {
       for (let i = 0; i < starts; i++) {
         const pauseMs = (LONGEST_PAUSE_MS * i) / starts;
@@ -64,7 +92,7 @@ function firstCascades(starts: number, busyProcesses: number): Contestant {
     } finally {
       for (const neighbour of neighbours) neighbour.kill("SIGKILL");
     }
-    const shares = results.map(({ actWithin50 }) => 100 * actWithin50);
+    const shares = results.map(({ within50 }) => 100 * within50);
     measured("quorums", (100 * results.filter(({ achieved }) => achieved === 1).length) / starts);
     measured("leastWithin50", Math.min(...shares));
     measured("quorumAfter", median(results.map(({ p50Ms }) => p50Ms)));

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import type { GatherResult } from "../../index.ts";
+import type { ActorRef, GatherResult, Mesh } from "../../index.ts";
+import type { TraceActs } from "../../testing/demo/trace-agent.ts";
 import { type Bench, type Measured, parameter, percentile } from "../harness/harness.ts";
 import { startMesh } from "../harness/mesh.ts";
 
@@ -14,6 +15,8 @@ const AGENTS = parameter("punctuality agents a cluster", { smoke: 10, full: 30 }
 const WARM = parameter("punctuality rounds to learn", { smoke: 1, full: 30 });
 const ROUNDS = parameter("punctuality rounds", { smoke: 2, full: 40 });
 const READY_BY = 0.95;
+const TOLERANCE_MS = 50;
+const REPORT_MS = 60_000;
 /** All classes except humans, which have a separate deadline. */
 const MACHINES = {
   CLASS_A_EDGE: 10,
@@ -63,6 +66,19 @@ function oracleIdleMs(delays: Delays): number {
   return idle / count;
 }
 
+/** Asks how many agents have acted within 50 ms of T since `acts`, their counts of acts by agent, which it updates. */
+async function actedInTime(mesh: Mesh, acts: Map<ActorRef, number>): Promise<number> {
+  const report = async (agent: ActorRef): Promise<boolean> => {
+    const answer = await mesh.ask(agent, { type: "acts" }, { timeoutMs: REPORT_MS });
+    assert.ok(answer.state === 1, `agent ${agent} did not report its acts`);
+    const own = answer.value as TraceActs;
+    const hasActed = own.acts > (acts.get(agent) ?? 0);
+    acts.set(agent, own.acts);
+    return hasActed && Math.abs(own.lateMs) <= TOLERANCE_MS;
+  };
+  return (await Promise.all(mesh.select("all").map(report))).filter(Boolean).length;
+}
+
 async function ours(measured: Measured): Promise<void> {
   await using mesh = await startMesh("../testing/demo/trace-agent", {
     topology: {
@@ -73,6 +89,7 @@ async function ours(measured: Measured): Promise<void> {
     },
   });
   const delays: Delays = new Map();
+  const acts = new Map<ActorRef, number>();
   let sent = 0;
   let punctual = 0;
   let acting = 0;
@@ -84,13 +101,15 @@ async function ours(measured: Measured): Promise<void> {
       { windowMs: 1500, timeoutMs: 10_000 },
     );
     assert.equal(result.addressed + result.skipped, result.selected);
+    // Also while it learns, to keep `acts` current.
+    const inTime = await actedInTime(mesh, acts);
     if (round < 0) continue;
     note(delays, result, round);
     // An agent whose latency jumped is routed around; here it counts as one that was not READY.
     sent += SECTORS * CLUSTERS * AGENTS - result.skipped;
     ready += result.ready;
     for (const { readyErrorMs = 1 } of result.outcomes()) if (readyErrorMs <= 0) punctual++;
-    acting += result.acting.within50 * result.acting.count;
+    acting += inTime;
     idleMs += result.idleMs * result.ready;
   }
   assert.equal(mesh.status().lost, 0);

@@ -40,12 +40,13 @@ function processesUsing(directory: string): string[] {
 }
 
 test(
-  "without a name, heartbeats, mailboxes, calls, durable calls and a cascade run with only Node",
+  "without a name, acting at T, heartbeats, mailboxes, calls, durable calls and a cascade run with only Node",
   async () => {
     const { output, exitCode, temporary } = startBench();
     expect(await exitCode, output.stderr).toBe(0);
     const [, , , ...rows] = output.stdout.trimEnd().split("\n");
     expect(rows.map((row) => row.split(" ")[0])).toEqual([
+      ...Array(4).fill("act-at-t"),
       "workload.heartbeats",
       "workload.ping-pong",
       "workload.ping-pong-cross",

@@ -25,6 +25,7 @@ class FakeContext {
   readonly address: string;
   readonly measurements: [number, number][] = [];
   envelope: { readonly operation?: { readonly id: string } } = {};
+  readonly clock = { nowMs: (): number => this.#nowMs };
   readonly timers = { sleep: (delayMs: number): Promise<void> => this.#sleep(delayMs) };
   #nowMs = 0;
   #sleepers: { wakeAtMs: number; wake: () => void; abort: (reason: Error) => void }[] = [];
@@ -105,10 +106,10 @@ describe("on the shipped traces", () => {
     assert.equal(new Set(states.map(({ work }) => work)).size, 24);
   });
 
-  test("a state is three numbers", () => {
+  test("a state is five numbers", () => {
     const [state] = agent(5, "CLASS_D_GPU");
-    assert.deepEqual(Object.keys(state), ["path", "work", "cursor"]);
-    for (const value of Object.values(state)) assert.isTrue(Number.isSafeInteger(value));
+    assert.deepEqual(Object.keys(state), ["path", "work", "cursor", "acts", "lateMs"]);
+    for (const value of Object.values(state)) assert.typeOf(value, "number");
   });
 
   test("probes follow the series in order and wrap around at its end", async () => {
@@ -199,6 +200,15 @@ describe("on custom traces", () => {
       assert.deepEqual(result, { state: 1, value: probed });
     }
     assert.deepEqual(fake.measurements, []);
+  });
+
+  test("an act is counted, with its distance from T", async () => {
+    const [state, fake] = agent(1, "CLASS_C_PERSISTENT");
+    fake.envelope = { operation: { id: "o", arrivalMs: 100 } };
+    await fake.advance(107);
+    traceAgent.act(state, null, fake.context);
+    const result = await traceAgent.receive(state, { type: "acts" }, fake.context);
+    assert.deepEqual(result, { state: 1, value: { acts: 1, lateMs: 7 } });
   });
 
   test("messages and probes take the next sample each", async () => {

@@ -4,7 +4,7 @@
 import { type Behavior, defineAgent, type Probe } from "../../api/actor/behavior.ts";
 import type { ActorContext } from "../../api/actor/context.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { ready } from "../../api/actor/result.ts";
+import { type Result, ready } from "../../api/actor/result.ts";
 import { isRecord } from "../../coordination/primitives/values.ts";
 import { hash32 } from "./synthetic-traces.ts";
 import { type ClassTraces, loadTraceMix, type TraceMix } from "./traces.ts";
@@ -23,6 +23,10 @@ export interface TraceState {
   readonly work: number;
   /** The current sample. Never wrapped, because the two series differ in length. */
   cursor: number;
+  /** The number of operations in which it has acted. */
+  acts: number;
+  /** How long after T it last acted, ms; NaN before its first act, and for an operation without a T. */
+  lateMs: number;
 }
 
 /** What a trace agent answers. */
@@ -32,6 +36,9 @@ export interface TraceSample extends Probe {
   /** Remote processing time, ms; 0 if the source did not measure it. */
   readonly processingMs: number;
 }
+
+/** What a trace agent answers to `{ type: "acts" }`. */
+export type TraceActs = Pick<TraceState, "acts" | "lateMs">;
 
 const PATH_SALT = 1;
 const WORK_SALT = 2;
@@ -57,9 +64,9 @@ export async function configure(options?: TraceAgentOptions): Promise<void> {
 
 /**
  * Each message waits for the next sample's transit and processing time, then is answered READY with that sample. `{
- * type: "sample" }` is answered at once with the current sample.
+ * type: "sample" }` is answered at once with the current sample, and `{ type: "acts" }` with what `act` has recorded.
  */
-const traceAgent: Behavior<TraceState, unknown, TraceSample> = defineAgent({
+const traceAgent: Behavior<TraceState, unknown, TraceSample | TraceActs> = defineAgent({
   capabilities: ["trace"],
 
   init(ctx: ActorContext): TraceState {
@@ -67,11 +74,18 @@ const traceAgent: Behavior<TraceState, unknown, TraceSample> = defineAgent({
     const path = choose(paths.length, ctx.self, PATH_SALT);
     const isOwnWork = path >= 0 && paths[path].processingMs.length > 0;
     const work = isOwnWork ? -1 : choose(works.length, ctx.self, WORK_SALT);
-    return { path, work, cursor: hash32(ctx.self, START_SALT) >>> (32 - START_BITS) };
+    const cursor = hash32(ctx.self, START_SALT) >>> (32 - START_BITS);
+    return { path, work, cursor, acts: 0, lateMs: Number.NaN };
   },
 
-  async receive(state: TraceState, message: unknown, ctx: ActorContext) {
-    if (isRecord(message) && message.type === "sample") return ready(current(state, ctx));
+  async receive(
+    state: TraceState,
+    message: unknown,
+    ctx: ActorContext,
+  ): Promise<Result<TraceSample | TraceActs>> {
+    const type = isRecord(message) ? message.type : undefined;
+    if (type === "sample") return ready(current(state, ctx));
+    if (type === "acts") return ready({ acts: state.acts, lateMs: state.lateMs });
     const sample = next(state, ctx);
     // An operation's message is READY when the remote side finishes; any other only when the reply is back. One sleep
     // covers all phases, since they cannot be observed separately. If the turn is aborted, it rejects and nothing is
@@ -80,6 +94,11 @@ const traceAgent: Behavior<TraceState, unknown, TraceSample> = defineAgent({
     await ctx.timers.sleep(wayMs + sample.processingMs);
     ctx.measured(sample.rttMs, sample.processingMs);
     return ready(sample);
+  },
+
+  act(state: TraceState, _message: unknown, ctx: ActorContext): void {
+    state.acts++;
+    state.lateMs = ctx.clock.nowMs() - (ctx.envelope.operation?.arrivalMs ?? Number.NaN);
   },
 
   probe: next,

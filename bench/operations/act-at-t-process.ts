@@ -1,0 +1,56 @@
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Bench as Rounds } from "tinybench";
+import type { Mesh } from "../../index.ts";
+import { startMesh } from "../harness/mesh.ts";
+import { answer, question } from "../harness/processes.ts";
+
+/** A new mesh that cascades at once, and then again after each pause. */
+export interface ActQuestion {
+  readonly sectors: number;
+  readonly rounds: number;
+  readonly pauseMs: number;
+  /** With one, the agents have snapshots. */
+  readonly dataDir?: string;
+}
+
+/** By round and agent: how long after T the agent's `act` read the clock, ms. */
+export type ActAnswer = number[][];
+
+const ASKS_AT_ONCE = 1_000;
+
+const { sectors, rounds, pauseMs, dataDir } = question<ActQuestion>();
+answer(await cascades());
+
+async function cascades(): Promise<ActAnswer> {
+  const agent = dataDir === undefined ? "agents/agent-act" : "agents/agent-act-saved";
+  await using mesh = await startMesh(agent, { topology: { sectors }, ...(dataDir && { dataDir }) });
+  const lateMs: ActAnswer = [];
+  const cascade = async (): Promise<void> => {
+    const round = lateMs.length;
+    const { quorum } = await mesh.cascade({ payload: { round } });
+    assert.equal(quorum.decision, "PROCEED");
+    lateMs.push(await reportsOf(mesh, round));
+    await sleep(pauseMs);
+  };
+  const bench = new Rounds({ time: 0, iterations: rounds, warmup: false, throws: true });
+  await bench.add("cascade", cascade, { async: true }).run();
+  return lateMs;
+}
+
+async function reportsOf(mesh: Mesh, round: number): Promise<number[]> {
+  const agents = mesh.select("all");
+  const lateMs: number[] = [];
+  for (let from = 0; from < agents.length; from += ASKS_AT_ONCE) {
+    const asks = agents
+      .slice(from, from + ASKS_AT_ONCE)
+      .map((to) => mesh.ask(to, { report: round }));
+    for (const answer of await Promise.all(asks)) {
+      const value = answer.state === 1 ? answer.value : undefined;
+      assert.ok(typeof value === "number", `an agent did not act in round ${round}`);
+      assert.ok(value >= 0, `an agent acted ${-value} ms before T`);
+      lateMs.push(value);
+    }
+  }
+  return lateMs;
+}
