@@ -1,6 +1,5 @@
 /** The second step of a start, loaded while the workers load their own code. */
 
-import type { Behavior } from "../api/actor/behavior.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { createCapabilityTable } from "../coordination/registry/capability.ts";
 import { systemClock } from "../platform/clock.ts";
@@ -20,7 +19,7 @@ export async function assemble(
   given: Settings,
   options: MeshOptions,
   threads: ThreadPool,
-): Promise<{ mesh: ThreadedMesh; behaviors: readonly Behavior[] }> {
+): Promise<ThreadedMesh> {
   const settings = await withDatabaseMark(given, options);
   const { spawnCapacity } = settings.topology;
   const shape = { ...topologyFrom(options), spawnCapacity };
@@ -60,7 +59,7 @@ export async function assemble(
       multiNode,
       signing: signing && { ...signing, openKeys },
     });
-    return { mesh, behaviors };
+    return mesh;
   } catch (error) {
     await named?.store.close();
     await journal?.stop();

@@ -8,7 +8,6 @@ import { readOptions, type Settings } from "./config/options.ts";
 import { hasKinds } from "./config/remote-kinds.ts";
 import { warnOfStoreWithoutNodes } from "./config/store-warning.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
-import { warmUpForecasts } from "./forecast-warmup.ts";
 import { endUnusedThreads, startThreads } from "./workers/thread-pool.ts";
 
 /** See `createMesh`. */
@@ -65,7 +64,7 @@ async function start(given: MeshOptions, settings: Settings): Promise<Mesh> {
     settings.modules.filter(isReadyMade),
     settings.topology.startingClusters > 0,
   );
-  const { mesh, behaviors } = await import("./assemble-mesh.ts")
+  const mesh = await import("./assemble-mesh.ts")
     .then(({ assemble }) => assemble(settings, options, threads))
     .catch(async (error) => {
       await endUnusedThreads(threads);
@@ -79,7 +78,5 @@ async function start(given: MeshOptions, settings: Settings): Promise<Mesh> {
     throw error;
   }
   warnOfStoreWithoutNodes(options);
-  // A forecast would pass its empty payload to `weigh`.
-  if (behaviors.every(({ weigh }) => weigh === undefined)) warmUpForecasts(mesh);
   return mesh;
 }

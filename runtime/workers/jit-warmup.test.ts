@@ -3,47 +3,36 @@ import { journalBytes } from "../../actors/thread/journal-memory.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_ARRIVAL_F64, CONTROL_TURNS } from "../../mailbox/layout.ts";
 import { barePlan } from "../config/bare-plan.ts";
-import { untilCalm, warmUp, yieldToWorkers } from "./jit-warmup.ts";
+import { untilCalm, warmUpRecovery, yieldToWorkers } from "./jit-warmup.ts";
 import { warmUpNamed } from "./named-warmup.ts";
 
 const plan = barePlan({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }, 1, 65_536);
 
-/**
- * Eight operations have too little time for the slower agents, but enough for the half that answer at once. So has
- * one of the two that ask only 150 agents.
- */
-function expectReady(ready, wholeOperations) {
-  const inShortOnes = ready - wholeOperations * 300 - 150;
-  expect(inShortOnes).toBeGreaterThanOrEqual(8 * 150 + 75);
-  expect(inShortOnes).toBeLessThan(8 * 300 + 150);
-}
+/** Each of twelve takeovers asks 300 agents. */
+const ANSWERS = 12 * 300;
 
-test("the warm-up agents are READY whenever they have the time, and the warm-up yields the thread", async () => {
+test("all agents answer after each takeover of the warm-up, and it yields the thread", async () => {
   let turns = 0;
-  const ready = await warmUp(plan, () => {
+  const ready = await warmUpRecovery(plan, () => {
     turns++;
     return false;
   });
-  expectReady(ready, 40 + 8);
+  expect(ready).toBe(ANSWERS);
   expect(turns).toBeGreaterThan(20);
-});
-
-test("agents that are reused repeatedly are READY as often", async () => {
-  expectReady(await warmUp(plan, () => false, true), 12 + 40 + 8);
 });
 
 test("with a journal, the warm-up runs as far, and writes nothing to the mesh's own", async () => {
   const memory = new SharedArrayBuffer(journalBytes(3, 262_144));
   const journal = { run: 1, restored: false, ringBytes: 262_144, checkpointMs: 1000, memory };
-  expectReady(await warmUp({ ...plan, journal }, () => false, true), 12 + 40 + 8);
+  expect(await warmUpRecovery({ ...plan, journal }, () => false)).toBe(ANSWERS);
   expect(new Int32Array(memory).some((word) => word !== 0)).toBe(false);
 });
 
 test("the warm-up ends as soon as there is real work", async () => {
   let turns = 0;
-  const ready = await warmUp(plan, () => ++turns === 2);
+  const ready = await warmUpRecovery(plan, () => ++turns === 2);
   expect(turns).toBe(2);
-  expect(ready).toBeLessThan(40 * 300);
+  expect(ready).toBeLessThan(ANSWERS);
 });
 
 test.each([

@@ -1,17 +1,13 @@
 import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
 import type { Clock } from "../../api/actor/ports.ts";
-import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_ARRIVAL_F64, CONTROL_TURNS } from "../../mailbox/layout.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { shrinkHeap } from "../../platform/heap.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
-import { BEHAVIORS } from "./warmup-behaviors.ts";
-import { ARRIVAL_MS, WarmUpMesh } from "./warmup-mesh.ts";
+import { isNearT } from "./warmup-gate.ts";
+import { WarmUpMesh } from "./warmup-mesh.ts";
 
-/** Number of timed operations after which V8 has compiled their code path. */
-const OPERATIONS = 40;
-/** Operations without a T, or with one that is too soon, have short paths of their own, which need fewer runs. */
-const TIMED_PER_IMMEDIATE = 5;
 /** Number of takeovers after which V8 has compiled the recovery path, up to the answers of all agents. */
 const SUCCESSIONS = 12;
 /** Each takeover leaves buffers behind, and the allocator keeps as much memory as they took at their peak. */
@@ -19,8 +15,6 @@ const SUCCESSIONS_PER_COLLECTION = 4;
 /** Earlier takeovers with only a few agents. They exercise every branch before anything is compiled. */
 const WALKS = 10;
 const AGENTS_PER_CLUSTER = 30;
-/** A lead time for which some agents are skipped and some are late, as in a real mesh. */
-const SOON_MS = 45;
 /** Messages waiting per agent in a takeover with a backlog: more than a queue's initial capacity. */
 const MANY = 5;
 
@@ -35,50 +29,32 @@ const [BUSY_TURNS_PER_MS, BUSY_NAMED_TURNS_PER_MS] = [200, 4];
 const [CALM_TURNS_PER_MS, CALM_MS, CALM_PERIODS] = [0.5, 200, 3];
 /** Long turns and workflows keep a thread busy with few turns, so its share of time outside waits counts too. */
 const MAX_CALM_UTILIZATION = 0.25;
-/** The spare pauses this long before and after a T, ms: the compiler's threads take a while to finish their jobs. */
+/** A warm-up pauses this long before a T, ms: the compiler's threads take a while to finish their jobs. */
 const BEFORE_T_MS = 400;
-const AFTER_T_MS = 100;
 /** The most that it pauses for all operations together, ms, so that a steady tick does not keep it cold. */
 const MAX_FOR_OPERATIONS_MS = 10_000;
 
 /**
- * Warms up the JIT on a new thread. Without it, the first operation takes three times as long as the second, and
- * thousands of agents miss T. The thread builds a small in-memory mesh with a virtual clock and runs operations on it,
- * a millisecond at a time, until `isOver` reports real work. With `takesOver` it also repeats crash recovery, so that a
- * real recovery does not wait for the compiler.
+ * Warms up the JIT of the spare thread, so that a real recovery does not wait for the compiler. The thread builds a small
+ * in-memory mesh with a virtual clock and repeats crash recovery on it, a millisecond at a time, until `isOver`.
  *
  * Optimized code is valid only for the object shapes it has seen. That is why this takes `plan`, the plan of the
  * thread's real mesh, and uses many kinds of agents and messages. Resolves to the number of READY answers in the last
  * mesh that it built. It awaits `betweenSlices` after each millisecond.
  */
-export async function warmUp(
+export async function warmUpRecovery(
   plan: MeshPlan,
   isOver: () => boolean,
-  takesOver = false,
   betweenSlices: () => Promise<void> = turnOfEventLoop,
 ): Promise<number> {
   const pause = inSlices(isOver, betweenSlices);
-  if (takesOver) {
-    const few = new WarmUpMesh(plan, 1, pause);
-    for (let i = 0; i < WALKS; i++)
-      if ((await few.takeOver(MANY)) || (await few.ask(ARRIVAL_MS))) return few.readyCount;
-    await few.leaveOpen();
-  }
+  const few = new WarmUpMesh(plan, 1, pause);
+  for (let i = 0; i < WALKS; i++) if (await few.takeOver(MANY)) return few.readyCount;
+  await few.leaveOpen();
   const mesh = new WarmUpMesh(plan, AGENTS_PER_CLUSTER, pause);
-  for (let i = 0; takesOver && i < SUCCESSIONS; i++) {
+  for (let i = 0; i < SUCCESSIONS; i++) {
     if (i % SUCCESSIONS_PER_COLLECTION === 0) await shrinkHeap();
     if (await mesh.takeOver(i === 0 ? MANY : 1)) return mesh.readyCount;
-  }
-  // Code that has seen only one behavior, or one incarnation's callbacks, is discarded at the first real agent.
-  await mesh.restartWorker(BEHAVIORS[0]);
-  mesh.mixBehaviors();
-  for (const inMs of [ARRIVAL_MS, SOON_MS]) if (await mesh.askFew(inMs)) return mesh.readyCount;
-  await mesh.restartWorker(BEHAVIORS[0]);
-  mesh.addBacklog(MANY);
-  for (let i = 0; i < OPERATIONS; i++) {
-    if (await mesh.ask(ARRIVAL_MS)) return mesh.readyCount;
-    if (i % TIMED_PER_IMMEDIATE !== 0) continue;
-    if ((await mesh.ask(0)) || (await mesh.ask(SOON_MS))) return mesh.readyCount;
   }
   await mesh.leaveOpen();
   return mesh.readyCount;
@@ -117,21 +93,11 @@ export function yieldToWorkers(
 ): () => Promise<void> {
   const busyRate = plan.topology.named ? BUSY_NAMED_TURNS_PER_MS : BUSY_TURNS_PER_MS;
   const isBusy = busyMeter(plan, clock, busyRate);
-  const doubles = [0, ...workersOf(plan)].map((thread) =>
-    controlDoublesOf(plan.memory.control, thread),
-  );
-  const isNearT = (): boolean => {
-    const nowMs = clock.nowMs();
-    return doubles.some((control) => {
-      const inMs = control[CONTROL_ARRIVAL_F64] - nowMs;
-      return control[CONTROL_ARRIVAL_F64] > 0 && inMs < beforeMs && inMs > -AFTER_T_MS;
-    });
-  };
   const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, BUSY_PAUSE_MS));
   let leftMs = MAX_FOR_OPERATIONS_MS;
   return async () => {
     for (let pauses = 0; pauses < MAX_PAUSES && isBusy(); pauses++) await pause();
-    for (; leftMs > 0 && isNearT(); leftMs -= BUSY_PAUSE_MS) {
+    for (; leftMs > 0 && isNearT(plan, clock.nowMs(), beforeMs); leftMs -= BUSY_PAUSE_MS) {
       await pause();
       isBusy();
     }

@@ -26,13 +26,23 @@ import type { ModuleVersions } from "../modules/module-versions.ts";
 import { serveAdapterServices } from "./main-thread-rpc.ts";
 import type { ShardEnd, ShardTask, SpareTask } from "./shard.ts";
 import { endUnusedThreads, type ThreadPool } from "./thread-pool.ts";
-import { createGate, isOpen, needsWarmUp, setGate, type WarmUpGate } from "./warmup-gate.ts";
+import {
+  createGate,
+  isNearT,
+  isOpen,
+  needsWarmUp,
+  setGate,
+  type WarmUpGate,
+} from "./warmup-gate.ts";
 
 /** Delay from the start of a mesh until the spare thread is created, ms. It also waits until the workers run. */
 const SPARE_AFTER_MS = 1_000;
 /** The same for a small mesh, which has often stopped by then without needing a spare. */
 const SMALL_SPARE_AFTER_MS = 5_000;
 const SPARE_AGAIN_MS = 500;
+/** The spare does not begin to load this long before a T, ms. It waits for operations for at most the second time. */
+const SPARE_BEFORE_T_MS = 2_000;
+const MAX_SPARE_WAIT_MS = 5_000;
 /** Interval at which the agents are counted while they are too few for a warm-up, ms. */
 const COUNT_MS = 250;
 
@@ -149,7 +159,7 @@ export class ShardPool {
   }
 
   /** Schedules a spare thread to replace the next lost worker. */
-  #keepSpare(afterMs: number): void {
+  #keepSpare(afterMs: number, waitedMs = 0): void {
     clearTimeout(this.#spare);
     const make = async (): Promise<void> => {
       const { versions, plan, threads } = this.#parts;
@@ -164,6 +174,9 @@ export class ShardPool {
       if (this.#stopping) return;
       // It would take a core from the workers that are starting.
       if (this.#isStarting) return this.#keepSpare(COUNT_MS);
+      const { plan, clock } = this.#parts;
+      if (waitedMs < MAX_SPARE_WAIT_MS && isNearT(plan, clock.nowMs(), SPARE_BEFORE_T_MS))
+        return this.#keepSpare(COUNT_MS, waitedMs + COUNT_MS);
       this.#hasSpare = true;
       this.#loading = make();
     }, afterMs);

@@ -25,7 +25,6 @@ import { BEHAVIORS, MESSAGES } from "./warmup-behaviors.ts";
 const SECTORS = 2;
 const WORKERS = 2;
 const CLUSTERS = 5;
-const FEW_PER_SECTOR = 75;
 const JOURNAL_RING_BYTES = 256 * 1024;
 const SPAWNS = 100;
 /** Times that each cluster's summary is refreshed per takeover. */
@@ -182,25 +181,6 @@ export class WarmUpMesh {
     this.#tellAll(sent);
     while ((this.#shard?.drainLanes() ?? 0) > 0) this.#main.cycle();
     this.#shard?.heartbeats.refresh(0);
-  }
-
-  /** Deals all behaviors to the running agents. A worker's restart for each would leave its buffers behind. */
-  mixBehaviors(): void {
-    for (const agent of this.#allAgents) {
-      const cell = this.#shard?.cells.cellOf(agent);
-      if (cell === undefined) continue;
-      cell.behavior = BEHAVIORS[agent % BEHAVIORS.length];
-      cell.state = cell.behavior.init(cell.context);
-    }
-  }
-
-  /** Like {@link ask}, for a part of each sector. */
-  askFew(inMs: number): Promise<boolean> {
-    const perSector = this.#allAgents.length / SECTORS;
-    return this.ask(
-      inMs,
-      this.#allAgents.filter((agent) => agent % perSector < FEW_PER_SECTOR),
-    );
   }
 
   /** Asks all agents to be READY in `inMs`, or as soon as possible for 0. True when the warm-up should end. */

@@ -512,7 +512,10 @@ export class Orchestrator {
   }
 
   #earliestMs({ plan, settings, agents }: Attempt, nowMs: number): number {
-    return this.#ports.forecasts.earliestQuorumMs(questionOf(plan, settings, agents, nowMs));
+    const { forecasts, thread } = this.#ports;
+    const earliestMs = forecasts.earliestQuorumMs(questionOf(plan, settings, agents, nowMs));
+    // No message has left yet. For thousands of agents and code that is not compiled, choosing takes a while.
+    return earliestMs + (thread.refreshClock() - nowMs);
   }
 
   /** The error for an attempt that was sent to no agent. */
