@@ -1,5 +1,3 @@
-import type { AgentCell } from "./cell.ts";
-
 type Callback = (settled: unknown) => void;
 
 /**
@@ -47,7 +45,6 @@ export class TurnEnd implements PromiseLike<unknown> {
 
 /** What an `act` in a batch may return: the rest of its turn, which follows the batch's last action. */
 export abstract class DeferredEnd {
-  abstract readonly cell: AgentCell;
   /** Returns the turn's result, or a {@link TurnEnd} if that has to wait. */
   abstract finish(): unknown;
 }

@@ -3,7 +3,7 @@ import type { AgentCell } from "../cell.ts";
 import { Commit } from "../commit.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { DeferredEnd } from "../turn-end.ts";
+import { DeferredEnd } from "../turn-end.ts";
 import { AwaitingTurns, isThenable } from "./awaiting-turns.ts";
 import type { TurnOutcomes } from "./turn-outcomes.ts";
 import type { TurnTimes } from "./turn-times.ts";
@@ -95,13 +95,12 @@ export class OpenTurns {
     if (cell.slot !== 0) registry.currentMessage[cell.self] = this.#sequenceOf(cell.slot);
   }
 
-  /** Runs the rest of a turn after {@link hold}. */
-  finish(end: DeferredEnd): void {
-    const { cell } = end;
+  /** Runs the rest of a turn after {@link hold}. `returned` is what its handler returned. */
+  finish(cell: AgentCell, returned: unknown): void {
     const { slot } = cell;
     let result: unknown;
     try {
-      result = end.finish();
+      result = returned instanceof DeferredEnd ? returned.finish() : returned;
     } catch (error) {
       this.#resume(cell, slot, undefined, error ?? new Error("threw without a reason"));
       return;

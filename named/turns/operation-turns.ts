@@ -244,10 +244,6 @@ class DeferredCommit extends DeferredEnd {
     this.#transaction = transaction;
   }
 
-  get cell(): AgentCell {
-    return this.#transaction.cell;
-  }
-
   finish(): TurnResult {
     return this.#steps.runStep(this.#transaction, this.#transaction.operation as Call, () => {
       if (this.hasThrown) throw this.result;

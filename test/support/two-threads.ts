@@ -87,11 +87,13 @@ export async function twoThreads(
   journal?: JournalPlan,
   custodyBytes: number = 1024 * 1024,
   agentsPerCluster = 2,
+  more: Partial<MeshPlan> = {},
 ): Promise<TwoThreads> {
   const options = { sectors: 2, clustersPerSector: 2, agentsPerCluster, spawnCapacity: 0 };
   const plan = planThreads(options, workers, custodyBytes, {
     capabilities: behavior.capabilities ?? [],
     ...(journal !== undefined && { journal }),
+    ...more,
   });
   const topology = createTopology(options);
   const clock = { nowMs: 1_000_000 };

@@ -1,105 +1,167 @@
-import type { Cycle } from "../../hooks.ts";
+import { isNamedRow } from "../../../coordination/topology/topology.ts";
+import type { AgentCell } from "../../cell.ts";
+import type { Hooks } from "../../hooks.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import type { DeferredEnd } from "../../turn-end.ts";
-import type { TurnRunner } from "../../turns/turn-runner.ts";
+import { NOT_DEFERRED, type TurnRunner } from "../../turns/turn-runner.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
-/** The longest time for which a batch runs actions, ms. Nothing else runs meanwhile; later agents take ordinary turns. */
+/** The longest time for which a batch begins acts, ms. Little else runs meanwhile; later agents take ordinary turns. */
 const LONGEST_MS = 250;
 /** How long one check that a part may act is relied on, ms. */
 const RECHECK_MS = 0.5;
 /** Turns that end in one commit of the thread. The commit frees the space of the states that they replace. */
 const TURNS_PER_COMMIT = 512;
 
+/** What {@link ActBatchParts.messageOf} returns if a part's agents need the checks of an ordinary turn. */
+export const NO_MESSAGE: unique symbol = Symbol("no message");
+
 /** The collaborators of {@link ActBatch}. */
 export interface ActBatchParts {
   readonly thread: ThreadContext;
-  readonly hooks: { readonly cycle: Cycle };
+  readonly hooks: Pick<Hooks, "cycle" | "journal">;
   readonly turnRunner: TurnRunner;
-  /** The part's message; undefined if its agents need the checks of an ordinary turn. */
+  /** The part's message, or {@link NO_MESSAGE}. All agents may share it only if it is frozen. */
   readonly messageOf: (part: SectorOperation) => unknown;
-  /** Gives an agent an ordinary turn instead. */
+  /** Takes an agent that has no `act`, or cannot run it in the batch. */
   readonly actLater: (part: SectorOperation, bit: number) => void;
   /** Called with each part after the batch. */
   readonly onDone: (part: SectorOperation) => void;
 }
 
+/** A part whose T has come, and the bitmap of its agents that the batch has yet to reach. */
+interface Due {
+  readonly part: SectorOperation;
+  readonly agents: Int32Array;
+}
+
 /**
- * Runs the actions of a thread's idle named agents back to back at T, ahead of all other turns and without their
- * mailboxes. Their commits, answers and reports, which take several times as long, follow the last action. No other code
- * runs in between, so work that an action has left behind cannot change a state before its commit.
+ * Runs the acts of a thread's idle agents back to back at T, ahead of all other turns and without their mailboxes.
+ * Snapshots, answers and reports take several times as long, and follow the last act. No other code runs in between, so
+ * work that an act has left behind cannot change a state before its snapshot.
+ *
+ * A turn whose end is deferred has changed nothing that a commit publishes, so the thread may commit at any point. If
+ * it dies, its successor repeats exactly the acts whose ends were not committed.
  */
 export class ActBatch {
-  /** The part whose actions are running. Their turns may return a {@link DeferredEnd}. */
+  /** The part whose acts are running. Their turns may return a `DeferredEnd`. */
   part: SectorOperation | undefined = undefined;
-  /** While a deferred turn ends: when its action returned, ms of the mesh clock. */
+  /** While a deferred turn ends: when its act returned, ms of the mesh clock. */
   actedMs: number | undefined = undefined;
   readonly #parts: ActBatchParts;
-  readonly #due: { readonly part: SectorOperation; readonly bits: readonly number[] }[] = [];
-  /** It begins as an array of objects, because a change of its kind would discard the compiled loop at the first T. */
-  readonly #ends = [{}].slice(1) as DeferredEnd[];
-  readonly #work = (): number => this.#run();
+  readonly #due: Due[] = [];
+  /** The number of parts in `#due` whose agents have all been reached. */
+  #reached = 0;
+  #untilMs = 0.5;
+  #turns = 0;
+  #uncommitted = 0;
+  // The deferred turns, and what their acts returned. The arrays begin as arrays of objects, because a change of their
+  // kind would discard the compiled loop.
+  readonly #cells = [{}].slice(1) as AgentCell[];
+  readonly #results: unknown[] = [{}].slice(1);
+  /** Where the deferred turns of {@link part} begin in those arrays. */
+  #partFrom = 0;
+  readonly #finishPart = (): void => this.#finishDeferred(this.#partFrom, false);
+  readonly #work = (mostSuspended: number): number => this.#run(mostSuspended);
 
   constructor(parts: ActBatchParts) {
     this.#parts = parts;
   }
 
-  /** Adds agents whose T has come. The batch runs later in this cycle, when the thread's other sectors are in it too. */
-  add(part: SectorOperation, bits: readonly number[]): void {
-    this.#due.push({ part, bits });
-    this.#parts.turnRunner.runFirst(this.#work);
+  /**
+   * Adds the agents in a bitmap of the part, whose T has come. The batch runs later in this cycle, when the thread's
+   * other sectors are in it too.
+   */
+  add(part: SectorOperation, agents: Int32Array): void {
+    const { thread, turnRunner } = this.#parts;
+    if (this.#due.length === 0) this.#untilMs = thread.nowMs + LONGEST_MS;
+    part.isInBatch = true;
+    this.#due.push({ part, agents });
+    turnRunner.runFirst(this.#work);
   }
 
-  #run(): number {
-    const { thread, onDone } = this.#parts;
-    const due = this.#due.splice(0);
-    const untilMs = thread.nowMs + LONGEST_MS;
-    let turns = 0;
-    for (const { part, bits } of due) turns += this.#act(part, bits, untilMs);
+  /** Returns the number of turns. Once `mostSuspended` turns await a promise, the batch continues in the next cycle. */
+  #run(mostSuspended: number): number {
+    const due = this.#due;
+    this.#turns = 0;
+    while (this.#reached < due.length && this.#act(due[this.#reached], mostSuspended))
+      this.#reached++;
     this.part = undefined;
-    this.#finish(this.#ends.splice(0));
-    for (const { part } of due) onDone(part);
-    return turns;
+    this.#finishDeferred(0, true);
+    this.#uncommitted = 0;
+    if (this.#reached < due.length) this.#parts.turnRunner.runFirst(this.#work);
+    else this.#end();
+    return this.#turns;
   }
 
-  #act(part: SectorOperation, bits: readonly number[], untilMs: number): number {
-    const { thread, turnRunner, messageOf, actLater } = this.#parts;
+  /** True if it has reached all agents of the part. */
+  #act({ part, agents }: Due, mostSuspended: number): boolean {
+    const { thread, hooks, turnRunner, messageOf, actLater } = this.#parts;
+    const { topology } = thread.view;
     const { firstAgent, slot } = part;
     this.part = part;
+    this.#partFrom = this.#cells.length;
     let message: unknown;
     let checkMs = 0;
-    let turns = 0;
-    // Nothing holds any more if the part was cancelled or handed off.
-    for (let i = 0; i < bits.length && part.holding > 0; i++) {
-      if (thread.nowMs >= checkMs) {
-        message = thread.nowMs < untilMs ? messageOf(part) : undefined;
-        checkMs = thread.nowMs + RECHECK_MS;
+    for (let word = 0; word < agents.length; word++) {
+      // Nothing holds any more if the part was cancelled or handed off.
+      while (agents[word] !== 0 && part.holding > 0) {
+        const lowest = agents[word] & -agents[word];
+        const bit = 32 * word + 31 - Math.clz32(lowest);
+        agents[word] ^= lowest;
+        if (thread.nowMs >= checkMs) {
+          message = thread.nowMs < this.#untilMs ? messageOf(part) : NO_MESSAGE;
+          checkMs = Object.isFrozen(message) ? thread.nowMs + RECHECK_MS : 0;
+        }
+        const cell = turnRunner.idleCell(firstAgent + bit);
+        if (message === NO_MESSAGE || cell?.behavior.act === undefined) {
+          actLater(part, bit);
+          continue;
+        }
+        part.standing++;
+        this.#turns++;
+        const isNamed = isNamedRow(topology, cell.self);
+        const result = turnRunner.act(cell, slot, message, isNamed, this.#finishPart);
+        if (result !== NOT_DEFERRED) {
+          this.#cells.push(cell);
+          this.#results.push(result);
+          continue;
+        }
+        this.#countEnd();
+        if (hooks.journal?.hasRoom === false) checkMs = 0;
+        if (turnRunner.suspended >= mostSuspended) return false;
       }
-      const cell = turnRunner.idleCell(firstAgent + bits[i]);
-      if (message === undefined || cell === undefined) {
-        actLater(part, bits[i]);
-        continue;
-      }
-      part.standing++;
-      turns++;
-      const end = turnRunner.act(cell, slot, message);
-      if (end !== undefined) this.#ends.push(end);
     }
-    return turns;
+    return true;
   }
 
-  #finish(ends: readonly DeferredEnd[]): void {
-    const { thread, hooks, turnRunner } = this.#parts;
+  #finishDeferred(from: number, mayCommit: boolean): void {
+    const { thread, turnRunner } = this.#parts;
     const { currentSinceMs } = thread.view.registry;
-    for (let i = 0; i < ends.length; i++) {
-      const { alive, self } = ends[i].cell;
-      if (i > 0 && i % TURNS_PER_COMMIT === 0) hooks.cycle.commitCycle();
+    const cells = this.#cells.splice(from);
+    const results = this.#results.splice(from);
+    for (let i = 0; i < cells.length; i++) {
+      const { alive, self } = cells[i];
       if (!alive) continue;
       this.actedMs = currentSinceMs[self];
-      // The other agents' actions must not be learned as this one's processing time.
+      // The other agents' acts must not be learned as this one's processing time.
       currentSinceMs[self] = thread.nowMs;
-      turnRunner.finishAct(ends[i]);
+      turnRunner.finishAct(cells[i], results[i]);
+      if (mayCommit) this.#countEnd();
     }
     this.actedMs = undefined;
+  }
+
+  #countEnd(): void {
+    if (++this.#uncommitted < TURNS_PER_COMMIT) return;
+    this.#uncommitted = 0;
+    this.#parts.hooks.cycle.commitCycle();
+  }
+
+  #end(): void {
+    this.#reached = 0;
+    for (const { part } of this.#due.splice(0)) {
+      part.isInBatch = false;
+      this.#parts.onDone(part);
+    }
   }
 }

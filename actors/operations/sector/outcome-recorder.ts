@@ -1,4 +1,3 @@
-import { isOver } from "../../../coordination/registry/agent-state.ts";
 import {
   MARK_ACTED,
   MARK_CONFLICT,
@@ -8,7 +7,6 @@ import {
   type OperationMark,
 } from "../../../coordination/registry/operation-mark.ts";
 import { OperationFlag, ROW_ACT_ERROR } from "../../../mailbox/operation-frame.ts";
-import type { CellTable } from "../../cell-table.ts";
 import type { Hooks } from "../../hooks.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
@@ -43,40 +41,6 @@ export class OutcomeRecorder {
     part.known?.noteActed(bit);
     this.mark(part, bit, MARK_ACTED);
     part.row(bit, ROW_ACT_ERROR, atMs - part.arrivalMs);
-    this.#thread.touch();
-  }
-
-  /**
-   * At T: {@link acted} for all holding agents that run and have no `act`. Call it only for an open part without earlier
-   * attempts or reported acts. It is one loop with few calls, because at the first T none of this code is compiled yet, and
-   * compiling a dozen functions would take the cores from the agents that do act.
-   */
-  releaseWithoutAct(part: SectorOperation, cells: CellTable): void {
-    const { view, counters, nowMs } = this.#thread;
-    const { state, mark } = view.registry;
-    const { progress, firstAgent, root, rows, stride } = part;
-    const journal = part.has(OperationFlag.JOURNALED) ? this.#hooks.journal : undefined;
-    const acted = markByte(part.operation, MARK_ACTED);
-    const errorMs = nowMs - part.arrivalMs;
-    for (let index = 0; index * 32 < part.agents; index++) {
-      let released = 0;
-      for (
-        let rest = part.mapWord(index) & progress.holdingWord(index);
-        rest !== 0;
-        rest &= rest - 1
-      ) {
-        const bit = index * 32 + 31 - Math.clz32(rest & -rest);
-        const agent = firstAgent + bit;
-        const cell = cells.cellOf(agent);
-        if (cell === undefined || cell.behavior.act !== undefined || isOver(state[agent])) continue;
-        released |= rest & -rest;
-        part.holding--;
-        journal?.outcome(root, agent, 1);
-        mark[agent] = acted;
-        if (rows !== undefined && stride > 1) rows[bit * stride + ROW_ACT_ERROR] = errorMs;
-      }
-      if (released !== 0) progress.noteActedWord(index, released, counters.cycle);
-    }
     this.#thread.touch();
   }
 

@@ -1,5 +1,7 @@
 import { FLAG_ACTS } from "../../../coordination/registry/registry.ts";
+import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
+import { widenIntegerFields } from "../../../platform/field-widening.ts";
 import type { CellTable } from "../../cell-table.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
@@ -14,10 +16,20 @@ const LEEWAY_MS = 100;
 export class PendingActs {
   readonly #thread: ThreadContext;
   readonly #cells: CellTable;
+  /** The behaviors of which an agent has held for a T. */
+  readonly #prepared = new WeakSet<object>();
 
   constructor(thread: ThreadContext, cells: CellTable) {
     this.#thread = thread;
     this.#cells = cells;
+  }
+
+  /** An agent is READY before T. A first `act` often stores the first fraction in a state, in thousands at once. */
+  prepare(agent: number): void {
+    const cell = this.#cells.cellOf(agent);
+    if (cell?.behavior.act === undefined || this.#prepared.has(cell.origin)) return;
+    this.#prepared.add(cell.origin);
+    if (!isNamedRow(this.#thread.view.topology, agent)) widenIntegerFields(cell.state);
   }
 
   /** Whether an agent, on any thread, has an `act`. */

@@ -1,6 +1,5 @@
 import type { OperationEnvelope } from "../../../api/actor/context.ts";
 import type { ConflictDetail, Result } from "../../../api/actor/result.ts";
-import { attempt } from "../../../coordination/primitives/values.ts";
 import { isOver } from "../../../coordination/registry/agent-state.ts";
 import {
   MARK_PLANNED,
@@ -10,7 +9,7 @@ import {
 } from "../../../coordination/registry/operation-mark.ts";
 import { ABSENT } from "../../../coordination/registry/presence.ts";
 import { SKIP_MARKS } from "../../../coordination/routing/routes.ts";
-import { isNamedRow, namedRowsOf } from "../../../coordination/topology/topology.ts";
+import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { HELD } from "../../../mailbox/journal-entry.ts";
 import { CONTROL_ARRIVAL_F64, Count, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import {
@@ -31,7 +30,7 @@ import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { TurnRunner } from "../../turns/turn-runner.ts";
 import { AbortedCalls } from "./aborted-calls.ts";
-import { ActBatch } from "./act-batch.ts";
+import { ActBatch, NO_MESSAGE } from "./act-batch.ts";
 import type { ArrivalPlanner, ArrivalPlannerParts } from "./arrival-planner.ts";
 import { Attempts } from "./attempts.ts";
 import type { DeviceOperations } from "./device-operations.ts";
@@ -76,7 +75,6 @@ export interface SectorCoordinatorParts
 export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #thread: ThreadContext;
   readonly #hooks: SectorCoordinatorParts["hooks"];
-  readonly #cells: SectorCoordinatorParts["cells"];
   readonly #payloads: SharedPayloads;
   readonly #deduplicator: SendDeduplicator;
   readonly #outbox: Outbox;
@@ -85,7 +83,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #probes: Probes;
   /** The custody slots of the parts. */
   readonly slots: OperationSlots;
-  /** The actions of named agents that run at T. */
+  /** Runs the acts at T. */
   readonly batch: ActBatch;
   /** Set in a mesh with remote kinds. */
   devices: DeviceOperations | undefined;
@@ -113,7 +111,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const { thread, hooks, cells, outbox } = parts;
     this.#thread = thread;
     this.#hooks = hooks;
-    this.#cells = cells;
     this.#payloads = parts.payloads;
     this.#deduplicator = parts.deduplicator;
     this.#outbox = outbox;
@@ -668,6 +665,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     part.holding++;
     // Use the flag, not the clock: if T has passed but its timer has not fired, the timer will run this act.
     if (part.arrived) this.#act(part, bit);
+    else if (part.has(OperationFlag.LARGE)) this.#heldActs.prepare(part.firstAgent + bit);
   }
 
   /** T has come for an agent that is READY. */
@@ -714,22 +712,21 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // After a stall, the early report may not have been sent yet.
     if (part.reportTimer !== 0) this.#thread.wheel.cancel(part.reportTimer);
     part.reportTimer = 0;
-    if (part.holding > 0 && (part.known ?? part.actReports) === undefined && this.isOpen(part))
-      this.#outcomes.releaseWithoutAct(part, this.#cells);
-    const batched: number[] = [];
-    const mayBatch = Boolean(part.action) && !part.has(OperationFlag.HEDGE);
-    const firstNamed = namedRowsOf(this.#thread.view.topology, part.sector).from - part.firstAgent;
-    for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1)) {
-      if (part.holding === 0) break;
-      if (!part.progress.isHolding(bit)) continue;
-      const isRemote = part.actReports?.has(bit) || this.devices?.has(part.firstAgent + bit);
-      if (mayBatch && bit >= firstNamed && !isRemote) batched.push(bit);
-      else this.#act(part, bit);
-    }
     if (part.has(OperationFlag.HEDGE)) this.#hedges.begin(part);
-    // A sector's report takes longer than its acts, so in a large operation the other sectors act first.
-    if (batched.length > 0 || part.has(OperationFlag.LARGE)) this.batch.add(part, batched);
-    else this.#afterArrival(part);
+    const agents = part.holdingAgents();
+    if (part.actReports !== undefined || this.devices !== undefined) this.#actRemote(part, agents);
+    this.batch.add(part, agents);
+  }
+
+  /** Takes the agents whose remote systems act by themselves out of the bitmap `agents`. They only await a report. */
+  #actRemote(part: SectorOperation, agents: Int32Array): void {
+    for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1)) {
+      const mask = 1 << (bit & 31);
+      if ((agents[bit >>> 5] & mask) === 0) continue;
+      if (!part.actReports?.has(bit) && !this.devices?.has(part.firstAgent + bit)) continue;
+      agents[bit >>> 5] &= ~mask;
+      this.#act(part, bit);
+    }
   }
 
   /** The part's message, if the checks of an `act` turn would pass now for any idle agent. */
@@ -743,8 +740,12 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       nowMs + this.#heldActs.lostMs(part) < this.#heldActs.endMs(part) &&
       !isTraced(view.custody.typeOf(part.slot)) &&
       this.#hooks.journal?.hasRoom !== false;
-    // The turns report a payload that is gone.
-    return mayAct ? attempt(() => this.payloadOf(part)) : undefined;
+    try {
+      return mayAct ? this.payloadOf(part) : NO_MESSAGE;
+    } catch {
+      // The turns report a payload that is gone.
+      return NO_MESSAGE;
+    }
   }
 
   #afterArrival(part: SectorOperation): void {
@@ -837,6 +838,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   }
 
   #settle(part: SectorOperation): void {
+    // A sector's report takes longer than its acts, so the other sectors act first.
+    if (part.isInBatch) return;
     if (part.closed) {
       if (part.over) this.#end(part);
     } else if (part.holding === 0 && (part.open === 0 || part.isOverdue)) {

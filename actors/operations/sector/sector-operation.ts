@@ -107,6 +107,8 @@ export class SectorOperation {
   absent: Map<number, boolean> | undefined;
   /** T has come, or there is none, so READY agents act. */
   arrived: boolean;
+  /** `ActBatch` has the part, and settles it after the last act. */
+  isInBatch = false;
   hedgeTimer: TimerId = NO_TIMER;
   /** The close time has passed; the part waits only for agents that were READY by then to act. */
   isOverdue = false;
@@ -216,6 +218,15 @@ export class SectorOperation {
     return this.holding > 0 && this.isYetToAct(bit);
   }
 
+  /** A new bitmap of the agents that are READY and have yet to act. */
+  holdingAgents(): Int32Array {
+    const agents = new Int32Array(this.#waited.length);
+    if (this.holding === 0) return agents;
+    for (let i = 0; i < agents.length; i++)
+      agents[i] = this.mapWord(i) & this.progress.holdingWord(i);
+    return agents;
+  }
+
   /** {@link isHolding} by the progress alone, which is all that is known of another thread's part. */
   isYetToAct(bit: number): boolean {
     return this.progress.isHolding(bit) && this.#unreported?.has(bit) !== true;
@@ -287,7 +298,7 @@ export class SectorOperation {
 
   /** True when nothing is left: no mailbox entry, no scheduled send and no holding agent. */
   get over(): boolean {
-    return this.standing === 0 && this.scheduled === 0 && this.holding === 0;
+    return this.standing === 0 && this.scheduled === 0 && this.holding === 0 && !this.isInBatch;
   }
 
   /** Sets a column of an agent's row, if the part has rows. */

@@ -86,12 +86,6 @@ export class SectorProgress {
     this.#set(ACTED, bit, cycle);
   }
 
-  /** {@link noteActed} for the agents in `mask`, which is word `index` of a bitmap. */
-  noteActedWord(index: number, mask: number, cycle: number): void {
-    this.#open(cycle);
-    this.#words[this.#working + ACTED * this.#map + index] |= mask;
-  }
-
   #set(map: number, bit: number, cycle: number): void {
     this.#open(cycle);
     this.#words[this.#working + map * this.#map + (bit >>> 5)] |= 1 << (bit & 31);

@@ -1,0 +1,126 @@
+// The acts of fixed agents at T, step by step on one thread.
+import { expect, test } from "vitest";
+import { viewMemory } from "../../actors/thread/memory.ts";
+import { defineAgent } from "../../api/actor/behavior.ts";
+import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { bootShard } from "../../runtime/workers/shard-boot.ts";
+import { operationPlan, twoThreads } from "../support/two-threads.ts";
+
+const SAVED = { snapshot: (state) => state, restore: (snapshot) => snapshot };
+
+/** Makes `count` agents READY, and sets the clock to T. Each reading moves it by a microsecond. */
+async function atT(behavior, count = 8, payload = undefined) {
+  const threads = await twoThreads(behavior, {}, 1, undefined, 8 * 1024 * 1024, count / 4, {
+    values: "exact",
+  });
+  const { gathers, clock, shard } = threads;
+  shard.ports.clock.nowMs = () => (clock.nowMs += 0.001);
+  const agents = Int32Array.from({ length: count }, (_, agent) => agent);
+  for (const agent of agents)
+    for (let i = 0; i < 20; i++) shard.arrivalPlanner.observe(agent, 1000, 1, 0);
+  const arrivalMs = clock.nowMs + 5000;
+  const plan = operationPlan(clock.nowMs, payload, 10_000, {
+    flags: OperationFlag.ROWS | OperationFlag.HOLD | OperationFlag.LARGE,
+    arrivalMs,
+  });
+  const gather = gathers.scatter(gathers.nextOperation(), plan, gathers.sharesOf(agents), {
+    onEnd() {},
+  });
+  threads.settle();
+  clock.nowMs = arrivalMs - 500;
+  threads.settle();
+  clock.nowMs = arrivalMs + 1;
+  return { ...threads, gather, agents: [...agents] };
+}
+
+test("all acts run before the first snapshot", async () => {
+  const log = [];
+  const snapshot = () => void log.push("snapshot");
+  const { settle, gather } = await atT({ ...SAVED, snapshot, act: () => void log.push("act") });
+  expect(log).not.toContain("act");
+  log.length = 0;
+  settle();
+  expect(log).toEqual([...Array(8).fill("act"), ...Array(8).fill("snapshot")]);
+  expect(gather.counts).toMatchObject({ ready: 8, acted: 8 });
+});
+
+test("each agent gets its own copy of a payload that cannot be frozen", async () => {
+  const counts = [];
+  const act = (_state, seen) => void counts.push(++seen[0]);
+  (await atT({ act }, 8, new Int32Array(1))).settle();
+  expect(counts).toEqual(Array(8).fill(1));
+});
+
+test("an act that throws ends after the acts before it in its sector, which a restart could cut off", async () => {
+  const log = [];
+  const { settle, gather } = await atT({
+    ...SAVED,
+    init(ctx) {
+      log.push(`init ${ctx.self}`);
+      return { self: ctx.self };
+    },
+    snapshot: ({ self }) => void log.push(`snapshot ${self}`),
+    act(_state, _message, ctx) {
+      if (ctx.self === 6) throw new Error("stuck");
+    },
+  });
+  log.length = 0;
+  settle();
+  expect(log.slice(0, 3)).toEqual(["snapshot 4", "snapshot 5", "init 6"]);
+  expect(gather.counts).toMatchObject({ ready: 7, acted: 7 });
+});
+
+test("acts that await are begun a few at a time, and all end", async () => {
+  let begun = 0;
+  const act = async () => void begun++;
+  const { shard, settle, gather } = await atT({ act }, 2000);
+  shard.cycle();
+  expect(begun).toBeGreaterThan(0);
+  expect(begun).toBeLessThan(200);
+  const acted = () => {
+    settle();
+    return gather.counts.acted;
+  };
+  await expect.poll(acted).toBe(2000);
+  expect(begun).toBe(2000);
+});
+
+const DEATHS = [
+  ["turn-returned", 700],
+  ["turn-returned", 1900],
+  ...["commit-begun", "commit-done", "commit-published"].flatMap((point) =>
+    [1, 2, 3, 4].map((times) => [point, times]),
+  ),
+];
+
+test.each(DEATHS)("after a death at %s %i, each act and its send count once", async (at, times) => {
+  const behavior = {
+    ...SAVED,
+    init: () => ({ acts: 0, told: 0 }),
+    receive(state, message) {
+      if (message === "told") state.told++;
+    },
+    act(state, _message, ctx) {
+      state.acts++;
+      if (ctx.self % 3 === 0) ctx.tell(ctx.self, "told");
+    },
+  };
+  const { main, shard, settle, gather, agents } = await atT(behavior, 2000);
+  const ports = { ...shard.ports };
+  let left = times;
+  shard.ports.failpoint = (point) => {
+    if (point === at && --left === 0) throw new Error("died");
+  };
+  expect(settle).toThrow("died");
+  const view = viewMemory(shard.plan, 1, 2);
+  view.control[CONTROL_EPOCH] = 2;
+  const successor = new Dispatcher(shard.plan, view, ports);
+  await bootShard(successor, [defineAgent(behavior)], { blameless: true, current: 0 });
+  settle([main, successor]);
+  expect(agents.map((agent) => successor.cells.cellOf(agent).state)).toEqual(
+    agents.map((agent) => ({ acts: 1, told: Number(agent % 3 === 0) })),
+  );
+  expect(gather.counts).toMatchObject({ ready: 2000, acted: 2000 });
+});
