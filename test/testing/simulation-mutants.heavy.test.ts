@@ -8,6 +8,7 @@ import { MemoryLog } from "../../supervisors/conflicts/store/memory-log.ts";
 import type { FaultProfile } from "../../testing/simulator/faults.ts";
 import type { Invariant } from "../../testing/simulator/oracle.ts";
 import type { Sabotage, SimulationOptions } from "../../testing/simulator/simulation.ts";
+import { DENSE_LOAD } from "../../testing/simulator/workload.ts";
 import { failingCluster, profile, simulateSmall } from "../support/simulated.ts";
 
 /** Seeds that are tried until one finds the bug. */
@@ -65,7 +66,8 @@ const MUTANTS: readonly Mutant[] = [
         deathWatch.holdSignals = () => {};
       },
     },
-    faults: ABSENT,
+    faults: { ...profile("none"), workerDeathsAnHour: 1800 },
+    options: { workers: 1, load: { ...DENSE_LOAD, jobEveryMs: 40 } },
   },
   {
     name: "a failure that deletes the agent's snapshot",

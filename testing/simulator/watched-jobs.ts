@@ -16,6 +16,8 @@ export interface Jobs {
 }
 
 const REMEMBERED = 32;
+/** How long a report takes its watcher, ms, so that others wait in its mailbox when a worker dies. */
+const REPORT_MS = 8;
 const ROUND_MS = 15;
 const ROUNDS = 3;
 const REPORTS_A_ROUND = 4;
@@ -35,12 +37,14 @@ export function handleJob(
   message: JobMessage,
   ctx: ActorContext,
   oracle: Oracle,
-): void {
-  if ("watcher" in message) {
-    ctx.spawn(reporterTo(message.watcher));
-    return;
-  }
-  const { reporter } = message;
+): Promise<void> | undefined {
+  if ("reporter" in message)
+    return ctx.timers.sleep(REPORT_MS).then(() => noteReport(jobs, message.reporter, ctx, oracle));
+  ctx.spawn(reporterTo(message.watcher));
+  return undefined;
+}
+
+function noteReport(jobs: Jobs, reporter: ActorRef, ctx: ActorContext, oracle: Oracle): void {
   if (jobs.ended.includes(reporter))
     oracle.accuse("terminated", `agent ${ctx.self} gets a message of ${reporter} after its end`);
   if (jobs.watched.includes(reporter)) return;
