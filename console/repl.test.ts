@@ -124,6 +124,24 @@ describe("a session at a terminal", () => {
     assert.deepEqual(fake.calls, ['tell sector-3/cluster-2/agent-4 "hello" {}']);
   });
 
+  test("what is typed during a command continues after it", async () => {
+    const finishing = new Promise((asked) => {
+      fake.answer = () => new Promise((resolve) => asked(() => resolve({ state: 1, value: 7 })));
+    });
+    const person = new Person({ cwd, terminal: true });
+    const running = session(person).run();
+    person.type(`ask ${AGENT} hello`);
+    const finish = await finishing;
+    person.stdin.write("ver");
+    await new Promise((resolve) => setImmediate(resolve));
+    finish();
+    await person.hears(/READY[\s\S]*mesh> /);
+    person.type("sion");
+    await person.hears(/mesh-30k +\d/);
+    person.type(".exit");
+    assert.deepInclude(await running, { commands: 2, failed: 0 });
+  });
+
   test("Ctrl-C cancels the running command, and the session continues", async () => {
     fake.answer = () => new Promise(() => {});
     const asking = new Promise<void>((resolve) => {

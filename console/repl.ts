@@ -141,7 +141,8 @@ export class Repl {
       if (this.#ended) return undefined;
       const reader = this.#reader ?? this.#openReader();
       reader.resume();
-      if (this.interactive) reader.prompt();
+      // The cursor stays behind what was typed while the last command ran.
+      if (this.interactive) reader.prompt(true);
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
