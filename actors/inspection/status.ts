@@ -55,6 +55,7 @@ import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { MeshPlan, ThreadView } from "../thread/memory.ts";
 import { countAgents, countFailingSectors } from "./agent-counts.ts";
+import { hasCrashed, restartsOf } from "./restarts.ts";
 import type { ProbedHealth, ServiceWatch } from "./service-watch.ts";
 import { StateTimes } from "./state-times.ts";
 
@@ -319,10 +320,11 @@ export class StatusReader {
     capabilities: CapabilityTable,
     candidates: Iterable<number>,
   ): readonly ListedAgent[] {
-    const { routes } = this.#view;
+    const { routes, registry } = this.#view;
     return this.#find(filter, capabilities, candidates).map((row) => ({
       ...this.#row(row, capabilities),
       ...this.healthOf(row),
+      ...defined({ restarts: restartsOf(registry, row) || undefined }),
       isAvoided: routes.isAvoided(row, SKIP_MARKS | FROZEN_MARKS),
     }));
   }
@@ -363,6 +365,7 @@ export class StatusReader {
         (filter.state === undefined || !this.isUnprobed(row)) &&
         (filter.remote !== true || isRemote(row)),
     );
+    if (filter.restarts === true) return this.#byRestarts(found).slice(0, filter.limit ?? 100);
     if (filter.slow === true || filter.worst === true) {
       const nowMs = this.#clock.nowMs();
       // Read once: workers write these columns while the sort runs.
@@ -377,6 +380,19 @@ export class StatusReader {
       found.sort((a, b) => ranks[b] - ranks[a]);
     }
     return found.slice(0, filter.limit ?? 100);
+  }
+
+  #byRestarts(rows: readonly number[]): number[] {
+    const { registry } = this.#view;
+    return rows
+      .map((row) => ({ row, restarts: restartsOf(registry, row) }))
+      .filter(
+        ({ row, restarts }) =>
+          restarts > 0 ||
+          (downReason(registry, row) !== undefined && hasCrashed(this.healthOf(row))),
+      )
+      .sort((a, b) => b.restarts - a.restarts)
+      .map(({ row }) => row);
   }
 
   #row(

@@ -17,6 +17,7 @@ import { freezeFinder, freezesOf } from "../reports/barriers.ts";
 import { type InspectionReport, renderInspection } from "../reports/inspection.ts";
 import { renderSilence, silenceOfListing } from "../reports/silent-nodes.ts";
 import { renderSkipped } from "../reports/skipped-agents.ts";
+import { withRestartsColumn } from "../reports/top-frame.ts";
 import { usageError } from "../terminal/exit.ts";
 import { formatCount, present } from "../terminal/format.ts";
 import { typedAddress } from "../terminal/names.ts";
@@ -89,11 +90,15 @@ export const agentsCommand: MeshCommand = meshCommand({
     after: textOption("name", "the name of an agent", "with --stored: continue after this name"),
     slow: flagOption("slowest first"),
     worst: flagOption("down first, then failing, then slowest"),
+    restarts: flagOption(
+      "only agents that have crashed or restarted, or whose children have; most restarts first",
+    ),
     remote: flagOption("only devices, services and adapters' agents"),
     limit: countOption(1, 10_000_000, "maximum number of agents to list (default: 100)"),
   },
   examples: [
     "agents --slow --limit 10",
+    "agents --restarts",
     "agents --class gpu --state degraded --within sector-7",
     "agents 'lamp:*' --stored",
     "agents 'service:*' --worst",
@@ -108,18 +113,25 @@ export const agentsCommand: MeshCommand = meshCommand({
     refuse(`stored: expected ${expected}`, "stored");
   },
   run: async ({ mesh }, args): Promise<readonly ListedRow[] | StoredPage> => {
-    const { class: word, state, capability, within, slow, worst, remote, limit } = args;
+    const { class: word, state, capability, within, slow, worst, restarts, remote, limit } = args;
     if (args.stored === true) return storedPage(mesh, within as string, args.after, limit ?? 100);
     const filter = defined({ class: CLASS_OF_WORD.get(word ?? ""), state, capability, within });
     return listedRows(mesh, {
       ...filter,
-      ...defined({ slow, worst, remote }),
+      ...defined({ slow, worst, restarts, remote }),
       limit: limit ?? 100,
     });
   },
   render: (data, style) => {
     if (!("names" in data)) {
-      const page = tableOf(data, "no agents match", style, listedColumns(data, style));
+      const usual = listedColumns(data, style);
+      const hasRestarts = data.some((row) => row.restarts !== undefined);
+      const page = tableOf(
+        data,
+        "no agents match",
+        style,
+        hasRestarts ? withRestartsColumn(usual) : usual,
+      );
       return renderSilence(page, data[0] ?? {}, style);
     }
     const more = data.more && style.dim(`more: --after ${typedAddress(data.names.at(-1) ?? "")}`);

@@ -14,7 +14,7 @@ import {
   SHARED_STORES,
   type SharedStoreKind,
 } from "../../api/mesh/node-api.ts";
-import type { RestartType } from "../../api/mesh/supervision.ts";
+import type { RestartType, SupervisionOptions } from "../../api/mesh/supervision.ts";
 import type { RemoteKindOptions } from "../../api/named/devices.ts";
 import type { AlertWebhook } from "../../api/services/alert-api.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../api/services/trust-api.ts";
@@ -107,6 +107,7 @@ export interface Settings {
   readonly custody: number | undefined;
   readonly overflow: number | undefined;
   readonly restart: RestartType | undefined;
+  readonly supervision: SupervisionOptions | undefined;
   readonly predictor: PredictorKind | undefined;
   readonly trust: TrustLevel | undefined;
   readonly values: ValueMode | undefined;
@@ -349,6 +350,11 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     byteSize(1_048_576, 24 * 1_073_741_824),
   ),
   restart: oneOf("type", RESTARTS, "restart policy for an agent that stops", "transient"),
+  supervision: setting(
+    'how failed agents are restarted, as JSON: {"regions":{"sector-2":{"strategy":"rest-for-one"}}}',
+    "options",
+    optionsObject("a supervision policy, such as { strategy, intensity, regions }"),
+  ),
   predictor: oneOf("kind", PREDICTOR_KINDS, "how lead times are predicted", "arrival"),
   trust: oneOf("level", TRUST_LEVELS, "what is signed and verified", "nodes"),
   join: setting(

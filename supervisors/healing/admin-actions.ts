@@ -17,6 +17,7 @@ import { clusterOf, sectorOf } from "../../coordination/topology/topology.ts";
 import { SerialTasks } from "../../platform/promises.ts";
 import { meshRoles } from "../mesh-roles.ts";
 import type { RestartReply } from "../operator-restarts.ts";
+import { policyOf } from "../policies.ts";
 import { threadOfWorker } from "./diagnostics.ts";
 import { type HealPorts, heal } from "./healer.ts";
 
@@ -56,7 +57,9 @@ export class AdminActions {
     const index = indexOfAddress(thread.view.topology, address);
     if (index < 0)
       throw new UnknownActorError(address, "an address such as sector-1/cluster-1/agent-1");
-    return status.inspect(index, capabilities, incidents);
+    const { topology, routes } = thread.view;
+    const policy = policyOf(thread.plan, topology, routes.homeOf(index));
+    return { ...status.inspect(index, capabilities, incidents), policy };
   }
 
   async inspect(address: string, incidents: readonly Incident[]): Promise<Inspection> {
@@ -72,7 +75,9 @@ export class AdminActions {
     const reply = await this.requestReport(index);
     if (reply === undefined)
       return without(`${status.workerOf(index)} does not answer: it is blocked or restarting`);
-    return { ...base, state: { value: reply.state }, ...defined({ clock: reply.clock }) };
+    const { state, clock, children, stashed } = reply;
+    const queue = { ...base.queue, ...defined({ stashed }) };
+    return { ...base, queue, state: { value: state }, ...defined({ clock, children }) };
   }
 
   /** The shard's report on an agent; undefined when it does not answer within `INSPECT_MS`. */

@@ -37,6 +37,19 @@ function problemsOf(sources: Sources): readonly string[] {
   return assert.fail("expected a ConfigError");
 }
 
+test("supervision takes regions by their addresses", () => {
+  const { settings } = read({
+    yaml: `supervision:
+  intensity: { maxRestarts: 10 }
+  regions:
+    sector-2/cluster-1: { strategy: rest-for-one, restart: permanent }`,
+  });
+  assert.deepEqual(settings.supervision, {
+    intensity: { maxRestarts: 10 },
+    regions: { "sector-2/cluster-1": { strategy: "rest-for-one", restart: "permanent" } },
+  });
+});
+
 test("a service's name and tags are the user's own, and its options may have dashes", () => {
   const { settings } = read({
     yaml: `remote-kinds:

@@ -60,6 +60,7 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
       custodyBytes: settings.custody,
       overflowBytes: settings.overflow,
       restart: settings.restart,
+      supervision: settings.supervision,
       predictor: settings.predictor,
       trust: settings.trust,
       values: settings.values,
