@@ -7,8 +7,12 @@ import { consoleOf } from "../support/snippets.ts";
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
 /** Returns an example's output; it must exit successfully with nothing on stderr. */
-function run(name: string, env: NodeJS.ProcessEnv = {}): string {
-  const { status, stdout, stderr } = spawnSync(process.execPath, [`examples/${name}/main.js`], {
+function run(
+  name: string,
+  env: NodeJS.ProcessEnv = {},
+  args = [`examples/${name}/main.js`],
+): string {
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, {
     cwd: ROOT,
     env: { ...process.env, OPENAI_BASE_URL: "", ...env },
     encoding: "utf8",
@@ -80,6 +84,15 @@ test("module-reload: a TypeScript module changes while its agents run, and a bad
   assert.match(story, /the second one was reloaded for 40 agents: 8 apples/);
   assert.match(story, /the third one was: reverted/);
   assert.match(story, /have their states: 9 apples/);
+});
+
+test("supervision: 30,000 agents send heartbeats, survive a killed worker and act at T", () => {
+  const { typed } = consoleOf("docs/supervision.md", "node examples/supervision/main.ts");
+  const loader = process.features.typescript ? [] : ["--import", "tsx"];
+  const story = run("supervision", {}, [...loader, typed[0].split(" ")[1]]);
+  assert.lengthOf(story.match(/1000 gateways have heard the heartbeats of 30000 agents/g), 2);
+  assert.match(story, /worker-1 was killed.*\n.*has kept: [1-9]/);
+  assert.match(story, /PROCEED: \d+ of \d+ agents acted at T\n.*\nmessages lost: 0/);
 });
 
 test("http-agents: one agent crashes, one hangs, and 298 keep calling the web service", () => {
