@@ -27,6 +27,7 @@ import type { MessageEntry } from "../mailbox/overflow-store.ts";
 import { type BehaviorSwap, type BehaviorSwapParts, noteActs } from "./behavior-swap.ts";
 import { AgentCell } from "./cell.ts";
 import type { CellTable, Range } from "./cell-table.ts";
+import { CellTerminator, type Ending, type EndReason } from "./cell-terminator.ts";
 import { ChildSlots } from "./child-slots.ts";
 import type { ContextIntegrity } from "./context-integrity.ts";
 import type { DeathWatch } from "./death-watch.ts";
@@ -35,25 +36,9 @@ import type { Inbox } from "./messaging/inbox.ts";
 import type { ResourceSnapshots } from "./resource-snapshots.ts";
 import { DeadLetterCode } from "./sending/dead-letter-code.ts";
 import type { Outbox } from "./sending/outbox.ts";
-import { unstashAll } from "./stashes.ts";
 import type { ThreadContext } from "./thread/context.ts";
 
-/** Why an incarnation ends. */
-export type EndReason = "stopped" | "failed" | "killed" | "lost";
-
-/** Completes the error message of {@link ActorLifecycle.end}: "this incarnation was …". */
-type Ending = EndReason | "restarted" | "restarting" | "relieved of its task" | "quarantined";
-
-const CLEANUP_REASONS: Readonly<Record<Ending, CleanupReason["reason"]>> = {
-  stopped: "stopped",
-  failed: "failed",
-  killed: "killed",
-  lost: "stopped",
-  restarted: "restarted",
-  restarting: "restarted",
-  "relieved of its task": "restarted",
-  quarantined: "quarantined",
-};
+export type { EndReason };
 
 type ActorLifecycleHooks = Pick<
   Hooks,
@@ -79,13 +64,7 @@ export class ActorLifecycle implements LifecycleHooks {
   readonly #parts: ActorLifecycleParts;
   #behaviors: Behavior[] = [];
   readonly #childSlots: ChildSlots;
-  /** Incarnations whose `init` or `restore` has not returned a state: there is nothing to clean up. */
-  readonly #stateless = new WeakSet<AgentCell>();
-  /** Cleanup reasons that are more specific than the argument of {@link end}. */
-  readonly #endings = new WeakMap<AgentCell, CleanupReason>();
-  /** For an incarnation that has ended while earlier hooks were running: when its own hooks begin. */
-  readonly #hooksBegin = new WeakMap<AgentCell, Promise<void>>();
-  #stopping = false;
+  readonly #terminator: CellTerminator;
 
   constructor(parts: ActorLifecycleParts) {
     this.#parts = parts;
@@ -93,10 +72,11 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#hooks = parts.hooks;
     this.#cells = parts.cells;
     this.#childSlots = new ChildSlots(parts.thread, parts.outbox);
+    this.#terminator = new CellTerminator(parts, (child) => this.#finishStop(child, "stopped"));
   }
 
   get stoppedCode(): number {
-    return this.#stopping ? DeadLetterCode.MESH_STOPPING : DeadLetterCode.STOPPED;
+    return this.#terminator.isMeshStopping ? DeadLetterCode.MESH_STOPPING : DeadLetterCode.STOPPED;
   }
 
   /**
@@ -273,7 +253,7 @@ export class ActorLifecycle implements LifecycleHooks {
     const { stopHooks } = this.#parts;
     for (const cell of cells) {
       cell.busy = true;
-      this.#stateless.add(cell);
+      this.#terminator.stateless.add(cell);
       // If it ends while it waits, its successor has to wait too.
       stopHooks.waitFor(cell, cleaning);
     }
@@ -285,7 +265,7 @@ export class ActorLifecycle implements LifecycleHooks {
       }
       if (!cell.alive) continue;
       cell.busy = false;
-      this.#stateless.delete(cell);
+      this.#terminator.stateless.delete(cell);
       before = this.#initialise(cell);
       this.#thread.nudge();
       if (before !== undefined && cell !== cells.at(-1))
@@ -352,15 +332,14 @@ export class ActorLifecycle implements LifecycleHooks {
   /** Blocks the agent's turns until its `init` or `restore` has settled. */
   #await(cell: AgentCell, state: Promise<unknown>, then: (value: unknown) => void): Promise<void> {
     cell.busy = true;
-    this.#stateless.add(cell);
+    this.#terminator.stateless.add(cell);
     return state.then(
       (value) => {
         if (!cell.alive) {
-          const why = this.#endings.get(cell) ?? { reason: "stopped" };
-          this.#parts.stopHooks.cleanUp(cell, cell.behavior, value, why);
+          this.#terminator.cleanUpLate(cell, value);
           return;
         }
-        this.#stateless.delete(cell);
+        this.#terminator.stateless.delete(cell);
         cell.busy = false;
         then(value);
         this.#thread.nudge();
@@ -395,7 +374,7 @@ export class ActorLifecycle implements LifecycleHooks {
    * A snapshot that cannot be restored is kept and its agent stopped; a child's failure is for its parent to handle.
    */
   #failedToLoad(cell: AgentCell, error: unknown): void {
-    this.#stateless.add(cell);
+    this.#terminator.stateless.add(cell);
     if (cell.parent >= 0 || !this.#hasSnapshot(cell)) {
       this.#hooks.supervisor.fail(cell, error);
       return;
@@ -458,22 +437,9 @@ export class ActorLifecycle implements LifecycleHooks {
       return;
     }
     const group = agents.filter((agent) => this.#canRestart(agent));
-    const cleaning = this.#endInReverse(group, "restarted");
+    const cleaning = this.#terminator.endInReverse(group, "restarted");
     const cells = group.map((agent) => this.#createCell(agent, this.#prepareRestart(agent)));
     this.#initialiseInOrder(cells, cleaning);
-  }
-
-  /** Returns the promise of the last hook, if any is still running. */
-  #endInReverse(agents: readonly number[], reason: Ending): Promise<void> | undefined {
-    let after: Promise<void> | undefined;
-    for (const agent of agents.toReversed()) {
-      const cell = this.#cells.cellOf(agent);
-      if (cell === undefined) continue;
-      if (cell.alive) this.#end(cell, reason, after, false);
-      else this.#parts.stopHooks.waitFor(cell, after);
-      after = this.#parts.stopHooks.pendingOf(cell);
-    }
-    return after;
   }
 
   #canRestart(agent: number): boolean {
@@ -525,7 +491,7 @@ export class ActorLifecycle implements LifecycleHooks {
 
   /** Takes agents offline until their delayed restart, the last one first. Their mailboxes keep filling, within limits. */
   suspend(agents: readonly number[]): void {
-    this.#endInReverse(agents, "restarting");
+    this.#terminator.endInReverse(agents, "restarting");
     for (const agent of agents)
       if (this.#cells.cellOf(agent) !== undefined)
         this.#thread.view.registry.state[agent] = OFFLINE;
@@ -546,116 +512,17 @@ export class ActorLifecycle implements LifecycleHooks {
 
   /** Sets the reason that `cleanup` gets for an incarnation that is about to end. */
   willEnd(cell: AgentCell, why: CleanupReason): void {
-    if (cell.behavior.cleanup !== undefined) this.#endings.set(cell, why);
+    this.#terminator.willEnd(cell, why);
   }
 
   /** Ends the current incarnation: its turn, timers, watches, children and signal. The mailbox stays. */
   end(cell: AgentCell, reason: Ending): void {
-    if (cell.alive) this.#end(cell, reason, undefined, false);
-  }
-
-  /** The incarnation and its descendants end at once, but their hooks follow `after` and each other. */
-  #end(cell: AgentCell, reason: Ending, after: Promise<void> | undefined, isStop: boolean): void {
-    const controller = this.#interrupt(cell, reason);
-    const last = this.#cells.children.has(cell.self) ? this.#stopDescendants(cell, after) : after;
-    this.#callHooks(cell, reason, controller, last, isStop);
-  }
-
-  /** The part of {@link end} before the children stop. Returns the controller of the turn's signal, if it has one. */
-  #interrupt(cell: AgentCell, reason: Ending): AbortController | undefined {
-    const { turns } = this.#hooks;
-    const { extras } = cell;
-    if (this.#stopping) turns.cutOff(cell, true);
-    else this.#parts.deathWatch.unwatchAll(cell);
-    // Read it first: ending the turn clears it.
-    const controller = extras?.controller;
-    // A pending reload would convert, and might save, the half-changed state of the turn that is cut short.
-    if (extras?.nextBehavior !== undefined) extras.nextBehavior = undefined;
-    // The running turn's message counts as failed, and its caller is notified.
-    turns.spend(cell, reason);
-    cell.alive = false;
-    cell.busy = false;
-    this.#thread.view.registry.currentSinceMs[cell.self] = 0;
-    return controller;
-  }
-
-  /**
-   * Stops each child after its own children, the youngest first. Returns the promise of the last hook, if any is still
-   * running. Not recursive: a chain of children can be deeper than the stack.
-   */
-  #stopDescendants(root: AgentCell, first: Promise<void> | undefined): Promise<void> | undefined {
-    const { stopHooks } = this.#parts;
-    let after = first;
-    const steps: (AgentCell | (() => void))[] = [];
-    const addChildren = ({ self }: AgentCell): void => {
-      for (const child of this.#cells.children.youngestFirst(self).toReversed())
-        steps.push(this.#cells.cellOf(child) as AgentCell);
-    };
-    const finish = (cell: AgentCell): void => {
-      after = stopHooks.pendingOf(cell) ?? after;
-      this.#finishStop(cell, "stopped");
-    };
-    addChildren(root);
-    for (let step = steps.pop(); step !== undefined; step = steps.pop()) {
-      if (typeof step === "function") step();
-      else if (!step.alive) {
-        // It waits for a restart, or is in quarantine.
-        stopHooks.waitFor(step, after);
-        finish(step);
-      } else {
-        const cell = step;
-        const controller = this.#interrupt(cell, "stopped");
-        steps.push(() => {
-          this.#callHooks(cell, "stopped", controller, after, true);
-          finish(cell);
-        });
-        addChildren(cell);
-      }
-    }
-    return after;
-  }
-
-  /** The part of {@link end} after the children have stopped. At shutdown no agent's hooks wait for another's. */
-  #callHooks(
-    cell: AgentCell,
-    reason: Ending,
-    controller: AbortController | undefined,
-    after: Promise<void> | undefined,
-    isStop: boolean,
-  ): void {
-    const { stopHooks } = this.#parts;
-    const begin = this.#stopping ? undefined : stopHooks.waitFor(cell, after);
-    if (begin !== undefined) this.#hooksBegin.set(cell, begin);
-    if (isStop && cell.behavior.stopped !== undefined && !this.#stateless.has(cell))
-      stopHooks.callStopped(cell, begin);
-    this.#dispose(cell, reason, controller);
-  }
-
-  #dispose(cell: AgentCell, reason: Ending, controller: AbortController | undefined): void {
-    const { extras } = cell;
-    // Only when something waits for it: an error's stack trace costs more than all the rest of a stop.
-    if (controller !== undefined || extras?.timers?.isSleeping === true) {
-      const error = new MeshError(
-        "MESH_INCARNATION_ENDED",
-        `this incarnation of ${cell.address} was ${reason}`,
-      );
-      controller?.abort(error);
-      extras?.timers?.rejectSleeps(error);
-    }
-    extras?.timers?.cancelAll();
-    unstashAll(cell);
-    if (cell.behavior.cleanup === undefined) return;
-    const why = this.#endings.get(cell) ?? {
-      reason: this.#stopping ? "shutdown" : CLEANUP_REASONS[reason],
-    };
-    this.#endings.set(cell, why);
-    if (!this.#stateless.has(cell))
-      this.#parts.stopHooks.cleanUp(cell, cell.behavior, cell.state, why);
+    if (cell.alive) this.#terminator.end(cell, reason, undefined, false);
   }
 
   /** Stops an agent permanently: `stopped` runs, waiting messages become dead letters, and watchers are notified. */
   stop(cell: AgentCell, reason: EndReason): void {
-    if (cell.alive) this.#end(cell, reason, undefined, true);
+    if (cell.alive) this.#terminator.end(cell, reason, undefined, true);
     else if (!this.#isDown(cell)) return;
     this.#finishStop(cell, reason);
   }
@@ -676,7 +543,7 @@ export class ActorLifecycle implements LifecycleHooks {
     if (cell.extras?.remote !== undefined) this.#thread.remotes.reset(cell.self);
     this.#parts.stopHooks.addChild(this.#cells.cellOf(cell.parent), cell);
     // The row identifies the sender of what `stopped` sends.
-    const begin = this.#hooksBegin.get(cell);
+    const begin = this.#terminator.hooksBeginOf(cell);
     if (begin === undefined) this.#childSlots.release(cell.self);
     else begin.then(() => this.#childSlots.release(cell.self));
   }
@@ -700,7 +567,7 @@ export class ActorLifecycle implements LifecycleHooks {
     const isElsewhere = view.placement[cell.self] !== view.thread;
     view.registry.state[cell.self] = state;
     // At shutdown the journal keeps the snapshot, so that the agent continues from it at the next start.
-    if (this.#stopping) this.#parts.checkpoints.leave(cell.self);
+    if (this.#terminator.isMeshStopping) this.#parts.checkpoints.leave(cell.self);
     else if (!this.#keepsSnapshot(cell.self, cell.behavior))
       this.#parts.checkpoints.forget(cell.self);
     for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self)) {
@@ -712,14 +579,14 @@ export class ActorLifecycle implements LifecycleHooks {
     // An agent that moves to another node has not terminated.
     if (!isElsewhere) this.#notifyWatchers(cell, reason);
     this.#thread.touch();
-    if (!this.#stopping) this.#hooks.roles.ended(cell.self);
+    if (!this.#terminator.isMeshStopping) this.#hooks.roles.ended(cell.self);
   }
 
   /** Watchers hear of an end after the children's hooks, and after what `stopped` has sent. */
   #notifyWatchers(cell: AgentCell, reason: EndReason): void {
     const { deathWatch } = this.#parts;
     const { self } = cell.context;
-    const begin = this.#hooksBegin.get(cell);
+    const begin = this.#terminator.hooksBeginOf(cell);
     if (begin === undefined) deathWatch.ended(self, reason);
     else {
       deathWatch.willEnd(self);
@@ -751,6 +618,8 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#cells.children.add(parent.self, index);
     parent.recordEffects()?.children.add(index);
     seedProfile(view.registry, index, view.registry.class[parent.self]);
+    // The row's last child may have had another policy, and failures of its own.
+    this.#hooks.supervisor.clearFailures(index);
     this.#clearRestarts(index);
     this.#start(index, behavior, parent.self, parent.turn);
     return refOf(view.topology, view.registry, index);
@@ -758,7 +627,7 @@ export class ActorLifecycle implements LifecycleHooks {
 
   /** Stops all agents in reverse order of start, concurrently. Resolves when the last hook has finished; main limits the wait. */
   async stopAll(): Promise<void> {
-    this.#stopping = true;
+    this.#terminator.isMeshStopping = true;
     this.#hooks.operations.leaveToJournal();
     for (const cell of this.#cells.reversed()) this.stop(cell, "stopped");
     this.#hooks.cycle.commitCycle();

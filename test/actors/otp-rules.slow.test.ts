@@ -314,6 +314,22 @@ describe("order", () => {
     },
   );
 
+  test("the first start of a mesh and its stop are concurrent", async () => {
+    const cleaned = [];
+    const channel = new BroadcastChannel("barrier-agent");
+    onTestFinished(() => channel.close());
+    channel.onmessage = ({ data }) => cleaned.push(data);
+    const mesh = await startMesh("barrier", {
+      topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 3 },
+      workers: 1,
+      supervision: { strategy: "one-for-all" },
+      log: "warn",
+    });
+    await mesh.stop();
+    await until("the cleanups", () => cleaned.length === 3);
+    expect(JSON.stringify(mesh.logs())).not.toContain("has not finished");
+  });
+
   test("an init that hangs holds up the next agent only for the hooks' time limit", async () => {
     const { mesh, run, eventsUpTo } = await start({ supervision: { strategy: "rest-for-one" } });
     await run(FIRST, ["slowHooks", 3_600_000, ["agent-2"]]);
@@ -345,6 +361,20 @@ describe("policies", () => {
     await until("a permanent agent's restart", async () => (await restarts(OBSERVER)) === 1);
     await run(FAR, ["stop"]);
     await state(FAR, "offline");
+  });
+
+  test("a child does not inherit the policy or the failures of its row's last child", async () => {
+    const topology = { ...TOPOLOGY, spawnCapacity: 2 };
+    const regions = { [CLUSTER]: { intensity: { maxRestarts: 1 } } };
+    const { mesh, run, crash } = await start({ topology, supervision: { regions } });
+    const first = await run(FIRST, ["spawn", "first"]);
+    await crash(first);
+    await run(FIRST, ["stopChild"]);
+    const second = await run(OBSERVER, ["spawn", "second"]);
+    expect(mesh.address(second)).toBe(mesh.address(first));
+    for (let i = 0; i < 2; i++) await crash(second);
+    await run(second, ["note", "alive"]);
+    expect((await mesh.inspect(mesh.address(second))).restarts).toBe(2);
   });
 
   test("a child has its parent's policy", async () => {
