@@ -206,7 +206,16 @@ export class ContainerBridge implements MemberSource {
       if (agent === undefined || supervised === undefined) continue;
       const life = this.#lifeOf(container.id);
       if (life.noteListed(container, supervised.log.open !== undefined)) {
-        const details = await this.#engine.inspect(container.id, timeoutMs);
+        const details = await this.#engine
+          .inspect(container.id, this.#requestMs)
+          .catch((error: Error) => {
+            // One broken container must not hide the others.
+            this.#ports.warn(
+              { service: name, error: error.message },
+              "a container cannot be inspected",
+            );
+            return container;
+          });
         if (details === undefined) continue;
         life.noteDetails(details, clock.nowMs());
       }
@@ -219,8 +228,11 @@ export class ContainerBridge implements MemberSource {
     const onEnd = (): void => {
       this.#isFollowing = false;
     };
-    await this.#engine.follow(this.#onEvent, onEnd, timeoutMs);
     this.#isFollowing = true;
+    await this.#engine.follow(this.#onEvent, onEnd, timeoutMs).catch((error) => {
+      onEnd();
+      throw error;
+    });
     for (const life of this.#lives.values()) life.noteGap();
   }
 

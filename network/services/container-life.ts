@@ -33,6 +33,7 @@ export class ContainerLife {
   #listed: ListedContainer | undefined;
   #details: ContainerDetails | undefined;
   #hasNews = false;
+  #hasGap = false;
   #hasRun = false;
   /** When it was last asked to stop, since its start. */
   #askedMs: number | undefined;
@@ -58,10 +59,7 @@ export class ContainerLife {
     this.#hasNews = true;
     if (action === "start") {
       this.startedMs = nowMs;
-      this.#askedMs = undefined;
-      this.#lastSignal = Number.NaN;
-      this.#hasRun = true;
-      this.#hasDied = this.#isOutOfMemory = false;
+      this.#noteStart();
     } else if (action === "oom") this.#isOutOfMemory = true;
     else if (action === "kill" && RELOAD_SIGNALS.includes(signal)) this.#lastSignal = signal;
     else if (action === "kill" || action === "stop") this.#noteAsked(nowMs);
@@ -70,8 +68,7 @@ export class ContainerLife {
 
   /** The stream of events has had a gap, in which it may have been started or stopped. */
   noteGap(): void {
-    this.#hasNews = true;
-    if (this.#listed?.state === "running") this.#askedMs = undefined;
+    this.#hasNews = this.#hasGap = true;
   }
 
   /** Takes its row of the list, and returns whether {@link noteDetails} has to follow. `isSuspect`: it has an open outage. */
@@ -80,6 +77,8 @@ export class ContainerLife {
     const before = this.#listed;
     this.#listed = listed;
     if (state === "running" || state === "paused") this.#hasRun = true;
+    if (state === "running" && this.#hasGap) this.#noteStart();
+    this.#hasGap = false;
     const known = this.#details ?? before;
     const isNew =
       known === undefined
@@ -91,7 +90,7 @@ export class ContainerLife {
   }
 
   noteDetails(details: ContainerDetails, nowMs: number): void {
-    const { state, restartCount } = details;
+    const { state, restartCount = 0 } = details;
     // The mesh has started in the middle of a loop.
     if (
       this.#details === undefined &&
@@ -111,7 +110,7 @@ export class ContainerLife {
     if (state === "running") return this.#whileRunning(nowMs);
     const details = this.#details;
     if (details === undefined || state === "paused") return STOPPED;
-    if (details.error !== "" && (this.#hasRun || openReason !== undefined))
+    if (details.error && (this.#hasRun || openReason !== undefined))
       return { is: "down", failure: `could not start: ${details.error}`, remedy: "heal" };
     if (this.isAskedToStop) return STOPPED;
     const failure = endOf(details);
@@ -169,6 +168,13 @@ export class ContainerLife {
 
   get #bootMs(): number {
     return Math.max(this.#times.startupMs, 2 * this.#times.heartbeatMs);
+  }
+
+  #noteStart(): void {
+    this.#askedMs = undefined;
+    this.#lastSignal = Number.NaN;
+    this.#hasRun = true;
+    this.#hasDied = this.#isOutOfMemory = false;
   }
 
   #noteAsked(nowMs: number): void {

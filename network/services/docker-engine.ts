@@ -47,23 +47,22 @@ export interface ListedContainer {
   readonly state: string;
   /** Undefined unless it runs and has a check. */
   readonly health: string | undefined;
+  /** 0 unless it has ended. */
+  readonly exitCode: number;
   /** It has been running for less than a minute. */
   readonly isYoung: boolean;
 }
 
-/** All that is kept of an inspection, which also has the container's environment. */
-export interface ContainerDetails {
-  readonly state: string;
-  readonly health: string | undefined;
-  readonly exitCode: number;
-  readonly isOutOfMemory: boolean;
+/** All that is kept of an inspection, which also has the container's environment. Without one, a row of the list stands in. */
+export interface ContainerDetails extends Pick<ListedContainer, "state" | "health" | "exitCode"> {
+  readonly isOutOfMemory?: boolean;
   /** Why it could not start; otherwise empty. */
-  readonly error: string;
+  readonly error?: string;
   /** The restarts by its restart policy since it was last started by request. */
-  readonly restartCount: number;
+  readonly restartCount?: number;
   /** The consecutive failures of its check, and the output of the last. */
-  readonly failingStreak: number;
-  readonly checkOutput: string;
+  readonly failingStreak?: number;
+  readonly checkOutput?: string;
 }
 
 /** Something that has happened to a container. */
@@ -96,7 +95,10 @@ export class DockerEngine {
         ?.find((each) => each.lastIndexOf("/") === 0)
         ?.slice(1);
       const health = /\((?:health: )?(starting|healthy|unhealthy)\)$/.exec(status)?.[1];
-      return name ? { id, name, state, health, isYoung: /^Up .*second/.test(status) } : [];
+      const exitCode = Number(/\((\d+)\)/.exec(status)?.[1] ?? 0);
+      return name
+        ? { id, name, state, health, exitCode, isYoung: /^Up .*second/.test(status) }
+        : [];
     });
   }
 

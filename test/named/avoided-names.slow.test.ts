@@ -27,7 +27,7 @@ test("a name stays avoided after an unload and a restart, and its row does not",
     await mesh.named.flush();
     expect(await reached(mesh)).toEqual(others);
     expect(await mesh.get("temp", "key 3").work()).toBe("done");
-    for (const target of ["temp:*", "nothing:a"])
+    for (const target of ["nothing:*", "nothing:a"])
       expect(() => mesh.route.avoid(target)).toThrow("one agent of a kind (clerk, temp)");
   }
   {
@@ -35,6 +35,13 @@ test("a name stays avoided after an unload and a restart, and its row does not",
     expect(mesh.route.list()).toMatchObject([{ target: "temp:key 3", reason: "suspect" }]);
     expect(await reached(mesh)).toEqual(others);
     expect(mesh.route.allow("temp:key 3")).toBe(true);
+    expect(await reached(mesh)).toEqual(keys);
+    mesh.route.avoid("temp:*");
+  }
+  {
+    await using mesh = await start(dataDir);
+    expect(await reached(mesh)).toEqual([]);
+    expect(mesh.route.allow("temp:*")).toBe(true);
     expect(await reached(mesh)).toEqual(keys);
   }
   await using mesh = await start(dataDir);

@@ -42,6 +42,10 @@ testWith("postgresql")(
       const { ready, outcomes } = await node.all("clerk").work();
       expect([ready, outcomes.get(far)]).toMatchObject([KEYS.length - 1, { reason: "avoided" }]);
     }
+    a.route.avoid("clerk:*");
+    await until("b knows", () => b.route.list().length === 2, 60_000);
+    for (const node of [a, b]) expect((await node.all("clerk").work()).ready).toBe(0);
+    expect(b.route.allow("clerk:*")).toBe(true);
     expect(b.route.allow(`clerk:${far}`)).toBe(true);
     await until("a knows", () => a.route.list().length === 0, 60_000);
     expect((await a.all("clerk").work()).ready).toBe(KEYS.length);

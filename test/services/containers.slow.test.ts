@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CONTAINER_SECRET, MockDocker } from "../../bench/harness/mock-docker.ts";
 import { readConfig } from "../../console/cli/start/config.ts";
+import { healthOf } from "../../dist/console/reports/health.js";
 import { readRemoteKinds } from "../../runtime/config/remote-kinds.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
@@ -54,6 +55,8 @@ async function watch(engine: MockDocker, docker = {}, options = {}) {
   };
 }
 
+const healthLine = async (mesh, wanted) =>
+  (await healthOf(mesh, Date.now())).lines.find(({ name }) => name === wanted).found;
 const withCheck = (engine, name) => engine.create(name, { hasCheck: true }).start();
 
 test("running containers are up, a starting one is in no count, and a heartbeat costs one request", async () => {
@@ -88,6 +91,9 @@ test("an unhealthy container is restarted, and its alert lasts until its check p
   await fleet.hasAlerts(2);
   expect(fleet.alerts[1]).toMatch(/^resolved .* and 1 restart$/);
   expect(fleet.restarted()).toEqual(["db"]);
+  expect(await healthLine(fleet.mesh, "churn")).toMatch(
+    /1 restarts in the last day, 1 since the start/,
+  );
 });
 
 test("three restarts are the last, and one that fails is no stop", async () => {
@@ -221,6 +227,36 @@ test.each(["stops", "hangs"])(
   },
 );
 
+test("a request to stop counts across a restart of the engine, but not once the container runs again", async () => {
+  const engine = await mockEngine();
+  const [slow, web] = ["slow", "web"].map((name) => engine.create(name).start());
+  const fleet = await watch(engine);
+  slow.kill(15);
+  web.stop();
+  await fleet.shows({ slow: "up", web: "stopped" });
+  await engine.stop();
+  slow.exit(1);
+  web.start();
+  await engine.start();
+  await fleet.shows({ slow: "stopped", web: "up" });
+  web.exit(1);
+  await fleet.shows({ slow: "stopped", web: "unreachable" });
+});
+
+test("a container that cannot be inspected is judged by the list, and hides no other", async () => {
+  const engine = await mockEngine();
+  const [broken, job] = ["broken", "job"].map((name) => withCheck(engine, name).check());
+  const fleet = await watch(engine, { restart: false });
+  broken.inspection = () => ({});
+  broken.check("no");
+  job.exit(3);
+  await fleet.hasAlerts(2);
+  expect(fleet.alerts.sort()).toEqual([
+    "firing container:broken is down: its health check fails",
+    "firing container:job is down: exited with code 3",
+  ]);
+});
+
 test("an agent keeps its history through an update, and goes with its container", async () => {
   const engine = await mockEngine();
   const old = withCheck(engine, "web").check("no");
@@ -270,6 +306,7 @@ test("route avoid takes a whole kind, with the containers that come later", asyn
   await engine.start();
   await fleet.polls();
   expect([fleet.alerts, fleet.restarted()]).toEqual([[], []]);
+  expect(await healthLine(fleet.mesh, "breakers")).toContain("route allow 'container:*'");
   expect(fleet.mesh.route.allow("container:*")).toBe(true);
   await fleet.hasAlerts(2);
   await until("the restart", () => fleet.restarted().includes("db"));
