@@ -40,7 +40,7 @@ test("a name stays avoided after an unload and a restart, and its row does not",
   }
   {
     await using mesh = await start(dataDir);
-    expect(await reached(mesh)).toEqual([]);
+    await expect(reached(mesh)).rejects.toThrow(/has none: \d+ avoided/);
     expect(mesh.route.allow("temp:*")).toBe(true);
     expect(await reached(mesh)).toEqual(keys);
   }

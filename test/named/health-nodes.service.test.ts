@@ -44,7 +44,7 @@ testWith("postgresql")(
     }
     a.route.avoid("clerk:*");
     await until("b knows", () => b.route.list().length === 2, 60_000);
-    for (const node of [a, b]) expect((await node.all("clerk").work()).ready).toBe(0);
+    for (const node of [a, b]) await expect(node.all("clerk").work()).rejects.toThrow("12 avoided");
     expect(b.route.allow("clerk:*")).toBe(true);
     expect(b.route.allow(`clerk:${far}`)).toBe(true);
     await until("a knows", () => a.route.list().length === 0, 60_000);

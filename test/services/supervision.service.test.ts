@@ -100,6 +100,7 @@ testWith("postgresql").each(["its own disk", "PostgreSQL"])(
     const directory = temporaryDirectory();
     const http = {
       probeTimeoutMs: 20_000,
+      startupMs: 0,
       members: { brief: `${service.url}/brief`, lasting: `${service.url}/lasting` },
     };
     const options = {
