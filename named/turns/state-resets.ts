@@ -108,7 +108,9 @@ export function stateResets(parts: StateResetParts): FindReset {
     const copy = resets.get(id)?.get(transaction.activation.name);
     if (copy === undefined) return false;
     if (skipsChanged && !(await isAsNew(codec, transaction, ctx))) return CHANGED;
-    const { state, rows, schedule } = copy;
+    const { state, rows } = copy;
+    // These fields name revisions, which may have begun again since the reset.
+    const { absentAt, bareAt, unchangedAt, ...schedule } = copy.schedule;
     const [newer, lists] = [await listsOf(ctx), codec.decode(rows) as Lists];
     for (const [i, table] of Object.values<Table>(ctx.tables).entries()) {
       for (const [key] of newer[i]) table.delete(key);

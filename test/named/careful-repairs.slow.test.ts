@@ -135,3 +135,18 @@ test("a subscription after a reset is no change that an undo skips", async () =>
   });
   expect([await get("ada").read(), await get("bob").read()]).toEqual([5, 1]);
 });
+
+test("an undone agent counts as changed, and has no runs", async () => {
+  const { mesh, get } = await start(() => ({ id: randomUUID(), credit: 0 }));
+  await get("ada").read();
+  await mesh.named.import([{ ...line("ada"), lastScheduleId: 1 }]);
+  await get("bob", { idempotencyKey: "payment" }).add(5);
+  const { resetId } = await mesh.restart("member:*");
+  await mesh.advance(180_000);
+  await mesh.restart("member:*", { restore: resetId });
+  await expect(mesh.named.import([line("ada")])).rejects.toThrow("exists");
+  let progress: unknown;
+  const onProgress = (now) => (progress = now);
+  for await (const _ of mesh.named.export("member", { onProgress }));
+  expect(progress).toEqual({ agents: 2, rows: 0, withRuns: 0 });
+});

@@ -7,6 +7,7 @@ import { RESEND_WINDOW_MS } from "../../../api/named/client-port.ts";
 import { wallNowMs } from "../../../platform/clock.ts";
 import { callOf, fieldsOf } from "../../calls/call-header.ts";
 import { errorReply } from "../../calls/calls.ts";
+import { RESET } from "../../calls/protocol.ts";
 import { NO_SCHEDULE } from "../../schedules/schedule-table.ts";
 import { deadLetterCall, fitsDeadLetter } from "../../schedules/scheduled-letters.ts";
 import { isOneWay } from "../../stores/store-outages.ts";
@@ -57,6 +58,8 @@ export interface RunChange {
   readonly next?: RunRecord | undefined;
   /** The record of an interrupting call (see `verdicts.ts`), to be deleted in the same commit. */
   readonly verdict?: RunRecord | undefined;
+  /** The record that has kept the keys of a reset agent, to be deleted because the agent exists again. */
+  readonly reset?: RunRecord | undefined;
   /** The agent did not exist before, and this transaction does not create it. */
   readonly staysAbsent?: boolean | undefined;
 }
@@ -64,7 +67,7 @@ export interface RunChange {
 /** Applies a {@link RunChange} when `last` commits. */
 export function updateRuns(parts: LogParts, last: Transaction, change: RunChange): void {
   const { activation } = last;
-  const { id, next, verdict, staysAbsent } = change;
+  const { id, next, verdict, reset, staysAbsent } = change;
   activation.runs ??= new KeptRuns();
   const { runs } = activation;
   const nowMs = wallNowMs(parts.thread.ports.clock);
@@ -76,6 +79,7 @@ export function updateRuns(parts: LogParts, last: Transaction, change: RunChange
     sendAtCommit(parts, last, callOf(activation.name, header, CANCEL, []));
   }
   if (verdict !== undefined) gone.add(verdict);
+  if (reset !== undefined) gone.add(reset);
   const mayChangeExistence = staysAbsent || activation.isAbsent || runs.open?.isFirst;
   if (id === undefined && gone.size === 0 && !activation.isAbsent) return;
   // The agent may begin or cease to exist, so its index fields in the store must be written again or removed.
@@ -128,7 +132,13 @@ export function finishRun(parts: LogParts, last: Transaction, result: unknown): 
     : undefined;
   if (run === undefined || log === undefined) {
     const staysAbsent = action === RESUME && activation.isAbsent;
-    if (activation.runs?.byId.size) updateRuns(parts, last, { verdict, staysAbsent });
+    const { runs, isAbsent } = activation;
+    if (!runs?.byId.size) return;
+    const isCreated = isAbsent && !staysAbsent;
+    const reset = isCreated
+      ? [...runs.byId.values()].find((each) => each.action === RESET)
+      : undefined;
+    updateRuns(parts, last, { verdict, reset, staysAbsent });
     return;
   }
   const { id } = log.record;
