@@ -260,6 +260,7 @@ function dispatcherOf(parts: Parts): Module {
   dispatcher.lifecycle = { holdForRestore: () => false };
   dispatcher.inbox = new code.Inbox(dispatcher);
   // Its one agent has neither timers nor children.
+  dispatcher.deathWatch = { holdSignals() {}, releaseSignals() {} };
   dispatcher.resourceSnapshots = {
     adopt() {},
     willRestore: () => false,
