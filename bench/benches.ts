@@ -1,5 +1,6 @@
 import { idle } from "./capacity/idle.ts";
 import { spawn } from "./capacity/spawn.ts";
+import { timerHeartbeats } from "./capacity/timer-heartbeats.ts";
 import { watchServices } from "./capacity/watch-services.ts";
 import { chatLimited, chatToken, chatTokenAfterTool } from "./chat/index.ts";
 import { CLIENTS } from "./clients/index.ts";
@@ -73,6 +74,7 @@ export const BENCHES: readonly Bench[] = [
   freeze,
   arrival,
   idle,
+  timerHeartbeats,
   watchServices,
   watched,
   firstPaint,

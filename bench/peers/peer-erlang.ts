@@ -17,13 +17,15 @@ export interface ErlangOptions {
   readonly module?: string;
   /** Scheduler threads. Default: one per core. */
   readonly schedulers?: number;
+  /** Further flags of the emulator. */
+  readonly flags?: readonly string[];
 }
 
 /** Runs one benchmark of an Erlang module. Measures nothing if Erlang is not installed. */
 export function erlang(
   benchmark: string,
   sizes: readonly number[],
-  { module = "peers/erlang_peer", schedulers }: ErlangOptions = {},
+  { module = "peers/erlang_peer", schedulers, flags = [] }: ErlangOptions = {},
 ): Contestant {
   return async (measured) => {
     if (!compiled.has(module)) compiled.set(module, compile(module));
@@ -33,6 +35,7 @@ export function erlang(
       "erl",
       [
         ...["-noshell", "+P", String(PROCESSES), "-pa", directory],
+        ...flags,
         ...(schedulers === undefined ? [] : ["+S", String(schedulers)]),
         ...["-run", basename(module), "main", benchmark, ...sizes.map(String)],
       ],

@@ -1,0 +1,40 @@
+import { type Bench, parameter } from "../harness/harness.ts";
+import { askProcess } from "../harness/processes.ts";
+import { erlang } from "../peers/peer-erlang.ts";
+import type { BeatsAnswer, BeatsQuestion } from "./timer-heartbeats-process.ts";
+
+/*
+ *   each member's own timer, every 5 s ──▶ its figures ──▶ the lead of its cluster, which scores them
+ */
+const QUESTION: BeatsQuestion = {
+  sectors: parameter("timer-heartbeats sectors", { smoke: 2, full: 100 }),
+  clusters: 10,
+  members: 30,
+  periodMs: parameter("timer-heartbeats period ms", { smoke: 250, full: 5_000 }),
+  periods: 4,
+};
+const { sectors, clusters, members, periodMs, periods } = QUESTION;
+/** Erlang's schedulers otherwise spin between timers, which would count as processor time. */
+const NO_SPINNING = ["+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none"];
+
+/** The steady load of a fleet that reports by itself. */
+export const timerHeartbeats: Bench = {
+  name: "timer-heartbeats",
+  question:
+    "How much processor time does a heartbeat take if 30,000 agents each send one every 5 s?",
+  metrics: { cpu: { unit: "µs", better: "less" }, share: { unit: "%", better: "less" } },
+  async ours(measured) {
+    const { cpu, share } = await askProcess<BeatsAnswer>(
+      "capacity/timer-heartbeats-process",
+      QUESTION,
+    );
+    measured("cpu", cpu);
+    measured("share", share);
+  },
+  peers: {
+    Erlang: erlang("heartbeats", [sectors * clusters, members, periodMs, periods], {
+      module: "peers/erlang_timers",
+      flags: NO_SPINNING,
+    }),
+  },
+};
