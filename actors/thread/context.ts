@@ -11,6 +11,7 @@ import {
 } from "../../mailbox/layout.ts";
 import { Mailboxes } from "../../mailbox/mailboxes.ts";
 import { FULL } from "../../mailbox/ring.ts";
+import { RunNextQueue } from "../../mailbox/run-next.ts";
 import { RunQueue } from "../../mailbox/run-queue.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { ContinuationTracer } from "../../platform/continuation-tracer.ts";
@@ -59,6 +60,11 @@ export interface ThreadPorts {
   readonly afterMicrotasks?: ((then: () => void) => void) | undefined;
   /** Finds out which suspended turn kills the thread. Without it, all of them are suspects. */
   readonly traceContinuations?: ContinuationTracer | undefined;
+  /**
+   * True for the mesh of a JIT warm-up, which gets no fast paths. They are closures, and V8 compiles the addresses and
+   * lengths of a closure's arrays into its code only while the thread has a single instance of it.
+   */
+  readonly isWarmUp?: boolean;
   /** Called at each failpoint; a throw ends the cycle at that point. Only the simulator sets it. */
   readonly failpoint?: (point: Failpoint) => void;
 }
@@ -76,6 +82,7 @@ export class ThreadContext {
   readonly counters: CycleCounters;
   readonly mailboxes: Mailboxes;
   readonly runQueue: RunQueue;
+  readonly runNext: RunNextQueue;
   readonly remotes: RemoteSystems;
   /** Undefined when signing is off. */
   readonly trust: ThreadTrust | undefined;
@@ -93,6 +100,8 @@ export class ThreadContext {
   sequence: number;
   /** Agents whose turn may have killed the previous worker, and has not begun again yet. */
   heldSuspects = 0;
+  /** The agent of the `UnblamedMessage`, whose turns take no fast path; −1 without one. */
+  suspect = -1;
   /** Something was claimed on a lane that the cycle must publish. */
   dirty = false;
   #touched = false;
@@ -116,6 +125,7 @@ export class ThreadContext {
     this.counters = new CycleCounters(controlDoubles);
     this.mailboxes = new Mailboxes(topology.rows, registry.queueDepth, registry.queueBytes);
     this.runQueue = new RunQueue(topology.rows, this.mailboxes);
+    this.runNext = new RunNextQueue(plan.bounds);
     this.remotes = new RemoteSystems(registry, view.remoteSigns, (row, text) =>
       view.lastErrors.set(row, text, this.ports.clock.nowMs()),
     );

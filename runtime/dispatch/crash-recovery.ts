@@ -50,6 +50,7 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   journal?.recover(committed);
   view.lanes.recoverProducer(committed);
   view.custody.nextRank = counters.counts[Count.NEXT_RANK];
+  if (!death.blameless && death.current > 0) dispatcher.turnRunner.unblamed.find(death.current - 1);
   const found = view.custody.recover(committed);
   const { messages, outgoing } = view.overflow.recover(committed, found);
   takeOverLanes(dispatcher, messages);

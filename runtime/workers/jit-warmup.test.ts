@@ -1,10 +1,14 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { journalBytes } from "../../actors/thread/journal-memory.ts";
+import { createPlainTurns } from "../../actors/turns/plain-turns.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_ARRIVAL_F64, CONTROL_TURNS } from "../../mailbox/layout.ts";
+import { twoThreads } from "../../test/support/two-threads.ts";
 import { barePlan } from "../config/bare-plan.ts";
 import { untilCalm, warmUpRecovery, yieldToWorkers } from "./jit-warmup.ts";
 import { warmUpNamed } from "./named-warmup.ts";
+
+vi.mock("../../actors/turns/plain-turns.ts", { spy: true });
 
 const plan = barePlan({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }, 1, 65_536);
 
@@ -26,6 +30,14 @@ test("with a journal, the warm-up runs as far, and writes nothing to the mesh's 
   const journal = { run: 1, restored: false, ringBytes: 262_144, checkpointMs: 1000, memory };
   expect(await warmUpRecovery({ ...plan, journal }, () => false)).toBe(ANSWERS);
   expect(new Int32Array(memory).some((word) => word !== 0)).toBe(false);
+});
+
+test("a warm-up creates no fast path, because a second instance would slow that of the real mesh", async () => {
+  await warmUpRecovery(plan, () => false);
+  await warmUpNamed(plan, async () => true);
+  expect(createPlainTurns).not.toHaveBeenCalled();
+  await twoThreads({});
+  expect(createPlainTurns).toHaveBeenCalled();
 });
 
 test("the warm-up ends as soon as there is real work", async () => {

@@ -128,7 +128,7 @@ export class WarmUpMesh {
     this.#journalRings = journal ? [journalRing(journal, 0), journalRing(journal, 1)] : [];
     const onReport: MainSink["onReport"] = (ring, word) => this.#gathers.onReport(ring, word);
     const [clock, random] = [this.#clock, seededRandom(1)];
-    const ports = { clock, random, log: silent, sink: { ...deaf, onReport } };
+    const ports = { clock, random, log: silent, isWarmUp: true, sink: { ...deaf, onReport } };
     this.#main = new Dispatcher(this.#plan, viewMemory(this.#plan, 0, 1), ports);
     this.#gathers = new ScatterGather(this.#main.thread, this.#main.cells, this.#main.outbox);
   }
@@ -150,6 +150,7 @@ export class WarmUpMesh {
       overhear: undefined,
       afterMicrotasks,
       traceContinuations,
+      isWarmUp: true,
     };
     this.#shard = new Dispatcher(this.#plan, view, ports);
     for (const wheel of [this.#shard.thread.wheel, this.#shard.thread.releases]) age(wheel);

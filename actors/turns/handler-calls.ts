@@ -1,0 +1,176 @@
+import { RefusalError } from "../../api/actor/refusal.ts";
+import type { Signal } from "../../api/actor/signal.ts";
+import type { RouteMarks } from "../../coordination/routing/routes.ts";
+import type { Custody } from "../../mailbox/custody.ts";
+import { FrameKind, frameKind } from "../../mailbox/frame.ts";
+import {
+  CONTROL_CURRENT,
+  CONTROL_CURRENT_SLOT,
+  CONTROL_SINCE_F64,
+  CONTROL_TURNS,
+  SLOT_FRAME,
+} from "../../mailbox/layout.ts";
+import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
+import { type AgentCell, hasTurnFields } from "../cell.ts";
+import { withoutWatchId } from "../death-watch.ts";
+import type { Hooks } from "../hooks.ts";
+import type { CapabilityGuard } from "../messaging/capability-guard.ts";
+import type { DeadLetterRouter } from "../messaging/dead-letter-router.ts";
+import type { PayloadReader } from "../messaging/payload-reader.ts";
+import { DeadLetterCode } from "../sending/dead-letter-code.ts";
+import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
+import type { Spans } from "../sending/spans.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { isThenable } from "./awaiting-turns.ts";
+import { isRevoked, NO_BAR, PROBE, skipReason } from "./turn-guards.ts";
+import { UNMEASURED } from "./turn-outcomes.ts";
+import type { TurnTimes } from "./turn-times.ts";
+
+/** What {@link HandlerCalls.decode} returns for a message that gets no turn. */
+export const UNDECODABLE: unique symbol = Symbol("undecodable");
+
+/** The collaborators of {@link HandlerCalls}. */
+export interface HandlerCallsParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "named" | "operations">;
+  readonly payloadReader: PayloadReader;
+  readonly spans: Spans;
+  readonly capabilityGuard: CapabilityGuard;
+  readonly deduplicator: SendDeduplicator;
+  readonly deadLetterRouter: DeadLetterRouter;
+}
+
+/** The steps that all kinds of turns share, from a message in custody to the return of its handler. */
+export class HandlerCalls {
+  readonly #thread: ThreadContext;
+  readonly #hooks: HandlerCallsParts["hooks"];
+  readonly #payloadReader: PayloadReader;
+  readonly #spans: Spans;
+  readonly #capabilityGuard: CapabilityGuard;
+  readonly #deduplicator: SendDeduplicator;
+  readonly #deadLetterRouter: DeadLetterRouter;
+  readonly #times: TurnTimes;
+  // Copies of fields of the thread, which V8 would otherwise look up again after every call.
+  readonly #custody: Custody;
+  readonly #routes: RouteMarks;
+  readonly #marks: Uint16Array;
+  readonly #control: Int32Array;
+  readonly #controlDoubles: Float64Array;
+
+  constructor(parts: HandlerCallsParts, times: TurnTimes) {
+    const { view } = parts.thread;
+    this.#thread = parts.thread;
+    this.#hooks = parts.hooks;
+    this.#payloadReader = parts.payloadReader;
+    this.#spans = parts.spans;
+    this.#capabilityGuard = parts.capabilityGuard;
+    this.#deduplicator = parts.deduplicator;
+    this.#deadLetterRouter = parts.deadLetterRouter;
+    this.#times = times;
+    this.#custody = view.custody;
+    this.#routes = view.routes;
+    this.#marks = view.routes.marks;
+    this.#control = view.control;
+    this.#controlDoubles = view.controlDoubles;
+  }
+
+  /** Disposes of the message if it may not have its turn. */
+  skips(cell: AgentCell, slot: number): boolean {
+    const reason = skipReason(this.#thread, this.#hooks, cell, slot);
+    if (reason === NO_BAR) return false;
+    if (this.#isOperation(slot)) this.#hooks.operations.skip(slot, cell.self);
+    else this.#deadLetterRouter.deadLetter(slot, reason);
+    return true;
+  }
+
+  /** The message in `slot`, or {@link UNDECODABLE} after disposing of it. */
+  decode(cell: AgentCell, slot: number): unknown {
+    const { words, bytes } = this.#custody;
+    try {
+      return this.#payloadReader.decodeWhole(words, bytes, slot + SLOT_FRAME);
+    } catch (error) {
+      if (this.#isOperation(slot)) this.#hooks.operations.refuse(slot, cell.self, error);
+      else this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.UNDECODABLE);
+      return UNDECODABLE;
+    }
+  }
+
+  #isOperation(slot: number): boolean {
+    return this.#custody.kindOf(slot) === FrameKind.OPERATION;
+  }
+
+  /** Before the handler: tells the watchdog and a successor of this thread which message is running. */
+  enter(cell: AgentCell, slot: number, mayShareClock: boolean): void {
+    this.#times.begin(cell.self, mayShareClock);
+    const control = this.#control;
+    control[CONTROL_TURNS]++;
+    this.#controlDoubles[CONTROL_SINCE_F64] = this.#thread.nowMs;
+    control[CONTROL_CURRENT_SLOT] = slot;
+    control[CONTROL_CURRENT] = cell.self + 1;
+    cell.slot = slot;
+    this.#deduplicator.begin(cell);
+  }
+
+  /** After the handler has returned. */
+  leave(): void {
+    this.#thread.ports.failpoint?.("turn-returned");
+    this.#control[CONTROL_CURRENT] = 0;
+  }
+
+  /** Apart from {@link handle}, where the closure would cost every turn an allocation. */
+  handleTraced(cell: AgentCell, slot: number, type: number, message: unknown): unknown {
+    return this.#spans.turn(cell, slot, () => this.handle(cell, slot, type, message));
+  }
+
+  /** Passes the message to the right hook of the behavior. */
+  handle(cell: AgentCell, slot: number, type: number, message: unknown): unknown {
+    const kind = frameKind(type);
+    if (kind === FrameKind.SIGNAL) return this.#signal(cell, message as Signal);
+    if ((type & PROBE) !== 0) return this.#answerProbe(cell);
+    if (kind === FrameKind.OPERATION && this.#hooks.operations.isActing(slot, cell.self))
+      return cell.behavior.act?.(cell.state, message, cell.context);
+    return this.receive(cell, slot, message);
+  }
+
+  /** Calls `receive`, unless the message lacks a capability that the behavior requires. */
+  receive(cell: AgentCell, slot: number, message: unknown): unknown {
+    const { behavior, state } = cell;
+    this.#thread.ports.overhear?.(cell.address, AuthorizedMessage.contentOf(message));
+    if (behavior.guarded === undefined && !(message instanceof AuthorizedMessage))
+      return behavior.receive(state, message, cell.context);
+    const refusal = this.#capabilityGuard.refusal(cell, slot, message);
+    return refusal ?? behavior.receive(state, AuthorizedMessage.contentOf(message), cell.context);
+  }
+
+  /** Answers a liveness probe: the agent got its turn, and its remote system, if any, responds. */
+  #answerProbe(cell: AgentCell): unknown {
+    // A probe's duration says nothing about the agent's processing time.
+    cell.more.measured ??= UNMEASURED;
+    const probe = cell.behavior.probe?.(cell.state, cell.context);
+    return isThenable(probe) ? probe.then(nothing, unreachable) : undefined;
+  }
+
+  #signal(cell: AgentCell, signal: Signal): unknown {
+    return cell.behavior.signal?.(cell.state, withoutWatchId(signal), cell.context);
+  }
+
+  /** Whether a turn that has returned leaves nothing to do: no snapshot, no waiting send, and no per-turn fields. */
+  leavesNothing(cell: AgentCell): boolean {
+    return (
+      cell.alive &&
+      (cell.extras === undefined || !hasTurnFields(cell.extras)) &&
+      cell.sendsWaiting === 0 &&
+      cell.behavior.snapshot === undefined &&
+      (this.#routes.isClear || !isRevoked(this.#marks, cell, FrameKind.TELL))
+    );
+  }
+}
+
+function nothing(): undefined {
+  return undefined;
+}
+
+/** A probe that rejects is a fault of the remote system, so it is a refusal and does not restart the agent. */
+function unreachable(): RefusalError {
+  return new RefusalError("MESH_REMOTE_UNAVAILABLE", "the agent's probe failed");
+}

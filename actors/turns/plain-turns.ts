@@ -1,0 +1,147 @@
+import { ready } from "../../api/actor/result.ts";
+import { isOver } from "../../coordination/registry/agent-state.ts";
+import { observeOutcome } from "../../coordination/registry/profile.ts";
+import type { Custody } from "../../mailbox/custody.ts";
+import { FrameFlag, FrameKind, frameType } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { WorkClass } from "../../mailbox/run-queue.ts";
+import { UNREAD } from "../../mailbox/values/small-reader.ts";
+import type { AgentCell } from "../cell.ts";
+import type { CellTable } from "../cell-table.ts";
+import type { Hooks } from "../hooks.ts";
+import type { Outbox } from "../sending/outbox.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { type HandlerCalls, UNDECODABLE } from "./handler-calls.ts";
+import type { OpenTurns } from "./open-turns.ts";
+import type { TurnTimes } from "./turn-times.ts";
+
+const READY = ready();
+
+/** The bits of a frame's type word that make no difference to its turn: its priority, and how its payload is written. */
+const INDIFFERENT = frameType(
+  0,
+  3,
+  FrameFlag.NOTHING | FrameFlag.NUMBER | FrameFlag.KEYED | FrameFlag.VOLATILE,
+);
+
+/** The bits of a type word that say that the frame has no encoded payload. */
+const NOT_ENCODED = frameType(0, 0, FrameFlag.NOTHING | FrameFlag.NUMBER);
+
+/** The collaborators of {@link createPlainTurns}. */
+export interface PlainTurnsParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "cycle">;
+  readonly cells: CellTable;
+  readonly outbox: Outbox;
+  readonly calls: HandlerCalls;
+  readonly open: OpenTurns;
+  readonly times: TurnTimes;
+}
+
+/**
+ * The fast path of a turn: `TurnRunner`'s general turn, without the steps that a plain tell does not need. It runs the
+ * message in `slot`, and then those of the `RunNextQueue`, until `untilMs`; the rest move into their
+ * mailboxes. Only the first `most` turns add to that queue. Returns the number of turns.
+ */
+export type PlainTurns = (
+  cell: AgentCell,
+  slot: number,
+  mayShareClock: boolean,
+  most: number,
+  untilMs: number,
+) => number;
+
+/** Whether the message is a tell without a deadline or a trace, and nothing of its turn goes to the journal. */
+export function isPlain({ words, doubles }: Custody, cell: AgentCell, slot: number): boolean {
+  const at = slot + SLOT_FRAME;
+  return (
+    (Frame.type(words, at) & ~INDIFFERENT) === FrameKind.TELL &&
+    Frame.deadlineMs(doubles, at) === 0 &&
+    cell.behavior.durable !== true
+  );
+}
+
+/** A closure, so that V8 compiles the thread's memory into it: see `ThreadPorts.isWarmUp`. */
+export function createPlainTurns(parts: PlainTurnsParts): PlainTurns {
+  const { thread, hooks, cells, outbox, calls, open, times } = parts;
+  const { view, mailboxes, runQueue, runNext, counters } = thread;
+  const { custody, registry, routes } = view;
+  const { words } = custody;
+  const { smallReader } = thread.codec;
+  const { overhear } = thread.ports;
+  const { counts } = counters;
+  const { delayedUntilMs } = view.gauge;
+
+  return function plainTurns(first, firstSlot, mayShareClock, most, untilMs) {
+    let cell = first;
+    let slot = firstSlot;
+    let turns = 1;
+    for (; ; turns++) {
+      if (!routes.isClear && calls.skips(cell, slot)) break;
+      const at = slot + SLOT_FRAME;
+      const isEncoded = (Frame.type(words, at) & NOT_ENCODED) === 0;
+      const small = isEncoded
+        ? smallReader.read(words, Frame.data(at), Frame.payload(words, at))
+        : UNREAD;
+      const message = small === UNREAD ? calls.decode(cell, slot) : small;
+      if (message === UNDECODABLE) break;
+      const { behavior } = cell;
+      // A small message carries no capabilities.
+      const isUnchecked =
+        small !== UNREAD && behavior.guarded === undefined && overhear === undefined;
+      calls.enter(cell, slot, mayShareClock);
+      runNext.isOpen = turns <= most;
+      let result: unknown;
+      try {
+        result = isUnchecked
+          ? behavior.receive(cell.state, message, cell.context)
+          : calls.receive(cell, slot, message);
+      } catch (error) {
+        outbox.closeRunNext();
+        open.threw(cell, error);
+        return turns;
+      }
+      runNext.isOpen = false;
+      calls.leave();
+      if ((result !== undefined && result !== READY) || !calls.leavesNothing(cell)) {
+        outbox.closeRunNext();
+        open.returned(cell, result);
+        return turns;
+      }
+      times.end(cell.self, true);
+      observeOutcome(registry, cell.self, true);
+      counts[Count.HANDLED]++;
+      if (custody.isSentIn(slot, counters.cycle)) {
+        // Neither a successor nor the journal knows of it, so its slot need not wait for the commit.
+        custody.recycle(slot);
+        counts[Count.IN_FLIGHT]--;
+      } else {
+        hooks.cycle.finish(slot, true);
+      }
+      cell.closeTurn();
+
+      if (runNext.isEmpty) return turns;
+      slot = runNext.peek();
+      const agent = custody.targetOf(slot);
+      const next = cells.cellOf(agent);
+      // Only if the run queue would offer the agent this very message, for a brief turn.
+      const isNext =
+        next?.alive === true &&
+        !next.busy &&
+        next.behavior.durable !== true &&
+        mailboxes.depth[agent] === 0 &&
+        delayedUntilMs[agent] === 0 &&
+        !isOver(registry.state[agent]) &&
+        runQueue.isSparse(agent) &&
+        routes.marks[agent] === 0 &&
+        agent !== thread.suspect;
+      if (!isNext || thread.nowMs > untilMs) break;
+      runNext.shift();
+      registry.turnClass[agent] = WorkClass.BACKGROUND;
+      cell = next;
+    }
+    outbox.closeRunNext();
+    return turns;
+  };
+}
