@@ -1,6 +1,12 @@
 #!/usr/bin/env node
 // The only JavaScript kept in runtime/: npm needs the bin file before the first build.
-import { existsSync, readFileSync } from "node:fs";
+
+// An import would also load all that the module loads on demand. Older Nodes get as far as the version check.
+const { existsSync, readFileSync } =
+  process.getBuiltinModule?.("node:fs") ?? (await import("node:fs"));
+
+/** These always need the whole package, so they do not try the small bundle first. */
+const LOCAL_COMMANDS = ["start", "attach", "mcp", "doctor", "init", "simulate", "bench", "say"];
 
 const built = new URL("../dist/console/cli/main.js", import.meta.url);
 const source = new URL("../console/cli/main.ts", import.meta.url);
@@ -26,6 +32,9 @@ if ((ownMajor - major || ownMinor - minor) < 0) {
   );
   process.exitCode = 69;
 } else {
-  const { main } = await import(entry.href);
-  process.exitCode = await main(process.argv.slice(2));
+  const argv = process.argv.slice(2);
+  const isSmall = !wantSource && !LOCAL_COMMANDS.includes(argv[0]);
+  const small = isSmall ? await import(new URL("remote-main.js", built).href) : undefined;
+  process.exitCode =
+    (await small?.remoteMain(argv)) ?? (await (await import(entry.href)).main(argv));
 }

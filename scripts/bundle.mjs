@@ -6,13 +6,16 @@ import { relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 import { constantBindings } from "./constant-bindings.mjs";
-import { constantFields } from "./constant-fields.mjs";
+import { assertAllFound, constantFields } from "./constant-fields.mjs";
+import { lazyBuiltins } from "./lazy-builtins.mjs";
 import { ENTRY_POINTS, npmIgnore } from "./shipped-files.mjs";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
 /** Packages stay imports, except the compiler's runtime helpers. */
 const PACKAGES = /^(?!@oxc-project)[@\w]/;
+
+const isPackage = (id) => PACKAGES.test(id) && !id.startsWith("node:");
 
 /** The source file of each entry point, by its name. */
 function entryPoints() {
@@ -95,6 +98,13 @@ const GROUPS = [
   { name: "adapters", test: /\/adapters\//, minShareCount: 2 },
 ];
 
+/** Each thread keeps the source in memory, at two bytes a character if one of them is not ASCII. */
+const READABLE = {
+  compress: false,
+  mangle: false,
+  codegen: { removeWhitespace: false, asciiOnly: true },
+};
+
 /** Bundles replace some of the compiler's files, so nothing is written before the promise `compiled` has resolved. */
 export async function bundle(compiled) {
   const beforeWriting = {
@@ -105,17 +115,48 @@ export async function bundle(compiled) {
     },
   };
   const all = Object.entries(entryPoints());
+  const classes = new Set();
+  const fields = constantFields(root, classes);
   await bundleEntries(
     all.filter(([name]) => !APART.has(name)),
     GROUPS,
-    [beforeWriting],
+    [fields, beforeWriting],
   );
   await bundleEntries(
     all.filter(([name]) => APART.has(name)),
     [],
+    [fields],
   );
-  await bundleClient();
+  assertAllFound(classes);
+  await Promise.all([bundleClient(), bundleRemoteCommands()]);
   writeFileSync(`${root}dist/.npmignore`, npmIgnore());
+}
+
+/** One file for `help` and the commands to a running mesh, with only the code that their definitions can reach. */
+function bundleRemoteCommands() {
+  const withoutLazyParts = {
+    name: "without-lazy-parts",
+    // Only local commands import code on demand, and they run in the main bundle.
+    resolveId: (_id, _importer, { kind }) => (kind === "dynamic-import" ? false : null),
+  };
+  return build({
+    cwd: root,
+    input: "console/cli/remote-main.ts",
+    platform: "node",
+    // zod is a hundred files, most of them unused.
+    external: (id) => isPackage(id) && id !== "zod",
+    treeshake: { moduleSideEffects: false },
+    transform: { target: "node20" },
+    plugins: [withoutLazyParts, ownAddress, lazyBuiltins],
+    checks: { ineffectiveDynamicImport: false, bundlerTimings: false },
+    output: {
+      file: "dist/console/cli/remote-main.js",
+      format: "esm",
+      comments: false,
+      postBanner: `/*! This file includes parts of zod.\n\n${readFileSync(`${root}node_modules/zod/LICENSE`, "utf8")}*/`,
+      minify: READABLE,
+    },
+  });
 }
 
 /** Each entry of the client is one file that shares no chunk with the runtime. */
@@ -145,27 +186,22 @@ async function bundleClient() {
   ]);
 }
 
-async function bundleEntries(entries, groups, plugins = []) {
+async function bundleEntries(entries, groups, plugins) {
   await build({
     cwd: root,
     input: Object.fromEntries(entries),
     platform: "node",
-    external: PACKAGES,
+    external: isPackage,
     // The global `Buffer` is a getter, which V8 calls at every use.
     transform: { target: "node20", inject: { ...REAL_TIMERS, Buffer: ["node:buffer", "Buffer"] } },
-    plugins: [ownAddress, constantFields(root), constantBindings, ...plugins],
+    plugins: [ownAddress, lazyBuiltins, constantBindings, ...plugins],
     checks: { ineffectiveDynamicImport: false, bundlerTimings: false },
     output: {
       dir: "dist",
       format: "esm",
       // Comments would be a tenth of what each thread reads at startup; the declaration files keep theirs.
       comments: false,
-      // Each thread keeps the source in memory, at two bytes a character if one of them is not ASCII.
-      minify: {
-        compress: false,
-        mangle: false,
-        codegen: { removeWhitespace: false, asciiOnly: true },
-      },
+      minify: READABLE,
       entryFileNames: "[name].js",
       chunkFileNames: "chunks/[name]-[hash].js",
       codeSplitting: {

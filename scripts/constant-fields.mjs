@@ -9,8 +9,8 @@ const DIRECTORIES = /^(actors(?!\/inspection)|mailbox|named|runtime|storage)\//;
 /** Their fields become enumerable, so list no class whose instances a user gets, such as an envelope or a receipt. */
 const CLASSES = new Set(
   `Ring PayloadCodec OutLane InLane Lanes SmallReader SmallWriter MessageTrace Custody OverflowStore OverflowGauge
-  RunQueue AgentQueue Slabs Mailboxes ShapeTable CycleCounters ThreadContext TimerWheel NameTable StallLog
-  TurnRunner TurnOutcomes TurnTimes OpenTurns AwaitingTurns Commit Checkpoints CellTable
+  RunQueue RunNextQueue Slabs Mailboxes ShapeTable CycleCounters ThreadContext TimerWheel NameTable StallLog
+  TurnRunner HandlerCalls TurnOutcomes TurnTimes OpenTurns AwaitingTurns Commit Checkpoints CellTable
   Outbox Inbox FastSender AskSender FrameRouter ReplyRouter PendingAsks PayloadReader SharedPayloads Posts
   SendDeduplicator PackedResponses AckBatcher CapacityCache MailboxOverflow LoadShedder StagedReplies Spans
   PreparedMessage UnsentMessages Dispatcher ThreadJournal BatchBuilder
@@ -57,7 +57,17 @@ function* editsOf({ id, body }) {
   }
 }
 
-export function constantFields(root) {
+/** Throws unless the names in `found` include each listed class. A renamed class would silently lose its gain. */
+export function assertAllFound(found) {
+  const missing = [...CLASSES].filter((name) => !found.has(name));
+  if (missing.length > 0)
+    throw new Error(
+      `no bundle has the class ${missing.join(", ")}: correct CLASSES in scripts/constant-fields.mjs`,
+    );
+}
+
+/** The plugin. It adds the names of the classes that it sees to the set `found`. */
+export function constantFields(root, found) {
   return {
     name: "constant-fields",
     transform(code, path) {
@@ -69,6 +79,7 @@ export function constantFields(root) {
       const edits = declared.flatMap((node) =>
         node.type === "ClassDeclaration" && CLASSES.has(node.id.name) ? [...editsOf(node)] : [],
       );
+      for (const { type, id } of declared) if (type === "ClassDeclaration") found.add(id.name);
       let changed = code;
       for (const [start, end, text] of edits.sort(([a], [b]) => b - a))
         changed = changed.slice(0, start) + text + changed.slice(end);

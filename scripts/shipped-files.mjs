@@ -35,11 +35,19 @@ export function npmIgnore() {
   const shipped = [
     "*.d.ts",
     "/chunks/*.js",
+    "/console/cli/remote-main.js",
     "/console/dashboard/**",
     "/console/grammar/families.txt",
     "/console/grammar/learned.json.gz",
     ...ENTRY_POINTS.map((name) => `/${name}.js`),
     ...CLIENT_BUNDLES.map((name) => `/client/${name}.js`),
   ];
-  return ["*.*", ...shipped.map((pattern) => `!${pattern}`), "/bench/", "/test/", ""].join("\n");
+  return [
+    "*.*",
+    ...shipped.map((pattern) => `!${pattern}`),
+    "/bench/",
+    "/chunks/compile-cache/",
+    "/test/",
+    "",
+  ].join("\n");
 }
