@@ -1,8 +1,10 @@
 import { workerData } from "node:worker_threads";
+import { saveCompileCache, useCompileCache } from "../../platform/compile-cache.ts";
 import type runShard from "./shard.ts";
 import type { ThreadData } from "./thread-pool.ts";
 
 const { meshPreload } = workerData as ThreadData;
+useCompileCache();
 
 /**
  * What the pool loads on a worker. Piscina tries `require` first, and a loader such as tsx would then compile a second,
@@ -12,5 +14,8 @@ const { meshPreload } = workerData as ThreadData;
 const shard: Promise<typeof runShard> = Promise.all([
   import("./shard.ts"),
   Promise.allSettled(meshPreload.map((url) => import(url))),
-]).then(([module]) => module.default);
+]).then(([module]) => {
+  saveCompileCache();
+  return module.default;
+});
 export default shard;
