@@ -28,9 +28,10 @@ ENTRYPOINT ["postgres.sh"]
 `;
 
 /** On its first start it creates the database and runs the mounted init scripts; no client can connect meanwhile. */
-const POSTGRES = `#!/bin/bash
+export const POSTGRES = `#!/bin/bash
 set -eu
-export PGDATA=/var/lib/postgresql/data PATH=$PATH:$(echo /usr/lib/postgresql/*/bin)
+shopt -s nullglob
+export POSTGRES_DB=\${POSTGRES_DB:-$POSTGRES_USER} PGDATA=/var/lib/postgresql/data PATH=$PATH:$(echo /usr/lib/postgresql/*/bin)
 if [ "$(id -u)" = 0 ]; then
   chown postgres "$PGDATA"
   exec setpriv --reuid=postgres --regid=postgres --init-groups "$0"

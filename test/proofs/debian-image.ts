@@ -9,6 +9,8 @@ import { promisify } from "node:util";
 const SUITE = "trixie";
 const PACKAGES =
   "systemd-sysv udev dbus e2fsprogs linux-image-cloud-amd64 openssh-server sudo nodejs npm";
+/** The engine, and the program of the containers' image. */
+const DOCKER = "docker.io docker-cli docker-compose docker-buildx busybox-static";
 /** Units that only lengthen an emulated boot. */
 const MASKED =
   `ldconfig systemd-journal-catalog-update systemd-sysusers systemd-hwdb-update e2scrub_reap
@@ -36,8 +38,8 @@ export function machineDirectory(): string {
 }
 
 /** Installs Debian from the mirror of the host's apt, unless it is cached. Returns its name in the cache. */
-async function cachedSystem(directory: string): Promise<string> {
-  const name = `${SUITE}-${createHash("sha256").update(PACKAGES).digest("hex").slice(0, 8)}`;
+export async function cachedSystem(directory: string, packages: string): Promise<string> {
+  const name = `${SUITE}-${createHash("sha256").update(packages).digest("hex").slice(0, 8)}`;
   if (existsSync(join(CACHE, name))) return name;
   await onHost(
     directory,
@@ -47,7 +49,7 @@ async function cachedSystem(directory: string): Promise<string> {
     printf '#!/bin/sh\\nexit 101\\n' > base/usr/sbin/policy-rc.d
     chmod +x base/usr/sbin/policy-rc.d
     DEBIAN_FRONTEND=noninteractive chroot base apt-get install -y --no-install-recommends \\
-      -o Dpkg::Options::=--force-unsafe-io ${PACKAGES}
+      -o Dpkg::Options::=--force-unsafe-io ${packages}
     chroot base apt-get clean
     mv base ../${name}`,
   );
@@ -55,7 +57,8 @@ async function cachedSystem(directory: string): Promise<string> {
 }
 
 /** Writes `image`, `root/` with the kernel, and root's SSH `key`. The image also has the contents of `files/`. */
-export async function buildImage(directory: string): Promise<void> {
+export async function buildImage(directory: string, hasDocker: boolean): Promise<void> {
+  const packages = hasDocker ? `${PACKAGES} ${DOCKER}` : PACKAGES;
   await onHost(
     directory,
     `mkdir -p files/root/.ssh files/etc/systemd/network
@@ -66,13 +69,13 @@ export async function buildImage(directory: string): Promise<void> {
     : > files/etc/resolv.conf
     echo '/dev/nvme0n1 / ext4 defaults 0 1' > files/etc/fstab
     printf '[Match]\\nType=ether\\n[Network]\\nDHCP=ipv4\\n' > files/etc/systemd/network/wired.network
-    cp -al ../${await cachedSystem(directory)} root
+    cp -al ../${await cachedSystem(directory, packages)} root
     # Writing through a hard link would change the cache.
     cp -al --remove-destination files/. root
     chroot root systemctl enable systemd-networkd
     chroot root systemctl mask ${MASKED}
     find root/usr/lib/systemd/system-generators -type f ! -name '*fstab*' -delete
     sed -i '/^ExecStart/s/$/ -s virtio -s net -s block/' root/usr/lib/systemd/system/systemd-udev-trigger.service
-    mke2fs -q -t ext4 -d root image 2G`,
+    mke2fs -q -t ext4 -d root image ${hasDocker ? "12G" : "2G"}`,
   );
 }

@@ -1,4 +1,4 @@
-// An emulated machine with four cores and 1 GB. It reaches no network, and the host reaches it by SSH on loopback.
+// An emulated machine. It reaches no network, and the host reaches it by SSH on loopback.
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync, rmSync } from "node:fs";
@@ -11,6 +11,13 @@ export const MAX_WAIT_MS = 300_000;
 
 const SSH = `-F none -i key -S control -o IdentityAgent=none -o BatchMode=yes -o LogLevel=ERROR
   -o UserKnownHostsFile=known-hosts -o StrictHostKeyChecking=accept-new root@127.0.0.1`;
+
+export interface MachineSize {
+  readonly cores: number;
+  readonly memoryMiB: number;
+  /** The limit for one command, ms. */
+  readonly commandMs: number;
+}
 
 export interface Output {
   readonly isOk: boolean;
@@ -26,27 +33,30 @@ async function kill(child?: ChildProcess): Promise<void> {
 
 export class VirtualMachine {
   readonly #directory: string;
+  readonly #size: MachineSize;
   readonly #sshPort: number;
   /** The host's port for port 3000 of the guest's loopback, where the app listens. */
   readonly appPort: number;
   #qemu: ChildProcess | undefined;
   #tunnel: ChildProcess | undefined;
 
-  private constructor(directory: string, sshPort: number, appPort: number) {
+  private constructor(directory: string, size: MachineSize, sshPort: number, appPort: number) {
+    this.#size = size;
     this.#directory = directory;
     this.#sshPort = sshPort;
     this.appPort = appPort;
   }
 
   /** A machine that is switched off, with the files of `buildImage` and a copy of its image as `disk`. */
-  static async of(directory: string): Promise<VirtualMachine> {
-    return new VirtualMachine(directory, await freePort(), await freePort());
+  static async of(directory: string, size: MachineSize): Promise<VirtualMachine> {
+    return new VirtualMachine(directory, size, await freePort(), await freePort());
   }
 
   async boot(): Promise<void> {
     const cwd = this.#directory;
+    const { cores, memoryMiB } = this.#size;
     // The kernel has NVMe built in, so it needs no initrd.
-    const options = `-accel tcg,thread=multi -cpu Nehalem -smp 4 -m 1024 -nodefaults -display none -no-reboot
+    const options = `-accel tcg,thread=multi -cpu Nehalem -smp ${cores} -m ${memoryMiB} -nodefaults -display none -no-reboot
       -kernel root/vmlinuz -serial file:console -device virtio-rng-pci
       -drive file=disk,format=raw,if=none,id=disk -device nvme,drive=disk,serial=1
       -nic user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:${this.#sshPort}-:22`;
@@ -78,8 +88,9 @@ export class VirtualMachine {
   /** Runs lines in one shell as root, up to the first that fails. */
   attempt(...lines: string[]): Promise<Output> {
     const words = this.#ssh("-n", ["set -e", ...lines].join("\n"));
+    const options = { cwd: this.#directory, timeout: this.#size.commandMs, maxBuffer: 2 ** 26 };
     return new Promise((resolve) => {
-      execFile("ssh", words, { cwd: this.#directory, timeout: MAX_WAIT_MS }, (error, out, err) =>
+      execFile("ssh", words, options, (error, out, err) =>
         resolve({ isOk: error === null, text: `${out}${err}`.trim() }),
       );
     });
