@@ -1,7 +1,7 @@
 import { idle } from "./capacity/idle.ts";
 import { spawn } from "./capacity/spawn.ts";
 import { timerHeartbeats } from "./capacity/timer-heartbeats.ts";
-import { watchServices } from "./capacity/watch-services.ts";
+import { watchContainers, watchServices } from "./capacity/watch-services.ts";
 import { chatLimited, chatToken, chatTokenAfterTool } from "./chat/index.ts";
 import { CLIENTS } from "./clients/index.ts";
 import { firstPaint } from "./console/first-paint.ts";
@@ -76,6 +76,7 @@ export const BENCHES: readonly Bench[] = [
   idle,
   timerHeartbeats,
   watchServices,
+  watchContainers,
   watched,
   firstPaint,
 ];

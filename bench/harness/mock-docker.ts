@@ -1,4 +1,4 @@
-/** A Docker engine on a Unix socket of its own. Its answers and events follow those of Docker 26.1 in the proof `small-fleet`. */
+/** A Docker engine on a Unix socket of its own. It follows the Engine API and its source; the proof `small-fleet` has the real one. */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
