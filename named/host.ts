@@ -147,6 +147,11 @@ export class NamedHost implements NamedRouter {
     return interrupts.hasHit(activation, thread.view.overflow.rankOf(slot));
   }
 
+  hasOnlyRepeats(row: number): boolean {
+    const activation = this.#directory.at(row);
+    return activation !== undefined && this.#parts.blockedCalls.hasOnlyRepeats(activation);
+  }
+
   onSpared(row: number): void {
     const activation = this.#directory.at(row);
     // The run's outcome is then stored even if it changes nothing. Otherwise the parent's replay would repeat the run.

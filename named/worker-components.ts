@@ -96,6 +96,7 @@ export interface WorkerComponents extends WorkerParts, RunnerParts {
   readonly interrupts: Interrupts;
   readonly suspensions: Suspensions;
   readonly codeScan: CodeScan;
+  readonly blockedCalls: BlockedCalls;
 }
 
 /** Builds the components of one worker. A component uses those that are built after it only through callbacks. */
@@ -275,6 +276,7 @@ export function buildComponents(
     watches,
     lists,
     earlyCalls,
+    blockedCalls,
     signals,
     codeScan: new CodeScan(runParts),
   };

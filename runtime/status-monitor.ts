@@ -52,11 +52,7 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
     incidents: main.incidents,
     lacksStore: () => nodes?.confirmsAnswers === true && !nodes.isCopied(),
     lacksDisk: main.lacksDisk,
-    waitsFor: (row) =>
-      main.adminActions.requestReport(row).then(
-        (reply) => reply?.waitsFor,
-        () => undefined,
-      ),
+    inspect: (row) => main.adminActions.requestReport(row).catch(() => undefined),
   });
 
   return {

@@ -1,12 +1,13 @@
 import type { Incidents } from "../actors/inspection/incidents.ts";
 import { takesCalls } from "../actors/sending/call-targets.ts";
 import { addressIn, waitChainOf } from "../actors/thread/addresses.ts";
+import type { InspectReply } from "../actors/thread/control-requests.ts";
 import type { ThreadView } from "../actors/thread/memory.ts";
 import type { BacklogStatus, StalledAgent } from "../api/services/backlog-api.ts";
 import { ACTIVE, DEGRADED, operationalState } from "../coordination/registry/agent-state.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { rowsInUse } from "../coordination/registry/registry.ts";
-import { namedRowsOf } from "../coordination/topology/topology.ts";
+import { isNamedRow, namedRowsOf } from "../coordination/topology/topology.ts";
 
 /** An agent is stalled when messages wait and none has finished for this long, ms. */
 const STALL_MS = 10_000;
@@ -14,6 +15,8 @@ const STALL_MS = 10_000;
 const USUAL_TURNS = 3;
 /** Agents that the status names, and that get an incident in one tick. */
 const NAMED_AGENTS = 10;
+/** Maximum number of named agents whose workers are asked in one tick. Further overdue agents count as stalled. */
+const MAX_INSPECTED = 256;
 /** Agents that are followed along their waits, which may form a cycle. */
 const MAX_CHAIN = 20;
 /** A full overflow is reported again only after it has drained to this share. */
@@ -27,13 +30,15 @@ export interface StallMonitorPorts {
   readonly lacksStore?: () => boolean;
   /** Whether the journal cannot be written, which also keeps commits waiting. */
   readonly lacksDisk: () => boolean;
-  /** The agent's own description of what it awaits, from its worker. Never rejects. */
-  readonly waitsFor: (row: number) => Promise<string | undefined>;
+  /** The report of the agent's worker; undefined if the worker does not answer. Never rejects. */
+  readonly inspect: (row: number) => Promise<InspectReply | undefined>;
 }
 
 interface Watch {
   readonly progress: number;
   readonly sinceMs: number;
+  /** The agent has made no progress for too long, so its worker has been asked why. */
+  isOverdue: boolean;
   isStalled: boolean;
   waitsFor?: string | undefined;
 }
@@ -62,11 +67,11 @@ export class StallMonitor {
       presence[row] === PRESENT &&
       !this.#isQueued(row, queuing);
     for (const row of this.#watches.keys()) if (!isWaiting(row)) this.#watches.delete(row);
-    const stalled: number[] = [];
+    const overdue: number[] = [];
     for (let row = 0, end = rowsInUse(registry); row < end; row++)
-      if (queueDepth[row] > 0 && isWaiting(row) && this.#hasJustStalled(row, nowMs))
-        stalled.push(row);
-    for (const row of this.#causesFirst(stalled)) void this.#report(row, nowMs, stalled.length);
+      if (queueDepth[row] > 0 && isWaiting(row) && this.#isNewlyOverdue(row, nowMs))
+        overdue.push(row);
+    if (overdue.length > 0) void this.#report(overdue, nowMs);
   }
 
   /** What {@link MeshStatus} shows of it. */
@@ -105,18 +110,18 @@ export class StallMonitor {
     return false;
   }
 
-  #hasJustStalled(row: number, nowMs: number): boolean {
+  #isNewlyOverdue(row: number, nowMs: number): boolean {
     const { processingMs, processingSpreadMs, latencyMs } = this.#ports.view.registry;
     const progress = this.#progressOf(row);
     const watch = this.#watches.get(row);
     if (watch?.progress !== progress) {
-      this.#watches.set(row, { progress, sinceMs: nowMs, isStalled: false });
+      this.#watches.set(row, { progress, sinceMs: nowMs, isOverdue: false, isStalled: false });
       return false;
     }
     const usualMs = latencyMs[row] + processingMs[row] + processingSpreadMs[row];
-    if (watch.isStalled || nowMs - watch.sinceMs < Math.max(STALL_MS, USUAL_TURNS * usualMs))
+    if (watch.isOverdue || nowMs - watch.sinceMs < Math.max(STALL_MS, USUAL_TURNS * usualMs))
       return false;
-    watch.isStalled = true;
+    watch.isOverdue = true;
     return true;
   }
 
@@ -161,14 +166,29 @@ export class StallMonitor {
       : "its worker or the journal";
   }
 
-  async #report(row: number, atMs: number, count: number): Promise<void> {
-    const watch = this.#watches.get(row) as Watch;
-    watch.waitsFor = await this.#ports.waitsFor(row);
-    if (this.#watches.get(row) !== watch) return;
-    const { address, messages, sinceMs, waitsFor } = this.#describe(row, atMs);
+  async #report(overdue: readonly number[], atMs: number): Promise<void> {
+    const { topology } = this.#ports.view;
+    const named = overdue.filter((row) => isNamedRow(topology, row)).slice(0, MAX_INSPECTED);
+    const inspected = new Set([...this.#causesFirst(overdue), ...named]);
+    await Promise.all(overdue.map((row) => this.#judge(row, inspected.has(row))));
+    const stalled = overdue.filter((row) => this.#watches.get(row)?.isStalled);
+    const count = stalled.length;
     const others = count > NAMED_AGENTS ? `; ${count - 1} other agents are stalled too` : "";
-    const error = `no progress for ${Math.round(sinceMs / 1000)} s with ${messages} queued, waiting for ${waitsFor}${others}`;
-    this.#ports.incidents.raise(atMs, address, "wait", error);
+    for (const row of this.#causesFirst(stalled)) {
+      const { address, messages, sinceMs, waitsFor } = this.#describe(row, atMs);
+      const error = `no progress for ${Math.round(sinceMs / 1000)} s with ${messages} queued, waiting for ${waitsFor}${others}`;
+      this.#ports.incidents.raise(atMs, address, "wait", error);
+    }
+  }
+
+  /** Repeats of a waiting run's call wait on purpose. The agent's watch then begins again, because other calls may come. */
+  async #judge(row: number, asksWorker: boolean): Promise<void> {
+    const watch = this.#watches.get(row) as Watch;
+    const reply = asksWorker ? await this.#ports.inspect(row) : undefined;
+    if (this.#watches.get(row) !== watch) return;
+    watch.waitsFor = reply?.waitsFor;
+    if (reply?.hasOnlyRepeats) this.#watches.delete(row);
+    else watch.isStalled = true;
   }
 
   #checkOverflow(atMs: number): void {

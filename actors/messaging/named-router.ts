@@ -23,6 +23,8 @@ export interface NamedRouter {
   takeWaiting(target: number, matches: (entry: number) => boolean, withCopies: boolean): number[];
   /** Whether a waiting message has acted before its turn, so that no timeout or abort may drop it. */
   hasActed(row: number, slot: number): boolean;
+  /** Whether the row's run is idle, and every call in its mailbox is a repeat that waits for that run's result. */
+  hasOnlyRepeats(row: number): boolean;
   /** Called when the ask of a row's open turn has been withdrawn. The turn continues, and its sender will ask again. */
   onSpared(row: number): void;
   /** Called before a waiting ask is dropped because its caller has aborted it. */

@@ -244,4 +244,6 @@ export interface InspectReply {
   readonly clock?: RemoteClockReading;
   /** The next message in its mailbox. */
   readonly head?: string;
+  /** See `NamedRouter.hasOnlyRepeats`. */
+  readonly hasOnlyRepeats?: boolean;
 }

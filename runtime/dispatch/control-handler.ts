@@ -268,6 +268,7 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       ...(cell !== undefined && cell.slot !== 0 && { message: messageIn(cell.slot) }),
       ...defined({ waitsFor, waitedFor, unreadableState, clock, children, stashed }),
       ...(head !== EMPTY && { head: messageIn(head) }),
+      ...(hooks.named?.hasOnlyRepeats(agent) && { hasOnlyRepeats: true }),
     };
   }
 

@@ -137,3 +137,33 @@ test("one-way repeats of a waiting run's call join it, and are no stall", async 
   expect([await job.result(), payments]).toEqual(["done", 1]);
   expect(mesh.deadLetters.list()).toMatchObject([{ message: ["job:a", "work", 2] }]);
 });
+
+test("awaited repeats of a waiting run's call are no stall, but another call behind them is", async () => {
+  let payments = 0;
+  const work = async (ctx, step) => {
+    await step("pay", () => ++payments);
+    await ctx.receive("approved");
+    return "done";
+  };
+  const { mesh } = await start(work, { definition: { signals: { approved: signal() } } });
+  const keys = Array.from({ length: 15 }, (_, i) => `k${i}`);
+  const call = (key, options?) =>
+    mesh.get("job", key, { idempotencyKey: "event", timeoutMs: 600_000, ...options }).work(1);
+  for (const key of keys) await call(key, { oneWay: true });
+  const repeats = Promise.all([...keys, ...keys].map((key) => call(key)));
+  const incidents: unknown[] = [];
+  mesh.on("incident", (incident) => incidents.push(incident));
+  for (let i = 0; i < 90; i++) {
+    await mesh.advance(500);
+    expect(mesh.status().stalled).toBeUndefined();
+  }
+  expect(incidents).toEqual([]);
+
+  await call("k14", { oneWay: true, idempotencyKey: "another event" });
+  await mesh.advance(15_000);
+  expect(mesh.status().stalled).toMatchObject({ count: 1, agents: [{ address: "job:k14" }] });
+  for (const key of keys) await mesh.get("job", key).approved();
+  expect(new Set(await repeats)).toEqual(new Set(["done"]));
+  await mesh.advance(1000);
+  expect(payments).toBe(keys.length + 1);
+});

@@ -74,6 +74,17 @@ export class BlockedCalls {
       this.#scanAt(run, 0);
   }
 
+  /** See `NamedRouter.hasOnlyRepeats`. */
+  hasOnlyRepeats(activation: Activation): boolean {
+    const { thread } = this.#parts;
+    const run = openRunOf(activation);
+    if (run?.idleUntilMs === undefined) return false;
+    return entriesOf(thread, activation.row).every((entry) => {
+      const call = readCall(thread, entry);
+      return call !== undefined && this.#isRepeat(run, call);
+    });
+  }
+
   #scanAt(run: Run, atMs: number): void {
     const { thread } = this.#parts;
     const planned = this.#scans.get(run);
@@ -136,7 +147,7 @@ export class BlockedCalls {
     const repeats = entriesOf(thread, activation.row)
       .slice(0, MAX_REPEATS)
       .flatMap((entry) => readCall(thread, entry) ?? [])
-      .filter((call) => this.#isRepeat(run, call));
+      .filter((call) => call.frameKind === FrameKind.TELL && this.#isRepeat(run, call));
     if (repeats.length === 0) return;
     // Until the run is stored, a crash may need the repeat.
     void run.flush().then(
@@ -155,8 +166,8 @@ export class BlockedCalls {
   }
 
   /** Other arguments are a mistake, which the call's own turn reports. */
-  #isRepeat({ log }: Run, { frameKind, message, origin }: WaitingCall): boolean {
-    if (frameKind !== FrameKind.TELL || origin !== log?.record.origin) return false;
+  #isRepeat({ log }: Run, { message, origin }: WaitingCall): boolean {
+    if (origin !== log?.record.origin) return false;
     if (fieldsOf(headerOf(message)).storedArguments !== undefined) return false;
     const { request } = log.record;
     const args = argumentsOf(withoutHeader(message));
