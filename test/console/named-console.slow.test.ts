@@ -144,6 +144,15 @@ describe("a mesh of kinds", () => {
     });
   });
 
+  test("an undo that skips its only agent does not say that the restart is undone", async () => {
+    const lamp = mesh.get("lamp", "attic");
+    await lamp.set("earlier");
+    await type("restart lamp:attic --yes");
+    await lamp.set("later");
+    expect((await type("undo")).page).toMatch(/^restart not undone: .*Not restored.*lamp:attic/s);
+    expect(await lamp.read()).toEqual({ color: "later" });
+  });
+
   test("a trace and a chain of waiting agents have names", async () => {
     await mesh.get("lamp", "first").relay("second", "read");
     const { hops } = await mesh.traces.of("lamp:second");

@@ -1,5 +1,6 @@
 /** `undo`: reverts the last change. */
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { RestartResult } from "../../../api/services/restart-api.ts";
 import type { OperationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { meshCommandNamed } from "../../command/line.ts";
@@ -80,10 +81,15 @@ function renderUndone({ dryRun, undone, by, kept }: Undone, style: Style): strin
   const how = ways.length === 1 ? ` ${ways[0]}` : ways.map((way) => `\n- ${way}`).join("");
   const lines = dryRun
     ? [`Would undo ${what}:${how}${ways.length === 1 ? "; " : "\n"}nothing was done`]
-    : [`${what} undone:${how}`];
+    : [`${what} ${by.every(hasSkippedAll) ? "not undone" : "undone"}:${how}`];
   const stays = kept.map((each) => `${each} stays: it cannot be undone`);
   const skipped = by.flatMap(({ data }) => renderSkipped(Object(data), style));
   return [...lines, ...skipped, ...stays, ...(dryRun ? metBy(by) : [])].join("\n");
+}
+
+function hasSkippedAll({ data }: Undone["by"][number]): boolean {
+  const { statesRestored, skipped }: Partial<RestartResult> = Object(data);
+  return statesRestored === 0 && skipped !== undefined;
 }
 
 /** The dry runs' notes on in-flight operations, deduplicated because several inverses may affect the same ones. */
