@@ -625,6 +625,7 @@ test("the commands of the guide page do what it says", async () => {
 test.each([
   ["commas", 'email,name,credit\nada@a.test,"Löve; Ada, Lady",12.50\n\n'],
   ["a BOM and semicolons", '\ufeffemail;name;credit\r\nada@a.test;"Löve; Ada, Lady";12,50\r\n'],
+  ["capitals and spaces", 'Email;Name ; Credit\n ada@a.test ;"Löve; Ada, Lady"; 12,50\n'],
 ])(
   "the guide's recipe imports a spreadsheet with %s",
   async (_, csv) => {
@@ -650,6 +651,10 @@ test.each([
     expect(await shell("npx mesh-30k import short.jsonl --dry-run")).toMatch(
       /MESH_FIELD_MISSING: member has creditCents/,
     );
+    writeFileSync(join(directory, "members.csv"), csv.replace("\ufeff", ""), "latin1");
+    await expect(shell("node convert.js")).rejects.toThrow(/ERR_ENCODING_INVALID_ENCODED_DATA/);
+    writeFileSync(join(directory, "members.csv"), csv.replace("ada@a.test", ""));
+    await expect(shell("node convert.js")).rejects.toThrow(/Lady has no email/);
   },
   180_000,
 );
