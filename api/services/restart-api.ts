@@ -30,4 +30,6 @@ export interface RestartResult {
   readonly statesRestored?: number;
   /** The named agents that `restore` left as they are, because they have changed since. Absent if there are none. */
   readonly skipped?: readonly string[];
+  /** Set if a node of 0.6.0 or earlier has restored the states. Such a node ignores `skipChanged`. */
+  readonly mayHaveOverwritten?: boolean;
 }

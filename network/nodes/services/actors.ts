@@ -5,6 +5,7 @@ import { dataOf, isRefusal, RefusalError, reasonOf } from "../../../api/actor/re
 import type { Answer } from "../../../api/actor/result.ts";
 import type { ActorAccess } from "../../../api/mesh/mesh-services.ts";
 import { keyOfName } from "../../../api/named/name.ts";
+import type { RestartOptions, RestartResult } from "../../../api/services/restart-api.ts";
 import type { Roles } from "../../../api/services/roles-api.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import type { Result } from "./calls.ts";
@@ -20,6 +21,9 @@ const INSPECT_MS = 3_000;
 /** The addresses of a child and of a worker, as seen from another node. */
 const REMOTE_CHILD = /^([^/:]+)\/(spawned-\d+)$/;
 const REMOTE_WORKER = /^([^/:]+)\/(worker-\d+)$/;
+
+/** The message with which a node of 0.6.0 or earlier refuses that option. */
+const UNKNOWN_SKIP_CHANGED = /options: expected keepState or restore, got .skipChanged./;
 
 type RemoteActor = { readonly node: string; readonly address: string };
 
@@ -72,6 +76,23 @@ export function distributedActors(
     return { node: match[1], address: match[2] };
   }
 
+  /** A node of 0.6.0 or earlier refuses the option `skipChanged` before it does anything, and gets the request without it. */
+  async function restartOn(
+    node: string | undefined,
+    address: string,
+    options: RestartOptions,
+  ): Promise<RestartResult> {
+    try {
+      return await nodes.askOwner(node, "child.restart", [address, options]);
+    } catch (error) {
+      const { code, message } = Object(error);
+      if (code !== "MESH_INVALID_OPTION" || !UNKNOWN_SKIP_CHANGED.test(message)) throw error;
+      const { skipChanged, ...older } = options;
+      const result = await nodes.askOwner(node, "child.restart", [address, older]);
+      return { ...result, ...(skipChanged && { mayHaveOverwritten: true }) };
+    }
+  }
+
   return {
     ask(target, message, options) {
       options?.signal?.throwIfAborted();
@@ -101,10 +122,7 @@ export function distributedActors(
 
     restart(address, options = {}) {
       const child = remoteActor(address);
-      const result = nodes.askOwner(child?.node, "child.restart", [
-        child?.address ?? address,
-        options,
-      ]);
+      const result = restartOn(child?.node, child?.address ?? address, options);
       if (options.restore === undefined || !address.includes(":")) return result;
       // The export is on the node that made the reset, which may no longer run the agent.
       return result.catch(async (error) => {
@@ -112,7 +130,7 @@ export function distributedActors(
         for (const node of [nodes.name, ...nodes.others]) {
           if (node === (child?.node ?? nodes.name)) continue;
           try {
-            return await nodes.askOwner(node, "child.restart", [address, options]);
+            return await restartOn(node, address, options);
           } catch (other) {
             if (Object(other).code !== "MESH_NO_RESET") throw other;
           }
