@@ -6,6 +6,7 @@ import type { DetectedFault, Hooks, SupervisorHooks } from "../actors/hooks.ts";
 import { printedMessage } from "../actors/inspection/printed.ts";
 import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
+import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { describeError, type ErrorDetails, summaryOf } from "../api/actor/error-details.ts";
 import type { SupervisionPolicy } from "../api/mesh/supervision.ts";
@@ -303,6 +304,7 @@ export class SupervisionTree implements SupervisorHooks {
     switch (decision.action) {
       case "restart": {
         const children = decision.children.map((child) => first + child);
+        this.#reportInterrupted(children, failed);
         if (decision.delayMs === 0) {
           this.#lifecycle.restartInOrder(children);
           return;
@@ -318,6 +320,7 @@ export class SupervisionTree implements SupervisorHooks {
       }
       case "quarantine": {
         const siblings = decision.stopFirst.map((child) => first + child);
+        this.#reportInterrupted(siblings, failed);
         if (siblings.length > 0)
           this.#lifecycle.suspend([failed, ...siblings].sort((a, b) => a - b));
         this.#lifecycle.quarantine(failed, reason);
@@ -349,6 +352,7 @@ export class SupervisionTree implements SupervisorHooks {
     }
     const clusters = decision.children.map((child) => firstCluster + child);
     const agents = clusters.flatMap((each) => [...agentsOfCluster(topology, each)]);
+    this.#reportInterrupted(agents, ended);
     const restart = (): void => {
       if (this.#coordinators.get(sector) !== coordinator) return;
       for (const each of clusters) this.#leads.delete(each);
@@ -370,7 +374,22 @@ export class SupervisionTree implements SupervisorHooks {
   #failOverCluster(cluster: number, ended: number, reason: EndReason): void {
     this.#lifecycle.quarantine(ended, reason);
     if (this.#parts.hooks.roles.adopt(cluster, "failed too often")) return;
+    this.#reportInterrupted(agentsOfCluster(this.#thread.view.topology, cluster), ended);
     this.#eachOf(cluster, (agent) => this.#lifecycle.quarantine(agent, "failed"));
+  }
+
+  /**
+   * Call before `agents` end because of `cause`. The message of an open turn is consumed, and only this incident records
+   * it. A retry could make `cause` fail again and again, because the turn may have sent it the fatal message.
+   */
+  #reportInterrupted(agents: Iterable<number>, cause: number): void {
+    const { view } = this.#thread;
+    for (const agent of agents) {
+      const cell = this.#parts.cells.cellOf(agent);
+      if (agent === cause || cell === undefined || cell.slot === 0) continue;
+      const text = `its turn was interrupted, because it ends with ${addressIn(view, cause)}`;
+      this.#report(agent, text, "abort", 0, defined({ message: this.describeMessage(cell) }));
+    }
   }
 
   #eachOf(cluster: number, act: (agent: number) => void): void {

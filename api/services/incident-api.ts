@@ -29,7 +29,10 @@ export interface Incident {
     | "replace-worker"
     /** The turn's snapshot could not be saved: the turn failed, and the agent continues with its previous state. */
     | "rollback"
-    /** An action has outlived its deadline: its signal was aborted, and it is rolled back unless it ends at once. */
+    /**
+     * The signal of a turn was aborted. Either an action has outlived its deadline, and is rolled back unless it ends at once;
+     * or a supervisor has ended a fixed agent in mid-turn because of another agent, and its `message` is not retried.
+     */
     | "abort"
     /** The snapshot could not be restored: the agent is stopped, and the snapshot is kept. */
     | "keep-state"

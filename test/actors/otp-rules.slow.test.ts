@@ -415,6 +415,32 @@ describe("crash reports", () => {
     expect(JSON.stringify([mesh.logs(), mesh.deadLetters.list()])).not.toContain("order-b");
   });
 
+  const never = { maxRestarts: 0 };
+  test.each([
+    ["a restart", { strategy: "rest-for-one" }],
+    ["a quarantine", { strategy: "one-for-all", intensity: never }],
+    ["an escalation", { regions: { [CLUSTER]: { intensity: never, whenExceeded: "escalate" } } }],
+  ])("a sibling's turn that %s interrupts is an incident", async (_, supervision) => {
+    const { mesh, crash, eventsUpTo } = await start({ supervision });
+    mesh.tell(THIRD, [
+      ["note", "order-c"],
+      ["waitFor", "gate"],
+    ]);
+    await eventsUpTo("order-c");
+    await crash(FIRST);
+    const aborted = () => mesh.incidents().filter(({ decision }) => decision === "abort");
+    await until("the incident", () => aborted().length > 0);
+    expect(aborted()).toMatchObject([
+      {
+        subject: THIRD,
+        error: expect.stringContaining(FIRST),
+        message: expect.stringContaining("order-c"),
+      },
+    ]);
+    expect(aborted()[0].class).toBeUndefined();
+    expect(JSON.stringify(mesh.logs())).not.toContain("order-c");
+  });
+
   test("it fits the smallest frame", async () => {
     const { mesh } = await start({ maxPayloadBytes: 1024 });
     mesh.tell(FIRST, [["fail", "€".repeat(300)]]);
