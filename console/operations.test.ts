@@ -15,6 +15,7 @@ describe("forecast", () => {
       scheduled: 22,
       skipped: 2,
       expectedReady: 21,
+      expectedInWindow: 22,
       skips: [
         {
           status: "SKIP",
@@ -38,7 +39,10 @@ describe("forecast", () => {
       out,
       /^T +in 500ms, at 2023-11-14T22:13:20\.500Z\nscheduled +22 of 24 selected\nskipped +2\n/,
     );
-    assert.match(out, /expected READY +21 \(95\.5% of those scheduled\)\nquorum +98\.2% likely\n/);
+    assert.match(
+      out,
+      /expected READY +21 by T \(95\.5% of those scheduled\), 22 within the window after T\nquorum +98\.2% likely\n/,
+    );
     assert.match(out, /earliest quorum +in 412ms, at 2023-11-14T22:13:20\.412Z\n/);
     assert.match(out, /SKIPPED AGENT +WOULD NEED +AVAILABLE\nsector-1\S+ +813ms +500ms\n$/);
     assert.deepEqual(calls, [

@@ -152,7 +152,7 @@ function rowFacts(found: InspectionReport, style: Style): Fact[] {
     ["probe status", probeStatus?.toString()],
     ["current message", currentOf(found, style)],
     ["waits on", found.current?.waitsOn.join(" → ") || "nothing"],
-    ["queue", `${formatNumber(found.queue.depth)} messages, ${formatBytes(found.queue.bytes)}`],
+    ["queue", `${formatCount(found.queue.depth, "message")}, ${formatBytes(found.queue.bytes)}`],
     [
       "stash",
       found.queue.stashed === undefined ? undefined : formatCount(found.queue.stashed, "message"),

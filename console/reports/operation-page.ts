@@ -65,7 +65,9 @@ export function renderOperation(document: OperationDocument, style: Style): stri
 export function renderForecast(forecast: Forecast, style: Style): string {
   const { arrivalMs, availableMs, earliestQuorumMs, selected, scheduled, skipped } = forecast;
   const share = formatShare(forecast.expectedReady, scheduled);
-  const ready = `${formatNumber(forecast.expectedReady)} (${share} of those scheduled)`;
+  const byT = `${formatNumber(forecast.expectedReady)} by T (${share} of those scheduled)`;
+  // The quorum is decided in the window, so the first count alone can seem to contradict its probability.
+  const ready = `${byT}, ${formatNumber(forecast.expectedInWindow)} within the window after T`;
   // Both times are on the mesh clock, so derive the time left until the quorum from the time left until T.
   const earliestInMs = earliestQuorumMs - arrivalMs + availableMs;
   const page = facts(
