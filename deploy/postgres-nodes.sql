@@ -1,5 +1,5 @@
 -- The tables of the schema mesh_30k_nodes, and a role with the privileges that a mesh needs, no more. For the
--- database's owner, also after an upgrade: psql -v ON_ERROR_STOP=1 -f FILE mesh. Made by `npm run tables`.
+-- database's owner, also after an upgrade: psql -v ON_ERROR_STOP=1 -f FILE mesh. Made by `npm run docs:sql`.
 BEGIN;
 SET LOCAL client_min_messages = warning;
 SELECT pg_advisory_xact_lock(3030, 30000);

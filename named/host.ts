@@ -1,15 +1,11 @@
 import type { AgentCell } from "../actors/cell.ts";
 import type { NamedRouter } from "../actors/messaging/named-router.ts";
 import type {
-  AllowedKeys,
-  CheckAccessRequest,
   IndexProgress,
   ListNamedRequest,
-  ListRequest,
+  NamedRequest,
   NamedRow,
-  ResultPartRequest,
   SyncIndexRequest,
-  WatchRequest,
 } from "../actors/thread/control-requests.ts";
 import { sectorOfName } from "../actors/thread/names.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
@@ -173,7 +169,41 @@ export class NamedHost implements NamedRouter {
     this.#parts.wakeups.checkClock();
   }
 
-  list(request: ListNamedRequest): object {
+  onControl(request: NamedRequest, target: number): unknown {
+    const parts = this.#parts;
+    switch (request.verb) {
+      case "list-named":
+        return this.#list(request);
+      case "sync-index":
+        return this.#syncIndex(request);
+      case "check-access":
+        return checkKeys(parts, request);
+      case "watch-reads":
+        return parts.watches.answer(request);
+      case "watch-lists":
+        return parts.lists.answer(request);
+      case "result-part":
+        return parts.results.part(request);
+      case "check-import":
+        return checkImport(parts, request.agents);
+      case "inspect-named":
+        return this.#details(request.name);
+      case "count-calls":
+        return this.#countCalls();
+      case "stop-named":
+        return parts.suspensions.beginStop();
+      case "flush-named":
+        return this.#flush(request.isFinal, request.name);
+      case "release-calls":
+        return this.#directory.releaseNewCalls(sectorOf(parts.thread.view.topology, target));
+      case "inherit-tier":
+        return this.#directory.inheritTier(request.name, request.tier);
+      default:
+        return request satisfies never;
+    }
+  }
+
+  #list(request: ListNamedRequest): object {
     const kind = this.#parts.catalog.find(request.kind);
     // During an upgrade, only other nodes may have the kind. None of its agents is active here.
     if (kind === undefined) return { agents: [], listedMs: this.#parts.thread.ports.clock.nowMs() };
@@ -181,7 +211,7 @@ export class NamedHost implements NamedRouter {
     return this.#parts.leases.list(request, kind.index);
   }
 
-  async syncIndex(request: SyncIndexRequest): Promise<IndexProgress> {
+  async #syncIndex(request: SyncIndexRequest): Promise<IndexProgress> {
     const { thread, indexes } = this.#parts;
     if (request.kind === RUNS_FIELD) return this.#syncRuns(request);
     if (thread.plan.hasNodes && (await needsNewerIndex(this.#parts, request))) {
@@ -209,27 +239,7 @@ export class NamedHost implements NamedRouter {
     }
   }
 
-  async checkAccess(request: CheckAccessRequest): Promise<AllowedKeys> {
-    return checkKeys(this.#parts, request);
-  }
-
-  watchReads(request: WatchRequest): Promise<object> {
-    return this.#parts.watches.answer(request);
-  }
-
-  watchLists(request: ListRequest): Promise<object> {
-    return this.#parts.lists.answer(request);
-  }
-
-  resultPart(request: ResultPartRequest): object {
-    return this.#parts.results.part(request);
-  }
-
-  checkImport(agents: Uint8Array | string): Promise<object> {
-    return checkImport(this.#parts, agents);
-  }
-
-  async details(name: string): Promise<object> {
+  async #details(name: string): Promise<object> {
     const activation = this.#directory.find(name);
     const { progress: shown } = this.#parts;
     const progress = activation?.isLoaded ? shown.of(activation) : shown.ofName(name);
@@ -239,7 +249,7 @@ export class NamedHost implements NamedRouter {
     };
   }
 
-  countCalls(): WorkerReport {
+  #countCalls(): WorkerReport {
     const kinds = this.#parts.catalog.entries.map(({ counters }) =>
       [...counters]
         .filter(([, { calls, errors }]) => calls + errors > 0)
@@ -254,11 +264,8 @@ export class NamedHost implements NamedRouter {
     return { epoch: thread.context.epoch, kinds, unreadable };
   }
 
-  beginStop(): void {
-    this.#parts.suspensions.beginStop();
-  }
-
-  async flush(isFinal: boolean, name?: string): Promise<void> {
+  /** Resolves when the store has this thread's agents. With `isFinal`, scheduled calls stop first. */
+  async #flush(isFinal: boolean, name?: string): Promise<void> {
     const { wakeups, indexes, writeBehind, loadHooks, largeArguments } = this.#parts;
     if (name !== undefined) return writeBehind.flush([this.#directory.find(name) ?? []].flat());
     if (isFinal) for (const each of [wakeups, ...indexes.values()]) each.stop();
@@ -281,14 +288,6 @@ export class NamedHost implements NamedRouter {
     this.#directory.open(sector, false);
     this.#parts.lists.onSectorsChanged();
     this.#begin([sector]);
-  }
-
-  releaseNewCalls(sector: number): void {
-    this.#directory.releaseNewCalls(sector);
-  }
-
-  inheritTier(name: string, tier: number): void {
-    this.#directory.inheritTier(name, tier);
   }
 
   namesIn(from: number, to: number): NamedRow[] {

@@ -6,11 +6,11 @@ import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { restoreDump } from "../named/stores/dump.ts";
 import { openSqliteStore } from "../named/stores/sqlite-store.ts";
 import type { AgentStore } from "../named/stores/store.ts";
+import type { StorePlan } from "../platform/databases/store-plan.ts";
 import { replaceFile } from "../platform/files/atomic-write.ts";
 import type { MeshJournal } from "../storage/journal/journal.ts";
 import { JOURNAL_DIRECTORY } from "../storage/journal/journal-files.ts";
 import { readSizeOfJournal } from "../storage/journal/journal-size.ts";
-import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";
 import type { Settings } from "./config/options.ts";
 import { type JournalOfStore, reconcile } from "./damage/journal-behind.ts";
 

@@ -12,6 +12,8 @@ import { ID_FILE, migrateIfAllowed } from "../network/nodes/postgres/mesh-regist
 import { generatedSecret } from "../network/nodes/postgres/mesh-secret.ts";
 import { SQL } from "../network/nodes/postgres/schema.ts";
 import { hasSameAgents } from "../network/nodes/replication/other-shape.ts";
+import { lockNode, type NodeLock } from "../platform/databases/node-lock.ts";
+import type { StorePlan } from "../platform/databases/store-plan.ts";
 import { whenFree } from "../platform/deploys.ts";
 import { readIfPresent } from "../platform/files/atomic-write.ts";
 import { hasKeys } from "../platform/trust/keys/key-files.ts";
@@ -19,8 +21,6 @@ import { setJournalAside } from "../storage/journal/journal.ts";
 import { JOURNAL_DIRECTORY } from "../storage/journal/journal-files.ts";
 import { sizeOfJournal } from "../storage/journal/journal-size.ts";
 import { pendingSnapshot } from "../storage/pending-restore.ts";
-import { lockNode, type NodeLock } from "../supervisors/conflicts/store/node-lock.ts";
-import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";
 import { withRowsOf } from "./config/named-topology.ts";
 import { readOptions, type Settings } from "./config/options.ts";
 import { hasKinds, readRemoteKinds } from "./config/remote-kinds.ts";

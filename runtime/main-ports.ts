@@ -11,11 +11,11 @@ import type { CapabilityTable } from "../coordination/registry/capability.ts";
 import type { BreakerSettings } from "../coordination/safeguards/breaker-tree.ts";
 import type { SharedStore } from "../named/stores/store.ts";
 import type { NodeEndpoint, NodeEndpointPorts } from "../network/nodes/node-layer.ts";
+import type { StorePlan } from "../platform/databases/store-plan.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import type { Session } from "../platform/trust/lanes/trust-plan.ts";
 import type { NamedSnapshotSource } from "../storage/freeze/freezer.ts";
 import type { RunningJournal } from "../storage/journal/journal.ts";
-import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";
 import type { WorkerHost } from "../supervisors/worker-host.ts";
 
 /** What main's services use of named agents. */

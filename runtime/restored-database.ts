@@ -9,13 +9,13 @@ import { MeshDatabase } from "../network/nodes/postgres/mesh-database.ts";
 import { ID_FILE } from "../network/nodes/postgres/mesh-registration.ts";
 import { isDiskOutdated } from "../network/nodes/postgres/outdated-disk.ts";
 import { NODES_SCHEMA, SQL } from "../network/nodes/postgres/schema.ts";
+import { schemaVersion } from "../platform/databases/postgres-migrations.ts";
+import type { StorePlan } from "../platform/databases/store-plan.ts";
 import { whenFree } from "../platform/deploys.ts";
 import { readIfPresent, syncDirectory } from "../platform/files/atomic-write.ts";
 import { STORE_ANCHOR } from "../platform/files/data-paths.ts";
 import { assertUnlocked, setJournalAside } from "../storage/journal/journal.ts";
 import { JOURNAL_DIRECTORY } from "../storage/journal/journal-files.ts";
-import { schemaVersion } from "../supervisors/conflicts/store/postgres-schema.ts";
-import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";
 
 /** A node that is about to start. */
 export interface MarkedStart {

@@ -20,7 +20,7 @@ const ENTRY_POINTS = [
 const HEAD = `# API reference
 
 What an app with kinds uses, in the order in which you meet it. Your editor shows the other exports and members, from the package's
-\`.d.ts\` files. [Error codes](errors.md) has the errors. A name that ends in \`Ms\` is in milliseconds. \`npm run api\` generates this page.
+\`.d.ts\` files. [Error codes](errors.md) has the errors. A name that ends in \`Ms\` is in milliseconds. \`npm run docs:api\` generates this page.
 
 `;
 

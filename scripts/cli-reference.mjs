@@ -1,6 +1,6 @@
 // Writes docs/cli.md from the command table.
-//   npm run cli              writes it
-//   npm run cli -- --print   prints it instead
+//   npm run docs:cli              writes it
+//   npm run docs:cli -- --print   prints it instead
 import { writeFileSync } from "node:fs";
 import { COMMANDS } from "../console/cli/commands.ts";
 import { isFlag } from "../console/command/arguments.ts";
@@ -10,7 +10,7 @@ import { flagOf } from "../console/command/settings.ts";
 const HEAD = `# CLI reference
 
 Run \`mesh-30k COMMAND\`, or \`node runtime COMMAND\` in a clone. At the [console](console.md) prompt, omit \`mesh-30k\`.
-\`mesh-30k COMMAND --help\` explains each argument and option. \`npm run cli\` generates this page from the command table.
+\`mesh-30k COMMAND --help\` explains each argument and option. \`npm run docs:cli\` generates this page from the command table.
 
 | Option | Commands | Effect |
 | --- | --- | --- |

@@ -1,6 +1,6 @@
 // npm writes no lock entry for an optional platform package that its registry does not carry, and then
 // `npm ci` refuses the lock for lacking it (npm/cli#9846). This adds the missing entries; they name
-// platforms other than the one at hand, so they are never installed. Run by `npm run lock`.
+// platforms other than the one at hand, so they are never installed. Run by `npm run deps:lock`.
 import fs from "node:fs";
 
 const file = "package-lock.json";

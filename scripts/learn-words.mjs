@@ -1,5 +1,5 @@
 // Trains the plain-language model on console/grammar/phrasebook.txt, for `say` and the REPL. The model is committed,
-// because training takes longer than the rest of an install. Run it with `npm run words`.
+// because training takes longer than the rest of an install. Run it with `npm run train:words`.
 import { writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { COMMANDS } from "../console/cli/commands.ts";

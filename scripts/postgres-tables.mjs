@@ -1,10 +1,11 @@
-// Writes deploy/postgres-*.sql from the schemas in the code: npm run tables
+// Writes deploy/postgres-*.sql from the schemas in the code: npm run docs:sql
 
 import { writeFileSync } from "node:fs";
 import { AGENTS_SCHEMA } from "../named/stores/postgres-schema.ts";
 import { NODES_SCHEMA } from "../network/nodes/postgres/schema.ts";
-import { schemaSql } from "../supervisors/conflicts/store/postgres-schema.ts";
+import { schemaSql } from "../platform/databases/postgres-migrations.ts";
+import { LOG_SCHEMA } from "../supervisors/conflicts/store/postgres-schema.ts";
 
-writeFileSync(new URL("../deploy/postgres-tables.sql", import.meta.url), schemaSql());
+writeFileSync(new URL("../deploy/postgres-tables.sql", import.meta.url), schemaSql(LOG_SCHEMA));
 writeFileSync(new URL("../deploy/postgres-agents.sql", import.meta.url), schemaSql(AGENTS_SCHEMA));
 writeFileSync(new URL("../deploy/postgres-nodes.sql", import.meta.url), schemaSql(NODES_SCHEMA));

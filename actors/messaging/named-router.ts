@@ -1,14 +1,4 @@
-import type {
-  AllowedKeys,
-  CheckAccessRequest,
-  IndexProgress,
-  ListNamedRequest,
-  ListRequest,
-  NamedRow,
-  ResultPartRequest,
-  SyncIndexRequest,
-  WatchRequest,
-} from "../thread/control-requests.ts";
+import type { NamedRequest, NamedRow } from "../thread/control-requests.ts";
 
 /** A worker's directory of named agents, as the rest of the thread sees it. Absent in a mesh without kinds. */
 export interface NamedRouter {
@@ -33,34 +23,15 @@ export interface NamedRouter {
   onBlocked(row: number, ms: number): void;
   /** Called at each heartbeat: follows a step of the wall clock. */
   checkClock(): void;
-  /** The reply to a `list-named` request. */
-  list(request: ListNamedRequest): object;
-  syncIndex(request: SyncIndexRequest): Promise<IndexProgress>;
-  checkAccess(request: CheckAccessRequest): Promise<AllowedKeys>;
-  watchReads(request: WatchRequest): Promise<object>;
-  watchLists(request: ListRequest): Promise<object>;
-  resultPart(request: ResultPartRequest): object;
-  /** The reply to an `inspect-named` request. */
-  details(name: string): Promise<object>;
-  /** The reply to a `check-import` request. */
-  checkImport(agents: Uint8Array | string): Promise<object>;
-  /** The reply to a `count-calls` request. */
-  countCalls(): object;
-  /** The mesh has begun to stop: runs that only wait are suspended, and no run gets an error of the stop. */
-  beginStop(): void;
-  /** Resolves when the store has this thread's agents. With `isFinal`, scheduled calls stop first. */
-  flush(isFinal: boolean, name?: string): Promise<void>;
+  /** Carries out a control request that was sent to `target`, and returns its reply or a promise of it. */
+  onControl(request: NamedRequest, target: number): unknown;
   /** Addresses a call that leaves this thread by name again, because its agent's row is not the same elsewhere. */
   readdress(slot: number): void;
   /**
    * A sector arrives from another node: call it before its agents start. Without `hasStates`, the snapshots here are
-   * stale. With `holdSinceMs`, new calls wait for {@link releaseNewCalls}. Repeating it does nothing.
+   * stale. With `holdSinceMs`, new calls wait for a `release-calls` request. Repeating it does nothing.
    */
   adopt(sector: number, hasStates: boolean, holdSinceMs: number | undefined): void;
-  /** Main has delivered the calls that waited for a sector that has arrived. */
-  releaseNewCalls(sector: number): void;
-  /** Handles an `inherit-tier` request. */
-  inheritTier(name: string, tier: number): void;
   /** The active agents in the rows [from, to). */
   namesIn(from: number, to: number): NamedRow[];
   /** Keeps these agents' rows for them when the rows [from, to) arrive. */

@@ -185,10 +185,8 @@ export interface DeathWatchRequest {
   readonly watchId?: number;
 }
 
-/** A control request from main to a shard, or from one thread to another. */
-export type Request =
-  | DeathWatchRequest
-  | { readonly verb: "inspect" }
+/** A control request that the named agents' host answers. */
+export type NamedRequest =
   | { readonly verb: "stop-named" }
   | { readonly verb: "flush-named"; readonly isFinal: boolean; readonly name?: string }
   | ListNamedRequest
@@ -200,14 +198,20 @@ export type Request =
   | { readonly verb: "check-import"; readonly agents: Uint8Array | string }
   | { readonly verb: "inspect-named"; readonly name: string }
   | { readonly verb: "count-calls" }
+  | ReleaseCallsRequest
+  | InheritTierRequest;
+
+/** A control request from main to a shard, or from one thread to another. */
+export type Request =
+  | DeathWatchRequest
+  | { readonly verb: "inspect" }
+  | NamedRequest
   | LoadDevicesRequest
   | ListUnreachedRequest
   | RestartRequest
   | AbortRequest
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
   | MoveRequest
-  | ReleaseCallsRequest
-  | InheritTierRequest
   | ForwardingRequest
   | StatesRequest
   | (IndexRange & {

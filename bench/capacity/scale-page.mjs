@@ -1,6 +1,6 @@
 // Measures a mesh's cost by size in the simulator, and writes the results to bench/notes.md and its picture.
 // Needs the build and an otherwise idle machine, or the CPU times are skewed. Prints each result as JSON.
-//   npm run scale
+//   npm run bench:scale
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -235,7 +235,7 @@ const fleets = await each(
 );
 const [large] = await each("nodes/scale-nodes-process", [LARGE_NODES]);
 const [{ model }] = cpus();
-const by = `By \`npm run scale\`, Node ${process.version}, ${cpus().length} × ${model.trim()}.`;
+const by = `By \`npm run bench:scale\`, Node ${process.version}, ${cpus().length} × ${model.trim()}.`;
 const figures = [meshTable(meshes), nodesTable(fleets, large), by].join("\n\n");
 writeFileSync(PAGE, readFileSync(PAGE, "utf8").replace(MARKS, `$1\n${figures}\n$2`));
 writeFileSync(PICTURE, picture(meshes, fleets));

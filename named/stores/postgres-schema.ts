@@ -6,7 +6,7 @@
  * - `fences`: the token under which each sector is written.
  * - `counts`: by sector too, so that nodes never wait for each other's rows.
  */
-import { type Schema, WRITER_ROLE } from "../../supervisors/conflicts/store/postgres-schema.ts";
+import { type Schema, WRITER_ROLE } from "../../platform/databases/postgres-migrations.ts";
 
 /** The schema's name. */
 export const AGENTS = "mesh_30k_agents";

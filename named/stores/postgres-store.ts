@@ -3,14 +3,11 @@ import { sectorOfHash, sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { batched } from "../../platform/batch-queue.ts";
 import type { PgClient, PgRow, PgValue } from "../../platform/databases/postgres.ts";
+import { migrate } from "../../platform/databases/postgres-migrations.ts";
 import { PgPool } from "../../platform/databases/postgres-pool.ts";
+import { connectionConfig, storeError } from "../../platform/databases/store-connection.ts";
+import type { StorePlan } from "../../platform/databases/store-plan.ts";
 import { SerialTasks, withinMs } from "../../platform/promises.ts";
-import {
-  connectionConfig,
-  storeError,
-} from "../../supervisors/conflicts/store/postgres-connections.ts";
-import { migrate } from "../../supervisors/conflicts/store/postgres-schema.ts";
-import type { StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
 import { hasRows } from "../state/record.ts";
 import {
   type Dump,

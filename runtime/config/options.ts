@@ -23,11 +23,11 @@ import {
 } from "../../mailbox/overflow-memory.ts";
 import { VALUE_MODES, type ValueMode } from "../../mailbox/values/value-modes.ts";
 import { systemSeed } from "../../platform/clock.ts";
+import { readStore, type StorePlan } from "../../platform/databases/store-plan.ts";
 import { defaultDataWaitMs } from "../../platform/deploys.ts";
 import type { TrustLevel } from "../../platform/trust/lanes/trust-plan.ts";
 import { spawnRowsNeeded } from "../../storage/freeze/cut-rows.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
-import { readStore, type StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
 import { completeRegions } from "../../supervisors/policies.ts";
 import { completeSupervision, RESTART_TYPES } from "../../supervisors/restart.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";

@@ -59,33 +59,26 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         return deathWatch.onRequest(request);
       case "abort":
         return aborts.receive(asker, target, request);
-      case "list-named":
-        return hooks.named?.list(request);
       case "load-devices":
         return sectorCoordinator.devices?.load(request) ?? {};
       case "list-unreached":
         return sectorCoordinator.devices?.listUnreached(request);
+      case "list-named":
       case "sync-index":
-        return hooks.named?.syncIndex(request);
       case "check-access":
-        return hooks.named?.checkAccess(request);
       case "watch-reads":
-        return hooks.named?.watchReads(request);
       case "watch-lists":
-        return hooks.named?.watchLists(request);
       case "result-part":
-        return hooks.named?.resultPart(request);
       case "check-import":
-        return hooks.named?.checkImport(request.agents);
       case "inspect-named":
-        return hooks.named?.details(request.name);
       case "count-calls":
-        return hooks.named?.countCalls();
-      case "stop-named":
-        hooks.named?.beginStop();
-        return {};
       case "flush-named":
-        return hooks.named?.flush(request.isFinal, request.name);
+        return hooks.named?.onControl(request, target);
+      case "stop-named":
+      case "release-calls":
+      case "inherit-tier":
+        hooks.named?.onControl(request, target);
+        return {};
       case "renew":
         return deathWatch.renew(request.thread);
       case "deputise":
@@ -111,12 +104,6 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         return adoptAgents(request);
       case "forwarding":
         return inbox.closed.progress;
-      case "release-calls":
-        hooks.named?.releaseNewCalls(sectorOf(view.topology, target));
-        return {};
-      case "inherit-tier":
-        hooks.named?.inheritTier(request.name, request.tier);
-        return {};
       case "move-out":
         sectorCoordinator.leave(sectorOf(view.topology, request.from));
         for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent, OFFLINE);

@@ -31,7 +31,7 @@ function reachableFrom(entries: string[]): string[] {
 }
 
 test("no entry point or thread loads the console until it is used", () => {
-  const folders = matches(read("tsconfig.build.json"), /^ {4}"(?!console|bench)(\w+)",?$/gm);
+  const folders = matches(read("tsconfig.json"), /^ {4}"(?!console|bench)(\w+)",?$/gm);
   const elsewhere = new Set(folders.flatMap(declaredIn));
   const own = new Set(declaredIn("console").filter((name) => !elsewhere.has(name)));
   const loadedBy = (entries: string[]) => reachableFrom(entries).filter((name) => own.has(name));

@@ -6,8 +6,8 @@ import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh, readCut } from "../../dist/index.js";
 import { AGENTS_SCHEMA } from "../../named/stores/postgres-schema.ts";
 import { PostgresStore } from "../../named/stores/postgres-store.ts";
-import { schemaSql } from "../../supervisors/conflicts/store/postgres-schema.ts";
-import { readStore } from "../../supervisors/conflicts/store/store-plan.ts";
+import { schemaSql } from "../../platform/databases/postgres-migrations.ts";
+import { readStore } from "../../platform/databases/store-plan.ts";
 import { Bank } from "../support/bank.ts";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";
@@ -47,7 +47,7 @@ describe("the PostgreSQL store", () => {
 
   storeContract(open, test);
 
-  test("has the tables of deploy/postgres-agents.sql (npm run tables)", () => {
+  test("has the tables of deploy/postgres-agents.sql (npm run docs:sql)", () => {
     expect(deployed("postgres-agents.sql")).toBe(schemaSql(AGENTS_SCHEMA));
   });
 

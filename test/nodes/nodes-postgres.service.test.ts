@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh } from "../../dist/index.js";
 import { NODES_SCHEMA } from "../../network/nodes/postgres/schema.ts";
-import { schemaSql } from "../../supervisors/conflicts/store/postgres-schema.ts";
+import { schemaSql } from "../../platform/databases/postgres-migrations.ts";
 import { Cable } from "../support/cable.ts";
 import { pause, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";

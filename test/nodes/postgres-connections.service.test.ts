@@ -1,11 +1,11 @@
 // The policy that every connection to PostgreSQL follows.
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
+import { lockNode } from "../../platform/databases/node-lock.ts";
 import { PgClient } from "../../platform/databases/postgres.ts";
 import { PgPool } from "../../platform/databases/postgres-pool.ts";
-import { lockNode } from "../../supervisors/conflicts/store/node-lock.ts";
-import { connectionConfig } from "../../supervisors/conflicts/store/postgres-connections.ts";
-import { readStore } from "../../supervisors/conflicts/store/store-plan.ts";
+import { connectionConfig } from "../../platform/databases/store-connection.ts";
+import { readStore } from "../../platform/databases/store-plan.ts";
 import { Cable } from "../support/cable.ts";
 import { OWNER, OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";

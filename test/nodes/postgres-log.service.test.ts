@@ -13,11 +13,12 @@ import {
   promised,
   type Verification,
 } from "../../api/services/conflict-log.ts";
+import { schemaSql } from "../../platform/databases/postgres-migrations.ts";
+import { readStore, type StorePlan } from "../../platform/databases/store-plan.ts";
 import { PostgresConnections } from "../../supervisors/conflicts/store/postgres-connections.ts";
 import { PostgresLog } from "../../supervisors/conflicts/store/postgres-log.ts";
-import { SCHEMA_VERSION, schemaSql } from "../../supervisors/conflicts/store/postgres-schema.ts";
+import { LOG_SCHEMA, SCHEMA_VERSION } from "../../supervisors/conflicts/store/postgres-schema.ts";
 import { SqliteLog } from "../../supervisors/conflicts/store/sqlite-log.ts";
-import { readStore, type StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
 import { conflict, conflictLogContract, resolved } from "../support/conflict-log-contract.ts";
 import { filters, groups } from "../support/entry-groups.ts";
 import { printedSeed } from "../support/mesh.ts";
@@ -193,8 +194,8 @@ describe("a log in PostgreSQL", () => {
     const sql = readFileSync(new URL("../../deploy/postgres-tables.sql", import.meta.url), "utf8");
     assert.equal(
       sql,
-      schemaSql(),
-      "deploy/postgres-tables.sql is not what the code says: npm run tables",
+      schemaSql(LOG_SCHEMA),
+      "deploy/postgres-tables.sql is not what the code says: npm run docs:sql",
     );
     const places = {
       "psql ": `${server.client} `,

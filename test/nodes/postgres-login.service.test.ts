@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { checkPostgres } from "../../console/cli/start/server-checks.ts";
 import { createMesh } from "../../dist/index.js";
-import { readStore } from "../../supervisors/conflicts/store/store-plan.ts";
+import { readStore } from "../../platform/databases/store-plan.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";

@@ -2,8 +2,8 @@
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
 import { PostgresStore } from "../../named/stores/postgres-store.ts";
+import { readStore } from "../../platform/databases/store-plan.ts";
 import { PostgresLog } from "../../supervisors/conflicts/store/postgres-log.ts";
-import { readStore } from "../../supervisors/conflicts/store/store-plan.ts";
 import { conflict } from "../support/conflict-log-contract.ts";
 import { until } from "../support/mesh.ts";
 import { startPgBouncer } from "../support/pgbouncer.ts";

@@ -5,11 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
 import { PgClient } from "../../platform/databases/postgres.ts";
-import {
-  connectionConfig,
-  storeError,
-} from "../../supervisors/conflicts/store/postgres-connections.ts";
-import { readStore } from "../../supervisors/conflicts/store/store-plan.ts";
+import { connectionConfig, storeError } from "../../platform/databases/store-connection.ts";
+import { readStore } from "../../platform/databases/store-plan.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 

@@ -1,8 +1,9 @@
 // Tables of an earlier version in a real PostgreSQL, with entries in them.
 import { afterAll, beforeAll, expect } from "vitest";
+import { schemaSql } from "../../platform/databases/postgres-migrations.ts";
+import { readStore, type StorePlan } from "../../platform/databases/store-plan.ts";
 import { PostgresLog } from "../../supervisors/conflicts/store/postgres-log.ts";
-import { SCHEMA_VERSION, schemaSql } from "../../supervisors/conflicts/store/postgres-schema.ts";
-import { readStore, type StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
+import { LOG_SCHEMA, SCHEMA_VERSION } from "../../supervisors/conflicts/store/postgres-schema.ts";
 import { conflict } from "../support/conflict-log-contract.ts";
 import { OWNER, OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
@@ -25,7 +26,7 @@ function open(user: string, password: string): Promise<PostgresLog> {
 }
 
 test("are upgraded by their owner with all entries kept; a writer role gets an error that explains this", async () => {
-  server.sql(schemaSql(), DATABASE);
+  server.sql(schemaSql(LOG_SCHEMA), DATABASE);
   const before = await open("mesh_writer", "w");
   await before.append([conflict(1), conflict(2)]);
   await before.close();

@@ -23,7 +23,7 @@ import { COMMANDS } from "../../console/cli/commands.ts";
 import { readConfig } from "../../console/cli/start/config.ts";
 import { flagOf, SETTINGS, variableOf } from "../../console/command/settings.ts";
 import { openapiOf } from "../../console/http/openapi.ts";
-import { STORE_PASSWORD } from "../../supervisors/conflicts/store/store-plan.ts";
+import { STORE_PASSWORD } from "../../platform/databases/store-plan.ts";
 import { selfSigned } from "../support/certificate.ts";
 import { testWith } from "../support/programs.ts";
 import { blocksOf, consoleOf, PAGES } from "../support/snippets.ts";

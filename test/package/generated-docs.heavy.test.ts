@@ -21,7 +21,7 @@ const entriesOf = (text: string): string[] => text.match(/(?<=^### )\w+$/gm) ?? 
 
 test("the API reference matches the doc comments", () => {
   const now = run(["scripts/api-reference.mjs", "--print"]);
-  assert.isTrue(now === written("api.md"), "docs/api.md is out of date: npm run api");
+  assert.isTrue(now === written("api.md"), "docs/api.md is out of date: npm run docs:api");
 });
 
 test("docs/api.md is short, and begins with a mesh of kinds", () => {
@@ -33,12 +33,12 @@ test("docs/api.md is short, and begins with a mesh of kinds", () => {
 
 test("docs/errors.md describes every error code in the source", () => {
   const now = run(["scripts/error-index.mjs", "--print"]);
-  assert.isTrue(now === written("errors.md"), "docs/errors.md is out of date: npm run errors");
+  assert.isTrue(now === written("errors.md"), "docs/errors.md is out of date: npm run docs:errors");
 });
 
 test("docs/cli.md matches the command table and lists every command of --help", () => {
   const now = run(["--import", "tsx", "scripts/cli-reference.mjs", "--print"]);
-  assert.isTrue(now === written("cli.md"), "docs/cli.md is out of date: npm run cli");
+  assert.isTrue(now === written("cli.md"), "docs/cli.md is out of date: npm run docs:cli");
   const names = (text: string, pattern: RegExp) =>
     [...text.matchAll(pattern)].map(([, name]) => name);
   const known = names(run(["runtime/index.js", "--help"]), /^ {2}([a-z-]+) {2,}/gm);
@@ -58,7 +58,7 @@ test("the prediction plots match the predictor's output", () => {
     for (const name of names) {
       const now = readFileSync(join(folder, name), "utf8");
       const picture = written(`../bench/pictures/${name}`);
-      assert.isTrue(now === picture, `bench/pictures/${name} is out of date: npm run plots`);
+      assert.isTrue(now === picture, `bench/pictures/${name} is out of date: npm run docs:plots`);
     }
   } finally {
     rmSync(folder, { recursive: true, force: true });

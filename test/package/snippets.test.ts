@@ -51,7 +51,7 @@ const BEFORE_TESTS: ReadonlySet<string> = new Set([
   "npm ci",
   "npm ci && node runtime start",
   "npm cit",
-  "npm run build && npm run plots",
+  "npm run build && npm run docs:plots",
 ]);
 
 const TESTS = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" })

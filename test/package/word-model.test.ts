@@ -14,7 +14,7 @@ import {
 test("the committed model was trained on the current phrasebook, commands and code", () => {
   expect(
     currentDigests(COMMANDS),
-    "console/grammar/learned.json.gz is out of date: run `npm run words`, and commit the result",
+    "console/grammar/learned.json.gz is out of date: run `npm run train:words`, and commit the result",
   ).toEqual(JSON.parse(readFileSync(DIGESTS_FILE, "utf8")));
 }, 180_000);
 

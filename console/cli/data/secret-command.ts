@@ -1,6 +1,6 @@
 /** `set-secret`: gives a stopped mesh in PostgreSQL another join secret. */
 import { systemClock } from "../../../platform/clock.ts";
-import { readStore } from "../../../supervisors/conflicts/store/store-plan.ts";
+import { readStore } from "../../../platform/databases/store-plan.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import { textOption } from "../../command/parameters.ts";
 import { usageError } from "../../terminal/exit.ts";

@@ -2,12 +2,12 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type ConflictLog, promised } from "../../../api/services/conflict-log.ts";
+import { readStore } from "../../../platform/databases/store-plan.ts";
 import { logFiles, neverLogged } from "../../../platform/files/data-paths.ts";
 import { JOURNAL_DIRECTORY } from "../../../storage/journal/journal-files.ts";
 import { MemoryLog } from "../../../supervisors/conflicts/store/memory-log.ts";
 import { PostgresLog } from "../../../supervisors/conflicts/store/postgres-log.ts";
 import { SqliteLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
-import { readStore } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { ConsoleError, EXIT } from "../../terminal/exit.ts";
 
 /** Opens the conflict log read-only, from the store in MESH_STORE or else from the data directory. */

@@ -1,8 +1,8 @@
 /** `doctor`: checks whether this machine can run a mesh. No running mesh is needed. */
 
 import { defined } from "../../../coordination/primitives/values.ts";
+import { readStore } from "../../../platform/databases/store-plan.ts";
 import { MIN_NODE } from "../../../platform/node-version.ts";
-import { readStore } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import { dataFolder, type FrontEnd } from "../../command/front-end.ts";
 import { countOption, directoryOption, textOption } from "../../command/parameters.ts";

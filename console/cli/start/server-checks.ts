@@ -3,12 +3,9 @@
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
 import { errorText } from "../../../coordination/primitives/values.ts";
 import { PgClient } from "../../../platform/databases/postgres.ts";
+import { connectionConfig, storeError } from "../../../platform/databases/store-connection.ts";
+import type { StorePlan } from "../../../platform/databases/store-plan.ts";
 import { connectNats } from "../../../platform/nats-transport.ts";
-import {
-  connectionConfig,
-  storeError,
-} from "../../../supervisors/conflicts/store/postgres-connections.ts";
-import type { StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { type CheckLine, checkLine } from "../../terminal/check-line.ts";
 
 const TIMEOUT_MS = 5_000;

@@ -13,7 +13,7 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import type { Log } from "../../../api/actor/ports.ts";
 import { errorText } from "../../../coordination/primitives/values.ts";
 import type { PgClient, PgValue } from "../../../platform/databases/postgres.ts";
-import type { CommitMark, StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
+import type { CommitMark, StorePlan } from "../../../platform/databases/store-plan.ts";
 import { type Mark, type MarkedEntry, MarkFile, markPathOf, readMark } from "./mark-file.ts";
 import { MeshDatabase } from "./mesh-database.ts";
 import { SQL } from "./schema.ts";

@@ -7,11 +7,8 @@ import {
   type PgRow,
   type PgValue,
 } from "../../../platform/databases/postgres.ts";
-import {
-  connectionConfig,
-  storeError,
-} from "../../../supervisors/conflicts/store/postgres-connections.ts";
-import type { StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
+import { connectionConfig, storeError } from "../../../platform/databases/store-connection.ts";
+import type { StorePlan } from "../../../platform/databases/store-plan.ts";
 import { CONFIG_KEY, MARGIN, type NodeRecord, nodeOf } from "../leases/lease-records.ts";
 import { SQL } from "./schema.ts";
 

@@ -8,13 +8,13 @@ import type { Log } from "../../../api/actor/ports.ts";
 import type { SharedStoreKind } from "../../../api/mesh/node-api.ts";
 import { SQL as AGENTS_SQL } from "../../../named/stores/postgres-queries.ts";
 import type { PgRow, PgValue } from "../../../platform/databases/postgres.ts";
+import { migrate, schemaVersion } from "../../../platform/databases/postgres-migrations.ts";
+import type { StorePlan } from "../../../platform/databases/store-plan.ts";
 import {
   type JournalFolder,
   type JournalReader,
   readNodeFile,
 } from "../../../storage/journal/journal-files.ts";
-import { migrate, schemaVersion } from "../../../supervisors/conflicts/store/postgres-schema.ts";
-import type { StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { SECTORS_FILE } from "../replication/disk-sectors.ts";
 import type { NatsMessaging } from "../transport/nats-messaging.ts";
 import { MeshDatabase } from "./mesh-database.ts";

@@ -6,12 +6,9 @@ import type { Log } from "../../../api/actor/ports.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { errorText } from "../../../coordination/primitives/values.ts";
 import { PgClient, type PgConfig } from "../../../platform/databases/postgres.ts";
+import { connectionConfig, storeError } from "../../../platform/databases/store-connection.ts";
+import type { StorePlan } from "../../../platform/databases/store-plan.ts";
 import { withinMs } from "../../../platform/promises.ts";
-import {
-  connectionConfig,
-  storeError,
-} from "../../../supervisors/conflicts/store/postgres-connections.ts";
-import type { StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
 import type { Join, Messaging } from "../transport/node-bus.ts";
 import { channelOf, messageAssembler, payloadsOf } from "./notifications.ts";
 

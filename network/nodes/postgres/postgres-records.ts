@@ -4,11 +4,8 @@ import { parseJson } from "../../../coordination/primitives/values.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import type { PgClient, PgFailure, PgRow, PgValue } from "../../../platform/databases/postgres.ts";
 import { PgPool } from "../../../platform/databases/postgres-pool.ts";
-import {
-  connectionConfig,
-  storeError,
-} from "../../../supervisors/conflicts/store/postgres-connections.ts";
-import type { StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
+import { connectionConfig, storeError } from "../../../platform/databases/store-connection.ts";
+import type { StorePlan } from "../../../platform/databases/store-plan.ts";
 import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { LogEntry, Messaging, RecordListener, SharedRecords } from "../transport/node-bus.ts";
 import { type DatabaseMark, markValues } from "./database-mark.ts";

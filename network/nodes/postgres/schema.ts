@@ -1,5 +1,5 @@
 /** The PostgreSQL tables that the nodes of a mesh share, and the statements on them. In each, `$1` is the mesh's name. */
-import type { Schema } from "../../../supervisors/conflicts/store/postgres-schema.ts";
+import type { Schema } from "../../../platform/databases/postgres-migrations.ts";
 
 /** The schema's name. */
 export const NODES = "mesh_30k_nodes";

@@ -9,11 +9,11 @@ import {
 import { DatabaseThread } from "../../../platform/databases/database-thread.ts";
 import { servePassword } from "../../../platform/databases/postgres-password.ts";
 import { hasSqlite } from "../../../platform/databases/sqlite.ts";
+import type { StorePlan } from "../../../platform/databases/store-plan.ts";
 import { neverLogged } from "../../../platform/files/data-paths.ts";
 import { withinMs } from "../../../platform/promises.ts";
 import { makeLogSigner } from "../../../platform/trust/keys/log-signer.ts";
 import { MemoryLog } from "./memory-log.ts";
-import type { StorePlan } from "./store-plan.ts";
 
 /** Input of the log thread: a data directory, or a shared store plus the directory for this node's local files. */
 export interface LogTask {

@@ -14,6 +14,8 @@ import {
 import { type ChainHead, EMPTY_CHAIN } from "../../../coordination/conflicts/log-chain.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import type { PgClient, PgRow, PgValue } from "../../../platform/databases/postgres.ts";
+import { SCHEMA_NAME } from "../../../platform/databases/postgres-migrations.ts";
+import type { StorePlan } from "../../../platform/databases/store-plan.ts";
 import { readIfPresent, replaceFile } from "../../../platform/files/atomic-write.ts";
 import { STORE_ANCHOR } from "../../../platform/files/data-paths.ts";
 import { SerialTasks } from "../../../platform/promises.ts";
@@ -30,7 +32,7 @@ import {
 } from "../../../platform/trust/logs/chain-anchor.ts";
 import { SignedCheck } from "../../../platform/trust/logs/signed-check.ts";
 import { type LinkListener, PostgresConnections } from "./postgres-connections.ts";
-import { columnsOf, POSTGRES_DIALECT, SCHEMA_NAME } from "./postgres-schema.ts";
+import { columnsOf, POSTGRES_DIALECT } from "./postgres-schema.ts";
 import {
   type ChainedEntry,
   chainEntries,
@@ -39,7 +41,6 @@ import {
   type LogValues,
   SqlLog,
 } from "./sql-log.ts";
-import type { StorePlan } from "./store-plan.ts";
 
 /** Entries read per page when verifying the chains. */
 const PAGE = 2_000;

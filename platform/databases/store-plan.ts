@@ -1,18 +1,10 @@
 import { resolve } from "node:path";
-import { checkWholeNumber, InvalidOptionError, type MeshError } from "../../../api/actor/errors.ts";
-import type { StoreOptions } from "../../../api/services/store-api.ts";
-import type { PgClient } from "../../../platform/databases/postgres.ts";
-import {
-  type PasswordSource,
-  passwordInFile,
-} from "../../../platform/databases/postgres-password.ts";
-import { type PgTls, takeTls } from "../../../platform/databases/postgres-tls.ts";
-import {
-  POSTGRES_URL,
-  readPostgresUrls,
-  setPassword,
-  withoutPassword,
-} from "../../../platform/databases/postgres-url.ts";
+import { checkWholeNumber, InvalidOptionError, type MeshError } from "../../api/actor/errors.ts";
+import type { StoreOptions } from "../../api/services/store-api.ts";
+import type { PgClient } from "./postgres.ts";
+import { type PasswordSource, passwordInFile } from "./postgres-password.ts";
+import { type PgTls, takeTls } from "./postgres-tls.ts";
+import { POSTGRES_URL, readPostgresUrls, setPassword, withoutPassword } from "./postgres-url.ts";
 
 /** The environment variable that supplies the store's password when the options do not. */
 export const STORE_PASSWORD = "MESH_STORE_PASSWORD";

@@ -7,7 +7,7 @@
  * id and no snapshot, so it does not hold back vacuum.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { PgClient, type PgConfig, type PgRow } from "../../../platform/databases/postgres.ts";
+import { PgClient, type PgConfig, type PgRow } from "./postgres.ts";
 
 const RETRY_MS = 100;
 /** The interval of the holder's statements, and behind a pooler the silence after which its lock is released, ms. */
