@@ -65,7 +65,7 @@ export interface NodeLayerPorts
 
 /**
  * The multi-node layer of a mesh, from join to close: status gossip, requests between nodes, and the shared
- * configuration that all nodes apply. See docs/architecture.md.
+ * configuration that all nodes apply. See network/README.md.
  */
 export class NodeLayer implements Nodes {
   /** The mesh-wide services, which take the place of the local ones. */
