@@ -21,7 +21,7 @@ async function listen(server: Server): Promise<string> {
 }
 
 test("the dead service of the README's fleet is restarted, reported and listed", async () => {
-  const [auth, billing, db] = [1, 2, 3].map(() => createServer((_, response) => response.end()));
+  const [auth, billing] = [1, 2].map(() => createServer((_, response) => response.end()));
   const [webhook, billingAt] = [await recordingWebhook(), await listen(billing)];
   billing.close();
   const [host, port] = billingAt.split(":");
@@ -29,7 +29,6 @@ test("the dead service of the README's fleet is restarted, reported and listed",
   const places = {
     "127.0.0.1:3067": await listen(auth),
     "127.0.0.1:3068": billingAt,
-    "127.0.0.1:5432": await listen(db),
     "https://hooks.example/T0/B0": webhook.url,
     "      members:": "      startup: 5s\n      members:",
   };

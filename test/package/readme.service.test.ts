@@ -1,21 +1,41 @@
-// The README's example, in a browser.
+// The README's kind, with a server and a page in a browser.
 import { expect } from "vitest";
 import { browse, startServer } from "../support/pages.ts";
 import { testWith } from "../support/programs.ts";
 import { projectWith } from "../support/project.ts";
-import { blocksOf } from "../support/snippets.ts";
+import { fileOf } from "../support/snippets.ts";
 
-const fileOf = (name: string): string =>
-  blocksOf("README.md").find(({ text }) => text.split("\n")[0].includes(name))?.text ?? "";
+const PAGE = `<button id="one">Gold</button> <button id="all">All green in a second</button>
+<script type="module">
+  import { connectMesh } from "/mesh/client.js";
+
+  const mesh = await connectMesh({});
+  const key = location.hash.slice(1) || "porch";
+  one.onclick = () => mesh.get("lamp", key).set("gold");
+  all.onclick = () => mesh.all("lamp", { at: "in 1s", stored: true }).set("green");
+
+  const color = await mesh.watch("lamp", key).color(); // stays current, also across restarts
+  color.subscribe((value) => (document.body.style.background = value));
+</script>
+`;
+const SERVER = `import { createReadStream } from "node:fs";
+import { createServer } from "node:http";
+import { attachMesh, createMesh } from "mesh-30k";
+
+const mesh = await createMesh({ kinds: "./kinds.js", dataDir: ".lamps" });
+for (const key of ["porch", "hall"]) await mesh.get("lamp", key).color(); // creates them
+const server = createServer((_, response) => createReadStream("index.html").pipe(response));
+await attachMesh(mesh, server.listen(0, "127.0.0.1"), {});
+`;
 const PRINT_PORT = 'console.log("Open http://127.0.0.1:" + server.address().port + "/");';
 const STOP = 'process.once("SIGTERM", () => mesh.stop().then(() => process.exit()));';
 
 /** The lamps follow their agents, all turn green, and they are still green after a restart. */
 async function playLamps(program: string, ...flags: string[]): Promise<void> {
   const { directory } = projectWith({
-    "kinds.js": fileOf("kinds.js"),
-    "index.html": fileOf("index.html"),
-    "server.js": fileOf("server.js").replace("3000", "0") + STOP + PRINT_PORT,
+    "kinds.js": fileOf("README.md", "kinds.js").text,
+    "index.html": PAGE,
+    "server.js": SERVER + STOP + PRINT_PORT,
   });
   const serve = () => startServer([...flags, "server.js"], directory, 0, program);
   const [{ port, stop }, open] = await Promise.all([serve(), browse()]);
@@ -34,8 +54,8 @@ async function playLamps(program: string, ...flags: string[]): Promise<void> {
   await shown("green");
 }
 
-testWith("chromium")("the README's example runs on Node", () => playLamps(process.execPath));
-testWith("chromium", "bun")("the README's example runs on Bun", () => playLamps("bun"));
-testWith("chromium", "deno")("the README's example runs on Deno", () =>
+testWith("chromium")("the README's kind runs on Node", () => playLamps(process.execPath));
+testWith("chromium", "bun")("the README's kind runs on Bun", () => playLamps("bun"));
+testWith("chromium", "deno")("the README's kind runs on Deno", () =>
   playLamps("deno", "run", "-A"),
 );

@@ -36,7 +36,6 @@ const TAKEN_BY: Readonly<Record<string, { readonly test: string; readonly pages?
   js: { test: "docs.test.ts" },
   ts: { test: "docs.test.ts" },
   tsx: { test: "react.test.ts", pages: ["docs/react.md", "docs/next.md"] },
-  html: { test: "readme.test.ts", pages: ["README.md"] },
   ini: { test: "deploy.test.ts" },
   json: { test: "mcp-config.test.ts", pages: ["docs/dashboard.md"] },
   typescript: { test: "generated-docs.test.ts", pages: ["docs/api.md"] },

@@ -1,5 +1,5 @@
 // Enforces the code rules of CONTRIBUTING.md. Each failure names the file, the line and the fix.
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { builtinModules } from "node:module";
 import { join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -377,6 +377,24 @@ describe("files", () => {
           return [...text.matchAll(UNFINISHED)].map(
             ({ index }) => `${path}:${lineAt(text, index)}: do it, or document what is not done`,
           );
+        }),
+    );
+  });
+
+  test("every source file that a page or a comment names in backticks exists", () => {
+    // A name may leave out leading directories. The changelog also names files of earlier releases.
+    const exists = (name, from) =>
+      existsSync(join(ROOT, posix.dirname(from), name)) ||
+      paths.some((path) => `/${path}`.endsWith(`/${name}`));
+    const sourceFile = /`((?:[\w-]+\/)+[\w.-]+\.(?:ts|mjs|md|sh)|\w[\w.-]*\.test\.ts)`/g;
+    assertNone(
+      paths
+        .filter((path) => /\.(ts|mjs|md)$/.test(path) && path !== "CHANGELOG.md")
+        .flatMap((path) => {
+          const text = readFileSync(join(ROOT, path), "utf8");
+          return [...text.matchAll(sourceFile)]
+            .filter(([, name]) => !exists(name, path))
+            .map(({ 1: name, index }) => `${path}:${lineAt(text, index)}: ${name} is missing`);
         }),
     );
   });

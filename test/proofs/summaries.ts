@@ -44,6 +44,16 @@ export const SUMMARIES: Readonly<Record<string, Summary>> = {
     counted: ["damages"],
     held: "no call gave a wrong value; `check` found each incomplete `find`; `salvage` recovered every untouched agent",
   },
+  partitions: {
+    done: "three nodes with and without NATS: partitions from their servers, in one or both directions; kills, pauses, database restarts",
+    counted: ["acknowledged transfers", "reads", "calls of clients", "events", "backups restored"],
+    held: "none lost, applied twice, stale or undone",
+  },
+  "graceful-stops": {
+    done: "stops of one of three nodes, with and without NATS, whose deadlines end the handover",
+    counted: ["calls", "workflows", "events"],
+    held: "none lost, repeated or failed",
+  },
   "node-kills": {
     done: "`kill -9` of a node under durable load, also with its disk",
     counted: ["kills", "messages"],
