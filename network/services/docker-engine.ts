@@ -1,14 +1,14 @@
 /**
  * The four requests that the mesh makes of Docker's Engine API. Their paths name no version, because no version is served by
  * both old and new engines, and the fields that are read are the same in all.
+ *
+ * They use `node:http`. The first is made during the start, so V8 would optimize undici's parser before `preferLittleMemory`
+ * can prevent that. It takes 30 MiB, and the process cannot exit until it is done.
  */
+import { Agent, type IncomingMessage, request } from "node:http";
 import { createInterface } from "node:readline";
+import { text as textOf } from "node:stream/consumers";
 import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
-import {
-  type Incoming,
-  type SocketConnections,
-  socketConnections,
-} from "../../platform/http/http-connections.ts";
 import { connectionProblem } from "../../platform/http/http-retry.ts";
 import type { CommandEnd } from "../../platform/run-command.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
@@ -78,7 +78,8 @@ export interface ContainerEvent {
 export class DockerEngine {
   readonly #socket: string;
   readonly #later: Scheduler;
-  #connections: Promise<SocketConnections> | undefined;
+  readonly #agent = new Agent({ keepAlive: true });
+  #isClosed = false;
 
   constructor(socket: string, later: Scheduler) {
     this.#socket = socket;
@@ -154,40 +155,46 @@ export class DockerEngine {
   }
 
   /** Fails the requests under way, and all later ones. */
-  async close(): Promise<void> {
-    await (await this.#connect()).destroy();
+  close(): void {
+    this.#isClosed = true;
+    this.#agent.destroy();
   }
 
-  #connect(): Promise<SocketConnections> {
-    this.#connections ??= socketConnections(this.#socket);
-    return this.#connections;
-  }
-
-  /** Not `body.json()`, whose errors quote the text. */
+  /** Not `json(body)`, whose errors quote the text. */
   #ask(method: string, path: string, timeoutMs: number): Promise<unknown> {
-    return this.#request(method, path, timeoutMs, async (body) => parseJson(await body.text()));
+    return this.#request(method, path, timeoutMs, async (body) => parseJson(await textOf(body)));
+  }
+
+  #send(method: string, path: string, signal: AbortSignal): Promise<IncomingMessage> {
+    return new Promise((resolve, reject) => {
+      if (this.#isClosed) throw new Error("the mesh has stopped");
+      request({ socketPath: this.#socket, agent: this.#agent, method, path, signal }, resolve)
+        .on("error", reject)
+        .end();
+    });
   }
 
   async #request<T>(
     method: string,
     path: string,
     timeoutMs: number,
-    read: (body: Incoming["body"]) => T,
+    read: (body: IncomingMessage) => T,
   ): Promise<Awaited<T>> {
-    const connections = await this.#connect();
     const late = new AbortController();
     const cancel = this.#later(timeoutMs, () =>
       late.abort(new Error(`no answer within ${timeoutMs / 1000} s`)),
     );
     let status: number | undefined;
     try {
-      const { statusCode, body } = await connections.request({ method, path, signal: late.signal });
+      const body = await this.#send(method, path, late.signal);
+      const statusCode = body.statusCode as number;
       if (statusCode < 300) return await read(body);
       status = statusCode;
       throw new Error(
-        `it answered ${status} ${oneLine(Object(parseJson(await body.text())).message)}`.trim(),
+        `it answered ${status} ${oneLine(Object(parseJson(await textOf(body))).message)}`.trim(),
       );
-    } catch (error) {
+    } catch (thrown) {
+      const error = late.signal.reason ?? thrown;
       throw Object.assign(new Error(FIXES[Object(error).code] ?? connectionProblem(error)), {
         status,
       });

@@ -23,9 +23,6 @@ export interface Outgoing {
 /** A response whose body has not been read. */
 export type Incoming = Dispatcher.ResponseData;
 
-/** See {@link socketConnections}. */
-export type SocketConnections = Pick<Dispatcher, "request" | "destroy">;
-
 /** How long an idle connection is kept by default, ms. */
 const KEEP_ALIVE_MS = 30_000;
 /** Time allowed for a proxy to open a tunnel, ms. The same as undici allows for connecting. */
@@ -130,17 +127,6 @@ export class HttpConnections {
     this.#dispatchers.set(key, dispatcher);
     return dispatcher;
   }
-}
-
-/** Connections to a server on a Unix socket. They use no proxy, and have no time limits. */
-export async function socketConnections(socketPath: string): Promise<SocketConnections> {
-  const { Pool } = await import("undici");
-  return new Pool("http://localhost", {
-    connect: { socketPath },
-    headersTimeout: 0,
-    bodyTimeout: 0,
-    keepAliveTimeout: KEEP_ALIVE_MS,
-  });
 }
 
 async function* announced(
