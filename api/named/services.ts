@@ -72,6 +72,8 @@ export interface EngineStatus {
   /** How many of its containers run, and how many of those have no health check. */
   readonly running: number;
   readonly unchecked: number;
+  /** The names in `except`, other than patterns, that no container has. */
+  readonly unmatched: readonly string[];
 }
 
 /** A service is `unknown` until its first probe has ended, and a container while it is starting or stopped. */

@@ -29,6 +29,7 @@ import { failedRunLines } from "./failed-runs.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 import { describeOutage } from "./silent-nodes.ts";
 import { statusDocument } from "./status.ts";
+import { unmatchedRemark } from "./unmatched-names.ts";
 
 /** Grade of a line or a mesh: `attention` needs action within the day, `critical` now. */
 export type HealthGrade = "ok" | "attention" | "critical";
@@ -162,16 +163,17 @@ function remoteLines(
 
 /** One line for each kind with `docker`. */
 function containerLines({ devices }: Mesh): readonly HealthLine[] {
-  return (devices?.services?.engines?.() ?? []).map(({ kind, failure, running, unchecked }) => {
+  return (devices?.services?.engines?.() ?? []).map((engine) => {
+    const { kind, failure, running, unchecked } = engine;
     if (failure !== undefined)
       return checkLine(
         "containers",
         "attention",
-        `${firstLine(failure)}; each keeps its last state`,
+        `${failure}; each keeps its last state`,
         "alerts",
       );
     const found = `${formatNumber(running)} of ${kind}:* running, ${formatNumber(unchecked)} of them without a health check`;
-    return checkLine("containers", "ok", found);
+    return checkLine("containers", "ok", found + unmatchedRemark(engine));
   });
 }
 

@@ -82,6 +82,7 @@ export class ContainerBridge implements MemberSource {
   /** By id. An event can precede the list that has its container. */
   readonly #lives = new Map<string, ContainerLife>();
   #counts = { running: 0, unchecked: 0 };
+  #unmatched: readonly string[] = [];
   #outage: { failure: string; readonly sinceMs: number; hasAlerted: boolean } | undefined;
   #isFollowing = false;
   #isPolling = false;
@@ -127,6 +128,7 @@ export class ContainerBridge implements MemberSource {
       socket,
       ...this.#counts,
       ...defined({ failure: this.#outage?.failure }),
+      unmatched: this.#unmatched,
     };
   }
 
@@ -192,6 +194,10 @@ export class ContainerBridge implements MemberSource {
     for (const { id } of all) unlisted.delete(id);
     for (const id of unlisted) this.#lives.delete(id);
     const listed = all.filter(({ name }) => !this.#excepted.test(name));
+    // A pattern may be for containers that come and go.
+    this.#unmatched = this.#settings.except.filter(
+      (entry) => !entry.includes("*") && !all.some(({ name }) => name === entry),
+    );
     const running = listed.filter(({ state }) => state === "running");
     this.#counts = {
       running: running.length,
@@ -390,6 +396,6 @@ export class ContainerBridge implements MemberSource {
     this.#cancelPoll?.();
     this.#cancelTick?.();
     for (const supervised of this.supervisor.services.values()) supervised.release();
-    void this.#engine.close();
+    this.#engine.close();
   }
 }

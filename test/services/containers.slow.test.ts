@@ -1,6 +1,8 @@
 // Containers as agents, against a mock engine on a temporary socket.
+import { execFile } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CONTAINER_SECRET, MockDocker } from "../../bench/harness/mock-docker.ts";
 import { readConfig } from "../../console/cli/start/config.ts";
@@ -340,6 +342,63 @@ test("the guide's file keeps its kind with --docker, and a second mesh restarts 
   }
 });
 
+/** Runs `start` with one command, and returns all that it prints. */
+async function startAndRun(docker, line, nodeFlags = []) {
+  const start = [
+    join(ROOT, "runtime"),
+    "start",
+    "--data",
+    "data",
+    "--workers",
+    "1",
+    "--watchdog",
+    "1m",
+  ];
+  const kinds = JSON.stringify({ container: { docker } });
+  const { stdout, stderr } = await promisify(execFile)(
+    process.execPath,
+    [...nodeFlags, ...start, "--remote-kinds", kinds, "--run", line],
+    { cwd: temporaryDirectory(), timeout: 50_000 },
+  );
+  return stdout + stderr;
+}
+
+test("watching containers compiles no WebAssembly, for whose optimizer an exit would wait", async () => {
+  const engine = await mockEngine();
+  engine.create("web").start();
+  const said = await startAndRun({ socket: engine.socket }, "agents", [
+    "--trace-wasm-compilation-times",
+  ]);
+  expect(said).toContain("container:web");
+  expect(said).not.toContain("Compiled function");
+});
+
+test("start and health point out a name in except that no container has", async () => {
+  const engine = await mockEngine();
+  engine.create("postgres").start();
+  engine.create("old");
+  const except = ["postgress", "old", "ci-*"];
+  const said = await startAndRun({ socket: engine.socket, except }, "health");
+  expect(said).toContain('restarts none; except lists "postgress", but no container');
+  expect(said).toContain('health check; except lists "postgress", but no container');
+});
+
+test("say in --run interprets a sentence for the mesh that has been started", async () => {
+  const engine = await mockEngine();
+  engine.create("web").start();
+  const said = await startAndRun({ socket: engine.socket }, 'say "what happened overnight?"');
+  expect(said).toContain("outages --since 12h");
+});
+
+test("health has the whole advice for an engine that is gone", async () => {
+  const engine = await mockEngine();
+  const { mesh } = await watch(engine);
+  await engine.stop();
+  await expect
+    .poll(() => healthLine(mesh, "containers"), { timeout: 20_000 })
+    .toMatch(/start Docker, or set socket or DOCKER_HOST to its path; each keeps its last state$/);
+});
+
 test("the guide's start --docker, with health, attach, say and the nightly backup", async () => {
   const [engine, cwd] = [await mockEngine(), temporaryDirectory()];
   const [job] = ["backup", "web"].map((name) => engine.create(name).start());
@@ -367,8 +426,10 @@ test("the guide's start --docker, with health, attach, say and the nightly backu
   );
   await answers('say "what happened overnight?"', /outages --since 12h/);
 
-  // Stand-ins for the two programs, of which the second fails.
-  writeFileSync(join(cwd, "docker"), '#!/bin/sh\necho "docker $*"\n', { mode: 0o755 });
+  // Stand-ins for the two programs. The backup fails, and so does the start after it.
+  writeFileSync(join(cwd, "docker"), '#!/bin/sh\necho "docker $*"\n[ "$2" = stop ]\n', {
+    mode: 0o755,
+  });
   writeFileSync(join(cwd, "restic"), `#!/bin/sh\n${typed("mesh-30k route list")}\nexit 1\n`, {
     mode: 0o755,
   });

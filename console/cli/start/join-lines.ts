@@ -2,6 +2,7 @@
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { joinTokenFile } from "../../../runtime/join-tokens.ts";
 import type { Settings } from "../../command/settings.ts";
+import { unmatchedRemark } from "../../reports/unmatched-names.ts";
 import { formatCount } from "../../terminal/format.ts";
 
 /** One line for each remote kind, with its address and generated token. A token that the user gave is not shown. */
@@ -20,7 +21,7 @@ export function joinLines(
     const engine = devices?.services?.engines?.().find(({ kind }) => kind === name);
     if (engine) {
       const restarts = docker?.restart ? "restarts those that are unhealthy" : "restarts none";
-      return `${name} has ${formatCount(engine.running, "running container")} at ${engine.socket}, and ${restarts}`;
+      return `${name} has ${formatCount(engine.running, "running container")} at ${engine.socket}, and ${restarts}${unmatchedRemark(engine)}`;
     }
     if (mqtt) return `devices of ${name} join through the MQTT broker ${new URL(mqtt.url).host}`;
     const token =

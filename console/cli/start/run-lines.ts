@@ -56,7 +56,7 @@ async function runOne(
 ): Promise<number> {
   const { command, invocation } = line;
   const form: Form = frontEnd.json ? "flat-json" : invocation.json ? "json" : "page";
-  const configured: FrontEnd = { ...frontEnd, json: form !== "page" };
+  const configured: FrontEnd = { ...frontEnd, json: form !== "page", meshSize: mesh.size };
   try {
     return await perform(configured, { ...line, form, signal, once: true, reach: () => mesh });
   } catch (error) {
