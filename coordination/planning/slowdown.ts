@@ -6,9 +6,9 @@
 /** A cold worker needs this many times as long, mostly because V8's compiler threads take its core. */
 const COLD_SLOWDOWN = 2.5;
 /** The share of its coldness that a worker keeps after a timed operation on all of its agents. */
-const COLDNESS_KEPT = 0.25;
+const COLDNESS_KEPT = 0.4;
 /** Below this coldness, a worker is warm. */
-const MIN_COLDNESS = 0.1;
+const MIN_COLDNESS = 0.2;
 /** Other processes use this many cores on a machine that counts as idle. */
 const IDLE_CORES = 0.25;
 /** Running time that is assumed to have needed no wait, ms. The waits of a nearly idle thread say little. */

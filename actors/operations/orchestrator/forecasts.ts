@@ -117,10 +117,15 @@ export class Forecasts {
     const slowdown = workerSlowdown(this.#view);
     if (slowdown === 1) return 0;
     const isAction = hold === true && timedActionOf(this.#view.names, payload) !== undefined;
-    const turnsMs =
-      remoteWorkMs(this.#plan, this.#view, agents) + localWorkMs(this.#plan, this.#view, agents);
-    const workMs = WAKE_MS + dispatchMs(agents.length, isAction) + turnsMs;
+    const workMs = WAKE_MS + dispatchMs(agents.length, isAction) + this.#turnsMs(agents);
     return Math.min(MAX_WORKER_DELAY_MS, (slowdown - 1) * workMs);
+  }
+
+  /** The time that warm workers need for one turn of each of this node's fixed agents among `agents`, ms. */
+  #turnsMs(agents: Int32Array): number {
+    return (
+      remoteWorkMs(this.#plan, this.#view, agents) + localWorkMs(this.#plan, this.#view, agents)
+    );
   }
 
   /**
@@ -363,7 +368,7 @@ export class Forecasts {
     // that skips as many agents as it allows would leave no room for one that is late.
     const share = isOfSelected ? 1 : Math.max(quorum, 1 / counted.length);
     // Only agents that hold can be sent to early, which spreads the work over the time until T.
-    const workMs = hold === true ? remoteWorkMs(this.#plan, this.#view, agents) : 0;
+    const workMs = hold === true ? this.#turnsMs(agents) : 0;
     // A late act is better than an expired one.
     const leastMs = Math.min(workMs, ttlMs / 2);
     const warmMs = Math.max(earliestArrivalMs(nowMs, counted, share) + sendMs, nowMs + leastMs);
