@@ -18,7 +18,7 @@ function loadedBy(chunk: string): string {
 }
 
 test("starting a single-node mesh loads none of the multi-node classes", () => {
-  const single = ["boot-mesh", "mesh"].map(loadedBy).join("");
+  const single = ["boot-mesh", "assemble-mesh", "backed-up-mesh"].map(loadedBy).join("");
   const multi = loadedBy("node-layer");
   const names = ["NodeLayer", "NodeClient", "NodeGateway", "NodeRpc", "SectorLeases"];
   const definedIn = (code: string) =>

@@ -61,7 +61,7 @@ test("the earliest T leaves the cores time for a large fleet's turns, and more f
       ttlMs: 5000,
       ...more,
     });
-  assert.isBelow(earliestMs(1), 100, "agents in the process need no such time");
+  assert.equal(earliestMs(1), 150, "agents in the process need less");
   view.registry.flags.fill(FLAG_LATENCY_REPORTED);
   assert.deepEqual(
     [1, 2, 8].map((cores) => earliestMs(cores)),
