@@ -99,10 +99,12 @@ test.each(Object.keys(FLOWS))("%s end in the same order in a replay", async (nam
   vi.spyOn(store, "rows").mockImplementation((...args) =>
     turnOfEventLoop().then(() => rows(...args)),
   );
+  // Virtual time does not wait for the event loop.
+  const attemptsAfter = (ms) => mesh.advance(ms).then(() => attempts.length);
   await oneWay.work();
+  await expect.poll(() => attemptsAfter(100)).toBeGreaterThan(0);
   await mesh.advance(30_000);
   await mesh.crash();
-  await mesh.advance(120_000);
-  expect(attempts.length).toBeGreaterThan(1);
+  await expect.poll(() => attemptsAfter(120_000)).toBeGreaterThan(1);
   expect(attempts).toEqual(attempts.map(() => attempts[0]));
 });
