@@ -5,6 +5,9 @@ cd "$(dirname "$0")/.."
 status=0
 bench() { npm run --silent bench -- --runs 1 "$@"; }
 
+bench act-at-t workload.heartbeats --runs 3 --without nact --without "bare loop" "$@" || status=1
+bench timer-heartbeats "$@" || status=1
+
 # Separate from the others, because PostgreSQL cannot start in the peers' user namespace.
 sh bench/stored-actors/with-peers.sh --runs 1 --without stored-actors.sync --without Rivet "$@" || status=1
 bench named.calls named.step named.peak-busy load.transfers devices.peak --without "called from its own process" "$@" || status=1
