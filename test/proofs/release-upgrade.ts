@@ -10,7 +10,7 @@ import { until } from "../support/mesh.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { count, type Proof } from "./proof.ts";
 
-const RELEASE = "5c37c038";
+const RELEASE = "71ffb175";
 const PROJECT = fileURLToPath(new URL("../../", import.meta.url));
 
 async function roll(bank, root, cleanUps, tell) {
