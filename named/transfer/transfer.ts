@@ -38,11 +38,15 @@ export function agentTransfer(ports: TransferPorts): AgentTransfer {
     },
     async import(source, options = {}) {
       checkOptions(options, IMPORT);
-      return importAgents(ports, source, options);
+      const result = await importAgents(ports, source, options);
+      await storeRepairs(ports);
+      return result;
     },
     async destroy(selection, options = {}) {
       checkOptions(options, { ...SELECTION, dryRun: BOOLEAN, onErased: COMMON.onProgress });
-      return destroyAgents(ports, selection, options);
+      const count = await destroyAgents(ports, selection, options);
+      await storeRepairs(ports);
+      return count;
     },
     async compact() {
       await ports.settle();
@@ -51,4 +55,13 @@ export function agentTransfer(ports: TransferPorts): AgentTransfer {
       await ports.compactJournal();
     },
   };
+}
+
+/**
+ * A commit is answered once the journal has it, but `health` and `check` look for damage in the store. Without this wait,
+ * they would still report an agent that has just been destroyed or replaced.
+ */
+async function storeRepairs(ports: TransferPorts): Promise<void> {
+  const damaged = (await ports.store.knownDamage?.()) ?? [];
+  if (damaged.length > 0) await ports.settle();
 }

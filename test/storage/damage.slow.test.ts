@@ -144,6 +144,24 @@ test("health reports the damage that calls have met, until it is gone", LONG, as
   expect(await damageLine()).toBeUndefined();
 });
 
+test("an agent is no longer listed as damaged once its destroy or import has resolved", async () => {
+  const dataDir = killedDirectory();
+  const intact = await start(killedDirectory());
+  const lines = [];
+  for await (const line of intact.named.export("ledger:bob")) lines.push(line);
+  await damageAt(dataDir, { "1000 euros": "flip", "row-15-": "flip", "large-state": "flip" });
+  const mesh = await start(dataDir);
+  for (const key of ["ada", "bob", "cy"])
+    await expect(mesh.get("ledger", key).line(15)).rejects.toMatchObject(damagedError(key));
+
+  await mesh.named.destroy("ledger:ada");
+  expect(await mesh.named.damaged()).toEqual(["ledger:bob", "ledger:cy"]);
+  await mesh.named.import(lines, { replace: true, force: true });
+  expect(await mesh.named.damaged()).toEqual(["ledger:cy"]);
+  await mesh.named.destroy("ledger:cy");
+  expect(await mesh.named.damaged()).toEqual([]);
+});
+
 test.skipIf(process.platform === "win32")(
   "no mesh starts in the target of an interrupted salvage, until that is repeated",
   LONG,
