@@ -1,13 +1,17 @@
+import { attempt } from "../../../coordination/primitives/values.ts";
 import { FLAG_ACTS } from "../../../coordination/registry/registry.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { widenIntegerFields } from "../../../platform/field-widening.ts";
+import type { AgentCell } from "../../cell.ts";
 import type { CellTable } from "../../cell-table.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** Minimum time after T in which agents that were READY by the deadline may begin to act, ms. */
 const LEEWAY_MS = 100;
+/** A thread warms up in this many turns, after which V8 has optimized the code. */
+const WARM_UP_TURNS = 15_000;
 
 /**
  * The pending `act` turns of READY agents. They get a minimum time however short the window is. An agent that cannot
@@ -18,18 +22,31 @@ export class PendingActs {
   readonly #cells: CellTable;
   /** The behaviors of which an agent has held for a T. */
   readonly #prepared = new WeakSet<object>();
+  #warmUpsLeft = WARM_UP_TURNS;
 
   constructor(thread: ThreadContext, cells: CellTable) {
     this.#thread = thread;
     this.#cells = cells;
   }
 
-  /** An agent is READY before T. A first `act` often stores the first fraction in a state, in thousands at once. */
-  prepare(agent: number): void {
+  /** Agent `bit` is READY before T. Has V8 do now what it would otherwise do during the first acts. */
+  prepare(part: SectorOperation, bit: number): void {
+    const agent = part.firstAgent + bit;
     const cell = this.#cells.cellOf(agent);
-    if (cell?.behavior.act === undefined || this.#prepared.has(cell.origin)) return;
+    if (cell?.behavior.act === undefined || isNamedRow(this.#thread.view.topology, agent)) return;
+    if (this.#warmUpsLeft > 0 && cell.slot === part.slot) this.#warmUpContext(cell);
+    if (this.#prepared.has(cell.origin)) return;
     this.#prepared.add(cell.origin);
-    if (!isNamedRow(this.#thread.view.topology, agent)) widenIntegerFields(cell.state);
+    // A first `act` often stores the first fraction in a state, in thousands at once.
+    widenIntegerFields(cell.state);
+  }
+
+  /** Reads the envelope and the clock as an `act` does, so that this code is compiled by T even if `receive` reads neither. */
+  #warmUpContext(cell: AgentCell): void {
+    this.#warmUpsLeft--;
+    cell.clock.nowMs();
+    // It throws if the operation has ended during the turn, and then no act follows.
+    attempt(() => cell.envelope);
   }
 
   /** Whether an agent, on any thread, has an `act`. */

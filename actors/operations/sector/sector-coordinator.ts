@@ -665,7 +665,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     part.holding++;
     // Use the flag, not the clock: if T has passed but its timer has not fired, the timer will run this act.
     if (part.arrived) this.#act(part, bit);
-    else if (part.has(OperationFlag.LARGE)) this.#heldActs.prepare(part.firstAgent + bit);
+    else if (part.has(OperationFlag.LARGE)) this.#heldActs.prepare(part, bit);
   }
 
   /** T has come for an agent that is READY. */
