@@ -53,7 +53,7 @@ export class MockContainer {
 
   startByPolicy(): this {
     this.error = this.startError;
-    if (this.error !== "") return Object.assign(this, { exitCode: 128 });
+    if (this.error !== "") return Object.assign(this, { exitCode: this.exitCode || 128 });
     Object.assign(this, { state: "running", exitCode: 0, isOutOfMemory: false, failingStreak: 0 });
     this.health &&= "starting";
     this.age = "Less than a second";

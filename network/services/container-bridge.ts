@@ -211,6 +211,7 @@ export class ContainerBridge implements MemberSource {
       const supervised = this.supervisor.services.get(name);
       if (agent === undefined || supervised === undefined) continue;
       const life = this.#lifeOf(container.id);
+      if (agent.id !== "" && agent.id !== container.id) life.noteReplacement();
       if (life.noteListed(container, supervised.log.open !== undefined)) {
         const details = await this.#engine
           .inspect(container.id, this.#requestMs)

@@ -11,6 +11,8 @@ const RELOAD_SIGNALS = [1, 10, 12];
 const KILLED = 128;
 /** The exit codes of SIGKILL and SIGTERM. */
 const STOP_CODES = [KILLED + 9, KILLED + 15];
+/** A container that has stopped is inspected at every so many lists, because a failed start shows in no event and no list. */
+const LISTS_PER_RECHECK = 12;
 
 /** What Docker's answers mean for a container's agent. */
 export type Verdict =
@@ -34,7 +36,9 @@ export class ContainerLife {
   #details: ContainerDetails | undefined;
   #hasNews = false;
   #hasGap = false;
+  /** It has been seen running, or has replaced another container. */
   #hasRun = false;
+  #listsSinceDetails = 0;
   /** When it was last asked to stop, since its start. */
   #askedMs: number | undefined;
   #lastSignal = Number.NaN;
@@ -71,6 +75,11 @@ export class ContainerLife {
     this.#hasNews = this.#hasGap = true;
   }
 
+  /** An update has given it the name of another container, so a failed start is an outage. */
+  noteReplacement(): void {
+    this.#hasRun = true;
+  }
+
   /** Takes its row of the list, and returns whether {@link noteDetails} has to follow. `isSuspect`: it has an open outage. */
   noteListed(listed: ListedContainer, isSuspect: boolean): boolean {
     const { state, health, isYoung } = listed;
@@ -86,7 +95,9 @@ export class ContainerLife {
         : state !== known.state || (state === "running" && health !== known.health);
     const hasNews = this.#hasNews;
     this.#hasNews = false;
-    return hasNews || isNew || state === "restarting" || health === "unhealthy";
+    const mayFailToStart = this.#hasRun && (state === "exited" || state === "created");
+    const isDue = mayFailToStart && ++this.#listsSinceDetails >= LISTS_PER_RECHECK;
+    return hasNews || isNew || isDue || state === "restarting" || health === "unhealthy";
   }
 
   noteDetails(details: ContainerDetails, nowMs: number): void {
@@ -102,6 +113,7 @@ export class ContainerLife {
       this.#ends = Array(LOOP_ENDS).fill({ atMs: nowMs, how });
     }
     this.#details = details;
+    this.#listsSinceDetails = 0;
   }
 
   /** Call it after {@link noteListed}. `openReason` is the reason of its agent's open outage. */

@@ -194,6 +194,27 @@ test("a stopped container is in no count, does not alert, and is never started",
   expect([fleet.alerts, fleet.restarted(), await fleet.outages("*")]).toEqual([[], [], []]);
 });
 
+test("a container that fails to start after a stop or an update is down", async () => {
+  const engine = await mockEngine();
+  const [db, web, idle] = ["db", "web", "idle"].map((name) => engine.create(name).start());
+  const fleet = await watch(engine);
+  for (const each of [db, web, idle]) each.stop();
+  await fleet.shows({ db: "stopped", web: "stopped", idle: "stopped" });
+  await fleet.polls();
+  engine.remove(web);
+  for (const each of [db, engine.create("web")]) {
+    each.startError = "port is already allocated";
+    each.start();
+  }
+  await fleet.hasAlerts(2);
+  expect(fleet.alerts.toSorted()).toEqual([
+    "firing container:db is down: could not start: port is already allocated",
+    "firing container:web is down: could not start: port is already allocated",
+  ]);
+  await fleet.shows({ db: "unreachable", web: "unreachable", idle: "stopped" });
+  expect(fleet.restarted()).toEqual([]);
+});
+
 test("stopping a container that is down resolves its alert", async () => {
   const engine = await mockEngine();
   const db = withCheck(engine, "db").check("no");
