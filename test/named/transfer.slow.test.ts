@@ -655,6 +655,8 @@ test.each([
     await expect(shell("node convert.js")).rejects.toThrow(/ERR_ENCODING_INVALID_ENCODED_DATA/);
     writeFileSync(join(directory, "members.csv"), csv.replace("ada@a.test", ""));
     await expect(shell("node convert.js")).rejects.toThrow(/Lady has no email/);
+    writeFileSync(join(directory, "members.csv"), "email;name;credit\na;A;1\nb;B;1.200,00\n");
+    await expect(shell("node convert.js")).rejects.toMatchObject({ stdout: "" });
   },
   180_000,
 );
