@@ -55,6 +55,7 @@ import type { Topology } from "../coordination/topology/topology.ts";
 import type { NamedClient } from "../named/client.ts";
 import { withNameCircuits } from "../supervisors/safeguards/name-circuits.ts";
 import type { MainServices } from "./main-services.ts";
+import { OperationOptionWarnings } from "./operation-options.ts";
 
 /** The members of `Mesh` that only pass a call on to main's services. Real and virtual meshes share them. */
 export abstract class MeshFacade {
@@ -62,6 +63,7 @@ export abstract class MeshFacade {
   abstract readonly named: NamedClient | undefined;
   #mainServices!: MainServices;
   #services!: MeshServices;
+  readonly #optionWarnings = new OperationOptionWarnings();
 
   /** The subclass calls this from its constructor, once it has built the services. */
   protected connect(mainServices: MainServices, services: MeshServices): void {
@@ -178,10 +180,12 @@ export abstract class MeshFacade {
   }
 
   scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult> {
+    this.#optionWarnings.check("scatterGather", operation, options);
     return this.#mainServices.ingress.scatterGather(operation, options);
   }
 
   cascade(operation: Operation, options?: CascadeOptions): Promise<CascadeResult> {
+    this.#optionWarnings.check("cascade", operation, options);
     return this.#mainServices.ingress.cascade(operation, options);
   }
 
@@ -194,6 +198,7 @@ export abstract class MeshFacade {
   }
 
   broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult> {
+    this.#optionWarnings.check("broadcast", options);
     return this.#mainServices.ingress.broadcast(message, options);
   }
 

@@ -107,3 +107,20 @@ test("a misspelled option causes a process warning, and the mesh starts", async 
     'createMesh ignores the unknown option "datadir"; did you mean "dataDir"?',
   ]);
 });
+
+test("a misplaced or misspelled option of an operation causes one warning, with its fix", async () => {
+  const warned = warnings("MESH_UNKNOWN_OPTION");
+  await using mesh = await startMesh("echo");
+  const operation = { payload: {}, at: "now" };
+  await mesh.cascade(operation, { select: "sector-1", strategy: "parallel" });
+  await mesh.broadcast({ anyField: 1 }, { select: "sector-1" });
+  expect(warned).toEqual([]);
+  for (let i = 0; i < 2; i++) await mesh.cascade(operation, { at: "in 60s" });
+  await mesh.scatterGather({ ...operation, select: "sector-1" });
+  await mesh.broadcast({}, { selct: "sector-1" });
+  expect(warned).toEqual([
+    'cascade ignores the option "at"; move it to the first argument',
+    'scatterGather ignores the option "select"; move it to the second argument',
+    'broadcast ignores the option "selct"; did you mean "select"?',
+  ]);
+});
