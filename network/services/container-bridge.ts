@@ -213,18 +213,16 @@ export class ContainerBridge implements MemberSource {
       const life = this.#lifeOf(container.id);
       if (agent.id !== "" && agent.id !== container.id) life.noteReplacement();
       if (life.noteListed(container, supervised.log.open !== undefined)) {
-        const details = await this.#engine
-          .inspect(container.id, this.#requestMs)
-          .catch((error: Error) => {
-            // One broken container must not hide the others.
-            this.#ports.warn(
-              { service: name, error: error.message },
-              "a container cannot be inspected",
-            );
-            return container;
-          });
-        if (details === undefined) continue;
-        life.noteDetails(details, clock.nowMs());
+        try {
+          const details = await this.#engine.inspect(container.id, this.#requestMs);
+          if (details === undefined) continue;
+          life.noteDetails(details, clock.nowMs());
+        } catch (error) {
+          // One broken container must not hide the others.
+          const fields = { service: name, error: thrownMessage(error, 500) };
+          this.#ports.warn(fields, "a container cannot be inspected");
+          life.noteFailedInspection(container, clock.nowMs());
+        }
       }
       agent.id = container.id;
       this.#judge(agent, supervised, life);

@@ -116,6 +116,19 @@ export class ContainerLife {
     this.#listsSinceDetails = 0;
   }
 
+  /**
+   * Its inspection has failed, as it can while the engine is starting it, so its row of the list stands in. What no row
+   * has is kept, because a loop or a failed start would otherwise seem to be over.
+   */
+  noteFailedInspection(listed: ListedContainer, nowMs: number): void {
+    const { state, error = "", restartCount = 0 } = this.#details ?? {};
+    const kept = {
+      error: state === listed.state ? error : "",
+      restartCount: listed.state === "restarting" ? Math.max(1, restartCount) : restartCount,
+    };
+    this.noteDetails({ ...listed, ...kept }, nowMs);
+  }
+
   /** Call it after {@link noteListed}. `openReason` is the reason of its agent's open outage. */
   verdict(nowMs: number, openReason: string | undefined): Verdict {
     const { state } = this.#details ?? (this.#listed as ListedContainer);

@@ -280,6 +280,21 @@ test("a container that cannot be inspected is judged by the list, and hides no o
   ]);
 });
 
+test("a loop and a failed start stay down while their containers cannot be inspected", async () => {
+  const engine = await mockEngine();
+  const [loop, db] = ["loop", "db"].map((name) => engine.create(name).start());
+  const fleet = await watch(engine, { startupMs: 600_000 });
+  for (let i = 0; i < 3; i++) loop.exit(1, { isRestarted: true }).startByPolicy();
+  db.startError = "port is already allocated";
+  db.stop().start();
+  await fleet.hasAlerts(2);
+  for (const each of [loop, db]) each.inspection = () => ({});
+  loop.exit(1, { isRestarted: true }).startByPolicy();
+  await fleet.polls(15);
+  await fleet.shows({ loop: "unreachable", db: "unreachable" });
+  expect(fleet.alerts).toHaveLength(2);
+});
+
 test("an agent keeps its history through an update, and goes with its container", async () => {
   const engine = await mockEngine();
   const old = withCheck(engine, "web").check("no");
