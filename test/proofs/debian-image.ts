@@ -68,7 +68,8 @@ export async function buildImage(directory: string, hasDocker: boolean): Promise
     echo '127.0.0.1 localhost small' > files/etc/hosts
     : > files/etc/resolv.conf
     echo '/dev/nvme0n1 / ext4 defaults 0 1' > files/etc/fstab
-    printf '[Match]\\nType=ether\\n[Network]\\nDHCP=ipv4\\n' > files/etc/systemd/network/wired.network
+    # Only the machine's own card: networkd would take the containers' interfaces off their bridge.
+    printf '[Match]\\nDriver=virtio_net\\n[Network]\\nDHCP=ipv4\\n' > files/etc/systemd/network/wired.network
     cp -al ../${await cachedSystem(directory, packages)} root
     # Writing through a hard link would change the cache.
     cp -al --remove-destination files/. root

@@ -1,7 +1,7 @@
 // Twenty containers on a real Docker engine, watched by mesh-30k.service: each must get the state, alert and restart of its fault.
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { pause } from "../support/waiting.ts";
 import { type MachineStep, MachineUnit, pageLines } from "./machine-unit.ts";
@@ -72,8 +72,14 @@ const SERVICES = Object.fromEntries([
 
 /** Adds the settings, the webhook and the Compose project to the files of `installProjects`. */
 export function addContainerFiles(directory: string): void {
-  const write = (path: string, text: string): void =>
-    writeFileSync(join(directory, "files", path), text);
+  const write = (path: string, text: string): void => {
+    const file = join(directory, "files", path);
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, text);
+  };
+  // An engine that gives up its shutdown, by default after 15 s, cannot start its containers again.
+  write("etc/docker/daemon.json", JSON.stringify({ "shutdown-timeout": 280 }));
+  write("etc/systemd/system/docker.service.d/slow.conf", "[Service]\nTimeoutStopSec=290\n");
   write("root/fleet/mesh.yaml", CONFIG);
   write("root/fleet/token", TOKEN);
   write("root/compose.yaml", JSON.stringify({ services: SERVICES }));

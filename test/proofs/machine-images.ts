@@ -28,15 +28,17 @@ ENTRYPOINT ["bash", "/postgres.sh"]
  * Adapts a Compose file to one emulated core, which cannot start 30,000 agents within the image's health check. It would
  * also be too slow for the two stages of deploy/Dockerfile that run npm, so the host supplies their results.
  */
-function overridesFor(...services: string[]): string {
+function overridesFor(services: string[], settings: object = {}): string {
+  const healthcheck = { start_period: "30m", start_interval: "30s", timeout: "2m", interval: "5m" };
   const override = {
     build: {
       additional_contexts: { build: "/root/stages/build", packages: "/root/stages/packages" },
     },
-    environment: { MESH_SECTORS: "3", MESH_WATCHDOG: "2m" },
-    healthcheck: { start_period: "30m", timeout: "2m", interval: "1m" },
+    environment: { MESH_SECTORS: "3", MESH_WATCHDOG: "2m", ...settings },
+    healthcheck,
   };
-  return JSON.stringify({ services: Object.fromEntries(services.map((name) => [name, override])) });
+  const meshes = Object.fromEntries(services.map((name) => [name, override]));
+  return JSON.stringify({ services: { ...meshes, postgres: { healthcheck } } });
 }
 
 /** Writes a clone, and the results of the two stages, to `files/root`. */
@@ -55,8 +57,11 @@ export async function installClone(directory: string): Promise<void> {
       $(grep -oE '[@a-z][-@/a-z0-9]*@[0-9.]+' clone/deploy/Dockerfile)`,
   );
   const deploy = join(directory, "files/root/clone/deploy");
-  writeFileSync(join(deploy, "compose.override.yaml"), overridesFor("mesh"));
-  writeFileSync(join(deploy, "small-nodes.yaml"), overridesFor("one", "two", "three"));
+  writeFileSync(join(deploy, "compose.override.yaml"), overridesFor(["mesh"]));
+  writeFileSync(
+    join(deploy, "small-nodes.yaml"),
+    overridesFor(["one", "two", "three"], { MESH_LEASE: "60s" }),
+  );
 }
 
 /** Writes the starter, a clone and the stand-ins' files to `files/root`. */
@@ -118,8 +123,9 @@ export function imageSteps(machine: VirtualMachine): MachineStep[] {
 
   const compose = async () => {
     const lines = pageLines("cd deploy");
-    const said = await machine.type("cd clone", ...lines.slice(0, -1));
-    assert.match(said, /#invitation=/);
+    await machine.type("cd clone", ...lines.slice(0, -2));
+    // The health check passes once the process listens, which here is a minute before the mesh is ready.
+    await shows(`cd clone/deploy; ${lines.at(-2)}`, /#invitation=/);
     const { text } = await machine.attempt("cd clone/deploy", `${lines.at(-1)}`);
     assert.match(text, /FULL/);
     await machine.type("cd clone/deploy", "docker compose down");
