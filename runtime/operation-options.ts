@@ -3,12 +3,10 @@
 import type { BroadcastOptions } from "../api/mesh/mesh-api.ts";
 import type { CascadeOptions, GatherOptions, Operation } from "../api/mesh/operation-api.ts";
 import { nearest } from "../coordination/nearest.ts";
+import { type Names, optionHint } from "./config/unknown-options.ts";
 
 /** Maximum different warnings of one mesh. */
 const MAX_WARNINGS = 100;
-
-/** Every key of an options type. A new option does not compile until it is listed. */
-type Names<Options> = Readonly<Record<keyof Options, true>>;
 
 const OPERATION: Names<Operation> = {
   payload: true,
@@ -89,7 +87,5 @@ export class OperationOptionWarnings {
 function fixOf(name: string, known: readonly object[], index: number): string {
   const rightIndex = known.findIndex((names) => Object.hasOwn(names, name));
   if (rightIndex >= 0) return `move it to the ${rightIndex === 0 ? "first" : "second"} argument`;
-  const names = Object.keys(known[index]);
-  const meant = nearest(name, names);
-  return meant === undefined ? `known options: ${names.join(", ")}` : `did you mean "${meant}"?`;
+  return optionHint(nearest(name, Object.keys(known[index])), known[index]);
 }

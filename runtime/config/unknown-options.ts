@@ -4,7 +4,7 @@ import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { nearest } from "../../coordination/nearest.ts";
 
 /** Every key of an options type, with its nested keys or `true`. A new option does not compile until it is listed. */
-type Names<Options> = {
+export type Names<Options> = {
   readonly [Name in keyof Options]-?: true | Names<Extract<Options[Name], object>>;
 };
 
@@ -112,13 +112,16 @@ function unknownIn(options: unknown, known: NameTree, prefix: string): string[] 
       const inner = known[name];
       return inner === true ? [] : unknownIn(value, inner, `${prefix}${name}.`);
     }
-    const meant = MEANT.get(prefix + name) ?? guess(name, known, prefix);
-    const hint =
-      meant === undefined
-        ? `known options: ${Object.keys(known).join(", ")}`
-        : `did you mean "${meant}"?`;
+    const hint = optionHint(MEANT.get(prefix + name) ?? guess(name, known, prefix), known);
     return `createMesh ignores the unknown option ${JSON.stringify(prefix + name)}; ${hint}`;
   });
+}
+
+/** The end of a warning: the option that was probably `meant`, or else all keys of `known`. */
+export function optionHint(meant: string | undefined, known: object): string {
+  return meant === undefined
+    ? `known options: ${Object.keys(known).join(", ")}`
+    : `did you mean "${meant}"?`;
 }
 
 /** Suggests a similar sibling name, the same name one level down, or a prefix match in either direction. */
