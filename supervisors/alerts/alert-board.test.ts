@@ -18,7 +18,7 @@ const alertOf = (key, state = "firing", words = "is down") => ({
 });
 
 function boardWith(webhooks: number) {
-  const log = { warn() {} };
+  const log = { warn: vi.fn() };
   const hooks = Array.from({ length: webhooks }, () => ({ posts: [], failure: undefined }));
   const channels = hooks.map((hook, i) => {
     const post = async (alerts, dropped) => {
@@ -36,7 +36,7 @@ function boardWith(webhooks: number) {
     hasListener: () => listener.isSet,
     emit: ({ state, subject }) => listener.heard.push(`${state} ${subject}`),
   });
-  return { board, hooks, listener };
+  return { board, hooks, listener, log };
 }
 
 test("129 deaths within a heartbeat are two messages, which name or count them all", async () => {
@@ -84,6 +84,19 @@ test("a failing webhook is retried with back-off, keeps the newest alerts, and d
   expect(text).toContain("2 older alerts were dropped");
   expect(Buffer.byteLength(text)).toBeLessThanOrEqual(2000);
   expect(board.webhooks()[0]).toEqual({ name: "alerts[0]", waiting: 0 });
+});
+
+test("a stop logs the alerts that one webhook has missed, although another has them", async () => {
+  const { board, hooks, log } = boardWith(2);
+  hooks[0].failure = { why: "status 500" };
+  board.raise(alertOf("auth"));
+  await pass(5);
+  log.warn.mockClear();
+  board.close();
+  board.close();
+  expect(log.warn.mock.calls.map(([fields]) => fields)).toEqual([
+    { webhook: "alerts[0]", why: "status 500", alerts: ["firing: service:auth is down"] },
+  ]);
 });
 
 test("an alert counts as delivered only once a webhook has accepted it", async () => {

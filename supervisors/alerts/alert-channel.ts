@@ -79,12 +79,23 @@ export class AlertChannel {
     };
   }
 
+  /** Stops retrying, and logs the alerts that the webhook has not accepted. */
   close(): void {
+    const unsent = [...this.#posting, ...this.#waiting];
+    if (this.#state !== "closed" && unsent.length > 0)
+      this.#ports.log.warn(
+        {
+          webhook: this.#name,
+          why: this.#failure,
+          alerts: unsent.map(({ alert }) => `${alert.state}: ${alert.text}`),
+        },
+        "the mesh stops before a webhook has accepted these alerts",
+      );
     this.#state = "closed";
     this.#failure = "the mesh has stopped";
     this.#cancelTimer?.();
     this.#ports.close();
-    for (const { onTried } of [...this.#posting, ...this.#waiting]) onTried?.();
+    for (const { onTried } of unsent) onTried?.();
   }
 
   #queue(entry: Waiting): void {
