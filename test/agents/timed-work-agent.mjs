@@ -87,5 +87,6 @@ export default defineAgent({
   act(state, message, ctx) {
     state.acted.push({ id: ctx.envelope.operation.id, atMs: ctx.clock.nowMs() });
     if (message.failsToAct) throw new Error("told to fail when it acts");
+    if (message.acts) return works[message.acts.do](state, message.acts, ctx);
   },
 });

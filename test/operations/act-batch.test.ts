@@ -87,6 +87,20 @@ test("acts that await are begun a few at a time, and all end", async () => {
   expect(begun).toBe(2000);
 });
 
+test("after the window, an act that continues is READY, and one that gives up is not", async () => {
+  const act = (_state, _message, ctx) =>
+    ctx.self < 3 ? new Promise(() => {}) : ctx.timers.sleep(60_000);
+  const { settle, gather, clock } = await atT({ act });
+  settle();
+  clock.nowMs = gather.plan.closeMs;
+  for (let step = 0; step < 10; step++, clock.nowMs += 5) {
+    settle();
+    await new Promise(setImmediate);
+  }
+  expect(gather.complete).toBe(true);
+  expect(gather.counts).toMatchObject({ ready: 3, acted: 0 });
+});
+
 const DEATHS = [
   ["turn-returned", 700],
   ["turn-returned", 1900],

@@ -45,3 +45,13 @@ test("an agent that is READY by T acts even if the window has closed by then", a
   const acted = (await seenAt(mesh, PLACE)).filter((seen) => seen.acted.length > 0);
   expect(acted).toHaveLength(result.ready);
 });
+
+test.each([0, 500])(
+  "an act that the end of a window of %i ms aborts is in TRANSIT",
+  async (windowMs) => {
+    await using mesh = await startEarly();
+    const payload = { ...ACT.payload, acts: { do: "work", ms: 60_000 } };
+    const result = await mesh.scatterGather({ ...ACT, payload }, { select: PLACE, windowMs });
+    expect(result).toMatchObject({ status: "PARTIAL", ready: 0, transit: 10, coverage: 0 });
+  },
+);

@@ -92,17 +92,28 @@ export class PendingActs {
     return part.holding > 0 && this.#thread.nowMs < this.endMs(part) && this.#waiting(part) > 0;
   }
 
+  /** Whether any agent is in the middle of its `act`. */
+  areRunning(part: SectorOperation): boolean {
+    if (part.holding === 0) return false;
+    for (let bit = 0; bit < part.agents; bit++)
+      if (this.#isPending(part, bit) && this.#isActing(part, bit)) return true;
+    return false;
+  }
+
   /**
    * Leaves out agents that have not begun to act, or still wait for their remote system's report. For another thread's
    * part, leaves out all that have not acted.
    */
   giveUp(part: SectorOperation): void {
     if (!part.holds) return;
-    for (let bit = 0; bit < part.agents; bit++) {
-      if (!this.#isPending(part, bit)) continue;
-      const agent = part.firstAgent + bit;
-      if (!this.#isRunning(part, agent) || Number.isNaN(this.reportOf(agent))) part.leaveOut(bit);
-    }
+    for (let bit = 0; bit < part.agents; bit++)
+      if (this.#isPending(part, bit) && !this.#isActing(part, bit)) part.leaveOut(bit);
+  }
+
+  /** Whether the agent's `act` is running, and does not merely wait for its remote system's report. */
+  #isActing(part: SectorOperation, bit: number): boolean {
+    const agent = part.firstAgent + bit;
+    return this.#isRunning(part, agent) && !Number.isNaN(this.reportOf(agent));
   }
 
   /** Counts the holding agents whose `act` is not running. */

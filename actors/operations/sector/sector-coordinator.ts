@@ -51,6 +51,8 @@ const FOLLOW_UP_MS = 8;
 const DEVICE_ACTS_MS = 15;
 /** Time that main gets to move T, if the wall clock has stepped just before it, ms. */
 const MOVE_MS = 250;
+/** Time for the acts that the deadline has aborted to end before the final report, ms. */
+const ABORT_MS = 10;
 
 /** A release is scheduled under its slot times this, plus its agent's bit. */
 const BITS = 2 ** 24;
@@ -814,10 +816,17 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     if (part === undefined) return;
     part.closeTimer = 0;
     if (part.closed) return;
-    if (this.#heldActs.areDue(part)) {
-      part.isOverdue = true;
-      part.closeTimer = this.#thread.wheel.schedule(this.#heldActs.endMs(part), this, slot);
+    if (this.#heldActs.areDue(part)) this.#closeLater(part, this.#heldActs.endMs(part));
+    else if (!part.awaitsAborts && this.#heldActs.areRunning(part)) {
+      // A running act counts as READY, which would be false for one that is about to give up.
+      part.awaitsAborts = true;
+      this.#closeLater(part, this.#thread.nowMs + ABORT_MS);
     } else this.#close(part);
+  }
+
+  #closeLater(part: SectorOperation, atMs: number): void {
+    part.isOverdue = true;
+    part.closeTimer = this.#thread.wheel.schedule(atMs, this, part.slot);
   }
 
   /** Cancels a part that was aborted before T. Running turns finish, but their outcomes are ignored. */
