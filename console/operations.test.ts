@@ -226,8 +226,18 @@ describe("cascade and scatter", () => {
 
   test("READY agents that did not report acting are named as such", async () => {
     const acting = { count: 20, p50: 1, p90: 1, p99: 1, within50: 1, withinWindow: 1 };
-    host.mesh.outcome = () => ({ acting });
-    assert.match((await host.say("cascade")).out, /\nacted +20; 4 READY without a report\n/);
+    host.mesh.outcome = () => ({ acting, coverage: 20 / 24 });
+    assert.match((await host.say("cascade")).out, /\nacted +20; 4 READY without a report/);
+    host.mesh.outcome = () => ({ acting: { ...acting, count: 0 }, coverage: 0 });
+    assert.match((await host.say("cascade")).out, /\nacted +0; 24 READY .* still acting/);
+  });
+
+  test("acts whose times came too late still count as acts", async () => {
+    const acting = { count: 20, p50: 1, p90: 1, p99: 1, within50: 1, withinWindow: 1 };
+    host.mesh.outcome = () => ({ acting, coverage: 1 });
+    const { out } = await host.say("cascade");
+    assert.match(out, /\ntimed +20 of the acts/);
+    assert.notMatch(out, /without a report/);
   });
 
   test("the phases of a priority-first cascade are reported", async () => {

@@ -196,7 +196,7 @@ export interface GatherResult {
   readonly quorum: QuorumDecision;
   /** How far from T the agents became READY. */
   readonly arrival: ErrorSummary;
-  /** How far from T the agents acted, with `hold`. */
+  /** How far from T the agents acted, with `hold`. It lacks the sectors whose final report came too late; `coverage` has them. */
   readonly acting: ErrorSummary;
   /** Actual − planned send time: the delay that the runtime adds. */
   readonly release: ErrorSummary;

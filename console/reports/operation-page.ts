@@ -21,7 +21,7 @@ import type { ErrorQuantiles, OperationDocument, PhaseDocument } from "./operati
 /** The page of `scatter` and `cascade`. */
 export function renderOperation(document: OperationDocument, style: Style): string {
   const { addressed, ready, conflict, transit, failed, refused, skipped, selected } = document;
-  const { achieved, acted, count, p50Ms, p95Ms, p99Ms, elapsedMs } = document;
+  const { achieved, acted: timed, count, p50Ms, p95Ms, p99Ms, elapsedMs } = document;
   const inTransit = present([
     formatNumber(transit),
     failed > 0 && `${formatNumber(failed)} failed`,
@@ -29,7 +29,9 @@ export function renderOperation(document: OperationDocument, style: Style): stri
   ]);
   const ofSelected = `${formatNumber(skipped)} of ${formatNumber(selected)} selected`;
   const toQuorum = times(count, { p50: p50Ms, p95: p95Ms, p99: p99Ms });
-  const unreported = `${formatNumber(acted)}; ${formatNumber(ready - acted)} READY without a report`;
+  const acted = actedCount(document);
+  const unreported = `${formatNumber(acted)}; ${formatNumber(ready - acted)} READY without a report, or still acting when the window ended`;
+  const untimed = `${formatNumber(timed)} of the acts; the times of the others were not reported`;
   const pairs: Fact[] = [
     ["coverage", coverageLine(document, style)],
     ["ready", `${formatNumber(ready)} (${formatShare(ready, addressed)})`],
@@ -40,7 +42,8 @@ export function renderOperation(document: OperationDocument, style: Style): stri
     ["elapsed", times(count, elapsedMs)],
     ["READY − T", errors(document.arrivalErrorMs, document.arrivalWithin50)],
     ["acting − T", errors(document.actErrorMs, document.actWithin50)],
-    ["acted", acted > 0 && acted < ready && unreported],
+    ["timed", timed > 0 && timed < acted && untimed],
+    ["acted", acted < ready && style.yellow(unreported)],
     ["release − plan", errors(document.releaseErrorMs)],
     ["waited for T", isKnown(document.arrivalErrorMs.p50) && formatMs(document.idleMs)],
   ];
@@ -91,8 +94,13 @@ export function skipReasons(counts: SkipCounts = {}): string {
 }
 
 /** `90.0% (27 of 30 selected acted)`, highlighted unless all did. */
-function coverageLine({ coverage, selected }: OperationDocument, style: Style): string {
-  const acted = Math.round(coverage * selected);
+function actedCount({ coverage, selected }: OperationDocument): number {
+  return Math.round(coverage * selected);
+}
+
+function coverageLine(document: OperationDocument, style: Style): string {
+  const { selected } = document;
+  const acted = actedCount(document);
   const line = `${formatShare(acted, selected)} (${formatNumber(acted)} of ${formatNumber(selected)} selected acted)`;
   return acted < selected ? style.yellow(line) : line;
 }

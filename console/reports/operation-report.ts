@@ -78,7 +78,7 @@ export interface OperationDocument
   readonly elapsedMs: { readonly p50: number; readonly p95: number; readonly p99: number };
   /** |READY − T|. */
   readonly arrivalErrorMs: ErrorQuantiles;
-  /** Agents that are known to have acted at a T. A device must report that. */
+  /** Agents whose time of acting at a T was reported. `coverage` also counts acts without a known time. */
   readonly acted: number;
   /** |acting − T|, with READY-hold. */
   readonly actErrorMs: ErrorQuantiles;
