@@ -75,7 +75,7 @@ export function planOperation(
   if (typeof operation !== "object" || operation === null)
     throw new InvalidOptionError("operation", operation, "an object with at least `payload`");
   if (!("payload" in operation))
-    throw new InvalidOptionError("payload", undefined, "a value, which may be undefined");
+    throw new InvalidOptionError("payload", undefined, "the message, as in { payload: message }");
   checkSendOptions(operation);
   const verb = operation.verb ?? "sync";
   if (!VERBS.includes(verb))
