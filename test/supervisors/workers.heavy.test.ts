@@ -450,6 +450,8 @@ describe("workers killed under load", () => {
     const seed = printedSeed();
     const random = randomOf(seed);
     await using mesh = await startMesh("ledger");
+    // Half of the agents are repeatedly down: on a slow machine, long enough to change the mode.
+    await mesh.mode.set("FULL");
     const rounds = 12;
     for (let number = 0; number < rounds; number++) {
       const gathered = mesh.broadcast(
