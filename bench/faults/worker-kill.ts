@@ -82,8 +82,9 @@ async function ours(measured: Measured): Promise<void> {
   };
   /** Asks all agents, as a caller that waits for the worker would. */
   const askAll = async (): Promise<void> => {
-    const question = { payload: { number: 0 }, at: "now", timeoutMs: LIMIT_MS } as const;
-    const { ready } = await mesh.cascade(question, { strategy: "parallel", quorum: 1 });
+    const question = { payload: { number: 0 }, at: "now" } as const;
+    const options = { strategy: "parallel", quorum: 1, timeoutMs: LIMIT_MS } as const;
+    const { ready } = await mesh.cascade(question, options);
     assert.equal(ready, ledgers.length);
   };
   const load = new Load(mesh, ledgers);
