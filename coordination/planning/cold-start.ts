@@ -4,22 +4,23 @@
  * they would queue up past it. Agents that hold only wait longer if they are sent to early.
  */
 
-/** Share of the time until a send by which it is brought forward at first. */
-const FIRST_SHARE = 0.6;
-/** The share halves with each operation on all of the thread's agents. Below this, after two, the thread is warm. */
+/**
+ * Share of the time until a send by which it is brought forward at first. The earliest T leaves a cold thread no time
+ * to idle. It is below 1 so that slow agents are still sent to first.
+ */
+const FIRST_SHARE = 0.9;
+/** The share halves with each operation on all of the thread's agents. Below this, after three, the thread is warm. */
 const MIN_SHARE = 0.2;
-/** A thread keeps up with this many pending sends even when it is cold. */
-const FEW_SENDS = 1_000;
 
 /** The cold start of one thread. */
 export class ColdStart {
   #share = FIRST_SHARE;
   #distorted = Number.NaN;
 
-  /** How much earlier to make a send of `operation` that is due in `dueInMs`, with `pending` others scheduled, ms. */
-  earlierMs(operation: number, dueInMs: number, pending: number): number {
-    // No early return: the JIT warm-up has few sends, and must run every line.
-    const applies = this.#share < MIN_SHARE || pending < FEW_SENDS ? 0 : 1;
+  /** How much earlier to make a send of `operation` that is due in `dueInMs`, ms. 0 unless it `isLarge`. */
+  earlierMs(operation: number, dueInMs: number, isLarge: boolean): number {
+    // No early return: the JIT warm-up must run every line.
+    const applies = this.#share < MIN_SHARE || !isLarge ? 0 : 1;
     const earlierMs = applies * this.#share * Math.max(0, dueInMs);
     this.#distorted = earlierMs > 0 ? operation : this.#distorted;
     return earlierMs;

@@ -3,8 +3,8 @@
  * learned from the past, so they know nothing of a compiler that has yet to run, or of a neighbour that has just started.
  */
 
-/** A cold worker needs this many times as long, mostly because V8's compiler threads take its core. */
-const COLD_SLOWDOWN = 2.5;
+/** A cold worker needs up to this many times as long, mostly because V8's compiler threads take its core. */
+const COLD_SLOWDOWN = 3;
 /** The share of its coldness that a worker keeps after a timed operation on all of its agents. */
 const COLDNESS_KEPT = 0.4;
 /** Below this coldness, a worker is warm. */

@@ -114,8 +114,10 @@ describe("workers that are cold or short of processor time", () => {
     main[CONTROL_CONTENTION_F64] = 1;
     assert.closeTo(earliestMs(), 2 * warmMs, 20);
     assert.closeTo(earliestMs(few), fewMs + 12, 1);
+    const workMs = earliestMs() - warmMs;
     worker[CONTROL_COLDNESS_F64] = 1;
-    assert.closeTo(earliestMs(), 5 * warmMs, 80);
+    // Twice as long for the other processes, and three times that while cold.
+    assert.closeTo(earliestMs(), warmMs + (2 * 3 - 1) * workMs, 1);
     main[CONTROL_CONTENTION_F64] = 0;
     worker[CONTROL_COLDNESS_F64] = 0;
     assert.equal(earliestMs(), warmMs);

@@ -183,13 +183,14 @@ export class ArrivalPlanner implements TurnTimings {
    * or short of processor time even more so, and a device is sent to at once if there is no time for its margin.
    */
   #reserve(part: SectorOperation, agent: number, plannedMs: number): number {
-    const { view, plan, nowMs, releases } = this.#thread;
+    const { view, plan, nowMs } = this.#thread;
     if (!part.holds) return this.#calendar.reserve(plannedMs, nowMs);
     const contention = contentionOf(view);
     const dueInMs = Math.max(0, plannedMs - nowMs);
-    const idleMarginMs = part.has(OperationFlag.LARGE) ? LARGE_MARGIN_MS : 0;
+    const isLarge = part.has(OperationFlag.LARGE);
+    const idleMarginMs = isLarge ? LARGE_MARGIN_MS : 0;
     const marginMs = Math.min(idleMarginMs + contention * (idleMarginMs + WAKE_MS), dueInMs);
-    const coldMs = this.#coldStart.earlierMs(part.operation, dueInMs, releases.size);
+    const coldMs = this.#coldStart.earlierMs(part.operation, dueInMs, isLarge);
     const dueMs = plannedMs - Math.max(marginMs, coldMs);
     if (!isDeviceRow(view.topology, view.registry, agent)) {
       const isRemote = (view.registry.flags[agent] & FLAG_LATENCY_REPORTED) !== 0;
