@@ -204,3 +204,19 @@ test.each([
   const error = await start(human as never).catch((failed: Error) => failed);
   assert.include((error as Error).message, sentence);
 });
+
+test.each(["broadcast", "cascade"] as const)(
+  "a %s that has ended no longer holds its person, and its item stays open",
+  async (method) => {
+    await using mesh = await start();
+    const options = { select: ANNA, timeoutMs: 1000 };
+    const { transit } = await (method === "broadcast"
+      ? mesh.broadcast("The market closed early", options)
+      : mesh.cascade({ payload: "Close?", at: "now" }, { ...options, strategy: "parallel" }));
+    assert.equal(transit, 1);
+    const answer = ask(mesh, "Pay 12,000?");
+    for (const itemId of await openItems(mesh, 2)) await mesh.inbox.approve(itemId);
+    assert.isTrue(readyValue(await answer).approved);
+    assert.equal((await mesh.inspect(ANNA)).restarts, 0);
+  },
+);

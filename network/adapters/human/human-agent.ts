@@ -18,6 +18,7 @@ import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { seededRandom, systemClock, systemSeed } from "../../../platform/clock.ts";
 import { KindOptions } from "../../../platform/kind-options.ts";
+import { untilAborted } from "../../../platform/promises.ts";
 import { readOrRefuse } from "../shared/read-message.ts";
 import { readWebhookTarget, type WebhookTarget } from "../shared/request-signature.ts";
 import { decisionOf, type NamedQuestion, readQuestion } from "./human-question.ts";
@@ -81,9 +82,9 @@ export function createAgent(options: HumanAgentOptions, host: AgentHost): Behavi
         state.settled.delete(question.itemId);
         return answer(settled, replyTo, ctx);
       }
-      // An operation's message cannot be stashed, so its turn waits for the decision.
+      // An operation's message cannot be stashed, so its turn waits for the decision, until the operation ends.
       if (ctx.envelope.operation !== undefined)
-        return (host.call(question) as Promise<InboxItem>).then(
+        return untilAborted(host.call(question) as Promise<InboxItem>, ctx.signal).then(
           (item) => answer(item, replyTo, ctx),
           throwFromInbox,
         );
