@@ -192,9 +192,15 @@ describe("a joined agent", () => {
     const mesh = await start({
       kinds: KINDS,
       remoteKinds: { lamp: {}, door: { capabilities: ["lock"] } },
+      log: "warn",
+      logFile: join(temporaryDirectory(), "log"),
     });
     const { link } = await connect(mesh, "porch", { capabilities: ["light", "lock"] });
     expect(link.capabilities).toEqual(["light"]);
+    const warning = mesh
+      .logs()
+      .find(({ message }) => message.includes("remoteKinds.lamp.capabilities"));
+    expect(warning?.fields).toMatchObject({ capabilities: ["lock"] });
     await expect(connect(mesh, "x", { capabilities: ["all"] })).rejects.toThrow("capabilities");
     expect(await link.call("counter", "a", "add", [2])).toBe(2);
     for (const kind of ["door", "door:front"])

@@ -24,12 +24,19 @@ export function capabilityGrants(
   /** The names that modules and remote kinds list. */
   const reserved = new Set(tables[0].names);
 
-  return function grant({ capabilities: listed, http }, claimed, warn) {
+  return function grant({ name: kind, capabilities: listed, http }, claimed, warn) {
     const names = [...new Set(claimed)];
     // A service claims nothing: its capabilities are from the mesh's own options.
     if (http !== undefined) return names;
-    if (listed !== undefined || !allowsNew) return names.filter((name) => listed?.includes(name));
-    const granted = names.filter((name) => !reserved.has(name));
+    const isListedOnly = listed !== undefined || !allowsNew;
+    const granted = names.filter((name) =>
+      isListedOnly ? listed?.includes(name) : !reserved.has(name),
+    );
+    if (granted.length < names.length) {
+      const text = `a device joined without capabilities that it claimed; to grant them, list them in remoteKinds.${kind}.capabilities`;
+      warn({ kind, capabilities: names.filter((name) => !granted.includes(name)) }, text);
+    }
+    if (isListedOnly) return granted;
     const added = granted.filter((name) => tables[0].bitOf(name) < 0);
     for (const name of added) {
       if (CLAIMABLE.test(name) && indexOfAddress(topology, name) < 0) continue;
