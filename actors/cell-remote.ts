@@ -1,3 +1,4 @@
+import type { Clock } from "../api/actor/ports.ts";
 import type { Presence, RemoteSystem } from "../api/actor/remote-system.ts";
 import {
   ABSENT,
@@ -13,12 +14,34 @@ const CODES: ReadonlyMap<Presence, PresenceCode> = new Map<Presence, PresenceCod
   ["absent", ABSENT],
 ]);
 
+/** The time that one turn has waited for the mesh's own connections. */
+export class QueueTime {
+  #endedMs = 0;
+  /** When the open wait began, ms of the mesh clock. */
+  #sinceMs: number | undefined;
+
+  /** The time so far, ms. */
+  totalMs(nowMs: number): number {
+    return this.#endedMs + nowMs - (this.#sinceMs ?? nowMs);
+  }
+
+  setQueued(isQueued: boolean, nowMs: number): void {
+    this.#endedMs = this.totalMs(nowMs);
+    this.#sinceMs = isQueued ? nowMs : undefined;
+  }
+}
+
 /** What {@link CellRemote} uses of its cell. */
 interface Cell {
   readonly self: number;
   readonly alive: boolean;
   readonly slot: number;
-  readonly more: { actedMs?: number | undefined };
+  readonly clock: Clock;
+  readonly more: {
+    actedMs: number | undefined;
+    readyMs: number | undefined;
+    queue: QueueTime | undefined;
+  };
 }
 
 /** The `ctx.remote` of one incarnation. */
@@ -57,6 +80,22 @@ export class CellRemote implements RemoteSystem {
 
   setQueueDepth(depth: number): void {
     if (this.#cell.alive) this.#remotes.setQueueDepth(this.#cell.self, depth);
+  }
+
+  setSharedConnections(connections: number): void {
+    if (this.#cell.alive) this.#remotes.setSharedConnections(this.#cell.self, connections);
+  }
+
+  setQueued(isQueued: boolean): void {
+    const { alive, slot, more, clock } = this.#cell;
+    if (!alive || slot === 0) return;
+    more.queue ??= new QueueTime();
+    more.queue.setQueued(isQueued, clock.nowMs());
+  }
+
+  readyAt(meshMs: number): void {
+    if (!this.#cell.alive || this.#cell.slot === 0) return;
+    this.#cell.more.readyMs = Number.isFinite(meshMs) ? meshMs : Number.NaN;
   }
 
   actedAt(meshMs: number | undefined): void {

@@ -87,6 +87,8 @@ export const ReportFlag = {
   FINAL: 2,
   /** Reports agents that finished after the final report. */
   LATE: 4,
+  /** The sector stays open after its close time, because its requests for the reports of acts have queued. */
+  QUEUED: 8,
 } as const;
 
 /** Columns in a row. Times are ms; NaN means no value. */

@@ -40,11 +40,17 @@ export class RemoteSystems {
     this.#registry.remoteQueueDepth[row] = depth > 0 ? Math.min(depth, MAX_QUEUE_DEPTH) : 0;
   }
 
+  /** Records the number of connections on which the row's requests take turns. NaN and negative values count as 0. */
+  setSharedConnections(row: number, connections: number): void {
+    this.#registry.sharedConnections[row] = connections > 0 ? connections : 0;
+  }
+
   /** Forgets all about a row's remote system. */
   reset(row: number): void {
     this.clocks.reset(row);
     this.#registry.presence[row] = PRESENT;
     this.#signs.hasRemote[row] = 0;
     this.setQueueDepth(row, 0);
+    this.setSharedConnections(row, 0);
   }
 }

@@ -30,6 +30,21 @@ export interface RemoteSystem {
   /** Sets the number of messages that wait at the external system. Predictions add it to the agent's mailbox. */
   setQueueDepth(depth: number): void;
   /**
+   * Says that the agent shares this number of connections with more agents than that, so that their requests take turns.
+   * Operations then allow for the turns. 0, the default, means that each request has a connection.
+   */
+  setSharedConnections(connections: number): void;
+  /**
+   * Marks the time in which the turn waits for one of the mesh's own connections. That time is not learned as the agent's
+   * delay, and a turn that waits for the report of an act gets that much longer.
+   */
+  setQueued(isQueued: boolean): void;
+  /**
+   * In `receive` of a timed operation, for an external system that answers only after T: when its answer would have
+   * arrived without the wait for T, ms of the mesh clock. With NaN, nothing is learned from the turn.
+   */
+  readyAt(meshMs: number): void;
+  /**
    * In a turn of a timed operation: when the external system acted, ms of the mesh clock, or undefined if it has not
    * reported that. The last call of the turn counts, and replaces the mesh's own timing in results and KPIs.
    *

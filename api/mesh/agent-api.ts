@@ -90,7 +90,7 @@ export type AgentsByClass = { readonly [Name in ImpedanceClass | "default"]?: Ag
  *
  * `receivedMs` and `answeredMs` in a response let the mesh separate network time from work. Without them all of the
  * time counts as work. They also give each agent's clock. The agent has acted only if it reports `actedMs`, and is
- * offline while it cannot be reached (docs/adapters.md).
+ * offline while it cannot be reached. An answer after T should have `readyMs` (docs/adapters.md).
  */
 export interface HttpAgentOptions {
   /** The URL to POST to. `{address}`, `{sector}`, `{cluster}` and `{agent}` (numbered from 1) are placeholders. */

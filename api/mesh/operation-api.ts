@@ -7,7 +7,13 @@ import type { Priority } from "../actor/context.ts";
 import type { MeshMessage, Verb } from "../actor/message.ts";
 import type { RefusalReason } from "../actor/refusal.ts";
 import type { Answer, ConflictDetail, Trinary } from "../actor/result.ts";
-import type { AgentPlan, ErrorSummary, SkipCounts, SkipReason } from "../operation/prediction.ts";
+import type {
+  ActingSummary,
+  AgentPlan,
+  ErrorSummary,
+  SkipCounts,
+  SkipReason,
+} from "../operation/prediction.ts";
 
 export type * from "../operation/delegation.ts";
 export type * from "../operation/prediction.ts";
@@ -197,7 +203,7 @@ export interface GatherResult {
   /** How far from T the agents became READY. */
   readonly arrival: ErrorSummary;
   /** How far from T the agents acted, with `hold`. It lacks the sectors whose final report came too late; `coverage` has them. */
-  readonly acting: ErrorSummary;
+  readonly acting: ActingSummary;
   /** Actual − planned send time: the delay that the runtime adds. */
   readonly release: ErrorSummary;
   /** Mean time that agents were READY before T, ms. */

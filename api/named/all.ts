@@ -3,7 +3,7 @@
 import type { ArrivalTime } from "../../coordination/planning/arrival-time.ts";
 import type { QuorumDecision, QuorumOf } from "../../coordination/planning/quorum.ts";
 import type { Priority } from "../actor/context.ts";
-import type { ErrorSummary, SkipReason } from "../operation/prediction.ts";
+import type { ActingSummary, SkipReason } from "../operation/prediction.ts";
 import type { IndexFields, Where } from "./queries.ts";
 
 /** Options of `all`. */
@@ -120,7 +120,7 @@ export interface AllResult<Value> {
   /** T, ms since the epoch by the wall clock; undefined without one. */
   readonly arrivalMs: number | undefined;
   /** The distribution of |end of the action − T|, over the outcomes that have `lateMs`. */
-  readonly acting: ErrorSummary;
+  readonly acting: ActingSummary;
   readonly elapsedMs: number;
 }
 

@@ -11,6 +11,12 @@ export interface ErrorSummary {
   readonly withinWindow: number;
 }
 
+/** The {@link ErrorSummary} of the acts whose times are known. It says nothing about the other agents. */
+export interface ActingSummary extends ErrorSummary {
+  /** The agents that the operation was sent to. The summary speaks for `count` of them. */
+  readonly addressed?: number;
+}
+
 /**
  * Why an operation was not sent to an agent of its selection.
  *

@@ -16,6 +16,8 @@ export interface Report {
   readonly queueDepth: number | undefined;
   /** When it acted, in Unix ms by its own clock. */
   readonly actedMs: number | undefined;
+  /** In an answer after T: when it was READY and began to wait for T, by the same clock. */
+  readonly readyMs: number | undefined;
   /** It will answer a request for `actedMs` at T. */
   readonly reportsAct: boolean;
 }
@@ -103,10 +105,11 @@ function isDetail(body: unknown): body is ConflictDetail {
 }
 
 function reportOf(body: unknown): Report {
-  const { queueDepth, actedMs, reportsAct } = Object(body) as Record<string, unknown>;
+  const { queueDepth, actedMs, readyMs, reportsAct } = Object(body) as Record<string, unknown>;
   return {
     queueDepth: typeof queueDepth === "number" ? queueDepth : undefined,
     actedMs: typeof actedMs === "number" ? actedMs : undefined,
+    readyMs: typeof readyMs === "number" ? readyMs : undefined,
     reportsAct: reportsAct === true,
   };
 }

@@ -61,6 +61,7 @@ const PASSING: ReadonlySet<string> = new Set([
   "queueDepth",
   "queueBytes",
   "remoteQueueDepth",
+  "sharedConnections",
   "presence",
   "waitsOn",
   "isQueued",

@@ -1,5 +1,6 @@
 import { proportionOf, type Weighing, weightOf } from "../../../api/actor/behavior.ts";
 import type { Forecast } from "../../../api/mesh/operation-api.ts";
+import { connectionWaitMs } from "../../../coordination/planning/connection-wait.ts";
 import {
   DEVICE_MARGIN_MS,
   type DeviceConnections,
@@ -363,7 +364,11 @@ export class Forecasts {
     const counted = count > 0 ? machines.subarray(0, count) : leads.slice();
     const trafficMs = deviceSendMs(this.#view, agents, this.#deviceConnections?.());
     const devicesMs = trafficMs > 0 ? trafficMs + DEVICE_MARGIN_MS : 0;
-    const sendMs = dispatchMs(agents.length, this.#action !== undefined) + devicesMs;
+    const socketsMs = Math.max(
+      devicesMs,
+      Math.min(connectionWaitMs(this.#view, agents), ttlMs / 2),
+    );
+    const sendMs = dispatchMs(agents.length, this.#action !== undefined) + socketsMs;
     // Even with a quorum of 0, choose a T at which one agent can be READY. Where skips count against the quorum, a T
     // that skips as many agents as it allows would leave no room for one that is late.
     const share = isOfSelected ? 1 : Math.max(quorum, 1 / counted.length);

@@ -90,7 +90,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
       return summarizeErrors(errors(ROW_READY_ERROR), windowMs);
     },
     get acting() {
-      return summarizeErrors(errors(ROW_ACT_ERROR), windowMs);
+      return { ...summarizeErrors(errors(ROW_ACT_ERROR), windowMs), addressed };
     },
     get release() {
       return summarizeErrors(errors(ROW_RELEASE_ERROR), windowMs);

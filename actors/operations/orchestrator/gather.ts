@@ -38,6 +38,8 @@ export interface GatherPlan extends OperationTimes {
   readonly createdMs: number;
   /** Set if T follows the wall clock. */
   readonly dated?: DatedTime;
+  /** The end of the caller's own timeout, if there is one. */
+  readonly closeByMs?: number;
   readonly readyBy: number;
   readonly priority: number;
   /** `OperationFlag`s. */

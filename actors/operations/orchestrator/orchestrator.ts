@@ -489,6 +489,7 @@ export class Orchestrator {
       closeMs,
       deadlineMs,
       ...(isDate && { dated: { ...limits, wallOffsetMs: offsetMs } }),
+      ...(settings.isTimeoutChosen && { closeByMs: limits.closeByMs }),
       readyBy: plan.readyBy,
       priority: plan.priority,
       flags: flagsOf(plan, settings, attempt.isWave, attempt.agents.length),

@@ -17,6 +17,8 @@ import {
   OPERATION_ROOT_F64,
   OPERATION_WEIGHT_F64,
   OperationFlag,
+  REPORT_FLAGS,
+  ReportFlag,
 } from "../../../mailbox/operation-frame.ts";
 import { type FrameMemory, FULL } from "../../../mailbox/ring.ts";
 import type { CellTable } from "../../cell-table.ts";
@@ -40,6 +42,9 @@ import { carriedGather } from "./resumed-operation.ts";
 
 /** Time after the deadline for the sectors' reports to arrive, ms. */
 const REPORT_GRACE_MS = 250;
+
+/** How much longer to wait for a sector that has just said that it awaits queued reports of acts, ms. */
+const QUEUED_REPORTS_MS = 1000;
 
 /** Delay before retrying frames whose lane was full, ms. */
 const RETRY_MS = 1;
@@ -381,7 +386,14 @@ export class ScatterGather {
     const { topology } = this.#thread.view;
     const sector = Frame.source(ring.words, word) - coordinatorOf(topology, 0);
     entry.listener.onFrame?.(sector, ring, word);
+    if ((ring.words[word + REPORT_FLAGS] & ReportFlag.QUEUED) !== 0) this.#waitLonger(entry.gather);
     if (entry.gather.report(sector, ring, word, this.#thread.refreshClock())) this.#reported(entry);
+  }
+
+  #waitLonger(gather: Gather): void {
+    const { closeByMs = Number.POSITIVE_INFINITY } = gather.plan;
+    this.#thread.wheel.cancel(gather.timer);
+    this.#setTimeout(gather, Math.min(closeByMs, this.#thread.refreshClock() + QUEUED_REPORTS_MS));
   }
 
   /** Handles the progress of a remote part that was already running when this node took over the operation. */

@@ -1,5 +1,6 @@
 import { proportionOf, weightOf } from "../../../api/actor/behavior.ts";
 import { ColdStart } from "../../../coordination/planning/cold-start.ts";
+import { ConnectionTurns } from "../../../coordination/planning/connection-wait.ts";
 import {
   DEVICE_MARGIN_MS,
   DEVICES_PER_MS,
@@ -77,6 +78,7 @@ export class ArrivalPlanner implements TurnTimings {
   #deviceCalendar: ReleaseCalendar | undefined;
   /** The operation that has filled that calendar, which each further device would search in vain. */
   #overbooked = -1;
+  readonly #connectionTurns = new ConnectionTurns();
   readonly #allowance = new StallAllowance();
   readonly #coldStart = new ColdStart();
   /** The agents' self-reported timings. */
@@ -156,7 +158,10 @@ export class ArrivalPlanner implements TurnTimings {
     }
     const isEarly = action !== undefined && !leads.knowsAction(agent, action);
     const earlyMs = Math.max(nowMs, part.arrivalMs - Math.max(leadMs, EARLY_MS));
-    const sendAtMs = isEarly ? earlyMs : this.#reserve(part, agent, part.arrivalMs - leadMs);
+    const turnsMs = this.#connectionTurns.earlierMs(part.operation, view.registry, agent);
+    const dueMs =
+      part.arrivalMs - Math.max(leadMs, Math.min(leadMs + turnsMs, part.arrivalMs - nowMs));
+    const sendAtMs = isEarly ? earlyMs : this.#reserve(part, agent, dueMs);
     part.row(bit, ROW_LEAD, part.arrivalMs - sendAtMs);
     part.row(bit, ROW_CONFIDENCE, q);
     return sendAtMs;
@@ -218,8 +223,18 @@ export class ArrivalPlanner implements TurnTimings {
 
   /** Records an arrival: the agent is READY or in CONFLICT. */
   arrived(part: SectorOperation, bit: number, nowMs: number): void {
-    part.row(bit, ROW_READY_ERROR, nowMs - (part.arrivalMs || part.createdMs));
-    if (part.arrivalMs > 0) this.#learn(part, bit, nowMs, this.#turnRunner.times.lastMs);
+    const extras =
+      part.arrivalMs > 0 ? this.#cells.cellOf(part.firstAgent + bit)?.extras : undefined;
+    const readyMs = extras?.readyMs ?? nowMs;
+    // Of a remote system that has waited for T and gives no time, it is known only that it was READY by then.
+    part.row(
+      bit,
+      ROW_READY_ERROR,
+      (readyMs || part.arrivalMs) - (part.arrivalMs || part.createdMs),
+    );
+    if (part.arrivalMs === 0 || Number.isNaN(readyMs)) return;
+    const othersMs = nowMs - readyMs + (extras?.queue?.totalMs(nowMs) ?? 0);
+    this.#learn(part, bit, nowMs - othersMs, Math.max(0, this.#turnRunner.times.lastMs - othersMs));
   }
 
   /** The agent ran out of time, with or without a turn. The elapsed time is learned as a lower bound. */
@@ -309,15 +324,22 @@ export class ArrivalPlanner implements TurnTimings {
     if (Frame.source(words, at) !== view.topology.orchestrator) return;
     const createdMs = Frame.createdMs(doubles, at);
     if (sinceMs - createdMs >= WAITED_MS) return;
-    const behavior = this.#cells.cellOf(agent)?.behavior;
+    const { behavior, extras } = this.#cells.cellOf(agent) ?? {};
     // The turn no longer has the message, so decode it again, but only if the behavior weighs messages.
     const message = behavior?.weigh && this.#payloadReader.decodeAt(words, view.custody.bytes, at);
     const weight = weightOf(behavior, message);
-    const delayMs = nowMs - createdMs;
+    const queuedMs = extras?.queue?.totalMs(nowMs) ?? 0;
+    const delayMs = nowMs - createdMs - queuedMs;
     // A lower bound can only raise an estimate, or impatient callers would make a slow agent look fast.
     if (wasCutShort && !this.#isUnderestimated(agent, delayMs, weight)) return;
     if (!wasCutShort) this.selfReported.seen(agent, "ask", delayMs);
-    this.observe(agent, delayMs, weight, 0, delayMs - this.#turnRunner.times.lastMs);
+    this.observe(
+      agent,
+      delayMs,
+      weight,
+      0,
+      nowMs - createdMs - Math.max(queuedMs, this.#turnRunner.times.lastMs),
+    );
   }
 
   /** Whether an idle agent is predicted to need less than `delayMs` for a message of `weight`. */

@@ -101,6 +101,24 @@ export class PendingActs {
   }
 
   /**
+   * The time until which reports of acts are awaited because their requests have queued for the mesh's own connections,
+   * ms of the mesh clock; 0 if none has. It grows while a request still queues.
+   */
+  queuedReportsDueMs(part: SectorOperation): number {
+    let dueMs = 0;
+    for (
+      let bit = part.nextBit(0);
+      bit < part.agents && part.holding > 0;
+      bit = part.nextBit(bit + 1)
+    ) {
+      const cell = this.#cells.cellOf(part.firstAgent + bit);
+      if (cell?.slot === part.slot && cell.reportQueuedMs > 0)
+        dueMs = Math.max(dueMs, cell.deadlineMs);
+    }
+    return dueMs;
+  }
+
+  /**
    * Leaves out agents that have not begun to act, or still wait for their remote system's report. For another thread's
    * part, leaves out all that have not acted.
    */

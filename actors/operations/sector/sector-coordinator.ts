@@ -54,6 +54,9 @@ const MOVE_MS = 250;
 /** Time for the acts that the deadline has aborted to end before the final report, ms. */
 const ABORT_MS = 10;
 
+/** How often a part that awaits queued reports of acts tells main so, ms. */
+const QUEUED_REPORTS_MS = 200;
+
 /** A release is scheduled under its slot times this, plus its agent's bit. */
 const BITS = 2 ** 24;
 
@@ -773,7 +776,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     part.reportTimer = wheel.schedule(nowMs + waitMs, this.#onFollowUp, part.slot);
   }
 
-  skip(slot: number, agent: number, goesOn = false): void {
+  skip(slot: number, agent: number, goesOn = false, queuedMs = 0): void {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
     part.standing--;
@@ -787,7 +790,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       part.leaveOut(bit);
     } else {
       part.stopWaitingFor(bit);
-      this.#arrivalPlanner.gaveUp(part, bit, this.#thread.nowMs);
+      this.#arrivalPlanner.gaveUp(part, bit, this.#thread.nowMs - queuedMs);
     }
     this.#settle(part);
   }
@@ -816,11 +819,16 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     if (part === undefined) return;
     part.closeTimer = 0;
     if (part.closed) return;
-    if (this.#heldActs.areDue(part)) this.#closeLater(part, this.#heldActs.endMs(part));
+    const { nowMs } = this.#thread;
+    const reportsDueMs = this.#heldActs.queuedReportsDueMs(part);
+    if (reportsDueMs > nowMs) {
+      this.#reports.send(part, ReportFlag.QUEUED);
+      this.#closeLater(part, Math.min(reportsDueMs, nowMs + QUEUED_REPORTS_MS));
+    } else if (this.#heldActs.areDue(part)) this.#closeLater(part, this.#heldActs.endMs(part));
     else if (!part.awaitsAborts && this.#heldActs.areRunning(part)) {
       // A running act counts as READY, which would be false for one that is about to give up.
       part.awaitsAborts = true;
-      this.#closeLater(part, this.#thread.nowMs + ABORT_MS);
+      this.#closeLater(part, nowMs + ABORT_MS);
     } else this.#close(part);
   }
 

@@ -12,6 +12,7 @@ import { backOffMs } from "../../../platform/back-off.ts";
 import { splitLogin } from "../../../platform/http/http-headers.ts";
 import { HttpPool } from "../../../platform/http/http-pool.ts";
 import { KindOptions, REQUEST_OPTIONS } from "../../../platform/kind-options.ts";
+import { AgentConnections } from "../shared/agent-connections.ts";
 import {
   ConnectionQueue,
   DEFAULT_CONNECTIONS,
@@ -55,11 +56,12 @@ export function createAgent(options: A2aAgentOptions, host: AgentHost): Behavior
   const peers = new A2aPeers({ pool, clock, headers, origins, skill, timeoutMs });
   const limits = { answering: DEFAULT_CONNECTIONS, hung: DEFAULT_HUNG_CONNECTIONS, timeoutMs };
   const queue = new ConnectionQueue(limits, clock);
+  const turns = new AgentConnections(queue);
   const agents = new RemoteAgents("one");
   requireA2a();
 
-  async function exchange(request: A2aRequest, agent: number): Promise<A2aHeard> {
-    const leave = await queue.enter(request.url, agent, request.signal);
+  async function exchange(request: A2aRequest, ctx: ActorContext): Promise<A2aHeard> {
+    const leave = await turns.enter(ctx, request.url);
     let heard: A2aHeard | undefined;
     try {
       heard = await peers.exchange(request);
@@ -104,7 +106,7 @@ export function createAgent(options: A2aAgentOptions, host: AgentHost): Behavior
     // Once a request may have begun, only this agent can repeat it safely.
     let mayHandBack = ctx.envelope.isTask === true && !ctx.envelope.redelivered;
     for (let failed = 0, polls = 0, wait = 1; ; wait++) {
-      const heard = await exchange({ ...sent, taskId }, ctx.self);
+      const heard = await exchange({ ...sent, taskId }, ctx);
       if (mayHandBack && "notBegun" in heard && heard.notBegun)
         throw notBegun(heard.why, heard.waitMs);
       mayHandBack = false;
@@ -149,6 +151,7 @@ export function createAgent(options: A2aAgentOptions, host: AgentHost): Behavior
     capabilities: read.names("capabilities", ["a2a"]),
     init(ctx) {
       agents.add(ctx, "present");
+      turns.add(ctx, addressed(template, ctx.address));
       return null;
     },
     receive,

@@ -9,6 +9,7 @@ import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import { HttpPool, type HttpReply, originOf } from "../../../platform/http/http-pool.ts";
 import { isBusyStatus, isRetryableError, wasNeverSent } from "../../../platform/http/http-retry.ts";
 import { KindOptions, REQUEST_OPTIONS } from "../../../platform/kind-options.ts";
+import { AgentConnections } from "../shared/agent-connections.ts";
 import {
   ConnectionQueue,
   DEFAULT_CONNECTIONS,
@@ -51,12 +52,13 @@ export function createAgent(options: HttpAgentOptions, host: AgentHost): Behavio
   const maxResponseBytes = read.number("maxResponseBytes", 65_536, 1, 67_108_864);
   const pool = new HttpPool({ maxResponseBytes });
   const queue = new ConnectionQueue(limits, host.clock);
+  const turns = new AgentConnections(queue);
   const agents = new RemoteAgents(systemsOf(target.url, probeUrl));
 
   /** Makes one POST. Rejects if the turn has ended. */
   async function post({ key, body, isRepeated }: RemoteRequest, ctx: ActorContext): Promise<Heard> {
     const url = addressed(target.url, ctx.address);
-    const leave = await queue.enter(url, ctx.self, ctx.signal);
+    const leave = await turns.enter(ctx, url);
     const sentMs = ctx.clock.nowMs();
     let reply: HttpReply | undefined;
     try {
@@ -95,6 +97,8 @@ export function createAgent(options: HttpAgentOptions, host: AgentHost): Behavio
     backOff,
     attempt: post,
     isSpent: (failed, polls) => failed >= attempts || failed + polls >= MAX_POLLS,
+    onTimedAnswer: (ctx, isAfterT) =>
+      turns.noteTimedAnswer(ctx, addressed(target.url, ctx.address), isAfterT),
     nameOf: ({ address }) => originOf(addressed(target.url, address)),
   };
   const get = probeGet(pool, target.headers, probeTimeoutMs(timeoutMs, host));
@@ -106,6 +110,7 @@ export function createAgent(options: HttpAgentOptions, host: AgentHost): Behavio
     capabilities: read.names("capabilities", ["http"]),
     init(ctx) {
       agents.add(ctx, "present");
+      turns.add(ctx, addressed(target.url, ctx.address));
       return null;
     },
     ...remoteTurns(transport, agents),

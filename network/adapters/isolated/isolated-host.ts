@@ -271,7 +271,17 @@ function contextOf(order: TurnOrder): ActorContext {
     waitsFor() {},
     measured() {},
     remote: allMissing(
-      ["exchanged", "toMeshMs", "resetTimes", "setPresence", "setQueueDepth", "actedAt"],
+      [
+        "exchanged",
+        "toMeshMs",
+        "resetTimes",
+        "setPresence",
+        "setQueueDepth",
+        "setSharedConnections",
+        "setQueued",
+        "readyAt",
+        "actedAt",
+      ],
       "remote.",
     ),
   };

@@ -47,13 +47,14 @@ export class ConnectionQueue {
     this.#clock = clock;
   }
 
+  /** The concurrent requests to one origin of the agents that answer. */
+  get connections(): number {
+    return this.#limits.answering;
+  }
+
   /** Resolves when a request to `url` may be sent. `requester` is a number for the agent. Rejects if `signal` aborts. */
   async enter(url: string, requester: number, signal?: AbortSignal): Promise<LeaveQueue> {
-    const origin = getOrCreate(this.#origins, originOf(url), () => ({
-      answering: new Semaphore(this.#limits.answering),
-      hung: new Semaphore(this.#limits.hung),
-      answerMs: 0,
-    }));
+    const origin = this.#originOf(url);
     let place: Semaphore | undefined = this.#hung.has(requester) ? origin.hung : origin.answering;
     await place.enter(signal);
     const sentMs = this.#clock.nowMs();
@@ -79,5 +80,23 @@ export class ConnectionQueue {
         this.#hung.delete(requester);
       } else if (tookMs >= Math.min(hungMs, this.#limits.timeoutMs / 2)) this.#hung.add(requester);
     };
+  }
+
+  /**
+   * {@link enter} for a request that is answered only after T. It takes a place of the agents that hang, because no
+   * request behind it could leave before T.
+   */
+  async enterUntilT(url: string, signal: AbortSignal): Promise<LeaveQueue> {
+    const { hung } = this.#originOf(url);
+    await hung.enter(signal);
+    return () => void setImmediate(() => hung.leave());
+  }
+
+  #originOf(url: string): Origin {
+    return getOrCreate(this.#origins, originOf(url), () => ({
+      answering: new Semaphore(this.#limits.answering),
+      hung: new Semaphore(this.#limits.hung),
+      answerMs: 0,
+    }));
   }
 }

@@ -140,8 +140,8 @@ export class RemoteAgents {
     this.#shared.distrust(nowMs);
   }
 
-  /** Records the answer to the current turn's message. */
-  answered(ctx: ActorContext, exchange: Exchange): void {
+  /** Records the answer to the current turn's message, which has waited `waitedMs` for T; NaN if that is unknown. */
+  answered(ctx: ActorContext, exchange: Exchange, waitedMs = 0): void {
     const agent = this.#agentOf(ctx);
     // Without stamps, transit cannot be separated from processing, so it all counts as processing.
     const whole = { rttMs: 0, processingMs: exchange.heardMs - exchange.sentMs };
@@ -149,7 +149,7 @@ export class RemoteAgents {
     // Until now the times were those of probes, which do no work and may have gone to another process.
     if (!agent.hasAnswered) ctx.remote.resetTimes();
     agent.hasAnswered = true;
-    ctx.measured(rttMs, processingMs);
+    ctx.measured(rttMs, Math.max(0, processingMs - waitedMs));
   }
 
   /** The result of a probe that the agent's own system answered. */

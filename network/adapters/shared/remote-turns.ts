@@ -14,6 +14,9 @@ import type { Exchange, RemoteAgents } from "./remote-agents.ts";
 /** Promised reports that are remembered; the oldest is evicted first. An aborted operation never collects its own. */
 const MAX_PROMISED = 100_000;
 
+/** An act that is later than T by this time, ms, and by this share of its request, has not waited for T. */
+const [LATE_MS, LATE_SHARE] = [10, 1 / 10];
+
 /** An answer that has a result. */
 interface Answered extends Exchange {
   readonly result: Result;
@@ -46,6 +49,8 @@ export interface RemoteTransport {
   attempt(request: RemoteRequest, ctx: ActorContext): Promise<Heard>;
   /** Whether to give up a message without a deadline, after this many `retry` and `transit` outcomes. */
   isSpent(failed: number, polls: number): boolean;
+  /** Called with each READY answer to a message with a T. `isAfterT`: the remote system acted before it answered. */
+  onTimedAnswer?(ctx: ActorContext, isAfterT: boolean): void;
   /** Names the agent's system in errors. */
   nameOf?(ctx: ActorContext): string;
 }
@@ -67,11 +72,14 @@ export function remoteTurns(
   return {
     async receive(_state, message, ctx) {
       const key = messageKey(ctx);
-      const body = messageBody(key, message, ctx, agents.arrivalMs(ctx));
-      const answer = await send(transport, key, body, ctx);
-      agents.answered(ctx, answer);
+      const arrivalMs = agents.arrivalMs(ctx);
+      const answer = await send(transport, key, messageBody(key, message, ctx, arrivalMs), ctx);
+      const waitedMs = waitForT(answer, arrivalMs);
+      agents.answered(ctx, answer, waitedMs);
+      if (waitedMs !== 0) ctx.remote.readyAt(answer.heardMs - waitedMs);
       const { result, report } = answer;
       if (ctx.envelope.operation === undefined || result.state !== 1) return result;
+      if (arrivalMs !== undefined) transport.onTimedAnswer?.(ctx, report.actedMs !== undefined);
       if (report.reportsAct && report.actedMs === undefined)
         setNewest(promised, key, true, MAX_PROMISED);
       else noteAct(ctx, report.actedMs);
@@ -92,6 +100,22 @@ export function remoteTurns(
       return answer.result;
     },
   };
+}
+
+/**
+ * How long the answer was withheld after its remote system was READY, ms: 0 unless it waited for T, and NaN if it did
+ * and does not say how long. `arrivalMs` is the T that it was told.
+ */
+function waitForT({ report, stamps, sentMs, heardMs }: Exchange, arrivalMs?: number): number {
+  const { actedMs, readyMs } = report;
+  if (arrivalMs === undefined || actedMs === undefined) return 0;
+  const requestMs = heardMs - sentMs;
+  if (readyMs !== undefined) {
+    const waitedMs = Math.max(actedMs, stamps?.answeredMs ?? actedMs) - readyMs;
+    if (waitedMs >= 0 && waitedMs <= requestMs) return waitedMs;
+  }
+  const isLate = actedMs - arrivalMs > Math.max(LATE_MS, LATE_SHARE * requestMs);
+  return isLate ? 0 : Number.NaN;
 }
 
 /**
