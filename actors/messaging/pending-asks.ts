@@ -2,6 +2,7 @@ import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { grownTo } from "../../coordination/primitives/columns.ts";
 import type { AskTable } from "../hooks.ts";
+import { IDS_AN_EPOCH, idRange } from "../thread/epoch-ids.ts";
 import type { TimerId, TimerTarget, TimerWheel } from "../thread/timer-wheel.ts";
 
 /** Maximum open asks of one thread. An ask's id includes its slot. */
@@ -27,6 +28,7 @@ export class PendingAsks implements AskTable, TimerTarget {
   readonly #wheel: TimerWheel;
   readonly #end: AskEnd;
   readonly #epochBase: number;
+  readonly #firstGeneration: number;
   readonly #resolve: (((answer: Answer) => void) | undefined)[] = [];
   readonly #reject: (((error: unknown) => void) | undefined)[] = [];
   #generation = new Int32Array(256);
@@ -45,8 +47,9 @@ export class PendingAsks implements AskTable, TimerTarget {
   constructor(wheel: TimerWheel, epoch: number, end: AskEnd) {
     this.#wheel = wheel;
     this.#end = end;
-    // Above 0 on main too, whose epoch is 0: id 0 means that no answer is wanted.
-    this.#epochBase = (epoch + 1) * 2 ** 40;
+    const { base, offset } = idRange(epoch);
+    this.#epochBase = base;
+    this.#firstGeneration = 1 + offset / SLOTS;
   }
 
   /** Number of pending asks. */
@@ -176,7 +179,7 @@ export class PendingAsks implements AskTable, TimerTarget {
 
   #slotOf(id: number): number {
     const rest = id - this.#epochBase;
-    if (!(rest >= 0 && rest < 2 ** 40)) return -1;
+    if (!(rest >= 0 && rest < IDS_AN_EPOCH)) return -1;
     // Avoid `%`: for numbers beyond 32 bits it is a call into the C library.
     const generation = Math.floor(rest / SLOTS);
     const slot = rest - generation * SLOTS;
@@ -206,8 +209,7 @@ export class PendingAsks implements AskTable, TimerTarget {
     this.#resolve.push(undefined);
     this.#reject.push(undefined);
     if (slot === this.#generation.length) this.#grow(slot * 2);
-    // No id may be 0, which marks a request that wants no answer.
-    this.#generation[slot] = 1;
+    this.#generation[slot] = this.#firstGeneration;
     return slot;
   }
 

@@ -17,15 +17,13 @@ import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { ContinuationTracer } from "../../platform/continuation-tracer.ts";
 import { ThreadTrust } from "../../platform/trust/lanes/thread-trust.ts";
 import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
+import { SEQUENCES_AN_EPOCH, sequenceBase } from "./epoch-ids.ts";
 import type { MainSink } from "./main-sink.ts";
 import type { MeshPlan, ThreadView } from "./memory.ts";
 import { RemoteSystems } from "./remote-systems.ts";
 import { StallLog } from "./stalls.ts";
 import { TimerWheel } from "./timer-wheel.ts";
 import { valuePolicy } from "./value-policy.ts";
-
-/** Distance between the first sequence numbers of a thread's incarnations, so that no number repeats. */
-export const SEQUENCES_AN_EPOCH: number = 2 ** 36;
 
 /** Resolution of the wheel of releases. */
 const RELEASE_TICKS_PER_MS = 4;
@@ -104,6 +102,8 @@ export class ThreadContext {
   suspect = -1;
   /** Something was claimed on a lane that the cycle must publish. */
   dirty = false;
+  /** The sequence number from which the thread reserves a further block of them. */
+  #reserveAt: number;
   #touched = false;
   /** Slots whose use ended in the open cycle; freed after its commit. */
   readonly #done: number[] = [];
@@ -118,7 +118,8 @@ export class ThreadContext {
     const keyedBytes = topology.named > 0 && plan.journal !== undefined ? plan.maxPayloadBytes : 0;
     this.codec = new PayloadCodec(view.shapes, valuePolicy(plan.values, ports.warn), keyedBytes);
     this.epoch = control[CONTROL_EPOCH];
-    this.sequence = this.epoch * SEQUENCES_AN_EPOCH;
+    this.sequence = sequenceBase(this.epoch);
+    this.#reserveAt = this.sequence + SEQUENCES_AN_EPOCH / 2;
     this.nowMs = ports.clock.nowMs();
     this.wheel = new TimerWheel(this.nowMs);
     this.releases = new TimerWheel(this.nowMs, RELEASE_TICKS_PER_MS);
@@ -149,6 +150,13 @@ export class ThreadContext {
     for (let i = 0; i < this.#doneCount; i++) custody.recycle(this.#done[i]);
     this.#doneCount = 0;
     this.view.overflow.onCommitted();
+    if (this.sequence >= this.#reserveAt) this.#reserveSequences();
+  }
+
+  /** Takes the next epoch's block too, so that a successor begins above this thread's messages. */
+  #reserveSequences(): void {
+    Atomics.add(this.view.control, CONTROL_EPOCH, 1);
+    this.#reserveAt += SEQUENCES_AN_EPOCH;
   }
 
   /** Marks the cycle as needing a commit. */

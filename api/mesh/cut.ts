@@ -277,8 +277,6 @@ export class CutError extends MeshError {
 const MAX_TIMER_MS = 2 ** 41;
 /** Module indices are 16 bits. */
 const MAX_MODULES = 65_535;
-/** Thread incarnation ids overflow above this epoch. */
-const MAX_EPOCH = 8000;
 
 /**
  * Throws CutError unless the mesh snapshot is consistent: every index is within its topology, and accepted = handled +
@@ -289,7 +287,7 @@ export function checkCut(cut: Cut): void {
     throw new CutError("version", `expected ${CUT_VERSION}, got ${cut.version}`);
   const topology = createTopology(cut.topology);
   const { rows, agents, sectors } = topology;
-  within("epoch", "epoch", cut.epoch, 0, MAX_EPOCH);
+  within("epoch", "epoch", cut.epoch, 0, Number.MAX_SAFE_INTEGER);
   for (const { agent } of cut.snapshots) within("snapshots", "agent", agent, 0, rows - 1);
   for (const message of cut.messages) {
     within("messages", "target", message.target, 0, rows - 1);

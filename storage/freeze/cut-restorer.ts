@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { openPredictor } from "../../actors/operations/sector/lead-times.ts";
+import { resumedEpoch } from "../../actors/thread/epoch-ids.ts";
 import {
   type MeshPlan,
   openMessages,
@@ -91,9 +92,10 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
   const cut = isShared ? cutForNode(whole) : whole;
   checkCut(cut);
   checkTopology(plan, cut);
-  const view = viewMemory(plan, 0, cut.epoch + 1);
+  const epoch = resumedEpoch(cut.epoch);
+  const view = viewMemory(plan, 0, epoch + 1);
   for (let thread = 0; thread < plan.threads; thread++)
-    controlOf(plan.memory.control, thread)[CONTROL_EPOCH] = cut.epoch;
+    controlOf(plan.memory.control, thread)[CONTROL_EPOCH] = epoch;
   // No other thread writes the table yet.
   if (
     cut.shapes.length > 0 &&

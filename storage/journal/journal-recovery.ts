@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { SEQUENCES_AN_EPOCH } from "../../actors/thread/context.ts";
+import { compareSequences, epochCovering, resumedEpoch } from "../../actors/thread/epoch-ids.ts";
 import { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../../api/mesh/cut.ts";
@@ -82,14 +82,17 @@ export function recoverJournal(files: JournalReader, isForStart = false): Recove
   let epoch = 0;
   let stopped = false;
   const noteSequence = (sequence: number): void => {
-    epoch = Math.max(epoch, Math.floor(sequence / SEQUENCES_AN_EPOCH));
+    epoch = epochCovering(epoch, sequence);
   };
   const read = readJournal(files, (memory, word, ordinal, segment) => {
     const { words, doubles } = memory;
     const kind = Frame.kind(words, word);
     stopped = kind === EntryKind.STOPPED;
-    if (kind === EntryKind.RUN) mesh = JSON.parse(textOf(memory, word)) as JournalMesh;
-    else if (kind === EntryKind.SHAPES) shapes = JSON.parse(textOf(memory, word)) as Shape[];
+    if (kind === EntryKind.RUN) {
+      mesh = JSON.parse(textOf(memory, word)) as JournalMesh;
+      // It covers all earlier entries, and is lower than theirs only after a wrap.
+      epoch = mesh.epoch;
+    } else if (kind === EntryKind.SHAPES) shapes = JSON.parse(textOf(memory, word)) as Shape[];
     else if (kind === EntryKind.STORED) progress.storeCommits = Number(textOf(memory, word));
     else if (kind === EntryKind.ACCEPT) noteSequence(Frame.sequence(doubles, word));
     else if (kind === EntryKind.DONE) {
@@ -105,7 +108,7 @@ export function recoverJournal(files: JournalReader, isForStart = false): Recove
         kind === EntryKind.ACCEPT ? messageAt(memory, word, payloadAt) : keptOf(memory, word, kind),
     }));
   });
-  epoch = Math.max(epoch, mesh?.epoch ?? 0);
+  epoch = resumedEpoch(epoch);
   progress.journalBatch = read.sequence - 1;
   return { read, live, mesh, shapes, epoch, stopped, finished, progress };
 }
@@ -206,8 +209,8 @@ export function cutOfJournal(
 export function messagesOf(live: LiveEntries<Kept>): CutMessage[] {
   const origins = [...live.messages].sort(([a], [b]) => a - b);
   return origins.flatMap(([, messages]) =>
-    Array.from(messages.values(), ({ value }) => value as CutMessage).sort(
-      (a, b) => a.sequence - b.sequence,
+    Array.from(messages.values(), ({ value }) => value as CutMessage).sort((a, b) =>
+      compareSequences(a.sequence, b.sequence),
     ),
   );
 }

@@ -25,6 +25,7 @@ import type { CellTable } from "../../cell-table.ts";
 import type { Outbox } from "../../sending/outbox.ts";
 import { digestOf } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
+import { idRange } from "../../thread/epoch-ids.ts";
 import { GateState, type OperationTimes } from "../../thread/wave-gate.ts";
 import { CustodyReader } from "../sector/custody-reader.ts";
 import { PendingActs } from "../sector/pending-acts.ts";
@@ -151,7 +152,9 @@ export class ScatterGather {
 
   /** The number of the next operation, unique in the mesh. */
   nextOperation(): number {
-    return this.#thread.epoch * 2 ** 40 + ++this.#operation;
+    // Main's first epoch is 1.
+    const { base, offset } = idRange(this.#thread.epoch - 1);
+    return base + offset + ++this.#operation;
   }
 
   /** Groups agents (distinct indices) by sector. Those in `ready` were READY earlier, and have yet to act. */
