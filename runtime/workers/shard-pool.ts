@@ -14,6 +14,7 @@ import {
   CONTROL_FROZEN,
   CONTROL_QUIET,
   CONTROL_STATE,
+  CONTROL_THREAD_ID,
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
@@ -108,15 +109,30 @@ export class ShardPool {
   #spare: NodeJS.Timeout | undefined;
   #hasSpare = false;
   #counting: NodeJS.Timeout | undefined;
-  /** Resolves when the spare thread has loaded its modules. */
+  /** Resolves when the spare thread has loaded its modules, or has failed to. */
   #loading: Promise<unknown> = Promise.resolve();
+  #giveUpSpare = (): void => {};
   #stopping = false;
 
   constructor(parts: PoolParts) {
     const { threads, plan, size, log } = parts;
     this.#parts = parts;
     this.#warmUpGate = needsWarmUp(size.agents, plan.threads - 1) ? createGate() : undefined;
-    threads.on("error", (error: Error) => log.error({ error: error.message }, "worker pool"));
+    threads.on("error", (error: Error) => {
+      log.error({ error: error.message }, "worker pool");
+      this.#failQueued(error);
+    });
+  }
+
+  /**
+   * When a thread fails to load, piscina keeps its task queued and starts no other thread. So that task is failed here,
+   * and retried like any failed start. `queueSize` leaves out the tasks for which a thread is still loading.
+   */
+  #failQueued(error: Error): void {
+    if (this.#parts.threads.queueSize === 0) return;
+    this.#giveUpSpare();
+    for (const { port, control, abort } of this.#shards)
+      if (port !== undefined && Atomics.load(control, CONTROL_THREAD_ID) === 0) abort.abort(error);
   }
 
   /** Starts every shard; {@link booted} counts the agents that are ready. */
@@ -178,7 +194,10 @@ export class ShardPool {
       if (waitedMs < MAX_SPARE_WAIT_MS && isNearT(plan, clock.nowMs(), SPARE_BEFORE_T_MS))
         return this.#keepSpare(COUNT_MS, waitedMs + COUNT_MS);
       this.#hasSpare = true;
-      this.#loading = make();
+      this.#loading = new Promise<void>((resolve, reject) => {
+        this.#giveUpSpare = resolve;
+        make().then(resolve, reject);
+      });
     }, afterMs);
     this.#spare.unref();
   }
@@ -347,6 +366,7 @@ export class ShardPool {
     const current = Atomics.exchange(shard.control, CONTROL_CURRENT, 0);
     const epoch = Atomics.add(shard.control, CONTROL_EPOCH, 1) + 1;
     Atomics.store(shard.control, CONTROL_STATE, ThreadState.STARTING);
+    Atomics.store(shard.control, CONTROL_THREAD_ID, 0);
     // The predecessor may have been frozen, but this incarnation has not been told to freeze.
     Atomics.store(shard.control, CONTROL_FROZEN, 0);
     Atomics.store(shard.control, CONTROL_QUIET, 0);
