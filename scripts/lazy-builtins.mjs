@@ -7,6 +7,11 @@ import { createRequire } from "node:module";
 const PREFIX = "\0builtin:";
 const require = createRequire(import.meta.url);
 
+const LOADER = "\0builtin-loader.js";
+/** Node 21 and 22.0 to 22.2 lack `getBuiltinModule`. A CommonJS bundle of the package has no `import.meta.url`. */
+const LOADER_SOURCE = `import { createRequire } from "node:module";
+  export const getBuiltin = (name) => process.getBuiltinModule?.(name) ?? createRequire(process.execPath)(name);`;
+
 /** The modules that are loaded at the first call of a function. They are slow to load, and most starts call none. */
 const LAZY =
   /^node:(child_process|crypto|fs\/promises|inspector|net|querystring|readline|tls|tty|v8|vm|zlib)$/;
@@ -26,8 +31,9 @@ function standIn(name) {
       ? `export const ${key} = (...args) => loadBuiltin().${key}(...args);`
       : `export const ${key} = /* @__PURE__ */ readBuiltin("${key}");`;
   });
-  return `let loaded;
-    const loadBuiltin = () => (loaded ??= process.getBuiltinModule("${name}"));
+  return `import { getBuiltin } from "${LOADER}";
+    let loaded;
+    const loadBuiltin = () => (loaded ??= getBuiltin("${name}"));
     const readBuiltin = (key) => loadBuiltin()[key];
     ${lines.join("\n")}`;
 }
@@ -35,9 +41,13 @@ function standIn(name) {
 export const lazyBuiltins = {
   name: "lazy-builtins",
   resolveId(id, importer, { kind }) {
+    if (id === LOADER) return id;
     const isReplaced = kind === "import-statement" && (LAZY.test(id) || LOADED.test(id));
     // One for each importer, so that what a module reads at once is read only by the threads that load that module.
     return isReplaced ? `${PREFIX}${id} ${importer}.js` : null;
   },
-  load: (id) => (id.startsWith(PREFIX) ? standIn(id.slice(PREFIX.length, id.indexOf(" "))) : null),
+  load(id) {
+    if (id === LOADER) return LOADER_SOURCE;
+    return id.startsWith(PREFIX) ? standIn(id.slice(PREFIX.length, id.indexOf(" "))) : null;
+  },
 };

@@ -1,21 +1,36 @@
-// The package on a Node that says that it is too old.
+// The package on a Node that says that it is old, and lacks what such a Node lacks.
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 
 const cwd = new URL("../../", import.meta.url);
-const { engines } = JSON.parse(readFileSync(new URL("package.json", cwd), "utf8"));
-const pretend = 'Object.defineProperty(process.versions, "node", { value: "20.9.0" })';
 const program = (file, call) => ["-e", `import("./dist/${file}").then((mesh) => mesh.${call})`];
+
+function runAs(version, args) {
+  const pretend = `delete process.getBuiltinModule;
+    Object.defineProperty(process.versions, "node", { value: "${version}" })`;
+  const all = ["--import", `data:text/javascript,${pretend}`, ...args];
+  return spawnSync(process.execPath, all, { cwd, encoding: "utf8" });
+}
 
 test.each([
   ["the command", ["runtime/index.js", "version"]],
   ["createMesh", program("index.js", "createMesh({})")],
   ["testMesh", program("testing/index.js", "testMesh({})")],
 ])("%s names the version that it requires", (_, args) => {
-  const all = ["--import", `data:text/javascript,${pretend}`, ...args];
-  const { status, stderr } = spawnSync(process.execPath, all, { cwd, encoding: "utf8" });
-  const minimum = /\d+\.\d+/.exec(engines.node)[0];
-  expect(stderr).toContain(`requires Node ${minimum} or later, and this is Node 20.9.0`);
-  expect(status).not.toBe(0);
+  for (const [version, minimum] of [
+    ["20.9.0", "20.19"],
+    ["21.7.3", "22.2"],
+    ["22.1.0", "22.2"],
+  ]) {
+    const { status, stderr } = runAs(version, args);
+    expect(stderr).toContain(`requires Node ${minimum} or later, and this is Node ${version}`);
+    expect(status).not.toBe(0);
+  }
+});
+
+test("a mesh runs on Node 22.2", () => {
+  const options =
+    '{ remoteKinds: { lamp: {} }, maxActive: 8, workers: 1, watchdogMs: 60000, log: "silent" }';
+  const call = `createMesh(${options}).then((started) => started.stop())`;
+  expect(runAs("22.2.0", program("index.js", call))).toMatchObject({ status: 0, stderr: "" });
 });

@@ -2,7 +2,7 @@
 
 import { defined } from "../../../coordination/primitives/values.ts";
 import { readStore } from "../../../platform/databases/store-plan.ts";
-import { MIN_NODE } from "../../../platform/node-version.ts";
+import { MIN_NODE, requiredNode } from "../../../platform/node-version.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import { dataFolder, type FrontEnd } from "../../command/front-end.ts";
 import { countOption, directoryOption, textOption } from "../../command/parameters.ts";
@@ -117,8 +117,8 @@ function memory({ memoryBytes, freeBytes }: Machine): Check {
 }
 
 function node({ node: version }: Machine): Check {
-  const grade = version.localeCompare(MIN_NODE, "en", { numeric: true }) >= 0 ? "ok" : "fail";
-  return checkLine("node", grade, version, `install Node ${MIN_NODE} or later`);
+  const required = requiredNode(version);
+  return checkLine("node", required ? "fail" : "ok", version, `install Node ${required} or later`);
 }
 
 function files({ openFiles }: Machine): Check {
