@@ -1,31 +1,43 @@
-/** Node's cache of compiled modules, from Node 22 on. Each thread would otherwise parse megabytes at every start. */
-import { readdirSync, rmSync, statSync } from "node:fs";
+/**
+ * Node's cache of compiled modules, from Node 22 on. Each thread would otherwise parse megabytes at every start.
+ *
+ * A cache has the strings of every module that the program loads, private ones too. So it must not be in `node_modules`
+ * or in the package, which isolated agents can read.
+ */
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import * as modules from "node:module";
+import { homedir } from "node:os";
+import { dirname, isAbsolute, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { attempt } from "../coordination/primitives/values.ts";
 import { packageUrl, runsFromSource } from "./package-files.ts";
 
 /** Most files in the cache. It has one for each path that a thread has loaded, and is emptied beyond this. */
 const MAX_FILES = 5_000;
+/** Where the starters of 0.7.0 keep their cache, below `node_modules`. */
+export const STARTER_CACHE: string = join(".cache", "node");
+/** The subdirectory that each release of Node makes in a cache. Before 22.8 its name is a hash. */
+const RELEASE_DIRECTORY = /^(v\d+\.\d+\.\d+-.+|[0-9a-f]{8})$/;
 
 interface CompileCache {
   enableCompileCache?(directory: string): unknown;
   flushCompileCache?(): void;
+  getCompileCacheDir?(): string | undefined;
 }
 
 const cache = modules as CompileCache;
 
 /**
  * Caches the modules that this thread loads from now on, unless it has a cache already. Never throws: a start without
- * the cache is only slower.
- *
- * The cache is executable, so it is kept in the package, and only by the package's owner. In Node's default directory,
- * another user could plant code. Coverage is less exact with cached code.
+ * the cache is only slower. Coverage is less exact with cached code.
  */
 export function useCompileCache(): void {
-  if (runsFromSource() || process.env.NODE_V8_COVERAGE) return;
-  const owner = attempt(() => statSync(packageUrl("dist/chunks")).uid);
-  if (owner === process.getuid?.()) cache.enableCompileCache?.(directory());
+  if (runsFromSource() || process.env.NODE_V8_COVERAGE || process.env.NODE_DISABLE_COMPILE_CACHE)
+    return;
+  attempt(() => {
+    if (cache.getCompileCacheDir?.() === undefined && cache.enableCompileCache && makePrivate())
+      cache.enableCompileCache(directory());
+  });
 }
 
 /** Writes what this thread has compiled so far, which Node otherwise does only at a graceful exit. */
@@ -33,15 +45,57 @@ export function saveCompileCache(): void {
   cache.flushCompileCache?.();
 }
 
-/** Empties a cache that has outgrown its limit. Never throws. */
-export function limitCompileCache(): void {
+/** Empties a cache that has outgrown its limit, and deletes the unused caches of 0.7.0. Never throws. */
+export function tidyCompileCaches(): void {
   attempt(() => {
     if (readdirSync(directory(), { recursive: true }).length > MAX_FILES)
       rmSync(directory(), { recursive: true });
   });
+  attempt(() =>
+    rmSync(fileURLToPath(packageUrl("dist/chunks/compile-cache")), { recursive: true }),
+  );
+  attempt(() => {
+    const starters = resolve("node_modules", STARTER_CACHE);
+    if (!compileCachesInUse().includes(starters)) emptyCompileCache(starters);
+  });
 }
 
-/** A build or an upgrade of the package deletes it. */
+/** The directories in which this thread, and the threads that it starts, may cache modules. */
+export function compileCachesInUse(): string[] {
+  const own = cache.getCompileCacheDir?.();
+  const inherited = process.env.NODE_COMPILE_CACHE;
+  return [...(own ? [dirname(own)] : []), ...(inherited ? [resolve(inherited)] : [])];
+}
+
+/**
+ * Deletes Node's files in a cache directory. Threads that already use the cache then write no more to it, and those that
+ * this thread starts later do not get it. Throws if a file cannot be deleted.
+ */
+export function emptyCompileCache(path: string): void {
+  const inherited = process.env.NODE_COMPILE_CACHE;
+  if (inherited && resolve(inherited) === path) delete process.env.NODE_COMPILE_CACHE;
+  if (!existsSync(path)) return;
+  for (const name of readdirSync(path).filter((each) => RELEASE_DIRECTORY.test(each)))
+    rmSync(join(path, name), { recursive: true, force: true, maxRetries: 3 });
+}
+
+/**
+ * Creates the cache's directory, and says whether only this user can use it. The cache is executable, so in Node's
+ * default directory another user could plant code. Under `sudo`, the home directory may be another user's.
+ */
+function makePrivate(): boolean {
+  const isOwn = (path: string): boolean => statSync(path).uid === process.getuid?.();
+  const caches = cacheHome();
+  if (!isOwn(existsSync(caches) ? caches : dirname(caches))) return false;
+  mkdirSync(directory(), { recursive: true, mode: 0o700 });
+  return isOwn(directory()) && (statSync(directory()).mode & 0o077) === 0;
+}
+
+function cacheHome(): string {
+  const named = process.env.XDG_CACHE_HOME ?? "";
+  return isAbsolute(named) ? named : join(homedir(), ".cache");
+}
+
 function directory(): string {
-  return fileURLToPath(packageUrl("dist/chunks/compile-cache"));
+  return join(cacheHome(), "mesh-30k", "compile-cache");
 }

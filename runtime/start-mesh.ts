@@ -3,7 +3,7 @@ import { workerData } from "node:worker_threads";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
 import { attempt } from "../coordination/primitives/values.ts";
-import { limitCompileCache, saveCompileCache, useCompileCache } from "../platform/compile-cache.ts";
+import { saveCompileCache, tidyCompileCaches, useCompileCache } from "../platform/compile-cache.ts";
 import { checkNodeVersion } from "../platform/node-version.ts";
 import { codeUrl } from "../platform/package-files.ts";
 
@@ -13,7 +13,7 @@ export async function startMesh(options: MeshOptions): Promise<Mesh> {
   options?.signal?.throwIfAborted();
   checkNotBundled();
   checkNotInAgentModule();
-  limitCompileCache();
+  tidyCompileCaches();
   useCompileCache();
   // Imported lazily: agent modules load the package entry point in every worker and need none of this code.
   const { bootMesh } = await import("./boot-mesh.ts");

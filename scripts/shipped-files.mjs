@@ -42,12 +42,5 @@ export function npmIgnore() {
     ...ENTRY_POINTS.map((name) => `/${name}.js`),
     ...CLIENT_BUNDLES.map((name) => `/client/${name}.js`),
   ];
-  return [
-    "*.*",
-    ...shipped.map((pattern) => `!${pattern}`),
-    "/bench/",
-    "/chunks/compile-cache/",
-    "/test/",
-    "",
-  ].join("\n");
+  return ["*.*", ...shipped.map((pattern) => `!${pattern}`), "/bench/", "/test/", ""].join("\n");
 }

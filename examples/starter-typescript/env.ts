@@ -1,7 +1,5 @@
 // Reads `.env` if there is one. A variable that is already set wins. Import this first, so that other modules see the values.
 import { existsSync, readFileSync } from "node:fs";
-import module from "node:module";
-import { resolve } from "node:path";
 import { parseEnv } from "node:util";
 
 if (existsSync(".env")) {
@@ -17,8 +15,3 @@ if (existsSync(".env")) {
     if (value) process.env[name] ??= value;
   }
 }
-
-// From Node 22 on, later starts reuse the compiled code. Worker threads read the variable.
-process.env.NODE_COMPILE_CACHE ??= resolve("node_modules/.cache/node");
-if ("enableCompileCache" in module && typeof module.enableCompileCache === "function")
-  module.enableCompileCache();

@@ -81,7 +81,6 @@ test.each([
     "typed.js": readFileSync(join(ROOT, "examples/starter-typescript/env.ts"), "utf8"),
     "show.js": `process.env = {};
       await import(process.argv[2]);
-      delete process.env.NODE_COMPILE_CACHE;
       console.log(JSON.stringify(process.env));`,
   });
   writeFileSync(join(directory, ".env"), content);

@@ -1,8 +1,10 @@
 // Builds the command that starts a process for untrusted agents. The process runs in its own namespaces under Node's
 // permission model, and dies with its parent.
+
 import { existsSync, statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
+import { emptyCompileCache } from "../../../platform/compile-cache.ts";
 import { codeUrl, runsFromSource } from "../../../platform/package-files.ts";
 import { resolvingFlags } from "../../../platform/worker-flags.ts";
 import { inNamespaces, whyNoNamespaces } from "./isolated-namespaces.ts";
@@ -22,7 +24,10 @@ export interface Reach {
 /** Used to start a program that is killed when its parent thread dies. */
 const SETPRIV = "/usr/bin/setpriv";
 
-/** Returns the command line. Throws InvalidOptionError if the required isolation cannot be provided. */
+/**
+ * Returns the command line, and empties the compile caches that the process could read. Throws InvalidOptionError if the
+ * required isolation cannot be provided.
+ */
 export function isolatedCommand(module: string, reach: Reach, heapMb: number): string[] {
   const host = fileURLToPath(codeUrl("network/adapters/isolated/isolated-host.ts"));
   const view = viewOf(module, reach.read, reach.dataDir);
@@ -31,9 +36,23 @@ export function isolatedCommand(module: string, reach: Reach, heapMb: number): s
   const node = [process.execPath, ...flags, ...resolvingFlags(process.execArgv), ...rules, host];
   const why = whyNoNamespaces();
   if (why !== undefined) checkWithout(reach, view, why);
+  for (const cache of view.caches) emptyOrRefuse(cache, why === undefined);
   const command = why === undefined ? inNamespaces(node, view, reach.network) : node;
   // Otherwise a looping process would outlive a killed worker.
   return existsSync(SETPRIV) ? [SETPRIV, "--pdeathsig", "KILL", ...command] : command;
+}
+
+function emptyOrRefuse(cache: string, isHidden: boolean): void {
+  try {
+    emptyCompileCache(cache);
+  } catch (error) {
+    if (isHidden) return;
+    throw new InvalidOptionError(
+      "agent.isolation",
+      cache,
+      `no compile cache that the agent can read; delete it, because this process cannot (${Object(error).code})`,
+    );
+  }
 }
 
 function checkWithout({ allowWithoutNamespaces }: Reach, { hidden }: View, why: string): void {

@@ -63,9 +63,12 @@ exec env -i setpriv --no-new-privs --bounding-set=-all --inh-caps=-all "$@"
 export function inNamespaces(command: readonly string[], view: View, network: boolean): string[] {
   const flags = "--user --map-root-user --mount --pid --fork --kill-child --ipc".split(" ");
   const shown = outermost([...SYSTEM, ...(network ? NAMES : []), ...view.shown]);
+  // Another process may fill a cache again. The module's own directory cannot be hidden.
+  const caches = view.caches.filter((path) => !view.shown.includes(path));
+  const hidden = outermost([...view.hidden, ...caches]);
   return [
     ...["unshare", ...flags, ...(network ? [] : ["--net"])],
-    ...["sh", "-c", ENTER, "sh", view.cwd, ...shown, "--", ...view.hidden, "--", ...command],
+    ...["sh", "-c", ENTER, "sh", view.cwd, ...shown, "--", ...hidden, "--", ...command],
   ];
 }
 
@@ -74,7 +77,11 @@ let tried: { readonly why: string | undefined } | undefined;
 /** Why namespaces are unavailable on this machine; undefined if they work. Tested once per thread. */
 export function whyNoNamespaces(): string | undefined {
   if (tried === undefined) {
-    const [program, ...args] = inNamespaces(["true"], { cwd: "/", shown: [], hidden: [] }, false);
+    const [program, ...args] = inNamespaces(
+      ["true"],
+      { cwd: "/", shown: [], hidden: [], caches: [] },
+      false,
+    );
     const { error, status, stderr } = spawnSync(program, args, { env: {}, encoding: "utf8" });
     const why = error?.message ?? (stderr.trim() || `exit ${status}`);
     tried = { why: status === 0 ? undefined : why };

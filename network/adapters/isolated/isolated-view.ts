@@ -2,10 +2,11 @@
 // them.
 
 import { existsSync, lstatSync, readdirSync, realpathSync } from "node:fs";
-import { dirname, join, resolve, sep } from "node:path";
+import { basename, dirname, join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import { attempt } from "../../../coordination/primitives/values.ts";
+import { compileCachesInUse, STARTER_CACHE } from "../../../platform/compile-cache.ts";
 import { packageUrl, runsFromSource } from "../../../platform/package-files.ts";
 
 /** The visible and hidden paths of an isolated process. */
@@ -16,6 +17,8 @@ export interface View {
   readonly shown: readonly string[];
   /** Paths inside `shown` that are hidden. */
   readonly hidden: readonly string[];
+  /** Compile caches inside `shown`, which have the strings of the program's private modules. */
+  readonly caches: readonly string[];
 }
 
 const OPEN_MODULE =
@@ -39,7 +42,17 @@ export function viewOf(module: string, read: readonly string[], dataDir: string 
   if (file !== undefined && hidden.some((path) => path === file || isWithin(file, path)))
     throw new InvalidOptionError("agent.module", file, OPEN_MODULE);
   const shown = [...program, ...loose, ...[packageRoot, ...own].flatMap(packagePaths)];
-  return { cwd: own[0] ?? packageRoot, shown: outermost(shown), hidden };
+  return { cwd: own[0] ?? packageRoot, shown: outermost(shown), hidden, caches: cachesIn(shown) };
+}
+
+function cachesIn(shown: readonly string[]): string[] {
+  const ofStarters = shown
+    .filter((path) => basename(path) === "node_modules")
+    .map((path) => join(path, STARTER_CACHE));
+  const isShown = (path: string): boolean =>
+    shown.some((folder) => path === folder || isWithin(path, folder));
+  const inUse = compileCachesInUse().filter((path) => bothEnds(path).some(isShown));
+  return [...new Set([...ofStarters, ...inUse])];
 }
 
 /** Finds owner-only entries and special files under a directory: keys, tokens, data directories and sockets. */
