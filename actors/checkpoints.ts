@@ -1,6 +1,7 @@
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { errorText } from "../coordination/primitives/values.ts";
+import { equalBytes } from "../mailbox/copy.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../mailbox/layout.ts";
 import { FULL } from "../mailbox/ring.ts";
 import { binaryHeadBytes, binaryIn, writeBinaryHead } from "../mailbox/values/binary.ts";
@@ -67,7 +68,7 @@ export class Checkpoints {
 
   /**
    * Writes the agent's snapshot into a slot that does not count until {@link commitSnapshot}; {@link discard} frees it.
-   * Throws SnapshotError when it cannot be saved, and whatever the behavior's `snapshot` throws.
+   * An unchanged snapshot keeps its slot. Throws SnapshotError when it cannot be saved, and whatever the behavior's `snapshot` throws.
    */
   prepare(cell: AgentCell): number {
     return this.#write(cell.self, cell.behavior.snapshot?.(cell.state));
@@ -93,16 +94,26 @@ export class Checkpoints {
     return binaryIn(this.bytesOf(agent));
   }
 
-  /** Makes a prepared snapshot the agent's newest. `durably`: the turn that produced it was a durable one. */
-  commitSnapshot(agent: number, slot: number, durably: boolean): void {
+  /**
+   * Makes a prepared snapshot the agent's newest. `isJournaled`: the journal gets it in this cycle instead of at the next
+   * checkpoint. `durably`: it also goes to the disk at once.
+   */
+  commitSnapshot(
+    agent: number,
+    slot: number,
+    durably: boolean,
+    isJournaled: boolean = durably,
+  ): void {
     const { view, counters } = this.#thread;
     const { journal } = this.#hooks;
-    if (slot !== this.#slots[agent]) {
+    const isChanged = slot !== this.#slots[agent];
+    if (isChanged) {
       view.custody.stamp(slot, SlotState.CHECKPOINT, counters.cycle);
       this.leave(agent);
       this.#put(agent, slot);
     }
-    journal?.saved(agent, slot, durably);
+    journal?.saved(agent, slot, isChanged, isJournaled);
+    if (durably) journal?.writeNow();
     this.#thread.touch();
   }
 
@@ -142,10 +153,9 @@ export class Checkpoints {
   #store(agent: number, length: number): number {
     const { codec, view } = this.#thread;
     const { custody } = view;
+    if (this.has(agent) && this.#equalsScratch(agent, length)) return this.#slots[agent];
     const slot = this.#allocate(length);
     if (slot === FULL) {
-      // A turn that left the state unchanged needs no space.
-      if (this.has(agent) && this.#equalsScratch(agent, length)) return this.#slots[agent];
       const problem =
         `(${length} bytes) does not fit: the worker's ${custody.bytes.length} bytes of shared memory ` +
         "are full (custodyBytes, --custody)";
@@ -174,8 +184,12 @@ export class Checkpoints {
   }
 
   #equalsScratch(agent: number, length: number): boolean {
-    const encoded = this.#thread.codec.bytes.subarray(0, length);
-    return Buffer.compare(this.bytesOf(agent), encoded) === 0;
+    const { codec, view } = this.#thread;
+    const slot = this.#slots[agent];
+    return (
+      view.custody.words[slot + SLOT_AUX] === length &&
+      equalBytes(codec, 0, view.custody, slot + SLOT_FRAME, length)
+    );
   }
 
   #error(code: string, agent: number, problem: string): SnapshotError {

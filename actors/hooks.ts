@@ -344,8 +344,13 @@ export interface JournalHooks {
   sent(key: readonly [number, number], place: number, digest: number): void;
   /** Marks a predecessor's states as changed, since they may be; states restored from the journal are not. */
   adopt(agents: Iterable<number>): void;
-  /** An agent's state has been saved in `slot`; with `now` it is journaled in this cycle if it fits. */
-  saved(agent: number, slot: number, now: boolean): void;
+  /**
+   * An agent's state has been saved in `slot`. Unless the journal has that state already, it gets it at the next
+   * checkpoint, or with `now` in this cycle if it fits.
+   */
+  saved(agent: number, slot: number, isChanged: boolean, now: boolean): void;
+  /** Sends this thread's states and outcomes to the disk after the open cycle, instead of with the next checkpoint. */
+  writeNow(): void;
   /** Records that an agent's state was deleted. */
   ended(agent: number): void;
   /** How a journaled operation ended at an agent. */

@@ -18,6 +18,26 @@ export function copyBytes(
   else to.bytes.set(from.bytes.subarray(word * 4, word * 4 + length), toWord * 4);
 }
 
+/** Whether `length` bytes at two word offsets are equal. */
+export function equalBytes(
+  one: WordMemory,
+  word: number,
+  other: WordMemory,
+  otherWord: number,
+  length: number,
+): boolean {
+  if (length > BY_WORDS) {
+    const bytes = one.bytes.subarray(word * 4, word * 4 + length);
+    return Buffer.compare(bytes, other.bytes.subarray(otherWord * 4, otherWord * 4 + length)) === 0;
+  }
+  const count = length >>> 2;
+  for (let i = 0; i < count; i++)
+    if (one.words[word + i] !== other.words[otherWord + i]) return false;
+  for (let i = count * 4; i < length; i++)
+    if (one.bytes[word * 4 + i] !== other.bytes[otherWord * 4 + i]) return false;
+  return true;
+}
+
 /** Copies `count` words from `source` to `words`; the ranges must not overlap. */
 export function copyWords(
   source: Int32Array,

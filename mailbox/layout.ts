@@ -239,6 +239,10 @@ export const SlotState = {
  */
 /** What main asks of the writer: a {@link Command}. */
 export const JOURNAL_COMMAND = 1;
+/** 1 if a thread has asked for a write since the writer began its last batch. */
+export const JOURNAL_REQUESTED = 2;
+/** When a turn last had to wait for space in a ring, ms of the mesh clock. */
+export const JOURNAL_HELD_F64 = 2;
 /** A {@link JournalState}. */
 export const JOURNAL_STATE = 32;
 /** While FAILING: the system error number, positive. */
@@ -253,6 +257,12 @@ export const JOURNAL_UNSAVED = 36;
 export const JOURNAL_RETRY_LOCK = 37;
 /** The latest value of {@link JOURNAL_COMPACTIONS_ASKED} for which the writer has rewritten the whole journal. */
 export const JOURNAL_COMPACTIONS_DONE = 38;
+/** The usual time of the last syncs, ms. */
+export const JOURNAL_SYNC_MS_F64 = 20;
+/** When the running sync began, ms of the mesh clock; 0 if none is running. */
+export const JOURNAL_SYNC_SINCE_F64 = 21;
+/** Bytes of all batches since the writer began. */
+export const JOURNAL_WRITTEN_F64 = 22;
 /** Written by main: batches replicated to another machine; `EVERYTHING` if nothing has to wait for replication. */
 export const JOURNAL_COPIED = 48;
 /** Sentinel for {@link JOURNAL_COPIED}: every batch counts as replicated. */

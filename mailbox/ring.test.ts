@@ -50,11 +50,6 @@ class Model {
     return RING_CELLS + (padding > 0 ? 0 : at) * 16;
   }
 
-  wrapAfter(cells: number): void {
-    const at = ((this.claim % CELLS) + CELLS) % CELLS;
-    if (at >= cells && this.claim - this.head <= at >> 3) this.claim += CELLS - at;
-  }
-
   abort(): void {
     this.claim = this.previousClaim;
     this.claimed.pop();
@@ -81,7 +76,6 @@ const frameBytes = fc.oneof(
 const command = fc.oneof(
   { weight: 6, arbitrary: fc.record({ kind: fc.constant("claim" as const), bytes: frameBytes }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("abort" as const) }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant("claim and wrap" as const) }) },
   { weight: 3, arbitrary: fc.record({ kind: fc.constant("publish" as const) }) },
   {
     weight: 4,
@@ -123,17 +117,6 @@ describe("a ring against an array queue", () => {
               if (word === FULL) break;
               fill(producer, word, step.bytes, id);
               mayAbort = true;
-              break;
-            }
-            case "claim and wrap": {
-              // Like a commit, which publishes the padding with the frames before it, and never alone.
-              const word = producer.tryClaim(64);
-              expect(word).toBe(model.tryClaim(64, ids));
-              if (word === FULL) break;
-              fill(producer, word, 64, ids++);
-              producer.wrapAfter(8 * 64);
-              model.wrapAfter(8);
-              expect(producer.claimed).toBe(model.claim | 0);
               break;
             }
             case "abort":
@@ -195,6 +178,42 @@ describe("a ring against an array queue", () => {
         expect(ring.tryClaim(bytes)).not.toBe(FULL);
       }),
     );
+  });
+});
+
+describe("a ring that rewinds", () => {
+  const visited = (ring: Ring, tail: number): number[] => {
+    const words: number[] = [];
+    ring.visit(tail, (word) => words.push(word));
+    return words;
+  };
+
+  test("has all of its space again, and the consumer sees only the new frames", () => {
+    const memory = memoryAt(10);
+    const [producer, consumer] = [ringOf(memory), ringOf(memory)];
+    const staleTail = consumer.tail;
+    producer.rewindAfter(8 * 64);
+    expect(producer.freeCells).toBe(CELLS);
+    fill(producer, producer.tryClaim(64), 64, 1);
+    producer.publish();
+    expect(visited(consumer, staleTail)).toEqual([]);
+    expect(visited(consumer, consumer.tail)).toEqual([RING_CELLS]);
+  });
+
+  test("stays where it is while a frame is unconsumed", () => {
+    const ring = ringOf(memoryAt(10));
+    fill(ring, ring.tryClaim(64), 64, 1);
+    ring.publish();
+    ring.rewindAfter(8 * 64);
+    expect(ring.claimed).toBe(11);
+  });
+
+  test("is completed by the successor of a producer that died halfway", () => {
+    const memory = memoryAt(10);
+    const successor = ringOf(memory);
+    Atomics.store(successor.words, RING_HEAD, CELLS);
+    successor.recoverProducer(0);
+    expect([successor.claimed, successor.tail, successor.freeCells]).toEqual([CELLS, CELLS, CELLS]);
   });
 });
 

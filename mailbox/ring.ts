@@ -122,14 +122,16 @@ export class Ring {
   }
 
   /**
-   * Continues at the start if the producer is past `bytes` and the consumer is close behind. The rest of the memory then
-   * stays untouched until a burst needs it. It counts as used until the consumer has passed it. Producer only.
+   * Continues at the start if the producer is past `bytes` and the ring is empty. The rest of the memory then stays
+   * untouched until a burst needs it. Producer only, and only if the consumer uses {@link visit}.
    */
-  wrapAfter(bytes: number): void {
+  rewindAfter(bytes: number): void {
     const at = this.#claimed & this.#mask;
-    if (at * CELL_BYTES < bytes || this.#cells - this.freeCells > at >>> 3) return;
-    this.#pad(at);
+    if (at * CELL_BYTES < bytes || this.freeCells < this.#cells) return;
     this.#claimed = (this.#claimed + this.#cells - at) | 0;
+    // The head first, so that the consumer never takes the skipped cells for frames.
+    Atomics.store(this.words, RING_HEAD, this.#claimed);
+    this.publish();
   }
 
   /** Cancels the last claim, including its padding. */
@@ -181,6 +183,8 @@ export class Ring {
       const tail = this.words[RING_NEXT_TAIL];
       if (((tail - this.#published) | 0) > 0) Atomics.store(this.words, RING_TAIL, tail);
     }
+    // The producer died within `rewindAfter`.
+    if (((this.head - this.tail) | 0) > 0) Atomics.store(this.words, RING_TAIL, this.head);
     // The successor reuses the uncommitted cycle's number for different frames.
     this.doubles[RING_NEXT_CYCLE_F64] = 0;
     this.#published = Atomics.load(this.words, RING_TAIL);
@@ -280,7 +284,7 @@ export class Ring {
    * The consumer calls {@link release} once it has stored the frames.
    */
   visit(tail: number, visit: (word: number, position: number) => void): void {
-    for (let position = this.#head; ((tail - position) | 0) > 0; ) {
+    for (let position = this.head; ((tail - position) | 0) > 0; ) {
       const at = position & this.#mask;
       const word = RING_CELLS + at * CELL_WORDS;
       const cells = (this.words[word + FRAME_LENGTH] + (CELL_BYTES - 1)) >>> 6;

@@ -1,4 +1,5 @@
-import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
+import { ringDoorbell } from "../../mailbox/doorbell.ts";
+import { JOURNAL_CONTROL_WORDS, JOURNAL_REQUESTED } from "../../mailbox/layout.ts";
 import { Ring, ringBytes } from "../../mailbox/ring.ts";
 import type { JournalPlan } from "./memory.ts";
 
@@ -10,6 +11,17 @@ export function journalBytes(threads: number, capacityBytes: number): number {
 /** The control words that the journal's writer shares with all threads. */
 export function journalControl(plan: JournalPlan): Int32Array {
   return new Int32Array(plan.memory, 0, JOURNAL_CONTROL_WORDS);
+}
+
+/** The control words as doubles. */
+export function journalDoubles(control: Int32Array): Float64Array {
+  return new Float64Array(control.buffer, control.byteOffset, JOURNAL_CONTROL_WORDS / 2);
+}
+
+/** Has the writer write and sync everything that the threads have published so far. */
+export function requestWrite(control: Int32Array): void {
+  Atomics.store(control, JOURNAL_REQUESTED, 1);
+  ringDoorbell(control);
 }
 
 /** The ring of a thread; each side makes its own view. */

@@ -10,6 +10,13 @@ export interface JournalStatus {
   readonly batches: number;
   /** Size of all segments, rounded up to whole KiB. */
   readonly bytes: number;
+  /** The usual time of the disk's last three syncs, or that of the running sync if it is longer, ms. */
+  readonly syncMs?: number;
+  /**
+   * What a day at the rate of the last ten minutes writes, bytes. On Linux this counts all files of the process, in whole
+   * pages; elsewhere only the journal.
+   */
+  readonly bytesPerDay?: number;
   /** What this run recovered at its start. */
   readonly restored: JournalRestored;
 }

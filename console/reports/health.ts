@@ -25,6 +25,7 @@ import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { backupLine } from "./backup-health.ts";
 import { trippedCircuits } from "./barriers.ts";
 import { describeDown, describeFailing, failingAgents, unreachableAgents } from "./concerns.ts";
+import { diskLines } from "./disk-health.ts";
 import { failedRunLines } from "./failed-runs.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 import { describeOutage } from "./silent-nodes.ts";
@@ -91,6 +92,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     ...(await failedRunLines(mesh).catch(unknownRuns)),
     ...modelLines(mesh),
     ...journalLines(mesh.status()),
+    ...diskLines(mesh.status()),
     ...storeLines(mesh.status(), nowMs),
     ...localAgentLines(mesh),
     ...(await damageLines(mesh)),

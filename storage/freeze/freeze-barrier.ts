@@ -26,7 +26,7 @@ type Continuation = () => void;
  */
 export class FreezeBarrier implements FreezeGate {
   readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "cycle">;
+  readonly #hooks: Pick<Hooks, "cycle" | "journal">;
   readonly #outbox: Outbox;
   readonly #resourceSnapshots: ResourceSnapshots;
   /** How often this thread has been frozen. */
@@ -41,7 +41,7 @@ export class FreezeBarrier implements FreezeGate {
 
   constructor(
     thread: ThreadContext,
-    hooks: Pick<Hooks, "cycle">,
+    hooks: Pick<Hooks, "cycle" | "journal">,
     outbox: Outbox,
     resourceSnapshots: ResourceSnapshots,
   ) {
@@ -104,6 +104,8 @@ export class FreezeBarrier implements FreezeGate {
 
   #stop(): void {
     const { view, wheel, releases, nowMs } = this.#thread;
+    // The timer of the next checkpoint stops too.
+    this.#hooks.journal?.writeNow();
     this.#hooks.cycle.commitCycle();
     this.#outbox.unsent.hold();
     wheel.stop(nowMs);

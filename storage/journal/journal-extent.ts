@@ -53,11 +53,14 @@ export class ExtentFile {
     this.#directory = join(dataDir, JOURNAL_DIRECTORY);
   }
 
-  /** Records the extent of the journal with this id, and waits for the disk. False when that fails. */
-  write(id: number, extent: JournalExtent): boolean {
+  /**
+   * Records the extent of the journal with this id, and waits for the disk. False when that fails. `isSynced`: the caller
+   * has synced the newest segment.
+   */
+  write(id: number, extent: JournalExtent, isSynced = false): boolean {
     try {
       // After a crash the system may still hold the end of the newest segment in memory only.
-      if (extent.last > 0) syncFile(join(this.#directory, segmentName(extent.last)));
+      if (extent.last > 0 && !isSynced) syncFile(join(this.#directory, segmentName(extent.last)));
       const file = openSync(this.#path, constants.O_WRONLY | constants.O_CREAT, 0o600);
       try {
         if (writeSync(file, textOf(id, extent), 0) < FILE_BYTES) return false;

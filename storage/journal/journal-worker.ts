@@ -1,6 +1,7 @@
 /** The journal writer's thread. It can block on the disk without blocking any other thread. */
 
 import { parentPort, workerData } from "node:worker_threads";
+import { DiskTimes } from "../../actors/thread/disk-times.ts";
 import { journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
 import type { JournalPlan } from "../../actors/thread/memory.ts";
 import { StoreProgress } from "../../actors/thread/store-progress.ts";
@@ -18,6 +19,7 @@ import {
   JOURNAL_ERRNO,
 } from "../../mailbox/layout.ts";
 import { ShapeTable } from "../../mailbox/values/shapes.ts";
+import { systemClock } from "../../platform/clock.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { openJournalFiles } from "./journal-files.ts";
 import { LiveEntries, type LiveParts } from "./journal-live.ts";
@@ -65,10 +67,15 @@ function serve(task: JournalTask): void {
   const { plan, threads } = task;
   const control = journalControl(plan);
   const extent = new ExtentFile(task.dataDir);
+  const disk = new DiskTimes(control);
   const writer = new JournalWriter(
     {
+      syncs: {
+        begin: () => disk.beginSync(systemClock.nowMs()),
+        end: () => disk.endSync(systemClock.nowMs()),
+      },
       extent: {
-        write: (now) => extent.write(task.mesh.id, now),
+        write: (now, isSynced) => extent.write(task.mesh.id, now, isSynced),
         advance: (now) => extent.advance(task.mesh.id, now),
         remove: () => extent.remove(),
       },
@@ -100,18 +107,14 @@ function serve(task: JournalTask): void {
       compactions = Atomics.load(control, JOURNAL_COMPACTIONS_ASKED);
       writer.compactAll();
     }
-    const hasWritten = writer.pump();
+    const hasWritten = writer.isDue && writer.pump();
     if (!writer.isCompactingAll) Atomics.store(control, JOURNAL_COMPACTIONS_DONE, compactions);
     if (writer.isFailing !== wasFailing)
       tellMain(wasFailing ? { recovered: true } : { failed: Atomics.load(control, JOURNAL_ERRNO) });
     if (hasWritten) continue;
     if (isOver()) break;
     lieDown(control);
-    if (
-      isOver() ||
-      isAsked() ||
-      ((writer.hasUpdates || writer.isBehindStore) && !writer.isFailing)
-    ) {
+    if (isOver() || isAsked() || (writer.isDue && !writer.isFailing)) {
       standUp(control);
       continue;
     }

@@ -1,17 +1,25 @@
+import { journalDoubles } from "../../actors/thread/journal-memory.ts";
 import { RetryLock, releaseRetryLock, tryRetryLock } from "../../actors/thread/retry-lock.ts";
 import type { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SEGMENT_BYTES, segmentHeader } from "../../mailbox/journal-batch.ts";
-import { EntryKind, entryMemory, NOTHING_LIVE } from "../../mailbox/journal-entry.ts";
+import {
+  ENTRY_SUBJECT,
+  EntryKind,
+  entryMemory,
+  NOTHING_LIVE,
+} from "../../mailbox/journal-entry.ts";
 import {
   JOURNAL_BATCHES,
   JOURNAL_ERRNO,
   JOURNAL_KIB,
+  JOURNAL_REQUESTED,
   JOURNAL_RETAINS,
   JOURNAL_STATE,
   JOURNAL_UNSAVED,
+  JOURNAL_WRITTEN_F64,
   JournalState,
 } from "../../mailbox/layout.ts";
 import type { Ring } from "../../mailbox/ring.ts";
@@ -76,9 +84,11 @@ export interface JournalWriterPorts {
   readonly wake: (thread: number) => void;
   /** Called when a batch is on disk; returns when the batch may be acknowledged. */
   readonly written?: (end: JournalPlace) => void;
-  /** Records the journal's extent; `write` returns false on failure. */
+  /** Called before and after each sync of a segment. */
+  readonly syncs?: { begin(): void; end(): void };
+  /** Records the journal's extent; `write` returns false on failure. `isSynced`: the newest segment is on disk. */
   readonly extent?: {
-    write(extent: JournalExtent): boolean;
+    write(extent: JournalExtent, isSynced: boolean): boolean;
     advance?(extent: JournalExtent): void;
     remove(): void;
   };
@@ -108,6 +118,7 @@ export class JournalWriter {
   /** Kept until they are on disk. */
   #inherited: readonly Uint8Array[];
   readonly #tails: Int32Array;
+  readonly #controlDoubles: Float64Array;
   /** Closed segments, oldest first. Those of this run have the ordinal that follows their last entry. */
   readonly #segments: { readonly number: number; readonly bytes: number; readonly end?: number }[];
   #file: JournalFile | undefined;
@@ -126,6 +137,10 @@ export class JournalWriter {
   #compactThrough = 0;
   /** The segment that was being written when the oldest was last found live. That search is too slow for every batch. */
   #foundLiveIn = -1;
+  /** The oldest segment that the extent on disk names. */
+  #recordedFirst = 0;
+  /** A segment may have been deleted since the directory was last synced, also by the previous run. */
+  #hasDeleted = true;
   #isFailing = false;
   /** Number of the newest segment that has a batch. */
   #lastWritten: number;
@@ -135,6 +150,7 @@ export class JournalWriter {
   constructor(ports: JournalWriterPorts, start: JournalStart) {
     this.#ports = ports;
     this.#start = start;
+    this.#controlDoubles = journalDoubles(ports.control);
     this.#live = start.live;
     this.#finished = ports.topology && FinishedMessages.of(ports.files);
     this.#inherited = start.inherited ?? [];
@@ -157,8 +173,23 @@ export class JournalWriter {
   get hasUpdates(): boolean {
     if (this.#inherited.length > 0) return true;
     const { rings } = this.#ports;
-    for (let i = 0; i < rings.length; i++) if (rings[i].tail !== rings[i].head) return true;
+    for (let i = 0; i < rings.length; i++)
+      if (((rings[i].tail - rings[i].head) | 0) > 0) return true;
     return false;
+  }
+
+  /**
+   * True when {@link pump} is to be called. Entries that no thread has requested a write for wait for a later batch, and
+   * so does the deletion of a segment without live entries.
+   */
+  get isDue(): boolean {
+    return (
+      Atomics.load(this.#ports.control, JOURNAL_REQUESTED) === 1 ||
+      this.#inherited.length > 0 ||
+      this.isBehindStore ||
+      this.#isFailing ||
+      (this.#compaction !== undefined && (!this.#compaction.isDead || this.isCompactingAll))
+    );
   }
 
   /** True when the store has a commit that the journal has not recorded. */
@@ -186,6 +217,8 @@ export class JournalWriter {
   /** The first half of {@link pump}, for callers that cannot block in between. Nothing is acknowledged yet. */
   write(): boolean {
     this.#draft.clear();
+    // Before the rings are read, so that a request for later entries is kept.
+    Atomics.store(this.#ports.control, JOURNAL_REQUESTED, 0);
     const hasUpdates = this.hasUpdates;
     const hasWork = hasUpdates || this.#compaction !== undefined || this.isBehindStore;
     if (!hasWork && !this.#isFailing) return false;
@@ -324,11 +357,17 @@ export class JournalWriter {
     const { rings } = this.#ports;
     const tails = this.#tails;
     this.#addShapes();
+    const lastStates = rings.map((ring, i) => lastStatesIn(ring, tails[i]));
     for (let pass = 0; pass < PASSES; pass++) {
       for (let i = 0; i < rings.length && (i === 0 || pass < PASSES - 1); i++) {
         const ring = rings[i];
         ring.visit(tails[i], (word) => {
-          if (passOf(Frame.kind(ring.words, word), i) === pass) this.#draft.add(ring, word);
+          const kind = Frame.kind(ring.words, word);
+          if (passOf(kind, i) !== pass) return;
+          const isReplaced =
+            kind === EntryKind.STATE &&
+            lastStates[i].get(ring.words[word + ENTRY_SUBJECT]) !== word;
+          if (!isReplaced) this.#draft.add(ring, word);
         });
       }
     }
@@ -343,8 +382,17 @@ export class JournalWriter {
   }
 
   /** Records that the newest segment has at least `bytes`; false when the record could not be written. */
-  #recordExtent(bytes: number, first: number = this.#segments[0]?.number ?? this.#number): boolean {
-    return this.#ports.extent?.write({ first, last: this.#number, bytes }) ?? true;
+  #recordExtent(bytes: number, first: number = this.#firstNeeded): boolean {
+    const extent = { first, last: this.#number, bytes };
+    const isRecorded = this.#ports.extent?.write(extent, this.#file !== undefined) ?? true;
+    this.#recordedFirst = isRecorded ? first : 0;
+    return isRecorded;
+  }
+
+  /** The oldest segment that may have live entries. Leaving out one that is about to be deleted saves that a sync. */
+  get #firstNeeded(): number {
+    const oldest = this.#segments[0]?.number ?? this.#number;
+    return this.#compaction?.isDead === true ? oldest + 1 : oldest;
   }
 
   /** Writes the draft and syncs it. */
@@ -358,7 +406,7 @@ export class JournalWriter {
       throw error;
     }
     try {
-      file.sync();
+      this.#sync(file);
     } catch (error) {
       // After a failed sync the cached pages may be lost, whatever a second sync reports, so continue in a new segment.
       // Truncate first, or a start after a crash would find a batch that was reported as failed.
@@ -370,7 +418,7 @@ export class JournalWriter {
     this.#inherited = [];
     this.#bytes += batch.length;
     const { extent, progress } = this.#ports;
-    const first = this.#segments[0]?.number ?? this.#number;
+    const first = Math.max(this.#firstNeeded, this.#recordedFirst);
     extent?.advance?.({ first, last: this.#number, bytes: this.#bytes });
     if (progress !== undefined) progress.journalBatch = this.#sequence;
     this.#storeCommits = this.#draftedCommits;
@@ -379,6 +427,7 @@ export class JournalWriter {
       this.#live.apply(memory, word, () => this.#ordinal + place);
     });
     this.#ordinal += this.#draft.count;
+    this.#controlDoubles[JOURNAL_WRITTEN_F64] += batch.length;
     Atomics.add(this.#ports.control, JOURNAL_BATCHES, 1);
     Atomics.store(this.#ports.control, JOURNAL_KIB, Math.ceil(this.#totalBytes() / 1024));
   }
@@ -405,7 +454,8 @@ export class JournalWriter {
   #releaseRingSpace(): void {
     const { rings, wake } = this.#ports;
     for (let i = 0; i < rings.length; i++) {
-      if (rings[i].head === this.#tails[i]) continue;
+      // An empty ring may have been rewound meanwhile.
+      if (((this.#tails[i] - rings[i].head) | 0) <= 0) continue;
       rings[i].release(this.#tails[i]);
       if (rings[i].isWaitedFor()) wake(i);
     }
@@ -426,8 +476,8 @@ export class JournalWriter {
           previousBytes: this.#bytes,
         }),
       );
-      file.sync();
-      files.syncDirectory();
+      this.#sync(file);
+      this.#syncDirectory();
     } catch (error) {
       file.close();
       files.remove(name);
@@ -467,15 +517,34 @@ export class JournalWriter {
     const { files } = this.#ports;
     const { number, bytes, rewritten } = this.#compaction as SegmentCompaction;
     // A record that still names this segment would stop the next start.
-    if (!this.#recordExtent(this.#bytes, number + 1)) this.#ports.extent?.remove();
+    if (this.#recordedFirst <= number && !this.#recordExtent(this.#bytes, number + 1))
+      this.#ports.extent?.remove();
+    // If this deletion reached the disk before the previous one, entries that this segment ends would be live again.
+    if (this.#hasDeleted) this.#syncDirectory();
     files.remove(segmentName(number));
-    // Sync before the next deletion. If that one reached the disk first, entries that it ends would be live again.
-    files.syncDirectory();
+    this.#hasDeleted = true;
+    // Otherwise the sync for the next segment covers it. An erasure must not wait for that.
+    if (this.isCompactingAll) this.#syncDirectory();
     this.#segments.shift();
     this.#compaction = undefined;
     // If most of the segment was live, compacting as often would rewrite the same entries repeatedly.
     if (rewritten > bytes / 2) this.#limit++;
     else this.#limit = Math.max(MIN_SEGMENTS, this.#limit - 1);
+  }
+
+  #sync(file: JournalFile): void {
+    const { syncs } = this.#ports;
+    syncs?.begin();
+    try {
+      file.sync();
+    } finally {
+      syncs?.end();
+    }
+  }
+
+  #syncDirectory(): void {
+    this.#ports.files.syncDirectory();
+    this.#hasDeleted = false;
   }
 
   #fail(error: unknown): void {
@@ -522,6 +591,16 @@ export class JournalWriter {
     for (const segment of this.#segments) bytes += segment.bytes;
     return bytes;
   }
+}
+
+/** By agent: the first word of its last STATE entry up to `tail`. A batch is atomic, so it needs no earlier one. */
+function lastStatesIn(ring: Ring, tail: number): Map<number, number> {
+  const { words } = ring;
+  const last = new Map<number, number>();
+  ring.visit(tail, (word) => {
+    if (Frame.kind(words, word) === EntryKind.STATE) last.set(words[word + ENTRY_SUBJECT], word);
+  });
+  return last;
 }
 
 /**

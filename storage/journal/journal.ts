@@ -2,8 +2,15 @@ import { createHash, randomInt } from "node:crypto";
 import { closeSync, existsSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import { Worker } from "node:worker_threads";
+import { DiskTimes } from "../../actors/thread/disk-times.ts";
 import { diskError, unsavedError } from "../../actors/thread/journal-error.ts";
-import { journalBytes, journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
+import {
+  journalBytes,
+  journalControl,
+  journalDoubles,
+  journalRing,
+  requestWrite,
+} from "../../actors/thread/journal-memory.ts";
 import type { JournalPlan, MeshPlan } from "../../actors/thread/memory.ts";
 import { RetryLock, releaseRetryLock } from "../../actors/thread/retry-lock.ts";
 import type { StoreProgress } from "../../actors/thread/store-progress.ts";
@@ -30,11 +37,13 @@ import {
   JOURNAL_RETAINS,
   JOURNAL_STATE,
   JOURNAL_UNSAVED,
+  JOURNAL_WRITTEN_F64,
   JournalState,
 } from "../../mailbox/layout.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
 import { createScratchFile } from "../../platform/files/scratch-file.ts";
+import { storedBytes, WriteRate } from "../../platform/files/write-rate.ts";
 import { type FolderLock, lockFolder } from "../../platform/locks/directory-lock.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import { realPause, type Scheduler, systemLater } from "../../platform/scheduler.ts";
@@ -68,6 +77,9 @@ export const SEGMENT_BYTES: number = 8 * 1024 * 1024;
 /** Segment size with several nodes. It is smaller because agents wait while their new node reads the journal. */
 const COPIED_SEGMENT_BYTES = 1024 * 1024;
 const MIN_RING_BYTES = 1024 * 1024;
+/** Ring space for each of a worker's agents, and at most for all: a cascade's states must not wait for a slow disk. */
+const RING_BYTES_AN_AGENT = 1024;
+const MAX_AGENTS_RING_BYTES = 32 * 1024 * 1024;
 /** The entries for all one-way calls of one action, which must fit at once: see `named/transaction.ts`. */
 const ACTION_SENDS_BYTES = 6.5 * 1024 * 1024;
 /** What the writer allocates is its index of live messages, which a larger young generation would only copy. */
@@ -132,6 +144,7 @@ export class MeshJournal implements Journal {
   #inheritedLetters: readonly CutDeadLetter[] = [];
   #worker: Worker | undefined;
   #alarm: JournalAlarm | undefined;
+  #writeRate: WriteRate | undefined;
   #resumed = 0;
   /** The writer has ended. */
   #isOver = false;
@@ -274,6 +287,10 @@ export class MeshJournal implements Journal {
     });
     const alarm = new JournalAlarm(log, onIncident);
     this.#alarm = alarm;
+    const doubles = journalDoubles(this.#control);
+    // The system may not count the process's writes.
+    const written = (): number => Math.max(storedBytes(), doubles[JOURNAL_WRITTEN_F64]);
+    this.#writeRate = new WriteRate(systemClock, systemLater, written);
     onThreadMessage(this.#worker, (event: JournalWorkerEvent) => {
       if ("failed" in event) alarm.failing(diskError(event.failed), JOURNAL_RETRY_MS);
       else if ("recovered" in event) alarm.recovered();
@@ -326,6 +343,8 @@ export class MeshJournal implements Journal {
       run: this.#mesh.run,
       batches: Atomics.load(this.#control, JOURNAL_BATCHES) >>> 0,
       bytes: Atomics.load(this.#control, JOURNAL_KIB) * 1024,
+      syncMs: new DiskTimes(this.#control).syncMs(systemClock.nowMs()),
+      ...(this.#writeRate && { bytesPerDay: this.#writeRate.bytesPerDay }),
       restored: { ...this.#restored, operations: this.#resumed },
     };
   }
@@ -335,6 +354,7 @@ export class MeshJournal implements Journal {
       journalRing(this.plan, thread),
     );
     const tails = rings.map((ring) => ring.tail);
+    requestWrite(this.#control);
     await this.#waitUntil(() => rings.every((ring, i) => ((tails[i] - ring.head) | 0) <= 0));
   }
 
@@ -379,6 +399,7 @@ export class MeshJournal implements Journal {
       clearTimeout(late);
     }
     this.#isOver = true;
+    this.#writeRate?.stop();
     main?.abandon();
     this.#release();
     const isSaved =
@@ -420,12 +441,14 @@ export function openJournal(
 }
 
 /** The size of each thread's journal ring, bytes. */
-export function journalRingBytes({ maxPayloadBytes, topology }: JournalSettings): number {
+export function journalRingBytes(settings: JournalSettings): number {
+  const { maxPayloadBytes, topology, workers } = settings;
   // Half a ring must hold the longest entry (an operation with its map of agents), wherever the entry begins.
   const longest = Math.max(2 * maxPayloadBytes, maxPayloadBytes + topology.agents / 8) + 64 * 1024;
   // Beside those calls: the state, the reserve and the padding of `ThreadJournal.hasRoomFor`.
   const least = topology.named > 0 ? ACTION_SENDS_BYTES + 5 * maxPayloadBytes : MIN_RING_BYTES;
-  return 2 ** Math.ceil(Math.log2(Math.max(least, 4 * longest)));
+  const states = Math.min(MAX_AGENTS_RING_BYTES, (topology.agents / workers) * RING_BYTES_AN_AGENT);
+  return 2 ** Math.ceil(Math.log2(Math.max(least, 4 * longest, states)));
 }
 
 function meshOf(

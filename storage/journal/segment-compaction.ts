@@ -25,6 +25,8 @@ export class SegmentCompaction {
   readonly number: number;
   /** The segment's size. */
   readonly bytes: number;
+  /** The segment is known to have nothing to rewrite, and is not read. */
+  readonly isDead: boolean;
   /** Bytes rewritten so far. */
   rewritten = 0;
   readonly #memory: EntryMemory;
@@ -32,10 +34,10 @@ export class SegmentCompaction {
   readonly #ordinals: number[] = [];
   #next = 0;
 
-  /** With `isDead`, the segment is known to have nothing to rewrite, and is not read. */
   constructor(files: JournalFiles, number: number, bytes: number, isDead = false) {
     this.number = number;
     this.bytes = bytes;
+    this.isDead = isDead;
     const name = segmentName(number);
     this.#memory = isDead ? entryMemory(new ArrayBuffer(0)) : readMemory(files, name);
     for (let offset = SEGMENT_BYTES; !isDead && offset < bytes; ) {

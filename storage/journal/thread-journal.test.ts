@@ -5,7 +5,13 @@ import { type JournalPlan, viewMemory } from "../../actors/thread/memory.ts";
 import { RetryLock, releaseRetryLock, tryRetryLock } from "../../actors/thread/retry-lock.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
-import { Count, JOURNAL_ERRNO, JOURNAL_STATE, JournalState } from "../../mailbox/layout.ts";
+import {
+  Count,
+  JOURNAL_BATCHES,
+  JOURNAL_ERRNO,
+  JOURNAL_STATE,
+  JournalState,
+} from "../../mailbox/layout.ts";
 import { recoverThread } from "../../runtime/dispatch/crash-recovery.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { MemoryJournal } from "../../test/support/memory-journal.ts";
@@ -50,7 +56,7 @@ async function harness(behavior: Partial<Behavior>, checkpointMs = 1_000_000): P
     { run: 1, segments: [], sequence: 1, ordinal: 1, live: new LiveEntries() },
   );
   const write = (): void => {
-    while (writer.pump());
+    while (writer.isDue && writer.pump());
     threads.settle();
   };
   return {
@@ -73,6 +79,11 @@ const counter: Partial<Behavior<{ n: number }, number>> = {
   restore: (n) => ({ n: n as number }),
 };
 const COUNTER = counter as Partial<Behavior>;
+
+/** Lets a checkpoint period of 50 ms pass. */
+function passCheckpoint(settle: () => void, clock: { nowMs: number }): void {
+  for (let i = 0; i < 6; i++, clock.nowMs += 10) settle();
+}
 
 function stateOf(found: RecoveredJournal, agent: number): unknown {
   // Decodes one msgpack number.
@@ -286,10 +297,48 @@ describe("states that no caller waits for", () => {
     settle();
     write();
     expect(stateOf(found(), 1)).toBeUndefined();
-    clock.nowMs += 60;
-    write();
+    passCheckpoint(settle, clock);
     write();
     expect(stateOf(found(), 1)).toBe(6);
+  });
+
+  test("are not journaled again if a turn leaves them unchanged", async () => {
+    const { main, settle, write, control, clock } = await harness(COUNTER, 50);
+    const batches = [5, 0, 0, 1].map((add) => {
+      main.outbox.tell(0, 1, add, undefined, undefined);
+      passCheckpoint(settle, clock);
+      write();
+      return control[JOURNAL_BATCHES];
+    });
+    expect(batches).toEqual([1, 1, 1, 2]);
+  });
+
+  test("go to the disk with a durable turn that leaves them unchanged", async () => {
+    const { main, settle, write, found } = await harness(COUNTER);
+    main.outbox.tell(0, 1, 5, undefined, undefined);
+    main.outbox.tell(0, 1, 0, { durable: true }, undefined);
+    settle();
+    write();
+    write();
+    expect([stateOf(found(), 1), found().live.messageCount]).toEqual([5, 0]);
+  });
+
+  test("wait for a slow disk outside the ring, and then only the latest is written", async () => {
+    const { main, shard, settle, write, found, clock } = await harness(
+      { ...COUNTER, snapshot: (state) => `${(state as { n: number }).n}`.padEnd(20_000) },
+      50,
+    );
+    for (let round = 0; round < 20; round++) {
+      for (let agent = 0; agent < 8; agent++) main.outbox.tell(0, agent, 1, undefined, undefined);
+      passCheckpoint(settle, clock);
+    }
+    expect(shard.thread.counters.counts[Count.HANDLED]).toBe(160);
+    expect(shard.journal?.hasRoomFor([RING_BYTES / 8])).toBe(true);
+    write();
+    passCheckpoint(settle, clock);
+    write();
+    const bytes = found().live.states.get(7)?.value as Uint8Array;
+    expect(Buffer.from(bytes).toString("latin1")).toContain("20  ");
   });
 
   test("are discarded when the agent is restarted", async () => {
@@ -309,7 +358,7 @@ describe("states that no caller waits for", () => {
 test("a turn waits until the journal has capacity for its completion", async () => {
   const { shard, settle, write } = await harness({
     ...COUNTER,
-    snapshot: () => "x".repeat(20_000),
+    snapshot: (state) => `${(state as { n: number }).n}`.padEnd(20_000),
   });
   // A handler's first message from an agent waits for the disk.
   shard.outbox.tell(0, 1, 0, { durable: true }, undefined);
@@ -407,7 +456,7 @@ test("a message's origin identifies its thread and run", async () => {
 });
 
 test("outcomes that do not fit into the ring wait for the disk, and all are written", async () => {
-  const { shard, write, found } = await harness(COUNTER);
+  const { shard, settle, write, found, clock } = await harness(COUNTER, 50);
   const journal = shard.journal as ThreadJournal;
   const agents = RING_BYTES / 8;
   expect(journal.opened(7, new Uint8Array(8))).toBe(true);
@@ -415,6 +464,25 @@ test("outcomes that do not fit into the ring wait for the disk, and all are writ
   shard.commitCycle();
   expect([journal.hasRoom, journal.isWaiting]).toEqual([false, true]);
   for (let i = 0; i < 5; i++) write();
+  passCheckpoint(settle, clock);
+  write();
   expect(found().live.operations.get(7)?.outcomes.size).toBe(agents);
   expect([journal.hasRoom, journal.isWaiting]).toEqual([true, false]);
+});
+
+test("outcomes wait for the checkpoint, and then share one batch", async () => {
+  const { shard, settle, write, found, control, clock } = await harness(COUNTER, 1000);
+  const journal = shard.journal as ThreadJournal;
+  journal.opened(7, new Uint8Array(8));
+  shard.commitCycle();
+  write();
+  for (let agent = 0; agent < 8; agent++) {
+    journal.outcome(7, agent, 1);
+    shard.commitCycle();
+    write();
+  }
+  expect(control[JOURNAL_BATCHES]).toBe(1);
+  for (let i = 0; i < 20; i++) passCheckpoint(settle, clock);
+  write();
+  expect([control[JOURNAL_BATCHES], found().live.operations.get(7)?.outcomes.size]).toEqual([2, 8]);
 });

@@ -5,7 +5,12 @@ import type { SendDeduplicator } from "../../actors/sending/send-deduplicator.ts
 import { WriteAhead } from "../../actors/sending/write-ahead.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { diskError } from "../../actors/thread/journal-error.ts";
-import { journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
+import {
+  journalControl,
+  journalDoubles,
+  journalRing,
+  requestWrite,
+} from "../../actors/thread/journal-memory.ts";
 import type { JournalPlan } from "../../actors/thread/memory.ts";
 import {
   isRetryLockFree,
@@ -13,11 +18,9 @@ import {
   releaseRetryLock,
   tryRetryLock,
 } from "../../actors/thread/retry-lock.ts";
-import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import { type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
 import { copyBytes, type WordMemory } from "../../mailbox/copy.ts";
-import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { FRAME_BYTES, FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { type Header, writeHeader } from "../../mailbox/header.ts";
@@ -41,6 +44,7 @@ import {
 } from "../../mailbox/journal-entry.ts";
 import {
   JOURNAL_ERRNO,
+  JOURNAL_HELD_F64,
   JOURNAL_STATE,
   JOURNAL_UNSAVED,
   JournalState,
@@ -49,6 +53,7 @@ import {
 } from "../../mailbox/layout.ts";
 import { FULL, type Ring } from "../../mailbox/ring.ts";
 import type { PayloadCodec } from "../../mailbox/values/payload.ts";
+import { CheckpointSchedule } from "./checkpoint-schedule.ts";
 
 /** A callback for when the ring is on disk up to a position. */
 interface Waiting {
@@ -61,14 +66,16 @@ interface Waiting {
   readonly entries?: readonly number[];
 }
 
-/** Delay before retrying what did not fit in the ring, ms. */
-const RETRY_MS = 1;
+/** Polling interval while a stop waits for the disk, ms. */
+const POLL_MS = 1;
 /** Maximum messages per DONE entry, and outcomes per OUTCOMES entry. */
 const ITEMS_AN_ENTRY = 1024;
 /** Cells that a SENT may take, padding included. */
 const SENT_CELLS = 2;
-/** The part of a large ring that is used while the writer keeps up, bytes. It holds several of the largest states. */
-const USUAL_RING_BYTES = 2 * 1024 * 1024;
+/** The part of a large ring that is used while the writer keeps up, bytes. */
+const USUAL_RING_BYTES = 1024 * 1024;
+/** With less of the ring free, its entries do not wait for the checkpoint. */
+const LEAST_FREE_SHARE = 2 / 3;
 
 type ThreadJournalHooks = Pick<Hooks, "cycle" | "gateway">;
 
@@ -77,8 +84,11 @@ type ThreadJournalHooks = Pick<Hooks, "cycle" | "gateway">;
  * written to the thread's ring and commit with the cycle. The ring is published after the commit and before the lanes,
  * so no agent can act on a message that the journal does not have. The writer thread reads the ring; `onDisk` reports
  * when entries are written.
+ *
+ * States and outcomes wait in the ring for the next checkpoint, at which all threads share one sync. Any other entry is
+ * durable work, and requests a write at once.
  */
-export class ThreadJournal implements JournalHooks, TimerTarget {
+export class ThreadJournal implements JournalHooks {
   /** The value of `operation` in this thread's durable messages. */
   readonly origin: number;
   /** Only main has one. */
@@ -91,7 +101,8 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   readonly #ring: Ring;
   readonly #otherRings: readonly Ring[];
   readonly #control: Int32Array;
-  readonly #checkpointMs: number;
+  readonly #controlDoubles: Float64Array;
+  readonly #schedule: CheckpointSchedule;
   readonly #isRestored: boolean;
   /** Twice the cells of the largest state: padding may take as much again. */
   readonly #spareCells: number;
@@ -117,8 +128,10 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   #states = new Map<number, number>();
   /** Agents whose state has changed since it was last written to the ring. */
   readonly #changed = new Set<number>();
-  /** A timer is scheduled to write those states. */
-  #isScheduled = false;
+  /** Where the states of the latest checkpoint end in the ring. */
+  #checkpointEnd = 0;
+  /** The open cycle requests a write. */
+  #isUrgent = false;
   /** Agents whose state was deleted. */
   #ended = new Set<number>();
   /** Agents whose turn waits for ring space; `#ending` has the turns whose end does. */
@@ -154,7 +167,11 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     this.origins = new OriginWaits(thread, this);
     this.origin = originOf(plan.run, view.thread);
     this.writeAhead = view.thread === 0 ? new WriteAhead(thread, this) : undefined;
-    this.#checkpointMs = plan.checkpointMs;
+    this.#controlDoubles = journalDoubles(this.#control);
+    this.#schedule = new CheckpointSchedule(thread, plan.checkpointMs, {
+      writeStates: () => this.#flush(),
+      requestWrite: () => this.#requestWrite(),
+    });
     this.#isRestored = plan.restored;
     this.#spareCells = 2 * cellsOf(ENTRY_BYTES + thread.plan.maxPayloadBytes);
     this.#headSeen = this.#ring.head;
@@ -169,23 +186,52 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   /** Completes a dead predecessor's publication. Call it before recovering the lanes: see `crash-recovery.ts`. */
   recover(committedCycle: number): void {
     this.#ring.recoverProducer(committedCycle);
+    this.#requestWrite();
   }
 
   /** True if the ring has space for the end of a durable turn, whatever the size of its state. */
   get hasRoom(): boolean {
-    return this.#freeCells() >= this.#spareCells;
+    return this.#fits(this.#spareCells);
   }
 
   /** Requeues an agent once the ring has space. */
   hold(agent: number): void {
     this.#held.add(agent);
-    this.#ring.wantRoom();
+    this.#waitForRoom();
   }
 
   /** Calls `then` once the ring has space for the end of a turn. */
   whenRoom(then: () => void): void {
     this.#ending.push(then);
+    this.#waitForRoom();
+  }
+
+  #waitForRoom(): void {
+    this.#controlDoubles[JOURNAL_HELD_F64] = this.#thread.nowMs;
     this.#ring.wantRoom();
+  }
+
+  /** Sends this thread's states and outcomes to the disk after the open cycle, instead of with the next checkpoint. */
+  writeNow(): void {
+    this.#isUrgent = true;
+  }
+
+  #requestWrite(): void {
+    if (this.#ring.tail !== this.#ring.head) requestWrite(this.#control);
+  }
+
+  /** Claims space for an entry of durable work. Returns its first word, or FULL. */
+  #claim(bytes: number): number {
+    this.#isUrgent = true;
+    return this.#ring.tryClaim(bytes);
+  }
+
+  /** Whether this many cells are free. If not, the caller will wait for the writer. */
+  #fits(cells: number): boolean {
+    if (this.#freeCells() >= cells) return true;
+    this.#requestWrite();
+    this.#isUrgent = true;
+    return false;
   }
 
   /** Journals the prepared message; false, with nothing written, if there is no space. */
@@ -198,8 +244,8 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     const bytes = FRAME_BYTES + length;
     // Write handovers first: this message may be one of them coming back.
     this.#writeHandedOver();
-    if (this.#freeCells() < this.#spareCells + 2 * cellsOf(bytes) + SENT_CELLS) return FULL;
-    const word = this.#ring.tryClaim(bytes);
+    if (!this.#fits(this.#spareCells + 2 * cellsOf(bytes) + SENT_CELLS)) return FULL;
+    const word = this.#claim(bytes);
     if (word === FULL) return FULL;
     const { words, doubles } = this.#ring;
     writeHeader(words, doubles, word, bytes, header);
@@ -223,7 +269,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     if (word === FULL) return false;
     const entries = [word];
     if (replaces !== undefined) {
-      const done = this.#ring.tryClaim(ENTRY_BYTES + ENTRY_ITEM_BYTES);
+      const done = this.#claim(ENTRY_BYTES + ENTRY_ITEM_BYTES);
       writeEntry(
         this.#ring.words,
         done,
@@ -243,7 +289,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   /** Journals a message from its frame at `at`; false if there is no space. */
   acceptAt(memory: WordMemory, at: number): boolean {
     const length = Frame.length(memory.words, at);
-    const word = this.#ring.tryClaim(length);
+    const word = this.#claim(length);
     if (word === FULL) return false;
     copyBytes(memory, at, this.#ring, word, length);
     return true;
@@ -259,7 +305,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     }
     // The ring wraps at most once, and a later claim still allows for its own padding.
     const padding = Math.min(lengths.length, 2) * cellsOf(FRAME_BYTES + longest);
-    return this.#freeCells() >= cells + padding;
+    return this.#fits(cells + padding);
   }
 
   /** Reserves space for a SENT entry, which an open turn's accepted message may need: see `send-deduplicator.ts`. */
@@ -269,7 +315,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
 
   /** Records a send of the unfinished turn identified by `key` (origin, sequence). */
   sent(key: readonly [number, number], place: number, digest: number): void {
-    const word = this.#ring.tryClaim(SENT_BYTES);
+    const word = this.#claim(SENT_BYTES);
     if (word === FULL) throw new Error(`no room in the journal's ring: free=${this.#freeCells()}`);
     writeSent(this.#ring, word, key, place, digest);
   }
@@ -314,8 +360,8 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     for (const { mark, frame } of this.#dead) {
       const length = frame === undefined ? 0 : Frame.length(new Int32Array(frame.buffer), 0);
       if (!this.hasRoomFor(frame === undefined ? [0] : [length - FRAME_BYTES, 0])) break;
-      if (frame !== undefined) ring.bytes.set(frame.subarray(0, length), ring.tryClaim(length) * 4);
-      writeDead(ring, ring.tryClaim(DEAD_BYTES), mark);
+      if (frame !== undefined) ring.bytes.set(frame.subarray(0, length), this.#claim(length) * 4);
+      writeDead(ring, this.#claim(DEAD_BYTES), mark);
       written++;
     }
     this.#dead.splice(0, written);
@@ -349,7 +395,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   includeOtherThreads(): boolean {
     const ring = this.#ring;
     if (ring.dirty || this.#otherRings.every(({ tail, head }) => tail === head)) return true;
-    const word = this.hasRoomFor([0]) ? ring.tryClaim(ENTRY_BYTES) : FULL;
+    const word = this.hasRoomFor([0]) ? this.#claim(ENTRY_BYTES) : FULL;
     if (word === FULL) return false;
     writeEntry(ring.words, word, ENTRY_BYTES, EntryKind.DONE, 0, 0);
     this.#thread.touch();
@@ -374,7 +420,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
 
   /** Voids the record of messages finished here for the sector that begins with `agent`; false if there is no space. */
   voided(agent: number): boolean {
-    const word = this.hasRoomFor([0]) ? this.#ring.tryClaim(ENTRY_BYTES) : FULL;
+    const word = this.hasRoomFor([0]) ? this.#claim(ENTRY_BYTES) : FULL;
     if (word === FULL) return false;
     writeEntry(this.#ring.words, word, ENTRY_BYTES, EntryKind.BROUGHT, 0, agent);
     this.#thread.touch();
@@ -390,17 +436,18 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   /** How a journaled operation ended at an agent. */
   outcome(operation: number, agent: number, outcome: number): void {
     this.#outcomes.push(operation, agent, outcome);
+    this.#schedule.arm();
   }
 
-  /** An agent's state has been saved in `slot`; with `now` it is journaled in this cycle if it fits. */
-  saved(agent: number, slot: number, now: boolean): void {
+  /**
+   * An agent's state has been saved in `slot`. Unless the journal has that state already, it gets it at the next
+   * checkpoint, or with `now` in this cycle if it fits.
+   */
+  saved(agent: number, slot: number, isChanged: boolean, now: boolean): void {
     if (agent >= this.#thread.view.topology.agents) return;
-    if (now && this.#state(agent, slot)) return;
-    this.#changed.add(agent);
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    const { wheel, nowMs } = this.#thread;
-    wheel.schedule(nowMs + this.#checkpointMs, this, 0);
+    if (!isChanged && !(now && this.#changed.has(agent))) return;
+    if (!(now && this.#state(agent, slot))) this.#changed.add(agent);
+    this.#schedule.arm();
   }
 
   /** Records that an agent's state was deleted. */
@@ -414,8 +461,8 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   /** Journals the start of an operation; false if there is no space. */
   opened(operation: number, plan: Uint8Array): boolean {
     const length = OPENED_DATA * 4 + plan.length;
-    if (this.#freeCells() < this.#spareCells + 2 * cellsOf(length)) return false;
-    const word = this.#ring.tryClaim(length);
+    if (!this.#fits(this.#spareCells + 2 * cellsOf(length))) return false;
+    const word = this.#claim(length);
     if (word === FULL) return false;
     const { words, doubles, bytes } = this.#ring;
     writeEntry(words, word, length, EntryKind.OPENED, plan.length, 0);
@@ -426,7 +473,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   }
 
   closed(operation: number): boolean {
-    const word = this.#ring.tryClaim(OPENED_DATA * 4);
+    const word = this.#claim(OPENED_DATA * 4);
     if (word === FULL) return false;
     const { words, doubles } = this.#ring;
     writeEntry(words, word, OPENED_DATA * 4, EntryKind.CLOSED, 0, 0);
@@ -445,16 +492,14 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     this.#writeItems(EntryKind.DONE, this.#deadLettered, 2, true);
     if (this.#dead.length > 0) this.#writeDead();
     if (this.#ended.size > 0) this.#writeEnded();
-    if (!this.#ring.dirty) return;
-    if (this.#ring.capacityBytes >= 4 * USUAL_RING_BYTES) this.#ring.wrapAfter(USUAL_RING_BYTES);
-    this.#ring.prepare(cycle);
+    if (this.#ring.dirty) this.#ring.prepare(cycle);
   }
 
   #writeEnded(): void {
     const ended = this.#ended;
     this.#ended = new Set();
     for (const agent of ended) {
-      const word = this.hasRoom ? this.#ring.tryClaim(ENTRY_BYTES) : FULL;
+      const word = this.hasRoom ? this.#claim(ENTRY_BYTES) : FULL;
       if (word === FULL) this.#ended.add(agent);
       else writeEntry(this.#ring.words, word, ENTRY_BYTES, EntryKind.ENDED, agent, 0);
     }
@@ -476,11 +521,19 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
       }
       this.#open = [];
       this.#isFresh = true;
+      this.#isUrgent = true;
       this.#ring.wantRoom();
     }
-    if (!this.#ring.dirty) return;
-    this.#ring.publish();
-    ringDoorbell(this.#control);
+    const ring = this.#ring;
+    if (ring.dirty) {
+      ring.publish();
+      // Another node continues from the journal's copy. A burst must leave space for the time of a write.
+      this.#isUrgent ||=
+        this.#thread.plan.hasNodes === true ||
+        ring.freeCells < LEAST_FREE_SHARE * cellsOf(ring.capacityBytes);
+    }
+    if (this.#isUrgent) this.#requestWrite();
+    this.#isUrgent = false;
   }
 
   /** Checks the writer's progress; true if that settled any waiter. */
@@ -490,6 +543,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     const { head } = this.#ring;
     if (head === this.#headSeen && state === this.#stateSeen && !this.#isFresh) return false;
     this.#isFresh = false;
+    this.#ring.rewindAfter(USUAL_RING_BYTES);
     this.#headSeen = head;
     this.#stateSeen = state;
     const { fault } = this;
@@ -575,14 +629,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   /** Marks a predecessor's states as changed, since they may be; states restored from the journal are not. */
   adopt(agents: Iterable<number>): void {
     if (this.#isRestored && this.#thread.counters.committed === 0) return;
-    for (const agent of agents) this.saved(agent, 0, false);
-  }
-
-  /** Writes changed states while there is space, and retries the rest later. */
-  onTimer(): void {
-    const { wheel, nowMs } = this.#thread;
-    this.#isScheduled = !this.#flush();
-    if (this.#isScheduled) wheel.schedule(nowMs + RETRY_MS, this, 0);
+    for (const agent of agents) this.saved(agent, 0, true, false);
   }
 
   /**
@@ -591,10 +638,12 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
    */
   async flushAll(): Promise<void> {
     while ((!this.#flush() || this.isWaiting) && this.fault === undefined) {
+      this.writeNow();
       this.#hooks.cycle.commitCycle();
-      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
       this.poll();
     }
+    this.writeNow();
     this.#hooks.cycle.commitCycle();
     if (this.#changed.size + this.#dead.length > 0)
       Atomics.store(this.#control, JOURNAL_UNSAVED, 1);
@@ -610,16 +659,26 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     this.#open = [];
   }
 
-  /** Writes the changed states; false if some did not fit. */
+  /**
+   * Writes the changed states; false if some are left. A checkpoint falls behind a slow disk instead of filling the ring,
+   * so it waits for its earlier states, and takes at most half of the ring at a time.
+   */
   #flush(): boolean {
+    if (this.#changed.size === 0) return true;
+    const ring = this.#ring;
+    const { claimed: from, head } = ring;
+    const unwritten = (this.#checkpointEnd - head) | 0;
+    if (unwritten > 0 && unwritten <= ((from - head) | 0)) return false;
+    const leastFree = this.#freeCells() - cellsOf(ring.capacityBytes / 2);
     for (const agent of this.#changed) {
       // Keep space in reserve for entries that a caller waits for.
-      if (this.#freeCells() < this.#spareCells * 2) return false;
+      if (this.#freeCells() < Math.max(leastFree, this.#spareCells * 2)) break;
       const slot = this.#checkpoints.slotOf(agent);
-      if (slot !== 0 && !this.#state(agent, slot)) return false;
+      if (slot !== 0 && !this.#state(agent, slot)) break;
       this.#changed.delete(agent);
     }
-    return true;
+    if (ring.claimed !== from) this.#checkpointEnd = ring.claimed;
+    return this.#changed.size === 0;
   }
 
   #state(agent: number, slot: number): boolean {
@@ -659,8 +718,8 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     while (next < list.length) {
       const count = Math.min(most, (list.length - next) / stride);
       const length = ENTRY_BYTES + count * ENTRY_ITEM_BYTES;
-      if (mayWait && this.#freeCells() < this.#spareCells + 2 * cellsOf(length)) break;
-      let word = this.#ring.tryClaim(length);
+      if (mayWait && !this.#fits(this.#spareCells + 2 * cellsOf(length))) break;
+      let word = kind === EntryKind.OUTCOMES ? this.#ring.tryClaim(length) : this.#claim(length);
       if (word === FULL) {
         if (mayWait) break;
         if (kind === EntryKind.OUTCOMES) {

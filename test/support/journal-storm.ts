@@ -27,6 +27,8 @@ const CUSTODY_BYTES = 4 * 1024 * 1024;
 const SEGMENT_BYTES = 24 * 1024;
 /** A slow turn awaits and sends this many times. */
 const SLOW_STEPS = 2;
+/** The longest sync of a slow disk, ms. It spans several checkpoints. */
+const SLOW_SYNC_MS = 200;
 const REST_STEPS = 2_000;
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 const SINK = {
@@ -99,6 +101,8 @@ class JournalStorm {
   #shard!: Dispatcher;
   #writer!: JournalWriter;
   #nowMs = 1_000_000;
+  /** The disk is busy with a slow sync until then. */
+  #slowUntilMs = 0;
   #epoch = 0;
   #run = 0;
   #life = 0;
@@ -163,7 +167,8 @@ class JournalStorm {
     if (this.#turnRandom.happens(0.03)) this.#tellFault();
     if (chance.happens(0.6)) this.#main.cycle();
     if (chance.happens(0.6)) this.#shard.cycle();
-    if (chance.happens(0.4)) this.#writer.pump();
+    if (chance.happens(0.004)) this.#slowUntilMs = this.#nowMs + chance.between(0, SLOW_SYNC_MS);
+    if (chance.happens(0.4) && this.#nowMs >= this.#slowUntilMs) this.#pump();
     if (chance.happens(0.3)) this.#wake();
     if (chance.happens(0.02))
       this.#disk.fault = chance.happens(0.5) ? undefined : chance.pick(JOURNAL_FAULTS);
@@ -177,12 +182,17 @@ class JournalStorm {
   async #rest(): Promise<void> {
     for (let idle = 0, i = 0; idle < 5 && i < REST_STEPS; i++) {
       const worked = [this.#main, this.#shard].map((thread) => thread.cycle()).some(Boolean);
-      const wrote = this.#writer.pump();
+      const wrote = this.#pump();
       const woken = this.#wake();
       this.#nowMs += 2;
       await settled();
       idle = worked || wrote || woken ? 0 : idle + 1;
     }
+  }
+
+  /** Like the writer's thread, it writes only what a thread has requested. */
+  #pump(): boolean {
+    return this.#writer.isDue && this.#writer.pump();
   }
 
   #wake(): boolean {

@@ -1,4 +1,10 @@
-import { journalBytes, journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
+import { DiskTimes } from "../../actors/thread/disk-times.ts";
+import {
+  journalBytes,
+  journalControl,
+  journalRing,
+  requestWrite,
+} from "../../actors/thread/journal-memory.ts";
 import type { JournalPlan } from "../../actors/thread/memory.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { PredictorKind } from "../../coordination/prediction/prediction.ts";
@@ -57,6 +63,9 @@ export class SimulatedJournal implements RunningJournal {
   readonly plan: JournalPlan;
   readonly tail: JournalTail;
   readonly cut: Cut | undefined;
+  /** Set it to slow the disk: the least time for a batch, ms. */
+  leastWriteMs = 0;
+  readonly #diskTimes: DiskTimes;
   readonly #time: VirtualTime;
   readonly #chance: SeededRandom;
   readonly #disk: JournalDisk;
@@ -109,6 +118,7 @@ export class SimulatedJournal implements RunningJournal {
     this.plan = plan;
     this.#rings = Array.from({ length: workers + 1 }, (_, thread) => journalRing(plan, thread));
     this.#control = journalControl(plan);
+    this.#diskTimes = new DiskTimes(this.#control);
     const last = read.segments.at(-1);
     const end = { segment: last?.number ?? 0, offset: last?.bytes ?? 0 };
     this.tail = new JournalTail(id.toString(36), disk, this.#control, end);
@@ -153,9 +163,14 @@ export class SimulatedJournal implements RunningJournal {
     }
     if (!writer.hasUpdates) return false;
     if (this.#options.isInstant === true) return writer.pump();
+    if (!writer.isDue) return false;
     this.#waits = "for the disk";
     const takesMs = this.#chance.happens(0.01) ? SLOW_MS : this.#chance.wait(WRITE_MS);
-    this.#time.later(takesMs, () => this.#isAlive() && this.#write(writer));
+    this.#diskTimes.beginSync(this.#time.currentMs);
+    this.#time.later(
+      Math.max(takesMs, this.leastWriteMs),
+      () => this.#isAlive() && this.#write(writer),
+    );
     return true;
   }
 
@@ -165,6 +180,7 @@ export class SimulatedJournal implements RunningJournal {
   }
 
   #write(writer: JournalWriter): void {
+    this.#diskTimes.endSync(this.#time.currentMs);
     if (this.#options.isCopied === false) {
       this.#waits = "for entries";
       writer.pump();
@@ -177,6 +193,7 @@ export class SimulatedJournal implements RunningJournal {
 
   async flushed(): Promise<void> {
     const tails = this.#rings.map(({ tail }) => tail);
+    requestWrite(this.#control);
     while (this.#rings.some(({ head }, i) => ((tails[i] - head) | 0) > 0))
       await new Promise<void>((resolve) => this.#time.later(1, () => this.#inside(resolve)));
   }

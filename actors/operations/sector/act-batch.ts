@@ -159,6 +159,8 @@ export class ActBatch {
 
   #end(): void {
     this.#reached = 0;
+    // A crash repeats the acts whose outcomes are not on disk.
+    this.#parts.hooks.journal?.writeNow();
     for (const { part } of this.#due.splice(0)) {
       part.isInBatch = false;
       this.#parts.onDone(part);
