@@ -14,12 +14,11 @@ import type { ThreadContext } from "../actors/thread/context.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import type { DelegationResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
+import { defined } from "../coordination/primitives/values.ts";
 import type { Span } from "../platform/logging/telemetry.ts";
+import { USUAL_TIMEOUT_MS as USUAL_MS } from "../supervisors/safeguards/modes.ts";
 import type { Safeguards } from "../supervisors/safeguards/safeguards.ts";
 import type { MainOperations } from "./main-operations.ts";
-
-/** Default timeout, ms. The operating mode may extend it. */
-const USUAL_MS = 5_000;
 
 /** A request for admission, with the selection that it is for. */
 interface Request extends OperationRequest {
@@ -53,12 +52,17 @@ export function openIngress(
   function runAdmitted<T>(
     name: string,
     request: Request,
-    task: () => Promise<T>,
+    task: (leftMs: number | undefined) => Promise<T>,
     annotate?: (span: Span, result: T) => void,
   ): Promise<T> {
     const admit = (): Promise<T> => {
-      const bound = spans.bound(task);
-      const run = (): Promise<T> => modes.run(request, bound);
+      let leftMs: number | undefined;
+      const bound = spans.bound(() => task(leftMs));
+      const run = (): Promise<T> =>
+        modes.run(request, (ms) => {
+          leftMs = ms;
+          return bound();
+        });
       return selector.refresh(request.select)?.then(run) ?? run();
     };
     return spans.run({ name }, admit, annotate);
@@ -86,20 +90,24 @@ export function openIngress(
   ): Request {
     // The orchestrator reports an invalid operation.
     const { priority, requiresCapabilities = [] } = operation ?? {};
-    const { select, signal } = options ?? {};
-    const known = { ...(priority !== undefined && { priority }), ...(signal && { signal }) };
-    return requestOf(name, known, select, requiresCapabilities);
+    const { select, signal, timeoutMs } = options ?? {};
+    return requestOf(name, defined({ priority, signal, timeoutMs }), select, requiresCapabilities);
   }
 
   function requestOf(
     operation: string,
-    options: { readonly priority?: number; readonly signal?: AbortSignal } | undefined,
+    options: Partial<Pick<OperationRequest, "priority" | "signal" | "timeoutMs">> | undefined,
     select: Selection,
     needs: readonly string[],
   ): Request {
-    const { priority = 1, signal } = options ?? {};
+    const { priority = 1, signal, timeoutMs } = options ?? {};
     const agents = (): number => count(select, needs);
-    return { operation, priority, signal, agents, scatters: true, select };
+    return { operation, priority, signal, timeoutMs, agents, scatters: true, select };
+  }
+
+  function taskRequest(options: TaskOptions | undefined): Request {
+    const request = requestOf("delegate", options, options?.to, []);
+    return { ...request, agents: () => 1, usualMs: DELEGATE_MS };
   }
 
   function count(select: Selection, needs: readonly string[]): number {
@@ -119,8 +127,8 @@ export function openIngress(
         ...requestOf("ask", options, select, needs),
         agents: () => Math.min(sample, count(select, needs)),
       };
-      return runAdmitted("mesh ask sample", request, () =>
-        asks.askMany(target, message, modes.withScaledTimeout(options, USUAL_MS)),
+      return runAdmitted("mesh ask sample", request, (leftMs) =>
+        asks.askMany(target, message, modes.withScaledTimeout(within(options, leftMs), USUAL_MS)),
       );
     },
 
@@ -129,7 +137,12 @@ export function openIngress(
       return runAdmitted(
         "mesh scatter-gather",
         request,
-        () => orchestrator.scatterGather(operation, options, USUAL_MS * modes.limits.patience),
+        (leftMs) =>
+          orchestrator.scatterGather(
+            operation,
+            within(options, leftMs),
+            USUAL_MS * modes.limits.patience,
+          ),
         annotateGather,
       );
     },
@@ -141,7 +154,12 @@ export function openIngress(
       return runAdmitted(
         "mesh cascade",
         request,
-        () => orchestrator.cascade(operation, options, USUAL_MS * modes.limits.patience),
+        (leftMs) =>
+          orchestrator.cascade(
+            operation,
+            within(options, leftMs),
+            USUAL_MS * modes.limits.patience,
+          ),
         annotateGather,
       );
     },
@@ -149,21 +167,21 @@ export function openIngress(
     broadcast(message, options) {
       const needs = options?.requiresCapabilities ?? [];
       const request = requestOf("broadcast", options, options?.select, needs);
-      return runAdmitted("mesh broadcast", request, () =>
-        orchestrator.broadcast(message, modes.withScaledTimeout(options, USUAL_MS)),
+      return runAdmitted("mesh broadcast", request, (leftMs) =>
+        orchestrator.broadcast(message, modes.withScaledTimeout(within(options, leftMs), USUAL_MS)),
       );
     },
 
     delegate(task, options) {
-      const request = { ...requestOf("delegate", options, options?.to, []), agents: () => 1 };
-      return runAdmitted("mesh delegate", request, () =>
-        delegations.delegate(task, modes.withScaledTimeout(options, DELEGATE_MS)),
+      return runAdmitted("mesh delegate", taskRequest(options), (leftMs) =>
+        delegations.delegate(task, modes.withScaledTimeout(within(options, leftMs), DELEGATE_MS)),
       );
     },
 
     reserve(task, options) {
-      const request = { ...requestOf("delegate", options, options.to, []), agents: () => 1 };
-      return runAdmitted("mesh delegate", request, () => delegations.reserve(task, options));
+      return runAdmitted("mesh delegate", taskRequest(options), (leftMs) =>
+        delegations.reserve(task, within(options, leftMs)),
+      );
     },
 
     release: (id, end) => delegations.release(id, end),
@@ -173,14 +191,19 @@ export function openIngress(
         ...requestOf("pipeline", options, undefined, []),
         agents: () => stages.length,
       };
-      return runAdmitted("mesh pipeline", request, () =>
+      return runAdmitted("mesh pipeline", request, (leftMs) =>
         runPipeline(
           { thread, delegations, asks },
           message,
           stages,
-          modes.withScaledTimeout(options, USUAL_MS),
+          modes.withScaledTimeout(within(options, leftMs), USUAL_MS),
         ),
       );
     },
   };
+}
+
+/** The options with what a wait for the mode has left of their timeout. */
+function within<Options>(options: Options, leftMs: number | undefined): Options {
+  return leftMs === undefined ? options : { ...options, timeoutMs: leftMs };
 }

@@ -38,6 +38,9 @@ export interface ModeEvent {
  * The operating mode of a mesh: it follows from the share of active agents unless an operator sets it. All nodes share
  * one mode; a change rejects with MESH_NODES_APART while the other nodes are unreachable.
  *
+ * A mode that no operator has set restricts nothing while fewer than ten agents are down or behind open breakers. Work
+ * that waits for a better mode rejects with MESH_MODE at its timeout.
+ *
  * A better mode is taken when the share has been two points above its threshold for 5 s. Agents that ended by
  * `ctx.stop()` on this node, and agents that are still joining, do not count as missing. From DEGRADED_MODERATE on,
  * operations avoid sectors with 95% or fewer active agents while there are others. Messages between agents are

@@ -20,14 +20,21 @@ import {
 import { unlessAborted } from "../../platform/until-aborted.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";
 
+/** Default timeout of an operation, ms. The operating mode may extend it. */
+export const USUAL_TIMEOUT_MS = 5_000;
+
 /** Maximum operations waiting for a better mode; further ones are refused. */
 const MAX_QUEUED = 256;
 /** Maximum operations waiting for human approval; further ones are refused. */
 const MAX_APPROVALS = 64;
+/** The longest delay of a timer, ms. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
 /** An operation or isolation that covers more than this share of the agents counts as mesh-wide. */
 const WIDE_SHARE = 0.5;
 /** In this mode and worse ones, operators are alerted and the state is saved. */
 const SEVERE = rankOf("DEGRADED_SEVERE");
+/** With fewer agents unavailable, a mode that no operator has set is only reported: one of four must not halt the others. */
+const MIN_UNAVAILABLE = 10;
 const ALL_ACTIVE = { unreachable: 0, finished: 0 } as const;
 
 /** The operating mode, on main. It follows the share of active agents and enforces each mode's restrictions. */
@@ -39,6 +46,10 @@ export class MeshModes implements Modes {
   #activeRate = 1;
   #isolatedRate = 0;
   #unreachable = 0;
+  /** Agents that are down, or behind an open breaker. */
+  #unavailable = 0;
+  /** The rank of the mode whose restrictions apply. */
+  #enforced = 0;
   #agents: number;
   /** The work that waits for a better mode, in order: the function that ends its wait, and its priority. */
   readonly #queue = new Map<() => void, number>();
@@ -59,7 +70,7 @@ export class MeshModes implements Modes {
   }
 
   get limits(): ModeLimits {
-    return MODES[rankOf(this.mode)].limits;
+    return MODES[this.#enforced].limits;
   }
 
   /** Updates the mode from the current counts; called about once a second. */
@@ -71,17 +82,20 @@ export class MeshModes implements Modes {
     this.#activeRate =
       total > free ? Math.max(0, active - free) / (total - free) : Number(total > 0);
     this.#agents = total;
-    this.#isolatedRate = total > 0 ? countIsolated(view) / total : 0;
+    const isolated = countIsolated(view);
+    this.#isolatedRate = total > 0 ? isolated / total : 0;
     // Restricting the mesh would not bring back an agent that has stopped itself, or whose device is offline.
     const { unreachable, finished } = active < total ? countExpectedInactive(view) : ALL_ACTIVE;
     const well = Math.min(total, active + unreachable + finished);
     this.#unreachable = unreachable;
+    this.#unavailable = Math.max(total - well, isolated);
     const from = this.mode;
     const isDue =
       !this.#forced &&
       this.#ports.peers.isLeader() &&
       this.#watch.update(well, total, this.#ports.nowMs(), this.#isolatedRate > WIDE_SHARE);
     if (isDue) this.#changed(from);
+    else this.#enforceIfDue();
     if (this.limits.healthyOnly) this.#markSectors();
   }
 
@@ -90,7 +104,7 @@ export class MeshModes implements Modes {
     return {
       mode: this.mode,
       description: this.#describe(rank),
-      restrictions: restrictionsOf(rank),
+      restrictions: restrictionsOf(this.#enforced),
       sinceMs: this.#sinceMs,
       activeRate: this.#activeRate,
       ...(this.#isolatedRate > 0 && { isolatedRate: this.#isolatedRate }),
@@ -129,6 +143,7 @@ export class MeshModes implements Modes {
     const from = this.mode;
     this.#forced = forced;
     if (this.#watch.force(mode)) this.#changed(from);
+    else this.#enforceIfDue();
   }
 
   /** Scales the default timeout for the current mode. A timeout that the caller chose is left alone. */
@@ -136,7 +151,7 @@ export class MeshModes implements Modes {
     options: O | undefined,
     usualMs: number,
   ): O {
-    if (this.mode === "FULL" || options?.timeoutMs !== undefined) return options as O;
+    if (this.#enforced === 0 || options?.timeoutMs !== undefined) return options as O;
     return { ...options, timeoutMs: usualMs * this.limits.patience } as O;
   }
 
@@ -161,9 +176,48 @@ export class MeshModes implements Modes {
     return this.#refusal(`messages of priority ${priority} are off`);
   }
 
-  /** Starts the work when the mode allows it: immediately, later, after human approval, or never (MESH_MODE). */
-  async run<T>(request: OperationRequest, work: () => Promise<T>): Promise<T> {
-    if (this.mode === "FULL") return work();
+  /**
+   * Starts the work when the mode allows it: immediately, later, after human approval, or never (MESH_MODE). `work` gets
+   * what is left of the timeout that the caller chose, if it had to wait.
+   */
+  async run<T>(request: OperationRequest, work: (leftMs?: number) => Promise<T>): Promise<T> {
+    if (this.#needOf(request) === "nothing") return work();
+    const { nowMs, later } = this.#ports;
+    const { operation, timeoutMs, usualMs = USUAL_TIMEOUT_MS, signal } = request;
+    const startedMs = nowMs();
+    const timeout = new AbortController();
+    const limitMs = timeoutMs ?? usualMs * this.limits.patience;
+    const expire = (): void =>
+      timeout.abort(this.#refusal(`${operation}: it could not begin within ${limitMs} ms`));
+    const cancel = later(Math.min(limitMs, MAX_TIMER_MS), expire);
+    const limited = AbortSignal.any(
+      signal === undefined ? [timeout.signal] : [signal, timeout.signal],
+    );
+    try {
+      // A default timeout is too short for a person, whose question has its own limit.
+      await this.#admit(request, limited, timeoutMs === undefined ? signal : limited);
+    } finally {
+      cancel();
+    }
+    if (timeoutMs === undefined) return work();
+    return work(Math.max(1, Math.floor(timeoutMs - (nowMs() - startedMs))));
+  }
+
+  /** Resolves when the work may begin. The signals end the two kinds of wait. */
+  async #admit(
+    request: OperationRequest,
+    recovery: AbortSignal,
+    consent: AbortSignal | undefined,
+  ): Promise<void> {
+    for (let need = this.#needOf(request); need !== "nothing"; need = this.#needOf(request)) {
+      if (need === "recovery") await this.#waitForRecovery({ ...request, signal: recovery });
+      else if (await this.#isApproved({ ...request, signal: consent })) return;
+    }
+  }
+
+  /** What the work has to wait for. Throws if the mode refuses it. */
+  #needOf(request: OperationRequest): "nothing" | "recovery" | "approval" {
+    if (this.#enforced === 0) return "nothing";
     if (this.#stopped) throw new MeshStoppedError();
     const { maxScatter, leastPriority, approval, halted } = this.limits;
     const { operation, priority } = request;
@@ -176,12 +230,10 @@ export class MeshModes implements Modes {
     }
     if (priority < leastPriority) {
       if (leastPriority === 3) throw this.#refusal(`${operation}: only priority 3 is allowed`);
-      await this.#waitForRecovery(request);
-      return this.run(request, work);
+      return "recovery";
     }
     const wide = agents > WIDE_SHARE * this.#agents;
-    const mayBegin = !(halted || (approval && wide)) || (await this.#isApproved(request, agents));
-    return mayBegin ? work() : this.run(request, work);
+    return halted || (approval && wide) ? "approval" : "nothing";
   }
 
   /** Rejects all waiting work; called when the mesh stops. */
@@ -212,10 +264,9 @@ export class MeshModes implements Modes {
   }
 
   /** Waits for human approval; false if the mode changes first. Rejects with MESH_APPROVAL if it is refused. */
-  async #isApproved(
-    { operation, priority, signal: wanted }: OperationRequest,
-    agents: number,
-  ): Promise<boolean> {
+  async #isApproved(request: OperationRequest): Promise<boolean> {
+    const { operation, priority, signal: wanted } = request;
+    const agents = request.agents();
     wanted?.throwIfAborted();
     const { approve } = this.#ports.operators;
     const what = `${operation} on ${agents} agents needs a person's consent`;
@@ -245,13 +296,12 @@ export class MeshModes implements Modes {
   }
 
   #changed(from: OperatingMode): void {
-    const { routes, log, listeners } = this.#ports;
+    const { log, listeners } = this.#ports;
     const to = this.mode;
     const rank = rankOf(to);
     const atMs = this.#ports.nowMs();
     this.#sinceMs = atMs;
-    routes.setMode(rank);
-    this.#markSectors();
+    this.#enforce();
     const activeRate = this.#activeRate;
     const forced = this.#forced;
     const alert = rank >= SEVERE;
@@ -259,10 +309,32 @@ export class MeshModes implements Modes {
     const facts = { event: "OPERATIONAL_MODE", from, to, activeRate, forced };
     if (alert) log.error(facts, `${message}; operators are needed`);
     else log.warn(facts, message);
-    const restrictions = restrictionsOf(rank);
+    const restrictions = restrictionsOf(this.#enforced);
     listeners.emit("mode", { from, to, atMs, activeRate, forced, restrictions, alert });
     // With several nodes, only one raises the alert.
     if (alert && rank > rankOf(from) && this.#ports.peers.isLeader()) this.#alert(to, atMs);
+    this.#reviewWork();
+  }
+
+  get #dueRank(): number {
+    return this.#forced || this.#unavailable >= MIN_UNAVAILABLE ? rankOf(this.mode) : 0;
+  }
+
+  /** The restrictions can begin or end while the mode stays. */
+  #enforceIfDue(): void {
+    if (this.#enforced === this.#dueRank) return;
+    this.#enforce();
+    this.#reviewWork();
+  }
+
+  #enforce(): void {
+    this.#enforced = this.#dueRank;
+    this.#ports.routes.setMode(this.#enforced);
+    this.#markSectors();
+  }
+
+  /** Applies new restrictions to the work that is scheduled or waits. */
+  #reviewWork(): void {
     // Scheduled operations were admitted when they needed no approval.
     if (this.limits.halted)
       this.#ports.cancelScheduled(this.#refusal("scheduled operations are cancelled"));
@@ -277,7 +349,7 @@ export class MeshModes implements Modes {
       onIncident({ atMs, subject: "orchestrator", error, decision: "escalate", delayMs: 0 });
     };
     const share = `${(this.#activeRate * 100).toFixed(1)} % of the agents are active`;
-    tell(`${share}; ${MODES[rankOf(mode)].restrictions.join("; ")}`);
+    tell([share, ...MODES[this.#enforced].restrictions].join("; "));
     if (operators.preserve === undefined)
       tell("the state is not preserved, because no destination is configured");
     operators

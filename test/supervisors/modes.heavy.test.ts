@@ -450,7 +450,7 @@ describe("EMERGENCY", () => {
     const mesh = await Guarded.of({}, {}, { preserve });
     for (let i = 0; i < 7; i++) {
       mesh.threads.clock.nowMs += 1_000;
-      mesh.guards.tick(2, 8);
+      mesh.guards.tick(20, 80);
     }
     await new Promise((resolve) => setImmediate(resolve));
     mesh.guards.modes.set("DEGRADED_SEVERE");

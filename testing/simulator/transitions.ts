@@ -61,7 +61,8 @@ export function followTransitions(
     if (mode !== knownMode)
       oracle.accuse("modes", `${knownMode}, and then ${mode} without an event`);
     const published = MODES[routes.mode]?.mode;
-    if (published !== mode) oracle.accuse("modes", `threads read ${published} in mode ${mode}`);
+    const enforced = guards.modes.status().restrictions.length === 0 ? "FULL" : mode;
+    if (published !== enforced) oracle.accuse("modes", `threads read ${published} in mode ${mode}`);
     const open = guards.circuits.list();
     for (const { target, state } of open) {
       const action = circuits.get(target)?.action;

@@ -114,6 +114,10 @@ export interface OperationRequest {
   /** True if it sends one message to each of many agents, so that the `maxScatter` limit applies. */
   readonly scatters: boolean;
   readonly signal: AbortSignal | undefined;
+  /** The timeout that the caller chose, ms. It includes any wait for the mode. */
+  readonly timeoutMs?: number | undefined;
+  /** Its default timeout, ms, if that is not the usual one. */
+  readonly usualMs?: number;
 }
 
 /** The agents of an attempt that were neither READY nor in CONFLICT, the skipped ones included. */

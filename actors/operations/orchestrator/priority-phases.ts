@@ -68,7 +68,13 @@ export async function runPhases(
 
   /** Requests admission again after a mode change. The new mode may delay the phase or require approval. */
   async function readmit(): Promise<void> {
-    const request = { agents: () => whole.agents.length, priority: plan.priority, signal };
+    const timeoutMs = settings.isTimeoutChosen ? settings.timeoutMs : undefined;
+    const request = {
+      agents: () => whole.agents.length,
+      priority: plan.priority,
+      signal,
+      timeoutMs,
+    };
     try {
       modeRefusal = undefined;
       await admit({ ...request, operation: "cascade", scatters: false }, async () => {
