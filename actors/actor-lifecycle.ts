@@ -64,6 +64,8 @@ export class ActorLifecycle implements LifecycleHooks {
   readonly #parts: ActorLifecycleParts;
   #behaviors: Behavior[] = [];
   readonly #childSlots: ChildSlots;
+  /** Rows of children that were quarantined, oldest first. An operator may have restarted some since. */
+  readonly #quarantinedChildren = new Set<number>();
   readonly #terminator: CellTerminator;
 
   constructor(parts: ActorLifecycleParts) {
@@ -138,7 +140,7 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#parts.contextIntegrity.forget(agent);
     this.#thread.remotes.reset(agent);
     view.lastErrors.clear(agent);
-    this.#clearRestarts(agent);
+    this.#clearCounts(agent);
     seedProfile(view.registry, agent, view.topology.classOf[agent]);
     return this.#start(agent, this.#behaviorOf(agent));
   }
@@ -219,8 +221,13 @@ export class ActorLifecycle implements LifecycleHooks {
     registry.state[agent] = STARTING;
     if (parent < 0) registry.flags[agent] &= ~FLAG_UNRESTORED;
     noteActs(registry, agent, behavior);
-    if (behavior.capabilities !== undefined)
-      setCapabilities(registry, agent, this.#parts.capabilities, behavior.capabilities);
+    const { capabilities } = this.#parts;
+    if (parent >= 0) {
+      // Only the names of the mesh have bits. `CapabilityGuard` finds a child's others in its behavior.
+      const known = behavior.capabilities?.filter((name) => capabilities.bitOf(name) >= 0);
+      setCapabilities(registry, agent, capabilities, known ?? []);
+    } else if (behavior.capabilities !== undefined)
+      setCapabilities(registry, agent, capabilities, behavior.capabilities);
     return cell;
   }
 
@@ -302,7 +309,7 @@ export class ActorLifecycle implements LifecycleHooks {
     const named = this.#name(cell.self);
     this.#parts.stopHooks.cleanUp(cell, cell.behavior, cell.state, { reason: "rolled-back" });
     try {
-      const state = this.#load(cell);
+      const state = cell.replaceState(() => this.#load(cell));
       if (!(state instanceof Promise)) finish(state);
       else
         this.#await(cell, state, (value) => {
@@ -482,11 +489,12 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#thread.touch();
   }
 
-  /** A row's new occupant does not inherit the restarts of the last one. */
-  #clearRestarts(agent: number): void {
+  /** A row's new occupant does not inherit the restarts or the processor time of the last one. */
+  #clearCounts(agent: number): void {
     const { restarts, childRestarts } = this.#thread.view.registry;
     restarts[agent] = 0;
     childRestarts[agent] = 0;
+    this.#thread.view.processorMs[agent] = 0;
   }
 
   /** Takes agents offline until their delayed restart, the last one first. Their mailboxes keep filling, within limits. */
@@ -538,6 +546,7 @@ export class ActorLifecycle implements LifecycleHooks {
     if (cell.parent >= 0 && this.#cells.cellOf(cell.self) !== cell) return;
     this.#close(cell, STOPPED, this.stoppedCode, reason);
     if (cell.parent < 0) return;
+    this.#quarantinedChildren.delete(cell.self);
     this.#cells.children.remove(cell.parent, cell.self);
     this.#cells.set(cell.self, undefined);
     if (cell.extras?.remote !== undefined) this.#thread.remotes.reset(cell.self);
@@ -554,6 +563,7 @@ export class ActorLifecycle implements LifecycleHooks {
     if (cell === undefined) return;
     this.end(cell, "quarantined");
     this.#close(cell, QUARANTINED, DeadLetterCode.QUARANTINED, reason);
+    if (cell.parent >= 0) this.#quarantinedChildren.add(agent);
   }
 
   stopIndex(agent: number, reason: EndReason): void {
@@ -614,15 +624,26 @@ export class ActorLifecycle implements LifecycleHooks {
   /** Starts a child and returns its ref. */
   spawn(parent: AgentCell, behavior: Behavior): number {
     const { view } = this.#thread;
-    const index = this.#childSlots.take();
+    const index = this.#childSlots.take(() => this.#stopQuarantinedChild());
     this.#cells.children.add(parent.self, index);
     parent.recordEffects()?.children.add(index);
     seedProfile(view.registry, index, view.registry.class[parent.self]);
     // The row's last child may have had another policy, and failures of its own.
     this.#hooks.supervisor.clearFailures(index);
-    this.#clearRestarts(index);
+    this.#clearCounts(index);
     this.#start(index, behavior, parent.self, parent.turn);
     return refOf(view.topology, view.registry, index);
+  }
+
+  /** A quarantined child stays for an operator to look at, until its place is needed. False if there is none. */
+  #stopQuarantinedChild(): boolean {
+    for (const child of this.#quarantinedChildren) {
+      this.#quarantinedChildren.delete(child);
+      if (this.#thread.view.registry.state[child] !== QUARANTINED) continue;
+      this.stopIndex(child, "failed");
+      return true;
+    }
+    return false;
   }
 
   /** Stops all agents in reverse order of start, concurrently. Resolves when the last hook has finished; main limits the wait. */

@@ -255,14 +255,18 @@ export function noteActs({ flags }: Registry, agent: number, { act }: Behavior):
 function converted(cell: AgentCell, next: Behavior): unknown {
   const { behavior, state } = cell;
   if (behavior.snapshot === undefined || next.restore === undefined) return state;
-  return next.restore(structuredClone(behavior.snapshot(state)), cell.context);
+  return restored(cell, next, behavior.snapshot(state));
 }
 
 /** The agent's state from before the switch. */
 function kept({ behavior, state, snapshot }: Before, cell: AgentCell): unknown {
   return snapshot === undefined || behavior.restore === undefined
     ? state
-    : behavior.restore(structuredClone(snapshot), cell.context);
+    : restored(cell, behavior, snapshot);
+}
+
+function restored(cell: AgentCell, behavior: Behavior, snapshot: unknown): unknown {
+  return cell.replaceState(() => behavior.restore?.(structuredClone(snapshot), cell.context));
 }
 
 /** Whether `whole` contains everything in `part`; it may have more properties. */

@@ -174,12 +174,13 @@ export class CellTerminator {
   #dispose(cell: AgentCell, reason: Ending, controller: AbortController | undefined): void {
     const { extras } = cell;
     // Only when something waits for it: an error's stack trace costs more than all the rest of a stop.
-    if (controller !== undefined || extras?.timers?.isSleeping === true) {
+    if ((controller ?? extras?.lifetime) !== undefined || extras?.timers?.isSleeping === true) {
       const error = new MeshError(
         "MESH_INCARNATION_ENDED",
         `this incarnation of ${cell.address} was ${reason}`,
       );
       controller?.abort(error);
+      extras?.lifetime?.abort(error);
       extras?.timers?.rejectSleeps(error);
     }
     extras?.timers?.cancelAll();

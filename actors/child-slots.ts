@@ -33,10 +33,13 @@ export class ChildSlots {
     this.#unseen = thread.view.topology.spawnBase;
   }
 
-  /** Takes a free row and gives it a new tag. Throws SpawnLimitError if there is none. */
-  take(): number {
+  /**
+   * Takes a free row and gives it a new tag. While there is none, it calls `makeRoom`, and throws SpawnLimitError when
+   * that returns false.
+   */
+  take(makeRoom: () => boolean): number {
     const mayReuse = this.#free.length >= FREE_BEFORE_REUSE;
-    const row = mayReuse ? (this.#free.shift() as number) : this.#findRow();
+    const row = mayReuse ? (this.#free.shift() as number) : this.#findRow(makeRoom);
     const { bornAfter, childTag } = this.#thread.view.registry;
     bornAfter[row] = this.#outbox.nextSequence();
     // A thread that sees the new tag must also see the new `bornAfter`: see `senderRefOf`.
@@ -52,7 +55,7 @@ export class ChildSlots {
     (isLost ? this.#lost : this.#free).push(row);
   }
 
-  #findRow(): number {
+  #findRow(makeRoom: () => boolean): number {
     const { registry, placement, thread } = this.#thread.view;
     while (this.#unseen < placement.length) {
       const row = this.#unseen++;
@@ -66,6 +69,7 @@ export class ChildSlots {
       if ((registry.flags[row] & FLAG_LOST) === 0) return row;
       this.#lost.push(row);
     }
+    while (this.#free.length + this.#lost.length === 0 && makeRoom());
     const released = this.#free.shift() ?? this.#lost.shift();
     if (released !== undefined) return released;
     const owners = placement.subarray(this.#thread.view.topology.spawnBase);

@@ -39,9 +39,10 @@ export const attachCommand: FrontEndCommand = frontEndCommand({
   ],
   run: async (frontEnd, { data, role, ...flags }): Promise<ReplOutcome> => {
     const model = languageModel(frontEnd.env, flags);
-    const line = await ControlClient.connect(dataFolder(frontEnd, data), frontEnd.env);
+    const directory = dataFolder(frontEnd, data);
+    const line = await ControlClient.connect(directory, frontEnd.env);
     if (role !== undefined) line.narrow("socket", role);
-    const repl = new Repl(frontEnd, line, model);
+    const repl = new Repl({ ...frontEnd, data: directory }, line, model);
     line.followAlerts((alert) => repl.noticeAlert(alert));
     try {
       if (repl.interactive)

@@ -40,6 +40,11 @@ export function workersThatFit(memoryBytes: number = memoryLimitBytes()): number
 const AGENTS_SHARE = 1 / 4;
 const MIN_AGENTS_MIB = 16;
 
+/** Bytes in use in this thread's heap, including garbage. */
+export function usedHeapBytes(): number {
+  return getHeapStatistics().used_heap_size;
+}
+
 /** The memory that the active named agents of this worker may take, bytes. About half of that is in its heap. */
 export function activeAgentBytes(
   workers: number,

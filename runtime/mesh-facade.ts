@@ -1,4 +1,4 @@
-import { resolveRef } from "../actors/resolve.ts";
+import { resolve, resolveRef } from "../actors/resolve.ts";
 import { addressIn, isName } from "../actors/thread/addresses.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../api/actor/errors.ts";
@@ -139,8 +139,13 @@ export abstract class MeshFacade {
     return this.#mainServices.stats();
   }
 
-  inspect(address: string): Promise<Inspection> {
-    return this.#services.actors.inspect(address);
+  async inspect(target: string | ActorRef): Promise<Inspection> {
+    if (typeof target !== "number") return this.#services.actors.inspect(target);
+    const { thread, view } = this.#mainServices.dispatcher;
+    const row = resolve(thread, target);
+    if (refOf(this.topology, view.registry, row) !== target)
+      throw new UnknownActorError(target, "the ref of a child that has not ended");
+    return this.#services.actors.inspect(addressIn(view, row));
   }
 
   why(address: string): Promise<Why> {

@@ -6,8 +6,9 @@ import type { ThreadView } from "../actors/thread/memory.ts";
 import { UnknownActorError } from "../api/actor/errors.ts";
 import type { AgentFilter, AgentListFilter, ListedAgent, Mesh } from "../api/mesh/mesh-api.ts";
 import type { AgentImpedance } from "../coordination/registry/agent-impedance.ts";
-import { VACANT_SLOT } from "../coordination/registry/agent-state.ts";
+import { NOT_STARTED, STOPPED, VACANT_SLOT } from "../coordination/registry/agent-state.ts";
 import type { CapabilityTable } from "../coordination/registry/capability.ts";
+import { rowsInUse } from "../coordination/registry/registry.ts";
 import {
   type ClusterSummary,
   readSectorSummary,
@@ -39,10 +40,22 @@ export function meshReader(
     return rows.filter((row) => registry.state[row] !== VACANT_SLOT);
   }
 
+  /** The children that descend from the agents of a selection, and have not ended. */
+  function childrenIn(selection: string | undefined): number[] {
+    const homes = selection === undefined ? undefined : new Set(rowsOf(selection));
+    const children: number[] = [];
+    for (let row = topology.spawnBase, end = rowsInUse(registry); row < end; row++) {
+      const exists = registry.state[row] !== NOT_STARTED && registry.state[row] !== STOPPED;
+      if (exists && homes?.has(routes.homeOf(row)) !== false) children.push(row);
+    }
+    return children;
+  }
+
   return {
     agents(filter: AgentFilter = {}): readonly AgentImpedance[] {
       const rows = rowsOf(filter.within ?? filter.capability ?? filter.class);
-      return statusReader.agents(filter, capabilities, rows);
+      const all = filter.children === true ? [...rows, ...childrenIn(filter.within)] : rows;
+      return statusReader.agents(filter, capabilities, all);
     },
 
     hasNamed: names !== undefined,

@@ -232,6 +232,7 @@ export class StatusReader {
       agents,
       turns: Atomics.load(control, CONTROL_TURNS) >>> 0,
       restarts: this.#workers.restartsOf(thread),
+      ...defined({ heapBytes: this.#view.heapBytes[thread] || undefined }),
       ...(current !== 0 && {
         current: { address: addressIn(this.#view, current - 1), sinceMs: Math.max(0, sinceMs) },
       }),
@@ -402,6 +403,7 @@ export class StatusReader {
     const { registry, topology, names } = this.#view;
     const row = {
       ...readRow(registry, topology, capabilities, index, this.#lasting.of(index)),
+      ...defined({ processorMs: this.#view.processorMs[index] || undefined }),
       isMeasured: totalDelayOf(registry, index) !== undefined,
       isProcessingMeasured: (registry.flags[index] & FLAG_PROCESSING_MEASURED) !== 0,
     };

@@ -90,7 +90,9 @@ export class AskSender {
     let cycle: number[] | undefined;
     // An ask from a callback between turns blocks no turn.
     const mayWait =
-      cell !== undefined && (cell.slot !== 0 || view.registry.state[asker] === STARTING);
+      cell !== undefined &&
+      options?.detached !== true &&
+      (cell.slot !== 0 || view.registry.state[asker] === STARTING);
     if (mayWait && !hasEnded) {
       edge = view.waits.add(asker, target);
       cycle = view.waits.findCycle(asker, target);

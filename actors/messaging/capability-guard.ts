@@ -152,7 +152,13 @@ export class CapabilityGuard {
     const { view } = this.#thread;
     const table = this.#parts.capabilities;
     const { registry } = view;
-    const has = (name: string): boolean => hasCapability(registry, row, table.bitOf(name));
+    const has = (name: string): boolean => {
+      const bit = table.bitOf(name);
+      if (bit >= 0 || row < view.topology.spawnBase) return hasCapability(registry, row, bit);
+      // Only its own thread knows a child's further capabilities, and it checks them before the turn.
+      if (view.placement[row] !== view.thread) return true;
+      return this.#parts.cells.cellOf(row)?.behavior.capabilities?.includes(name) === true;
+    };
     if (requires.every(has)) return undefined;
     // List only the missing ones: the resolution strategy removes all of `expected` from the agent.
     const expected = requires.filter((name) => !has(name));

@@ -7,7 +7,12 @@ import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
 import type { CellTable } from "../cell-table.ts";
 import type { DeadLetterSink, Hooks } from "../hooks.ts";
-import { ABANDONED_LETTER, DeadLetterCode, STORED_LETTER } from "../sending/dead-letter-code.ts";
+import {
+  ABANDONED_LETTER,
+  DeadLetterCode,
+  POISON_REASON,
+  STORED_LETTER,
+} from "../sending/dead-letter-code.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { GATEWAY_IDS } from "./gateway.ts";
 import type { ReplyRouter, ReplyRouterParts } from "./reply-router.ts";
@@ -26,8 +31,7 @@ const REFUSALS: Readonly<Record<number, string>> = {
   [DeadLetterCode.DROPPED_OLDEST]: "it was evicted from the mailbox by newer messages",
   [DeadLetterCode.STOPPED]: "it has stopped",
   [DeadLetterCode.QUARANTINED]: "it is in quarantine",
-  [DeadLetterCode.POISON]:
-    "the message killed its worker too often, by a crash or by running longer than watchdogMs",
+  [DeadLetterCode.POISON]: POISON_REASON,
   [DeadLetterCode.MESH_STOPPING]: "the mesh is stopping",
   [DeadLetterCode.UNKNOWN_ACTOR]: "there is no such actor",
   [DeadLetterCode.VOLATILE]: "it was lost with its worker",

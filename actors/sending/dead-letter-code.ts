@@ -22,3 +22,7 @@ export const DeadLetterCode = {
 export const STORED_LETTER = 1;
 /** In `hash` of a DEAD_LETTER frame: an ask whose caller was told that it timed out or was aborted. */
 export const ABANDONED_LETTER = 2;
+
+/** Ends the error of an ask that has become the dead letter `poison`. It is all that crosses threads and nodes. */
+export const POISON_REASON =
+  "the message killed its worker too often, by a crash or by running longer than watchdogMs";

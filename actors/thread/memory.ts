@@ -136,6 +136,10 @@ export interface MeshMemory {
   readonly registry: SharedArrayBuffer;
   readonly remoteSigns: SharedArrayBuffer;
   readonly lastErrors: SharedArrayBuffer;
+  /** By row: the time for which its agent has occupied its worker, ms (Float64). Unlike the registry, it is never stored. */
+  readonly processorMs: SharedArrayBuffer;
+  /** By thread: the bytes in use in a worker's heap, as of the last heartbeat period (Float64). */
+  readonly heapBytes: SharedArrayBuffer;
   readonly clusters: SharedArrayBuffer;
   readonly sectors: SharedArrayBuffer;
   readonly waits: SharedArrayBuffer;
@@ -198,6 +202,8 @@ export function createMemory(
     registry,
     remoteSigns: new SharedArrayBuffer(remoteSignsBytes(topology.rows)),
     lastErrors: new SharedArrayBuffer(lastErrorsBytes(agents)),
+    processorMs: new SharedArrayBuffer(topology.rows * Float64Array.BYTES_PER_ELEMENT),
+    heapBytes: new SharedArrayBuffer(threads * Float64Array.BYTES_PER_ELEMENT),
     clusters: new SharedArrayBuffer(clusterSummariesBytes(topology)),
     sectors: new SharedArrayBuffer(sectorSummariesBytes(topology)),
     waits: new SharedArrayBuffer(waitGraphBytes(waitGraphSize(topology, threads))),
@@ -243,6 +249,8 @@ export interface ThreadView {
   readonly registry: Registry;
   readonly remoteSigns: RemoteSigns;
   readonly lastErrors: LastErrors;
+  readonly processorMs: Float64Array;
+  readonly heapBytes: Float64Array;
   readonly clusters: ClusterSummaries;
   readonly sectors: SectorSummaries;
   readonly waits: WaitGraph;
@@ -294,6 +302,8 @@ export function viewMemory(plan: MeshPlan, thread: number, epoch: number): Threa
     registry,
     remoteSigns: createRemoteSigns(memory.remoteSigns, topology.rows),
     lastErrors: new LastErrors(memory.lastErrors, topology.agents),
+    processorMs: new Float64Array(memory.processorMs),
+    heapBytes: new Float64Array(memory.heapBytes),
     clusters: createClusterSummaries(memory.clusters, topology),
     sectors: createSectorSummaries(memory.sectors, topology),
     waits: new WaitGraph(memory.waits, waitGraphSize(topology, plan.threads), thread),

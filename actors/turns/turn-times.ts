@@ -120,6 +120,7 @@ export class TurnTimes {
     const stallMs = longestStallMs(threadDoubles, sinceMs, nowMs);
     const beforeMs = this.#beforeAwaitMs[agent];
     const workMs = stallMs === 0 ? 0 : this.#unpausedMs(nowMs - continuedMs, nowMs);
+    this.#thread.view.processorMs[agent] += workMs;
     this.lastMs = beforeMs + Math.min(awaitedMs, awaitedMs - stallMs + workMs);
     if (learns) observeProcessingWithin(registry, agent, this.lastMs, beforeMs + awaitedMs);
   }

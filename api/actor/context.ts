@@ -60,6 +60,11 @@ export interface AskOptions extends SendOptions {
    * It does not cut `ctx.timers.sleep` short.
    */
   readonly signal?: AbortSignal;
+  /**
+   * No turn of the asking agent waits for the answer, so the ask cannot be part of a deadlock. Set it in a callback, such
+   * as a socket's, which the mesh cannot tell from a turn that is awaiting something. Default false.
+   */
+  readonly detached?: boolean;
 }
 
 /** A request for a capability token. */
@@ -182,7 +187,12 @@ export interface ActorContext<Message = unknown, State = unknown> {
   readonly impedanceClass: ImpedanceClass;
   /** The message of the current turn. */
   readonly envelope: Envelope;
-  /** Aborts at the message's deadline, when the caller aborts the ask, and when the incarnation ends. */
+  /**
+   * In a turn: aborts at the message's deadline, when the caller aborts the ask, and when the incarnation ends.
+   *
+   * In `init` and `restore`: aborts when the incarnation ends, and when a rollback or reload runs the hook again. Read it
+   * once and pass it on, because a later read may fall into a turn.
+   */
   readonly signal: AbortSignal;
   readonly clock: Clock;
   readonly random: Random;

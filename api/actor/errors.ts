@@ -81,7 +81,7 @@ export class AskCycleError extends MeshError {
   constructor(path: readonly string[]) {
     super(
       "MESH_ASK_CYCLE",
-      `ask would never be answered, each waits for the next: ${path.join(" → ")}`,
+      `ask would never be answered, each waits for the next: ${path.join(" → ")}. If one of these asks is made by a callback, which no turn awaits, give it { detached: true }`,
     );
     this.path = path;
   }

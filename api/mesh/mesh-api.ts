@@ -175,6 +175,8 @@ export interface WorkerStatus {
   readonly agents: number;
   readonly turns: number;
   readonly restarts: number;
+  /** Bytes in use in its JavaScript heap, as of the last heartbeat period. Absent in a simulated mesh. */
+  readonly heapBytes?: number;
   /** The agent whose turn is running, and for how long, ms. */
   readonly current?: { readonly address: string; readonly sinceMs: number };
 }
@@ -316,6 +318,8 @@ export interface AgentFilter {
   readonly capability?: string;
   /** `sector-7`, `sector-7/cluster-4`, or `lamp:*` for the active agents of a kind. */
   readonly within?: string;
+  /** Also lists the spawned children on this node, of the agents that `within` selects. Default false. */
+  readonly children?: boolean;
   /** Slowest first, by latency plus queued work plus processing time. */
   readonly slow?: boolean;
   /** Maximum number of agents listed. Default 100. */
@@ -323,7 +327,7 @@ export interface AgentFilter {
 }
 
 /** Which agents `mesh.listAgents` lists. */
-export interface AgentListFilter extends AgentFilter {
+export interface AgentListFilter extends Omit<AgentFilter, "children"> {
   /** Worst first: agents that are down, then those with an error in the last five minutes, then the slowest. */
   readonly worst?: boolean;
   /** Only agents that stand for a device, a service or an adapter's remote system. */
@@ -469,10 +473,10 @@ export interface Mesh extends AsyncDisposable {
   ref(address: string): ActorRef;
   address(ref: ActorRef): string;
   /**
-   * Describes the agent, cluster or sector at an address. A named agent (`kind:key`) that is unloaded is read from the
+   * Describes the agent, cluster or sector at an address, or the actor of a ref. A named agent (`kind:key`) that is unloaded is read from the
    * store. Rejects with UnknownActorError if there is no such agent.
    */
-  inspect(address: string): Promise<Inspection>;
+  inspect(address: string | ActorRef): Promise<Inspection>;
   /** What an agent is processing and what blocks it: its message, pending asks, and a blocked worker's stack. */
   why(address: string): Promise<Why>;
   agents(filter?: AgentFilter): readonly AgentImpedance[];

@@ -11,7 +11,8 @@ export interface MeshFreezer extends Pick<Mesh, "freeze" | "thaw" | "cut" | "liv
 }
 
 /** Messages to actors from outside the mesh, and administrative actions on actors and workers. */
-export interface ActorAccess extends Pick<Mesh, "tell" | "inspect" | "why" | "restart" | "kill"> {
+export interface ActorAccess extends Pick<Mesh, "tell" | "why" | "restart" | "kill"> {
+  inspect(address: string): ReturnType<Mesh["inspect"]>;
   ask(
     target: Target | AskSelection,
     message: unknown,

@@ -50,7 +50,7 @@ export const inspectCommand: MeshCommand = meshCommand({
   help: "Show an agent, cluster or sector in detail: state, current message, queue, restarts.",
   details:
     "Works even when every worker is blocked; only the agent's own state is then unavailable. A named agent that is " +
-    "not active is read from the store.",
+    "not active is read from the store. A number is read as a ref, such as one in an agent's state.",
   parameters: { address: ADDRESS },
   examples: [
     "inspect sector-7/cluster-4/agent-12",
@@ -59,7 +59,7 @@ export const inspectCommand: MeshCommand = meshCommand({
   ],
   changes: false,
   run: async ({ mesh }, { address }): Promise<InspectionReport> => {
-    const found = await mesh.inspect(address);
+    const found = await mesh.inspect(/^\d+$/.test(address) ? Number(address) : address);
     const frozen = found.kind === "agent" ? await freezesOf(mesh, found.address) : [];
     return frozen.length === 0 ? found : { ...found, frozen };
   },

@@ -28,6 +28,7 @@ const AGENT_SORTS = [
   "queue",
   "reliability",
   "drift",
+  "cpu",
 ] as const;
 
 /** These list named agents, with other columns. */
@@ -79,6 +80,7 @@ const RANK: Readonly<Record<(typeof AGENT_SORTS)[number], (row: AgentRow) => num
   queue: (row) => row.currentQueueDepth,
   reliability: (row) => -row.reliabilityScore,
   drift: (row) => row.driftCoefficient,
+  cpu: (row) => row.processorMs ?? 0,
 };
 
 /** Reads a frame from shared memory. */
@@ -150,12 +152,12 @@ function agentRows(
   within: string | undefined,
   limit: number,
 ): readonly AgentRow[] {
-  const place = within === undefined ? {} : { within };
+  const place = { ...defined({ within }), children: true };
   // The mesh sorts by total delay itself. For other columns, all rows are read and sorted here on the main thread,
   // which does not block agents.
   return sort === "total"
     ? mesh.agents({ ...place, slow: true, limit })
-    : [...mesh.agents({ ...place, limit: mesh.topology.agents })]
+    : [...mesh.agents({ ...place, limit: mesh.topology.rows })]
         .sort((one, other) => RANK[sort](other) - RANK[sort](one))
         .slice(0, limit);
 }
@@ -179,14 +181,16 @@ export function renderFrame(frame: TopFrame, style: Style): string {
     frame.named !== undefined
       ? list(frame.named, namedColumns(frame.sort))
       : per === "agent"
-        ? list(
-            frame.agents,
-            frame.sort === "restarts"
-              ? withRestartsColumn(agentColumns(style))
-              : agentColumns(style),
-          )
+        ? list(frame.agents, columnsFor(frame.sort, style))
         : list(frame.groups, groupColumns(per, style)),
   ].join("\n");
+}
+
+function columnsFor(sort: TopSort, style: Style): Columns<TopFrame["agents"][number]> {
+  if (sort === "restarts") return withRestartsColumn(agentColumns(style));
+  if (sort !== "cpu") return agentColumns(style);
+  const { AGENT, ...others } = agentColumns(style);
+  return { AGENT, CPU: { right: ({ processorMs = 0 }) => formatDuration(processorMs) }, ...others };
 }
 
 /** The columns with RESTARTS after the agent's address, where a narrow terminal still shows it. */
@@ -235,5 +239,6 @@ function workerLine(worker: WorkerStatus, style: Style): string {
     current === undefined
       ? ""
       : `, ${shownAddress(current.address)} for ${formatDuration(current.sinceMs)}`;
-  return `${name}${state}${counts}${doing}`;
+  const heap = worker.heapBytes === undefined ? "" : `, heap ${formatBytes(worker.heapBytes)}`;
+  return `${name}${state}${counts}${heap}${doing}`;
 }

@@ -36,7 +36,7 @@ function assertSane(): void {
 
 describe("top", () => {
   test("every column has its own key, and q is not one of them", () => {
-    const keys = { agent: "tilpurdecs", cluster: "tiadbuhc", sector: "tiadbuhc" };
+    const keys = { agent: "tilpurdoecs", cluster: "tiadbuhc", sector: "tiadbuhc" };
     for (const per of TOP_LISTS) {
       const sorts = [...keys[per]].map((key) => sortOfKey(per, key));
       assert.deepEqual(sorts, [...sortsOf(per)]);

@@ -36,9 +36,11 @@ export function sortOfKey(per: TopList, key: string): TopSort | undefined {
   return sortsOf(per).find((sort) => keyOf(sort) === key);
 }
 
-/** The key of a column is its first letter, except for queue, because q quits, and restarts, because r is taken. */
+/** The columns whose first letter is taken: q quits, r sorts by reliability, and c by calls. */
+const OTHER_KEYS: Partial<Record<TopSort, string>> = { queue: "u", restarts: "e", cpu: "o" };
+
 function keyOf(sort: TopSort): string {
-  return sort === "queue" || sort === "restarts" ? sort[1] : sort[0];
+  return OTHER_KEYS[sort] ?? sort[0];
 }
 
 function listAfter(per: TopList): TopList {

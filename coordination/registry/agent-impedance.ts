@@ -43,6 +43,11 @@ export interface AgentImpedance {
   /** One-way latency, ms. */
   readonly currentLatencyMs: number;
   readonly currentProcessingMs: number;
+  /**
+   * Time for which its turns have occupied its worker, ms. Brief turns are sampled, and callbacks outside turns are not
+   * counted. Absent while it is 0, and for an agent of another node.
+   */
+  readonly processorMs?: number;
   /** Messages waiting, including those that its remote system reports. */
   readonly currentQueueDepth: number;
   /** ISO 8601; null before the first heartbeat. */

@@ -499,6 +499,7 @@ export class FakeMesh {
       clusterId: "",
       currentLatencyMs: index,
       currentProcessingMs: 100 - index,
+      processorMs: index,
       currentQueueDepth: index % 5,
       lastHeartbeat: null,
       impedanceScore: index * 10,

@@ -6,6 +6,7 @@ import { type ErrorReply, errorIn } from "../../../api/named/call.ts";
 import { ConflictError } from "../../../api/named/conflict-error.ts";
 import type { FailedTask } from "../../../api/operation/delegation.ts";
 import { notBegunIn } from "../../../api/operation/not-begun.ts";
+import { POISON_REASON } from "../../sending/dead-letter-code.ts";
 import type { Outcome, OutcomeKind } from "./task.ts";
 
 /** Characters that are kept of the reason for handing a task back. */
@@ -52,7 +53,7 @@ export function outcomeOfError(error: unknown, isNamed: boolean): Outcome {
 }
 
 function kindOfError(error: unknown, isNamed: boolean): OutcomeKind {
-  const { code } = Object(error);
+  const { code, message } = Object(error);
   if (isRefusal(error)) {
     // An adapter's agent passes on its server's 4xx as a refusal, but another server may accept the task.
     if (!isNamed) return code === "MESH_REMOTE_REFUSED" ? "crashed" : "answered";
@@ -61,6 +62,7 @@ function kindOfError(error: unknown, isNamed: boolean): OutcomeKind {
   }
   if (UNSENDABLE.includes(code)) return "answered";
   if (OVER.includes(code)) return "abandoned";
-  if (code === "MESH_UNDELIVERABLE") return "unable";
+  // A task that has killed one worker would kill the next.
+  if (code === "MESH_UNDELIVERABLE") return message.endsWith(POISON_REASON) ? "answered" : "unable";
   return code === "MESH_AGENT_FAILED" && !isNamed ? "crashed" : "failed";
 }

@@ -88,7 +88,8 @@ export const topCommand: MeshCommand = meshCommand({
     "Keys: g switches lists (agents, clusters, sectors), space pauses, and q quits. The bottom line shows the " +
     `key that sorts by each column. Agents can be sorted by ${sortsOf("agent").join(", ")}; clusters and sectors ` +
     `by ${sortsOf("sector").join(", ")}. TOTAL is the time until a new message would be handled: latency, queued ` +
-    "work and processing. Agents that have not been measured yet come last. Restarts lists only the agents that have " +
+    "work and processing. Agents that have not been measured yet come last. Spawned children are listed too. CPU is " +
+    "the time for which an agent's turns have occupied its worker. Restarts lists only the agents that have " +
     "restarted, with their children's restarts. Calls lists the active named " +
     "agents by their calls since they were loaded, and size all named agents by their stored bytes. With --json, or if the output is not " +
     "a terminal, prints a single frame.",

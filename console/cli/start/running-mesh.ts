@@ -208,7 +208,9 @@ export async function runMesh(
   ): Promise<StartOutcome> {
     const lineFor = (face: FrontEndName) =>
       localLine(mesh, frontEnd.commands, { authorizer, caller: ownerOf(face) });
-    const repl = settings.repl ? new Repl(frontEnd, lineFor("repl"), model) : undefined;
+    const repl = settings.repl
+      ? new Repl({ ...frontEnd, data: settings.data }, lineFor("repl"), model)
+      : undefined;
     const forget = reportEvents(mesh, (message) => (repl ? repl.notice(message) : tell(message)));
     const forgetAlerts = repl && mesh.on("alert", (alert) => repl.noticeAlert(alert));
     const over = new AbortController();

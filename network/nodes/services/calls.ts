@@ -58,7 +58,7 @@ export interface Calls {
   "letters.delete"(owners: LetterOwners): number;
   "resets.erase"(kind: string, where: object): number;
   kill: Mesh["kill"];
-  inspect: Mesh["inspect"];
+  inspect(address: string): ReturnType<Mesh["inspect"]>;
   why: Mesh["why"];
   heal(target: string, dryRun: boolean): HealResult;
 
@@ -74,7 +74,7 @@ export interface Calls {
     message: unknown,
     options: TellOptions,
   ): Exclude<ReceiptStatus, "waiting">;
-  "child.inspect": Mesh["inspect"];
+  "child.inspect"(address: string): ReturnType<Mesh["inspect"]>;
   "child.restart": Mesh["restart"];
   "child.kill": Mesh["kill"];
 
