@@ -54,7 +54,8 @@ const MAX_CAUSES = 3;
  * An agent is silent after 30 s without a report. A cluster is failing when it is silent or under 80% active, and a
  * sector when over half of its clusters are. With `--yes`, a failing cluster is isolated and then recovered, and a
  * blocked worker is healed. A failing sector is only isolated, because its cause is unknown. Unreachable devices and
- * services do not count against their cluster: isolating it would only cut off their neighbours.
+ * services do not make their cluster a failing one, because isolating it would only cut off their neighbours. A cluster
+ * that is under 80% active only because of them is reported as down.
  */
 export async function* walkRunbook(mesh: Mesh, target: string): AsyncGenerator<Finding> {
   const read = (): Promise<Sector> => readSector(mesh, target);
@@ -81,6 +82,8 @@ interface Sector {
   readonly nowMs: number;
   readonly clusters: readonly ClusterSummary[];
   readonly failing: readonly ClusterSummary[];
+  /** The clusters that would be failing, if their devices or services that do not answer counted against them. */
+  readonly down: readonly ClusterSummary[];
   readonly active: number;
   readonly total: number;
   /** How many of its agents stand for a device or service that does not answer. */
@@ -106,11 +109,13 @@ async function readSector(mesh: Mesh, target: string): Promise<Sector> {
   const frozen = frozenAt(mesh, target);
   const isFrozen = (address: string): boolean => frozen.some(({ scope }) => scope === address);
   const summary = mesh.sectors().find(({ sectorId }) => sectorId === target);
+  const running = clusters.filter(({ clusterId }) => !isFrozen(clusterId));
   return {
     target,
     nowMs,
     clusters,
-    failing: clusters.filter((each) => !isFrozen(each.clusterId) && fails(each)),
+    failing: running.filter(fails),
+    down: running.filter((each) => !fails(each) && clusterFails(each, nowMs)),
     active,
     total,
     unreachable: unreachable.length,
@@ -191,13 +196,24 @@ function checkCoordinator(sector: Sector, inspected: Inspection, probe: Probe): 
   return { step, state: "critical", found, proposals, decide };
 }
 
-function checkClusters({ target, nowMs, clusters, failing }: Sector): Finding {
+function checkClusters({ target, nowMs, clusters, failing, down }: Sector): Finding {
   const step = "3 Its clusters, one by one";
   const named = failing.slice(0, MAX_CLUSTERS);
   const found = named.map(
     ({ clusterId, activeCount, agentCount, lastUpdatedMs }) =>
       `${clusterId}: ${formatNumber(activeCount)} of ${formatNumber(agentCount)} active, reported ${agoOf(nowMs - lastUpdatedMs)}`,
   );
+  for (const { clusterId, activeCount, agentCount } of down.slice(0, MAX_CLUSTERS))
+    found.push(
+      `${clusterId}: ${formatNumber(agentCount - activeCount)} of ${formatNumber(agentCount)} agents are down, because their devices or services do not answer`,
+    );
+  if (failing.length === 0 && down.length > 0) {
+    found.push(
+      `${formatNumber(clusters.length - down.length)} of ${formatNumber(clusters.length)} clusters are working`,
+    );
+    const decide = ["why they do not answer: agents --remote --worst"];
+    return { step, state: "attention", found, decide };
+  }
   if (failing.length === 0) {
     const all = `${formatNumber(clusters.length)} clusters are working`;
     return { step, state: "ok", found: [all] };
@@ -216,13 +232,22 @@ function checkClusters({ target, nowMs, clusters, failing }: Sector): Finding {
   return { step, state: "critical", found, proposals, decide };
 }
 
-function checkWhole({ target, clusters, failing }: Sector, causes: readonly string[]): Finding {
+function checkWhole(
+  { target, clusters, failing, down }: Sector,
+  causes: readonly string[],
+): Finding {
   const step = "4 Does the whole sector fail?";
   const found = [
     `${formatNumber(failing.length)} of ${formatNumber(clusters.length)} clusters fail`,
+    ...(down.length > 0
+      ? [`in ${formatNumber(down.length)} others, devices or services are down`]
+      : []),
     ...causes,
   ];
-  if (!isWidespread(failing.length, clusters.length)) return { step, state: "ok", found };
+  if (!isWidespread(failing.length, clusters.length)) {
+    const isMostlyDown = isWidespread(failing.length + down.length, clusters.length);
+    return { step, state: isMostlyDown ? "attention" : "ok", found };
+  }
   const proposals = [
     isolation(target, target, "traffic leaves the sector until its cause is known"),
     { ...recovery(target, "only when its cause is gone"), person: true },

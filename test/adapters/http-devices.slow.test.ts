@@ -154,8 +154,17 @@ test("agents that miss probes cut off no neighbour that answers", async () => {
   expect(mesh.circuits.state("sector-1/cluster-1").state).toBe("CLOSED");
   expect((await mesh.ask("sector-1/cluster-1/agent-20", "work")).state).toBe(1);
   await until("they are down", () => mesh.status().agents.active === 8, 30_000);
-  for await (const { step, proposals = [] } of walkRunbook(mesh, "sector-1"))
-    expect(proposals, step).toEqual([]);
+  await until("their lead has counted them", () => mesh.clusters("sector-1")[0].activeCount === 8);
+  const findings = [];
+  for await (const finding of walkRunbook(mesh, "sector-1")) findings.push(finding);
+  for (const { step, proposals = [] } of findings) expect(proposals, step).toEqual([]);
+  expect(findings[2]).toMatchObject({
+    state: "attention",
+    found: [
+      expect.stringContaining("cluster-1: 12 of 20 agents are down"),
+      "0 of 1 clusters are working",
+    ],
+  });
 });
 
 test("heal reports agents that miss probes, and one good probe closes the breaker that they opened", async () => {
