@@ -236,7 +236,7 @@ describe("cascade and scatter", () => {
     const acting = { count: 20, p50: 1, p90: 1, p99: 1, within50: 1, withinWindow: 1 };
     host.mesh.outcome = () => ({ acting, coverage: 1 });
     const { out } = await host.say("cascade");
-    assert.match(out, /\ntimed +20 of the acts/);
+    assert.match(out, /\ntimed +20 of \d+ addressed/);
     assert.notMatch(out, /without a report/);
   });
 

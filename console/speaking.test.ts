@@ -29,6 +29,13 @@ describe("ask with a sample", () => {
     assert.deepEqual(calls, [`ask {"sample":10} "${question}" {}`]);
   });
 
+  test("--one-truth has the answers compared, and needs a sample", async () => {
+    const { calls } = await host.say("ask", "--one-truth", "version");
+    assert.deepEqual(calls, [`ask {"oneTruth":true} "version" {}`]);
+    const refused = await host.say("ask", "--one-truth", AGENT, "version");
+    assert.notInclude(refused.calls.join(), `ask ${AGENT}`);
+  });
+
   test("reports missing answers, and answers cannot control the terminal", async () => {
     host.mesh.groups = [
       { count: 2, outcome: { state: 1, value: { note: "\u001b[2Ja\nb" } }, agents: [] },

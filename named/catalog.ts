@@ -207,11 +207,17 @@ function entryOf(
 
 /** A remote kind has no state or actions here. */
 function remoteEntryOf(remote: RemoteKindSettings, index: number, codec: StateCodec): KindEntry {
-  const { name, idleMs, classIndex } = remote;
+  const { name, idleMs, classIndex, all } = remote;
   const ofClass = classIndex !== undefined && { impedanceClass: impedanceClassName(classIndex) };
   const entry = entryOf(name, index, { state: () => null, actions: {}, idleMs }, codec);
   const ofServices = remote.members !== undefined && ({ http: true } as const);
-  const outline = { ...entry.outline, remote: true, ...ofServices, ...ofClass } as const;
+  const outline = {
+    ...entry.outline,
+    remote: true,
+    ...ofServices,
+    ...ofClass,
+    ...(all !== undefined && { all }),
+  } as const;
   return { ...entry, remote, outline };
 }
 

@@ -64,7 +64,12 @@ export class MainOperations {
     const { thread, hooks, spans, asks, askSender } = main.dispatcher;
     const { random } = thread.ports;
     const { view } = thread;
-    const selector = new Selector(view, capabilities, () => outside.named?.selections());
+    const selector = new Selector(
+      view,
+      capabilities,
+      () => outside.named?.selections(),
+      thread.ports.log,
+    );
     const forecasts = new Forecasts(plan, view, behaviors, outside.named?.deviceConnections);
     this.selector = selector;
     this.resends = new Resends(thread, gathers);

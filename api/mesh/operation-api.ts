@@ -11,6 +11,7 @@ import type {
   ActingSummary,
   AgentPlan,
   ErrorSummary,
+  LeftOut,
   SkipCounts,
   SkipReason,
 } from "../operation/prediction.ts";
@@ -191,6 +192,8 @@ export interface GatherResult {
   readonly skipped: number;
   /** Number of skipped agents by reason; `outcomes()` names the agents. */
   readonly skippedBy: SkipCounts;
+  /** The devices that the selection left out; absent if there are none. */
+  readonly leftOut?: LeftOut;
   /** Agents that are known to have acted ÷ selected, 0 to 1. Without `hold`, an agent has acted when it is READY. */
   readonly coverage: number;
   /** READY ÷ addressed. */
@@ -320,6 +323,8 @@ export interface AskSelection {
 /** Answers grouped by value, the largest group first. */
 export interface AskGroups<Value = unknown> {
   readonly asked: number;
+  /** The devices that the selection left out; absent if there are none. */
+  readonly leftOut?: LeftOut;
   readonly responses: number;
   readonly groups: readonly {
     readonly count: number;

@@ -1,4 +1,4 @@
-import type { SkipCounts, SkipReason } from "./operation-api.ts";
+import type { LeftOut, SkipCounts, SkipReason } from "./operation-api.ts";
 
 /** The sum of several counts, reason by reason. */
 export function addSkipCounts(all: readonly (SkipCounts | undefined)[]): SkipCounts {
@@ -18,4 +18,13 @@ export function describeSkips(
     .sort(([, one], [, other]) => other - one)
     .map(([reason, count]) => `${format(count)} ${reason.replaceAll("_", " ")}`)
     .join(", ");
+}
+
+/** `devices (3 of gpu, 2 of pi)`, with the option that selects them. */
+export function describeLeftOut(leftOut: LeftOut): string {
+  const counts = Object.entries(leftOut);
+  const [[first]] = counts;
+  const devices = counts.map(([kind, count]) => `${count} of ${kind}`).join(", ");
+  const option = `remoteKinds.${counts.length === 1 ? first : "KIND"}.all`;
+  return `devices (${devices}): set ${option} to true to select them, or to false to end this notice`;
 }

@@ -19,6 +19,11 @@ export interface RemoteKindOptions {
    * With several nodes, only the listed ones are granted.
    */
   readonly capabilities?: readonly string[] | undefined;
+  /**
+   * Whether `all`, a sector, a cluster and a task without `to` select these devices. By default they do only in a mesh
+   * without fixed agents; in any other, results count the devices in `leftOut`. Services are never selected that way.
+   */
+  readonly all?: boolean | undefined;
   /** The kinds that these devices may call. By default, all kinds of the `kinds` module, and no remote kind. */
   readonly calls?: readonly string[] | undefined;
   /** How long an offline device stays listed, and a message without a deadline waits for it, ms. Default 600,000. */

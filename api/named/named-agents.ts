@@ -46,6 +46,8 @@ export interface KindOutline {
   readonly http?: true;
   /** For a remote kind: its `impedanceClass` option. */
   readonly impedanceClass?: ImpedanceClass;
+  /** For a remote kind: its `all` option. */
+  readonly all?: boolean;
 }
 
 /** The agents of one kind. An agent that was loaded from the store is in both counts. */

@@ -2,6 +2,7 @@
 
 import type { AskOptions } from "../actor/context.ts";
 import type { Answer, Conflict } from "../actor/result.ts";
+import type { LeftOut } from "./prediction.ts";
 
 /**
  * Options of `mesh.delegate`.
@@ -39,6 +40,8 @@ export interface DelegationResult<Value = unknown> {
   /** All agents that were tried, in order. */
   readonly tried: readonly string[];
   readonly hedged: boolean;
+  /** The capable devices that the selection left out; absent if there are none. */
+  readonly leftOut?: LeftOut;
   /** If the task has timed out in the queue: the agents of its selection that have lately refused such tasks, if any. */
   readonly refusals?: readonly TaskRefusal[];
   /** Set if the task has timed out in the queue while all agents that can do it were down or routed around. */

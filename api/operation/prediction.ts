@@ -52,6 +52,12 @@ export type SkipReason =
 /** Skipped agents by reason. A reason that did not occur is absent. */
 export type SkipCounts = Readonly<Partial<Record<SkipReason, number>>>;
 
+/**
+ * By remote kind: the devices that `all`, a sector or a cluster did not select, because the mesh also has fixed agents
+ * and the kind has no `all` option. They are in no other count.
+ */
+export type LeftOut = Readonly<Record<string, number>>;
+
 /** The plan for one agent. */
 export type AgentPlan =
   | {

@@ -18,7 +18,8 @@ import {
   timeoutParameter,
 } from "../command/message.ts";
 import { askNamed, isNameIn, messageFor } from "../command/named-call.ts";
-import { countOption, textOption } from "../command/parameters.ts";
+import { countOption, flagOption, textOption } from "../command/parameters.ts";
+import { leftOutLines } from "../reports/operation-page.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
@@ -33,7 +34,7 @@ const VALUE_LETTERS = 80;
 const SAMPLE = 100;
 
 /** Flags that select a sample. */
-const OF_SAMPLES: readonly string[] = ["sample", "capability", "select"];
+const OF_SAMPLES: readonly string[] = ["sample", "capability", "select", "oneTruth"];
 /** A word that can only be an address. If it stands alone, the message is missing. */
 const ADDRESSED = /^(?:\S+\/\S*|orchestrator|(?:sector|worker|spawned|outside)[-#]\S*)$/i;
 
@@ -85,6 +86,9 @@ export const askCommand: MeshCommand = meshCommand({
       "sample only agents with this capability",
     ),
     select: SELECT,
+    oneTruth: flagOption(
+      "the question has one right answer: quarantine the agents that contradict a clear majority of the sample",
+    ),
     timeout: timeoutParameter("5s"),
     priority: PRIORITY,
     ttl: TTL,
@@ -94,16 +98,22 @@ export const askCommand: MeshCommand = meshCommand({
     "ask sector-1/cluster-1/agent-1 hello --timeout 2s",
     "ask lamp:porch flash red",
     `ask "What's your current context hash?"`,
+    "ask --sample 20 --one-truth version",
     "ask --sample 10 --capability inference --select sector-7 status",
   ],
   changes: true,
   changed: () => true,
+  // A quarantine stops agents, which is more than asking them.
+  need: ({ oneTruth }) => (oneTruth ? { role: "admin", stepUp: true } : {}),
   touches: ({ address, select, capability, sample = SAMPLE }) =>
     address ?? { from: select ?? capability ?? "all", most: sample },
   check: (args, refuse) => {
     const isKind = args.address?.endsWith(":*") && args.select === undefined;
     if (args.address !== undefined && !isKind && Object.keys(selectionOf(args)).length > 0)
-      refuse("expected an address, or --sample, --capability or --select, got both", "address");
+      refuse(
+        "expected an address, or --sample, --capability, --select or --one-truth, got both",
+        "address",
+      );
   },
   run: async ({ mesh, signal, tell }, args): Promise<AskOutcome> => {
     const { address, message, timeout, priority, ttl } = args;
@@ -130,7 +140,7 @@ export const askCommand: MeshCommand = meshCommand({
   },
   render: (outcome, style) =>
     "groups" in outcome
-      ? renderGroups(outcome, style)
+      ? [renderGroups(outcome, style), ...leftOutLines(outcome.leftOut, style)].join("\n")
       : renderAnswer(outcome, outcome.elapsedMs, style) +
         (outcome.device === undefined ? "" : `: ${ABSENCES[outcome.device]}`) +
         (outcome.truncated ? `\n${style.yellow("the stream had not ended")}` : ""),
@@ -147,11 +157,11 @@ async function absenceOf(mesh: Mesh, address: string): Promise<Absence | undefin
   return (await mesh.why(address)).state === "offline" ? "offline" : undefined;
 }
 
-type AskTargets = { [Name in "select" | "capability" | "sample"]: AskSelection[Name] };
+type AskTargets = { [Name in "select" | "capability" | "sample" | "oneTruth"]: AskSelection[Name] };
 
 /** The selection for a sample, without the options that were not given. */
-function selectionOf({ sample, capability, select }: AskTargets): AskSelection {
-  return defined({ select, capability, sample });
+function selectionOf({ sample, capability, select, oneTruth }: AskTargets): AskSelection {
+  return defined({ select, capability, sample, oneTruth: oneTruth || undefined });
 }
 
 function renderGroups({ asked, responses, groups }: AskGroups, style: Style): string {

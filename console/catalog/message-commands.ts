@@ -2,6 +2,7 @@
 
 import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
 import type { BroadcastResult } from "../../api/mesh/mesh-api.ts";
+import type { LeftOut } from "../../api/mesh/operation-api.ts";
 import type { AllProgress } from "../../api/named/all.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { withinMs } from "../../platform/promises.ts";
@@ -18,7 +19,7 @@ import {
 import { isNameIn, messageFor } from "../command/named-call.ts";
 import { option } from "../command/parameters.ts";
 import { share } from "../command/values.ts";
-import { skipReasons } from "../reports/operation-page.ts";
+import { leftOutLines, skipReasons } from "../reports/operation-page.ts";
 import { formatNumber, formatShare } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { ADDRESS } from "./agent-commands.ts";
@@ -36,6 +37,7 @@ interface TellOutcome {
 
 /** The result of `broadcast`. */
 interface BroadcastOutcome extends BroadcastResult {
+  readonly leftOut?: LeftOut;
   /** Agents that it was sent to. */
   readonly received: number;
   /** Agents that answered READY or CONFLICT. */
@@ -122,6 +124,7 @@ function renderBroadcast(outcome: BroadcastOutcome, style: Style): string {
     const share = `${formatNumber(outcome.skipped)} of ${formatNumber(outcome.selected)} selected`;
     lines.push(style.yellow(`${share} were skipped${skipReasons(outcome.skippedBy)}`));
   }
+  lines.push(...leftOutLines(outcome.leftOut, style));
   if (conflict > 0) lines.push(style.yellow(`${formatNumber(conflict)} of them in CONFLICT`));
   if (outcome.refused > 0) {
     const [{ code }] = outcome.refusals;

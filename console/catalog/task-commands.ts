@@ -22,6 +22,7 @@ import {
 } from "../command/message.ts";
 import { argument, flagOption, option } from "../command/parameters.ts";
 import { text, words } from "../command/values.ts";
+import { leftOutLines } from "../reports/operation-page.ts";
 import { usageError } from "../terminal/exit.ts";
 import { formatMs } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
@@ -165,6 +166,7 @@ function renderDelegation(result: DelegationResult, style: Style): string {
   if (others.length > 0) {
     lines.push(style.dim(`${hedged ? "In competition with" : "After"} ${others.join(", ")}`));
   }
+  lines.push(...leftOutLines(result.leftOut, style));
   if (result.allDown) lines.push("All that can do it are down or routed around");
   for (const { agent: refuser, reason } of result.refusals ?? [])
     lines.push(`${refuser} has refused such a task: ${escapeControls(reason)}`);

@@ -1,7 +1,7 @@
 /** Renders operation results and forecasts. */
 
-import type { Forecast, SkipCounts } from "../../api/mesh/operation-api.ts";
-import { describeSkips } from "../../api/mesh/skip-counts.ts";
+import type { Forecast, LeftOut, SkipCounts } from "../../api/mesh/operation-api.ts";
+import { describeLeftOut, describeSkips } from "../../api/mesh/skip-counts.ts";
 import {
   formatCount,
   formatDuration,
@@ -31,18 +31,19 @@ export function renderOperation(document: OperationDocument, style: Style): stri
   const toQuorum = times(count, { p50: p50Ms, p95: p95Ms, p99: p99Ms });
   const acted = actedCount(document);
   const unreported = `${formatNumber(acted)}; ${formatNumber(ready - acted)} READY without a report, or still acting when the window ended`;
-  const untimed = `${formatNumber(timed)} of the acts; the times of the others were not reported`;
+  const untimed = `${formatNumber(timed)} of ${formatNumber(addressed)} addressed; the times of the others were not reported`;
   const pairs: Fact[] = [
     ["coverage", coverageLine(document, style)],
     ["ready", `${formatNumber(ready)} (${formatShare(ready, addressed)})`],
     ["conflict", formatNumber(conflict)],
     ["transit", inTransit.join(", ")],
     ["skipped", ofSelected + skipReasons(document.skippedBy)],
+    ["left out", document.leftOut !== undefined && style.yellow(describeLeftOut(document.leftOut))],
     ["quorum", achieved === 0 ? "not reached" : `after ${toQuorum}`],
     ["elapsed", times(count, elapsedMs)],
     ["READY − T", errors(document.arrivalErrorMs, document.arrivalWithin50)],
     ["acting − T", errors(document.actErrorMs, document.actWithin50)],
-    ["timed", timed > 0 && timed < acted && untimed],
+    ["timed", timed > 0 && timed < addressed && untimed],
     ["acted", acted < ready && style.yellow(unreported)],
     ["release − plan", errors(document.releaseErrorMs)],
     ["waited for T", isKnown(document.arrivalErrorMs.p50) && formatMs(document.idleMs)],
@@ -91,6 +92,11 @@ export function renderForecast(forecast: Forecast, style: Style): string {
 export function skipReasons(counts: SkipCounts = {}): string {
   const reasons = describeSkips(counts, formatNumber);
   return reasons === "" ? "" : ` (${reasons})`;
+}
+
+/** The line about the devices that a selection left out; none if there are none. */
+export function leftOutLines(leftOut: LeftOut | undefined, style: Style): string[] {
+  return leftOut === undefined ? [] : [style.yellow(`Left out ${describeLeftOut(leftOut)}`)];
 }
 
 /** `90.0% (27 of 30 selected acted)`, highlighted unless all did. */

@@ -52,7 +52,7 @@ export interface PhaseDocument extends Omit<CascadePhase, "result"> {
 /** What `scatter --json` and `cascade --json` print. */
 export interface OperationDocument
   extends Counts,
-    Pick<GatherResult, "coverage" | "skippedBy" | "responseRate" | "idleMs"> {
+    Pick<GatherResult, "coverage" | "skippedBy" | "leftOut" | "responseRate" | "idleMs"> {
   readonly command: "scatter" | "cascade";
   readonly verb: Verb;
   /** Only for a cascade. */
@@ -158,6 +158,7 @@ export class OperationTally {
       coverage: covered / Math.max(1, counts.selected),
       ...counts,
       skippedBy: this.#skippedBy,
+      ...(last.leftOut && { leftOut: last.leftOut }),
       responseRate: counts.ready / counts.addressed,
       p50Ms: toQuorum.p50,
       p95Ms: toQuorum.p95,

@@ -11,6 +11,8 @@ import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
+import { withinMs } from "../../platform/promises.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import { fittingNames } from "../calls/name-batches.ts";
 import type { MainParts, NamedMain } from "../main.ts";
 import { type KindLister, kindLister, type Listed, type Listing } from "./listing.ts";
@@ -23,6 +25,8 @@ const LIST_MS = 5000;
  * without them.
  */
 const LOAD_MS = 1000;
+/** How long an operation waits for a count of other nodes' devices that it does not select, and how long that is valid, ms. */
+const [RECOUNT_MS, RECOUNT_EVERY_MS] = [250, 1000];
 
 /** The names of a remote kind's enrolled devices, which are the devices that have been given an access key. */
 export interface Enrolment {
@@ -71,8 +75,12 @@ export class KindSelections implements NamedSelections {
    */
   readonly #offline = new WeakMap<Enrolment, { roster: Roster; names: string[] }>();
   readonly #enrolments: EnrolmentSource | undefined;
+  /** By kind: when {@link recount} last asked the other nodes, ms. */
+  readonly #recountedMs = new Map<string, number>();
+  readonly #later: Scheduler;
 
-  constructor({ main, table, kinds }: MainParts, enrolments: EnrolmentSource | undefined) {
+  constructor({ main, table, kinds, later }: MainParts, enrolments: EnrolmentSource | undefined) {
+    this.#later = later;
     this.#enrolments = enrolments;
     this.#main = main;
     this.#table = table;
@@ -144,10 +152,30 @@ export class KindSelections implements NamedSelections {
     const listed = this.isRemote(kind)
       ? this.devices(kind, isMeant).then(({ roster }) => roster)
       : this.roster(kind);
-    return listed.then((roster) => {
-      this.#rosters.delete(kind);
-      this.#rosters.set(kind, roster);
-    });
+    return listed.then((roster) => this.#keep(kind, roster));
+  }
+
+  #keep(kind: string, roster: Roster): void {
+    this.#rosters.delete(kind);
+    this.#rosters.set(kind, roster);
+  }
+
+  deviceKinds(): readonly KindOutline[] {
+    return this.#kinds().filter(({ remote, http }) => remote === true && http !== true);
+  }
+
+  recount(kind: string): Promise<void> | undefined {
+    const nowMs = this.#main.thread.ports.clock.nowMs();
+    const isRecent =
+      nowMs - (this.#recountedMs.get(kind) ?? Number.NEGATIVE_INFINITY) < RECOUNT_EVERY_MS;
+    if (isRecent || this.#sectors().every((sector) => this.#isHere(sector))) return undefined;
+    this.#recountedMs.set(kind, nowMs);
+    // While a sector is silent, the previous list stays. The operation's own result shows that sector.
+    const listed = this.roster(kind).then(
+      (roster) => this.#keep(kind, roster),
+      () => {},
+    );
+    return withinMs(listed, RECOUNT_MS, this.#later);
   }
 
   /**

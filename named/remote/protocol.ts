@@ -6,6 +6,7 @@ export interface RemoteKindSettings {
   readonly name: string;
   readonly idleMs: number;
   readonly atMostOnce?: readonly string[] | undefined;
+  readonly all?: boolean | undefined;
   /** The index of its impedance class. */
   readonly classIndex?: number | undefined;
   /** Set for MQTT devices, whose actions and keys become topic levels. Says whether a key is one level or several. */

@@ -21,6 +21,7 @@ import { type Member, readMembers } from "../../network/services/options.ts";
 const FIELDS: readonly (keyof RemoteKindOptions)[] = [
   "joinToken",
   "capabilities",
+  "all",
   "calls",
   "idleMs",
   "maxDevices",
@@ -68,10 +69,11 @@ export function acceptsJoins(kind: RemoteKindOptions): boolean {
 
 /** What workers get of a remote kind. */
 export function workerSettingsOf(kind: RemoteKindPlan): RemoteKindSettings {
-  const { name, idleMs, atMostOnce, impedanceClass, mqtt } = kind;
+  const { name, idleMs, atMostOnce, impedanceClass, mqtt, all } = kind;
   return {
     name,
     idleMs,
+    ...(all !== undefined && { all }),
     ...(atMostOnce && { atMostOnce }),
     ...(impedanceClass && { classIndex: impedanceClassIndex(impedanceClass) }),
     ...(mqtt && {
@@ -119,6 +121,12 @@ function readKind(name: string, options: RemoteKindOptions): RemoteKindPlan {
   const classes = IMPEDANCE_CLASSES.map((each) => each.name);
   if (impedanceClass !== undefined && !classes.includes(impedanceClass))
     throw new InvalidOptionError(`${at}.impedanceClass`, impedanceClass, classes.join(" or "));
+  if (options.all !== undefined && typeof options.all !== "boolean")
+    throw new InvalidOptionError(`${at}.all`, options.all, "true or false");
+  if (options.all === true && hasMembers(options)) {
+    const expected = `no all with http or docker, because services take only named actions; call them with mesh.all("${name}")`;
+    throw new InvalidOptionError(`${at}.all`, true, expected);
+  }
   if (twin !== undefined && typeof twin !== "string")
     throw new InvalidOptionError(`${at}.twin`, twin, "the name of a kind");
   if (mqtt !== undefined) checkMqttOptions(`${at}.mqtt`, mqtt);

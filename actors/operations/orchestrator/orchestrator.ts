@@ -148,6 +148,7 @@ export class Orchestrator {
         kind: "broadcast",
         isWave: false,
       };
+      const devices = selector.leftOut(select, requiresCapabilities);
       const abort = (): void => gathers.end(gather, "aborted");
       const onEnd = (ended: Gather, end: GatherEnd): void => {
         options.signal?.removeEventListener("abort", abort);
@@ -168,7 +169,7 @@ export class Orchestrator {
         const skippedBy = skippedByOf(ended, skippedBySectors(thread.view, ended));
         const refusals = refusalsOf([ended], thread.view);
         const counts = { selected, addressed, ready, conflict, transit, skipped, skippedBy };
-        resolve({ ...counts, refused: refusals.length, refusals, elapsedMs });
+        resolve({ ...counts, ...devices, refused: refusals.length, refusals, elapsedMs });
       };
       const operation = gathers.nextOperation();
       const shares = gathers.sharesOf(attempt.agents);
@@ -192,8 +193,8 @@ export class Orchestrator {
     usualMs?: number,
   ): Promise<GatherResult> {
     const settings = planGather(options, 0.95, usualMs);
-    const attempt = this.#attempt(operation, settings, "scatter-gather", false);
-    return conclude([await this.#run(attempt)])[0].outcome;
+    const { attempt, devices } = this.#attempt(operation, settings, "scatter-gather", false);
+    return Object.assign(conclude([await this.#run(attempt)])[0].outcome, devices);
   }
 
   /** `usualMs` is the default timeout of each phase without a T. */
@@ -208,10 +209,12 @@ export class Orchestrator {
       throw new MeshError("MESH_INVALID_OPTION", `strategy: ${problem}`);
     }
     const settings = planGather(options, strategy === "parallel" ? PARALLEL_QUORUM : 0.95, usualMs);
-    const attempt = this.#attempt(operation, settings, "cascade", strategy === "wave");
-    return strategy === "priority-first"
-      ? this.#cascadeByPriority(attempt, options.peopleTimeoutMs)
-      : cascadeOutcome(strategy, conclude([await this.#run(attempt)]), []);
+    const { attempt, devices } = this.#attempt(operation, settings, "cascade", strategy === "wave");
+    const result =
+      strategy === "priority-first"
+        ? await this.#cascadeByPriority(attempt, options.peopleTimeoutMs)
+        : cascadeOutcome(strategy, conclude([await this.#run(attempt)]), []);
+    return Object.assign(result, devices);
   }
 
   async #cascadeByPriority(asked: Attempt, peopleMs: number | undefined): Promise<CascadeResult> {
@@ -245,16 +248,20 @@ export class Orchestrator {
     return wallOffsetMs(this.#ports.thread.ports.clock);
   }
 
+  /** The first attempt of an operation, and the `devices` that its selection leaves out. */
   #attempt(
     operation: Operation,
     settings: GatherSettings,
     kind: OperationKind,
     isWave: boolean,
-  ): Attempt {
+  ): { readonly attempt: Attempt; readonly devices: Pick<GatherResult, "leftOut"> } {
+    const { selector } = this.#ports;
     const plan = planOperation(operation, nowOf(this.#ports), this.#wallOffsetMs());
     settings.signal?.throwIfAborted();
-    const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
-    return { plan, settings, agents, shut, kind, isWave };
+    // First, because its warning explains a selection that turns out to be empty.
+    const devices = selector.leftOut(settings.select, plan.requiresCapabilities);
+    const { agents, shut } = selector.split(settings.select, plan.requiresCapabilities);
+    return { attempt: { plan, settings, agents, shut, kind, isWave }, devices };
   }
 
   /** Resumes a journaled operation of the previous process in its remaining time. No caller waits for the result. */

@@ -1,4 +1,6 @@
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../../api/actor/errors.ts";
+import type { Log } from "../../../api/actor/ports.ts";
+import type { LeftOut } from "../../../api/mesh/operation-api.ts";
 import { describeSkips } from "../../../api/mesh/skip-counts.ts";
 import { VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
 import {
@@ -18,6 +20,7 @@ import {
   type Topology,
 } from "../../../coordination/topology/topology.ts";
 import type { ThreadView } from "../../thread/memory.ts";
+import { type DeviceLists, PlaceDevices } from "./place-devices.ts";
 import { countSkips, unroutable } from "./skips.ts";
 
 /** Indices [from, to) of agents. */
@@ -48,6 +51,9 @@ export class RowSelection {
 /** A user's selection, or the runtime's own; undefined for all agents. */
 export type Selection = string | RowSelection | undefined;
 
+/** What a task without `to` selects: all agents. */
+export const ANY_AGENT = "best_available";
+
 const NOBODY = new Int32Array(0);
 
 /** Filters agents, keeping their order. A typed array's `filter` takes ten times as long: 5 ms for 30,000. */
@@ -59,7 +65,7 @@ export function pickAgents(agents: Int32Array, isMeant: (agent: number) => boole
 }
 
 /** Resolves the selections of named agents, `kind:*` and `kind:key`, which include only active ones. */
-export interface NamedSelections {
+export interface NamedSelections extends DeviceLists {
   /** Undefined for any other selection. Other nodes' agents are as of the last `refresh`, or with `isLocal` left out. */
   rowsOf(selection: string, isLocal: boolean): Int32Array | undefined;
   /** The name of the agent in a row. That of another node is as of the last `refresh`. */
@@ -81,12 +87,15 @@ export class Selector {
   readonly #capable: CapableAgents;
   #allAgents: Int32Array | undefined;
   readonly #kinds: () => NamedSelections | undefined;
+  readonly #devices: PlaceDevices;
 
   constructor(
     view: ThreadView,
     capabilities: CapabilityTable,
     kinds: () => NamedSelections | undefined,
+    log: Log,
   ) {
+    this.#devices = new PlaceDevices(view.topology, kinds, log);
     this.#view = view;
     this.#capabilities = capabilities;
     this.#kinds = kinds;
@@ -97,13 +106,46 @@ export class Selector {
   named(selection: string | undefined, isLocal = true): Iterable<number> {
     const rows = this.#namedRows(selection, isLocal);
     if (rows !== undefined) return rows;
+    const place = this.#placeOf(selection);
+    const devices = place
+      ? this.#devices.selected(place, isLocal)
+      : this.#kinds()?.rowsOfClass(selection as string, isLocal);
+    return withRows(this.#fixedAgents(selection), devices ?? []);
+  }
+
+  #fixedAgents(selection: string | undefined): Int32Array {
     const { registry, topology } = this.#view;
-    const occupied = [...selectAgents(this.#view, this.#capabilities, selection)].filter(
-      (agent) => registry.state[agent] !== VACANT_SLOT && !isNamedRow(topology, agent),
+    const rows = Int32Array.from(selectAgents(this.#view, this.#capabilities, selection));
+    return pickAgents(
+      rows,
+      (row) => registry.state[row] !== VACANT_SLOT && !isNamedRow(topology, row),
     );
-    const devices =
-      selection === undefined ? undefined : this.#kinds()?.rowsOfClass(selection, isLocal);
-    return devices?.length ? Int32Array.from([...occupied, ...devices]).sort() : occupied;
+  }
+
+  /** The rows of `all`, a sector or a cluster; undefined for any other selection. */
+  #placeOf(selection: unknown): AgentRange | undefined {
+    const { topology } = this.#view;
+    if (selection === undefined || selection === "all" || selection === ANY_AGENT)
+      return { from: 0, to: topology.agents };
+    const index = typeof selection === "string" ? indexOfAddress(topology, selection) : -1;
+    if (index < 0 || ["agent", "spawned"].includes(kindOf(topology, index))) return undefined;
+    const ranges = rangeOf(topology, index);
+    return { from: ranges[0].from, to: ranges[ranges.length - 1].to };
+  }
+
+  /** The `leftOut` of a result, if the selection has one: see {@link PlaceDevices.leftOut}. */
+  leftOut(selection: Selection, names: readonly string[]): { readonly leftOut?: LeftOut } {
+    const place = this.#placeOf(selection);
+    const leftOut = place && this.#devices.leftOut(place, this.#hasAll(names));
+    return leftOut ? { leftOut } : {};
+  }
+
+  /** The agents that may get a task. If no fixed agent of a place has its capabilities, any device there that has them. */
+  forTask(selection: Selection, names: readonly string[]): Int32Array {
+    const agents = this.withCapabilities(selection, names);
+    const place = names.length === 0 ? undefined : this.#placeOf(selection);
+    if (!place || agents.some((agent) => !isNamedRow(this.#view.topology, agent))) return agents;
+    return Int32Array.from(this.#devices.every(place).filter(this.#hasAll(names))).sort();
   }
 
   /** See {@link NamedSelections.nameAt}; undefined for a fixed agent. */
@@ -118,6 +160,7 @@ export class Selector {
 
   /** Await it before an operation: see {@link NamedSelections.refresh}. */
   refresh(selection: unknown): Promise<void> | undefined {
+    if (this.#placeOf(selection)) return this.#devices.refresh();
     return typeof selection === "string" ? this.#kinds()?.refresh(selection) : undefined;
   }
 
@@ -165,14 +208,16 @@ export class Selector {
 
   /** The selected agents that have all of these capabilities, whether or not they are routable. */
   withCapabilities(selection: Selection, names: readonly string[]): Int32Array {
+    const isCapable = this.#hasAll(names);
+    const agents = this.#callable(this.#agentsOf(selection));
+    return names.length === 0 ? agents : pickAgents(agents, isCapable);
+  }
+
+  #hasAll(names: readonly string[]): (agent: number) => boolean {
     const [low, high] = this.#bitsOf(names);
     const { capabilitiesLow, capabilitiesHigh } = this.#view.registry;
-    const agents = this.#callable(this.#agentsOf(selection));
-    if ((low | high) === 0) return agents;
-    return pickAgents(
-      agents,
-      (agent) => (low & ~capabilitiesLow[agent]) === 0 && (high & ~capabilitiesHigh[agent]) === 0,
-    );
+    return (agent) =>
+      (low & ~capabilitiesLow[agent]) === 0 && (high & ~capabilitiesHigh[agent]) === 0;
   }
 
   /** Whether the agent is routable for all capabilities in `bits`. */
@@ -197,7 +242,7 @@ export class Selector {
     return pickAgents(agents, (agent) => !rows.has(agent));
   }
 
-  /** Do not mutate the result: the list of all agents, the most common selection, is cached. */
+  /** Do not mutate the result: the list of all fixed agents, the most common selection, is cached. */
   #agentsOf(selection: Selection): Int32Array {
     if (selection instanceof RowSelection) return selection.rows;
     if (selection !== undefined && selection !== "all") {
@@ -211,8 +256,9 @@ export class Selector {
       // Exclude spawned children, which are in no sector's bitmap.
       return pickAgents(this.#capable.having(bit), (agent) => agent < this.#view.topology.agents);
     }
-    this.#allAgents ??= Int32Array.from(this.named(undefined));
-    return this.#allAgents;
+    this.#allAgents ??= this.#fixedAgents(undefined);
+    const whole = { from: 0, to: this.#view.topology.agents };
+    return withRows(this.#allAgents, this.#devices.selected(whole, false));
   }
 
   #bitsOf(names: readonly string[]): readonly [low: number, high: number] {
@@ -259,6 +305,15 @@ export function selectAgents(
     selection,
     `${kinds ? `a kind (${kinds}), ` : ""}\`all\`, an address (sector-1, sector-1/cluster-1, …/agent-1), an impedance class or a capability`,
   );
+}
+
+/** `agents` and further rows, ascending. */
+function withRows(agents: Int32Array, rows: readonly number[]): Int32Array {
+  if (rows.length === 0) return agents;
+  const all = new Int32Array(agents.length + rows.length);
+  all.set(agents);
+  all.set(rows, agents.length);
+  return all.sort();
 }
 
 /** Whether a selection is an address or an impedance class. */

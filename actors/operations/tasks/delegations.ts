@@ -15,11 +15,12 @@ import type { PendingAsks } from "../../messaging/pending-asks.ts";
 import { DEFAULT_PRIORITY } from "../../sending/fast-sender.ts";
 import { checkSendOptions } from "../../sending/send-options.ts";
 import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
+import { ANY_AGENT } from "../orchestrator/selection.ts";
 import { FRESH_HEARTBEATS } from "../sector/lead-times.ts";
 import { FinishedTotals } from "./finished-tasks.ts";
 import type { Attempt, Ending, Outcome, Pool, Task, TaskRequest } from "./task.ts";
 import { isUncertain, outcomeOfAnswer, outcomeOfError } from "./task-outcomes.ts";
-import { ANY_AGENT, agentFacts, poolOf, predictionsOf } from "./task-pools.ts";
+import { agentFacts, poolOf, predictionsOf } from "./task-pools.ts";
 import { TaskQueue } from "./task-queue.ts";
 
 /** Default timeout of a delegation, ms. */
@@ -96,7 +97,7 @@ export class Delegations {
 
   /** Queues a task, and resolves with its answer. Rejects with NoCapableAgentError or MESH_TASKS_FULL. */
   async delegate<V>(task: unknown, options: TaskOptions = {}): Promise<DelegationResult<V>> {
-    const { thread, spans, scoreAnswers } = this.#ports;
+    const { thread, spans, selector, scoreAnswers } = this.#ports;
     const startedMs = nowOf(this.#ports);
     const tried = new Set<string>();
     let message = task;
@@ -144,6 +145,7 @@ export class Delegations {
     }
     const agent = attempt === undefined ? queued.request.pool.name : this.sentOf(attempt).address;
     const hedged = queued.hedges > 0;
+    const isOfDevice = attempt !== undefined && isNamedRow(thread.view.topology, attempt.agent);
     const refusals = ending === undefined ? this.refusals(queued.request.pool) : [];
     return {
       agent,
@@ -151,6 +153,7 @@ export class Delegations {
       elapsedMs,
       tried: [...tried],
       hedged,
+      ...(isOfDevice ? {} : selector.leftOut(options.to, options.requiresCapabilities ?? [])),
       ...(refusals.length > 0 && { refusals }),
       ...(ending === undefined && isAllDown(queued.request.pool) && { allDown: true }),
     };

@@ -106,6 +106,7 @@ export class OutsideAsks {
     if (selection.oneTruth === true) this.#ports.contradicted(contradicting(answers));
     return {
       asked: asked.length,
+      ...this.#ports.selector.leftOut(select, needs),
       responses,
       groups: [...groups.values()].sort((a, b) => b.count - a.count),
     };

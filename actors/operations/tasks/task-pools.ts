@@ -6,11 +6,9 @@ import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { HEADER_VERB } from "../../thread/names.ts";
 import type { OperationPorts } from "../orchestrator/operation-ports.ts";
+import { ANY_AGENT } from "../orchestrator/selection.ts";
 import { outstandingWork } from "../sector/lead-times.ts";
 import type { AgentFacts, Pool, TaskRequest } from "./task.ts";
-
-/** The selection of all fixed agents. */
-export const ANY_AGENT = "best_available";
 
 /** The pool of the agents in the selection `name` that have these capabilities. Its `members` throws InvalidOptionError. */
 export function poolOf(
@@ -28,7 +26,7 @@ export function poolOf(
     name,
     type,
     needs,
-    members: () => selector.withCapabilities(selection, capabilities),
+    members: () => selector.forTask(selection, capabilities),
     statusOf(agent) {
       if (state[agent] !== ACTIVE || presence[agent] === ABSENT) return "down";
       if (!selector.isRoutable(agent, needs)) return "down";
