@@ -6,9 +6,6 @@ import {
 } from "../../mailbox/layout.ts";
 import { journalDoubles } from "./journal-memory.ts";
 
-/** A disk whose syncs take this long is reported as slow, ms. */
-export const SLOW_SYNC_MS = 250;
-
 /** The times of one journal's syncs. All arguments are ms of the mesh clock. */
 export class DiskTimes {
   readonly #doubles: Float64Array;

@@ -1,3 +1,6 @@
+/** A disk whose syncs take this long is reported as slow, ms. */
+export const SLOW_SYNC_MS = 250;
+
 /** The status of the journal, which stores durable messages and states. */
 export interface JournalStatus {
   /** `failing`: the disk cannot be written, and nothing durable is accepted until it can. */

@@ -1,5 +1,5 @@
-import { SLOW_SYNC_MS } from "../../actors/thread/disk-times.ts";
 import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
+import { SLOW_SYNC_MS } from "../../api/services/journal-api.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import { formatBytes, formatMs } from "../terminal/format.ts";
 

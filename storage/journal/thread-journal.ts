@@ -75,7 +75,7 @@ const SENT_CELLS = 2;
 /** The part of a large ring that is used while the writer keeps up, bytes. */
 const USUAL_RING_BYTES = 1024 * 1024;
 /** With less of the ring free, its entries do not wait for the checkpoint. */
-const LEAST_FREE_SHARE = 2 / 3;
+const MIN_FREE_SHARE = 2 / 3;
 
 type ThreadJournalHooks = Pick<Hooks, "cycle" | "gateway">;
 
@@ -530,7 +530,7 @@ export class ThreadJournal implements JournalHooks {
       // Another node continues from the journal's copy. A burst must leave space for the time of a write.
       this.#isUrgent ||=
         this.#thread.plan.hasNodes === true ||
-        ring.freeCells < LEAST_FREE_SHARE * cellsOf(ring.capacityBytes);
+        ring.freeCells < MIN_FREE_SHARE * cellsOf(ring.capacityBytes);
     }
     if (this.#isUrgent) this.#requestWrite();
     this.#isUrgent = false;
