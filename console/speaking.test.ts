@@ -268,6 +268,19 @@ describe("kpis", () => {
         "2023-11-14 22:00:00                    100.00%        –\n" +
         "2023-11-14 23:00:00                          –        –\n",
     );
+    host.mesh.kpis = () =>
+      ({
+        monthly: [0, 3].map((month) => ({
+          fromMs: Date.UTC(2026, month),
+          unmeasuredMs: month * 3_600_000,
+          coordinationSuccessRate: rate(1),
+        })),
+      }) as never;
+    assert.match(
+      (await host.say("kpis", "--by", "month")).out,
+      /NOT MEASURED\n2026-01-01 .* –\n2026-02-01 00:00:00 +– +– +59d.*\n2026-04-01 .* 3h/,
+    );
+    host.mesh.kpis = () => history as never;
     const person = host.guest(true);
     await person.run("kpis", "--by", "operation");
     assert.match(person.out, /2023-11-14 22:13:21 {2}cascade /);
@@ -285,7 +298,7 @@ describe("kpis", () => {
 
   host.refuses([
     [["kpis", "all"], /kpis: too many arguments: "all"/],
-    [["kpis", "--by", "year"], /by: expected one of hour, day, operation, got "year"/],
+    [["kpis", "--by", "year"], /by: expected one of hour, day, month, operation, got "year"/],
   ]);
 });
 

@@ -74,7 +74,8 @@ export class MainOperations {
     this.selector = selector;
     this.resends = new Resends(thread, gathers);
 
-    this.scores = new KpiRecorder(clock.nowMs());
+    this.scores = new KpiRecorder(clock);
+    listeners.on("circuit", (event) => this.scores.circuitChanged(clock.nowMs(), event));
     listeners.on("workerBack", ({ afterMs }) => this.scores.recovered(clock.nowMs(), afterMs));
     this.live = liveMesh(view, gathers, this.scores, clock);
     const operation = operationHistory(view, gathers, clock);

@@ -37,6 +37,7 @@ import { withdrawConsents } from "./approvals.ts";
 import { planMesh } from "./config/mesh-plan.ts";
 import type { Settings } from "./config/options.ts";
 import { drain, haltMain } from "./drain.ts";
+import { KpiFiles } from "./kpi-files.ts";
 import { localServices } from "./local-services.ts";
 import { MainServices } from "./main-services.ts";
 import { openAlerts } from "./mesh-alerts.ts";
@@ -116,6 +117,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   #stopping: Promise<void> | undefined;
   #stopTrust: (() => void) | undefined;
   #stopTicker: (() => void) | undefined;
+  #kpiFiles: KpiFiles | undefined;
 
   constructor(
     settings: Settings,
@@ -296,6 +298,9 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       startFailure: () => main.workerSupervisor.startFailure,
     });
     await logOpen;
+    // Before other nodes hear of this one, because its first report replaces their copy of its history.
+    if (this.dataDir !== undefined)
+      this.#kpiFiles = new KpiFiles(this.dataDir, main.operations.scores, log, systemClock.nowMs());
     await this.nodes?.join(this.#signal);
     await checkRestored(dispatcher.thread, this.#snapshotAgents.splice(0), (agent) =>
       incidents.of(addressOf(this.topology, agent)),
@@ -310,6 +315,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
         measureContention();
         main.tick();
         this.nodes?.tick();
+        this.#kpiFiles?.tick(systemClock.nowMs());
       },
       // Rates are computed between two ticks.
       TICK_MS / 2,
@@ -399,6 +405,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     await this.#duty;
     this.nodes?.stopWaiting();
     await this.#deviceParts?.directory.settled();
+    await this.#kpiFiles?.save();
     await this.named?.store.close();
     const unsaved = await this.journal?.stop(this.#mainServices.dispatcher.journal);
     await this.#stopListening?.();

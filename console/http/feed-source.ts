@@ -177,7 +177,7 @@ export class FeedSource {
 
   #status(status: MeshStatus): FeedMessage {
     // Send only the current KPIs; the `kpis` command has their history.
-    const { operations, hourly, daily, ...kpis } = this.#mesh.kpis();
+    const { operations, hourly, daily, monthly, breakers, ...kpis } = this.#mesh.kpis();
     return {
       nowMs: this.#nowMs(),
       status: toPlain(statusDocument(status, this.#kinds)),

@@ -46,7 +46,7 @@ export type KpiKey = Exclude<keyof KpiSet, "arrivalErrorMs">;
 const CASCADE_TARGET_MS = 1000;
 const CASCADE_QUANTILE = 0.95;
 
-/** What a period counts, in the order of `KpiPeriodJson.counts`. Nodes exchange that list: only append to it. */
+/** What a period counts, in the order of `KpiPeriodJson.counts`. Nodes exchange and store that list: only append to it. */
 const COUNTS = [
   // Operations with a quorum, and those that achieved it.
   "operations",
@@ -179,18 +179,36 @@ export class KpiPeriod {
   /** Combines the counters of several non-overlapping periods. */
   static sum(periods: Iterable<KpiPeriod>): KpiPeriod {
     const sum = new KpiPeriod();
-    for (const period of periods) {
-      for (const name of COUNTS) sum.#counts[name] += period.#counts[name];
-      sum.#measuredMs += period.#measuredMs;
-      sum.#availableMs += period.#availableMs;
-      if (period.#errors !== undefined) sum.#errors = merged(sum.#errors, period.#errors);
-      if (period.#cascades !== undefined) sum.#cascades = merged(sum.#cascades, period.#cascades);
-      for (const scope of RECOVERY_SCOPES) {
-        const { count, sumMs, longestMs } = period.#recoveries[scope];
-        sum.addRecovery(scope, sumMs, count, longestMs);
-      }
-    }
+    for (const period of periods) sum.add(period);
     return sum;
+  }
+
+  /** Adds the counters of a period that does not overlap this one. */
+  add(period: KpiPeriod): void {
+    for (const name of COUNTS) this.#counts[name] += period.#counts[name];
+    this.#measuredMs += period.#measuredMs;
+    this.#availableMs += period.#availableMs;
+    if (period.#errors !== undefined) this.#errors = merged(this.#errors, period.#errors);
+    if (period.#cascades !== undefined) this.#cascades = merged(this.#cascades, period.#cascades);
+    for (const scope of RECOVERY_SCOPES) {
+      const { count, sumMs, longestMs } = period.#recoveries[scope];
+      this.addRecovery(scope, sumMs, count, longestMs);
+    }
+  }
+
+  /** Reads stored counters. Throws RangeError or TypeError if they are not those of {@link toJSON}. */
+  static fromJSON(json: KpiPeriodJson): KpiPeriod {
+    const numbers = [
+      ...json.counts,
+      json.availability[0],
+      json.availability[1],
+      ...json.recoveries.flat(),
+    ];
+    if (!numbers.every((each) => Number.isFinite(each) && each >= 0))
+      throw new RangeError("tally: expected only numbers from 0 up");
+    const period = new KpiPeriod();
+    period.merge(json);
+    return period;
   }
 
   toJSON(): KpiPeriodJson {

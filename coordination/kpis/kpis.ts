@@ -1,38 +1,55 @@
 /**
  * Statistics on operations, arrivals, conflicts, availability and recoveries: over the mesh's lifetime, per operation,
- * per hour and per day. The caller supplies all times; this module reads no clock.
+ * per hour, day and month. The caller supplies all times; this module reads no clock.
  */
+import { evictOldest, getOrCreate } from "../primitives/bounded-map.ts";
 import { duration, instant, share, wholeNumber } from "../primitives/check.ts";
 import { Histogram } from "../primitives/histogram.ts";
 import { TimeSlots } from "../primitives/time-slots.ts";
 import { AVAILABLE_SHARE, RECOVERY_SCOPES, type RecoveryScope } from "./kpi.ts";
+import {
+  type BreakerPeriod,
+  breakersOfLastDay,
+  DAY_MS,
+  type HistorySpan,
+  HOUR_MS,
+  MAX_BREAKER_PERIODS,
+  MINUTE_MS,
+  monthOf,
+  type PeriodKpis,
+  periodKpis,
+  startOfMonth,
+} from "./kpi-history.ts";
 import { KpiPeriod, type KpiSet, type LastHourKpis, type RecoveryTimes } from "./kpi-period.ts";
 import type { KpiChanges } from "./kpi-shares.ts";
 import { checkRecord, type OperationKind, type OperationRecord } from "./operation-record.ts";
 
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
-/** Minutes, hours and days that are kept. */
+export type { BreakerPeriod, PeriodKpis };
+
+/** Minutes, hours, days and months that are kept. */
 export const MINUTES = 60;
 export const HOURS = 48;
 export const DAYS = 90;
+export const MONTHS = 13;
 
-/** The indicators of an hour or a day (UTC). */
-export interface PeriodKpis extends KpiSet {
-  /** The period's start, ms of the mesh clock. */
+/** What has been counted in one hour since the last save. */
+export interface UnsavedHour {
+  /** The hour's start, ms since the epoch. */
   readonly fromMs: number;
+  readonly period: KpiPeriod;
+  readonly breakers: BreakerPeriod[];
 }
 
 /** The indicators of one operation. */
 export interface OperationKpis extends KpiSet {
   readonly kind: OperationKind;
+  /** Ms since the epoch. */
   readonly endedMs: number;
   readonly elapsedMs: number;
   readonly addressed: number;
 }
 
-/** The indicators since the mesh began, and their history. */
+/** The indicators since the mesh began, and their history. With a data directory, the history covers earlier runs. */
 export interface Kpis extends KpiSet {
   readonly recoveries: Readonly<Record<RecoveryScope, RecoveryTimes>>;
   /** The last 60 minutes, including the current one. */
@@ -43,6 +60,10 @@ export interface Kpis extends KpiSet {
   readonly hourly: readonly PeriodKpis[];
   /** The last 90 days in which anything was measured, oldest first. */
   readonly daily: readonly PeriodKpis[];
+  /** The last 13 months in which anything was measured, oldest first. */
+  readonly monthly?: readonly PeriodKpis[];
+  /** The open periods of the circuit breakers that closed in the last day, oldest first; at most 100. */
+  readonly breakers?: readonly BreakerPeriod[];
 }
 
 /** A cumulative histogram of |READY − T| over agents. */
@@ -62,6 +83,8 @@ export interface KpiStatsOptions {
    * process slept. Default 60,000.
    */
   readonly sampleHoldsMs?: number;
+  /** The wall clock minus the caller's clock at this moment, ms. Periods follow the wall clock. Default 0. */
+  readonly wallOffsetMs?: () => number;
 }
 
 /** Stores the indicators in bounded memory: about 20 kB for each minute, hour and day that has cascades. */
@@ -70,6 +93,13 @@ export class KpiStats {
   readonly #minutes = new TimeSlots(MINUTE_MS, MINUTES, () => new KpiPeriod());
   readonly #hours = new TimeSlots(HOUR_MS, HOURS, () => new KpiPeriod());
   readonly #days = new TimeSlots(DAY_MS, DAYS, () => new KpiPeriod());
+  /** By the number of the month. */
+  readonly #months = new TimeSlots(1, MONTHS, () => new KpiPeriod());
+  /** By start. Undefined unless the history is stored. */
+  #unsaved: Map<number, UnsavedHour> | undefined;
+  #breakers: BreakerPeriod[] = [];
+  #breakersVersion = 0;
+  readonly #wallOffsetMs: () => number;
   readonly #operations: (OperationKpis & { readonly version: number })[] = [];
   readonly #maxOperations: number;
   readonly #sampleHoldsMs: number;
@@ -82,6 +112,7 @@ export class KpiStats {
   constructor(options: KpiStatsOptions = {}) {
     this.#maxOperations = wholeNumber("operations", options.operations ?? 100, 0, 10_000);
     this.#sampleHoldsMs = wholeNumber("sampleHoldsMs", options.sampleHoldsMs ?? 60_000, 1, DAY_MS);
+    this.#wallOffsetMs = options.wallOffsetMs ?? (() => 0);
   }
 
   /**
@@ -90,17 +121,18 @@ export class KpiStats {
    */
   addOperation(record: OperationRecord, arrivalErrors: ArrayLike<number> = []): void {
     checkRecord(record);
+    const endedMs = this.#dateOf(record.endedMs);
     const errors = this.#scratch;
     errors.clear();
     for (let i = 0; i < arrivalErrors.length; i++) {
       if (!Number.isNaN(arrivalErrors[i])) errors.add(Math.abs(arrivalErrors[i]));
     }
-    for (const period of this.#periodsAt(record.endedMs)) period.addOperation(record, errors);
+    for (const period of this.#periodsAt(endedMs)) period.addOperation(record, errors);
     if (this.#maxOperations === 0) return;
     const own = new KpiPeriod();
     own.addOperation(record, errors);
     if (this.#operations.length === this.#maxOperations) this.#operations.shift();
-    const { kind, endedMs, elapsedMs, addressed } = record;
+    const { kind, elapsedMs, addressed } = record;
     const version = this.#version;
     this.#operations.push({ kind, endedMs, elapsedMs, addressed, ...own.kpis(), version });
   }
@@ -112,9 +144,10 @@ export class KpiStats {
   sampleAvailability(nowMs: number, activeShare: number): void {
     share("activeShare", activeShare);
     if (instant("nowMs", nowMs) < this.#sampledMs) return;
-    const untilMs = Math.min(nowMs, this.#sampledMs + this.#sampleHoldsMs);
+    const offsetMs = this.#wallOffsetMs();
+    const untilMs = Math.min(nowMs, this.#sampledMs + this.#sampleHoldsMs) + offsetMs;
     // Split at minute boundaries, so that no piece spans two hours or days.
-    for (let fromMs = this.#sampledMs; fromMs < untilMs; ) {
+    for (let fromMs = this.#sampledMs + offsetMs; fromMs < untilMs; ) {
       const toMs = Math.min(untilMs, (Math.floor(fromMs / MINUTE_MS) + 1) * MINUTE_MS);
       for (const period of this.#periodsAt(fromMs))
         period.addAvailability(toMs - fromMs, this.#wasAvailable);
@@ -133,7 +166,64 @@ export class KpiStats {
     if (!RECOVERY_SCOPES.includes(scope))
       throw new RangeError(`scope: expected one of ${RECOVERY_SCOPES.join(", ")}, got ${scope}`);
     duration("ms", ms);
-    for (const period of this.#periodsAt(endedMs)) period.addRecovery(scope, ms);
+    for (const period of this.#periodsAt(this.#dateOf(endedMs))) period.addRecovery(scope, ms);
+  }
+
+  /** Lists a breaker that has closed at `endedMs`, and counts its open period as a recovery of `scope`. */
+  addBreakerPeriod(
+    endedMs: number,
+    scope: RecoveryScope,
+    open: Omit<BreakerPeriod, "closedMs">,
+  ): void {
+    this.addRecovery(endedMs, { scope, ms: open.openMs });
+    const period = { ...open, closedMs: this.#dateOf(endedMs) };
+    this.#listBreakers([period]);
+    const unsaved = this.#unsavedAt(period.closedMs)?.breakers;
+    if (unsaved !== undefined && unsaved.push(period) > MAX_BREAKER_PERIODS) unsaved.shift();
+  }
+
+  #listBreakers(periods: readonly BreakerPeriod[]): void {
+    this.#breakers = [...this.#breakers, ...periods].slice(-MAX_BREAKER_PERIODS);
+    this.#breakersVersion = ++this.#version;
+  }
+
+  /** From now on, keeps what is counted for {@link takeUnsaved} too. */
+  beginSaving(): void {
+    this.#unsaved ??= new Map();
+  }
+
+  /** What has been counted since the last call; at most 48 hours. */
+  takeUnsaved(): UnsavedHour[] {
+    const hours = [...(this.#unsaved?.values() ?? [])];
+    this.#unsaved?.clear();
+    return hours;
+  }
+
+  /** Takes back the hours of {@link takeUnsaved} that could not be saved. */
+  keepUnsaved(hours: readonly UnsavedHour[]): void {
+    for (const { fromMs, period, breakers } of hours) {
+      const unsaved = this.#unsavedAt(fromMs);
+      unsaved?.period.add(period);
+      unsaved?.breakers.unshift(...breakers);
+    }
+  }
+
+  /** Adds a day of earlier runs to the history. `dayMs` and the keys of `hours` are ms since the epoch. */
+  restoreDay(
+    dayMs: number,
+    total: KpiPeriod,
+    hours: ReadonlyMap<number, KpiPeriod>,
+    breakers: readonly BreakerPeriod[],
+  ): void {
+    const add = (into: KpiPeriod | undefined, period: KpiPeriod): void => {
+      if (into === undefined) return;
+      into.add(period);
+      into.version = ++this.#version;
+    };
+    for (const [fromMs, hour] of hours) add(this.#hours.at(fromMs), hour);
+    add(this.#days.at(dayMs), total);
+    add(this.#months.at(monthOf(dayMs)), total);
+    this.#listBreakers(breakers);
   }
 
   /** The number of arrivals since the mesh started that were closer to T than each of the ascending `boundsMs`. */
@@ -144,23 +234,39 @@ export class KpiStats {
 
   /** All indicators as of `nowMs`. */
   kpis(nowMs: number): Kpis {
+    const dateMs = this.#dateOf(nowMs);
+    const history = (span: HistorySpan): PeriodKpis[] =>
+      this.#history(span, dateMs).map(({ fromMs, value }) =>
+        periodKpis(span, fromMs, value, dateMs),
+      );
     return {
       ...this.#overall.kpis(),
       recoveries: this.#overall.recoveries(),
-      lastHour: KpiPeriod.sum(this.#minutes.until(nowMs).map(({ value }) => value)).judged(),
+      lastHour: KpiPeriod.sum(this.#minutes.until(dateMs).map(({ value }) => value)).judged(),
       operations: this.#operations.toReversed().map(withoutVersion),
-      hourly: this.#hours.until(nowMs).map(periodKpis),
-      daily: this.#days.until(nowMs).map(periodKpis),
+      hourly: history("hour"),
+      daily: history("day"),
+      monthly: history("month"),
+      breakers: breakersOfLastDay(this.#breakers, dateMs),
     };
+  }
+
+  #history(span: HistorySpan, dateMs: number): { fromMs: number; value: KpiPeriod }[] {
+    if (span !== "month") return (span === "hour" ? this.#hours : this.#days).until(dateMs);
+    return this.#months
+      .until(monthOf(dateMs))
+      .map(({ fromMs, value }) => ({ fromMs: startOfMonth(fromMs), value }));
   }
 
   /** The changes since version `since` (0 for everything), oldest first, limited to `most` periods. */
   changes(since: number, nowMs: number, most: number = Number.POSITIVE_INFINITY): KpiChanges {
+    const dateMs = this.#dateOf(nowMs);
     const changed = [
       { span: "all" as const, fromMs: 0, value: this.#overall },
-      ...this.#minutes.until(nowMs).map((slot) => ({ span: "minute" as const, ...slot })),
-      ...this.#hours.until(nowMs).map((slot) => ({ span: "hour" as const, ...slot })),
-      ...this.#days.until(nowMs).map((slot) => ({ span: "day" as const, ...slot })),
+      ...this.#minutes.until(dateMs).map((slot) => ({ span: "minute" as const, ...slot })),
+      ...(["hour", "day", "month"] as const).flatMap((span) =>
+        this.#history(span, dateMs).map((slot) => ({ span, ...slot })),
+      ),
     ]
       .filter(({ value }) => value.version > since)
       .sort((one, other) => one.value.version - other.value.version);
@@ -172,17 +278,38 @@ export class KpiStats {
       operations: this.#operations
         .filter((operation) => operation.version > since && operation.version <= version)
         .map(withoutVersion),
+      ...(this.#breakersVersion > since && { breakers: this.#breakers }),
+      ...(this.#unsaved !== undefined && { isStored: true }),
+      dateMs,
       version,
     };
   }
 
-  /** The periods that contain this time. Marks them as changed. */
-  #periodsAt(timeMs: number): KpiPeriod[] {
+  #dateOf(timeMs: number): number {
+    return timeMs + this.#wallOffsetMs();
+  }
+
+  #unsavedAt(dateMs: number): UnsavedHour | undefined {
+    if (this.#unsaved === undefined) return undefined;
+    const fromMs = Math.floor(dateMs / HOUR_MS) * HOUR_MS;
+    const hour = getOrCreate(this.#unsaved, fromMs, () => ({
+      fromMs,
+      period: new KpiPeriod(),
+      breakers: [],
+    }));
+    evictOldest(this.#unsaved, HOURS);
+    return hour;
+  }
+
+  /** The periods that contain this date. Marks them as changed. */
+  #periodsAt(dateMs: number): KpiPeriod[] {
     const periods = [
       this.#overall,
-      this.#minutes.at(timeMs),
-      this.#hours.at(timeMs),
-      this.#days.at(timeMs),
+      this.#minutes.at(dateMs),
+      this.#hours.at(dateMs),
+      this.#days.at(dateMs),
+      this.#months.at(monthOf(dateMs)),
+      this.#unsavedAt(dateMs)?.period,
     ].filter((period) => period !== undefined);
     for (const period of periods) period.version = ++this.#version;
     return periods;
@@ -191,10 +318,6 @@ export class KpiStats {
 
 function withoutVersion({ version, ...kpis }: OperationKpis & { version: number }): OperationKpis {
   return kpis;
-}
-
-function periodKpis(slot: { readonly fromMs: number; readonly value: KpiPeriod }): PeriodKpis {
-  return { fromMs: slot.fromMs, ...slot.value.kpis() };
 }
 
 /** @deprecated Use {@link KpiStats}. */

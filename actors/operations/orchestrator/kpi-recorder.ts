@@ -1,8 +1,11 @@
+import type { Clock } from "../../../api/actor/ports.ts";
+import type { CircuitEvent } from "../../../api/services/circuit-api.ts";
 import type { RecoveryScope } from "../../../coordination/kpis/kpi.ts";
 import { KpiStats } from "../../../coordination/kpis/kpis.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
 import type { QuorumCounts } from "../../../coordination/planning/quorum.ts";
 import { OperationFlag, ROW_ACT_ERROR, ROW_READY_ERROR } from "../../../mailbox/operation-frame.ts";
+import { wallOffsetMs } from "../../../platform/clock.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import type { Ended } from "./ended.ts";
 import { CLOSE_MS } from "./error-summary.ts";
@@ -37,10 +40,12 @@ export class KpiRecorder extends KpiStats {
   #cascadeMs: number | undefined;
   /** By sector and agent: when the last cascade ended in which it was READY, ms; −Infinity for never. */
   readonly #readyMs = new Map<number, Float64Array>();
+  /** By address: when and why each breaker opened that has not closed since. */
+  readonly #openBreakers = new Map<string, { readonly sinceMs: number; readonly reason: string }>();
 
-  constructor(nowMs: number) {
-    super();
-    this.#sampledMs = nowMs;
+  constructor(clock: Clock) {
+    super({ wallOffsetMs: () => wallOffsetMs(clock) });
+    this.#sampledMs = clock.nowMs();
   }
 
   /**
@@ -119,6 +124,16 @@ export class KpiRecorder extends KpiStats {
   /** Records that a worker with its sectors, or another `scope`, recovered after `ms`. */
   recovered(endedMs: number, ms: number, scope: RecoveryScope = "worker"): void {
     this.addRecovery(endedMs, { scope, ms });
+  }
+
+  /** Records a breaker's change. Its open period lasts through its trials, until it closes. */
+  circuitChanged(nowMs: number, { action, scope, targetId: target, reason }: CircuitEvent): void {
+    const open = this.#openBreakers.get(target);
+    if (action !== "CLOSE") this.#openBreakers.set(target, open ?? { sinceMs: nowMs, reason });
+    if (action !== "CLOSE" || open === undefined) return;
+    this.#openBreakers.delete(target);
+    const period = { target, reason: open.reason, openMs: nowMs - open.sinceMs };
+    this.addBreakerPeriod(nowMs, scope === "cluster" ? "cluster" : "sector", period);
   }
 
   /** Samples availability and the conflict count; called about once a second. */

@@ -1,6 +1,7 @@
 /** `kpis`: shows the key performance indicators against their targets. */
 
 import type { Kpi } from "../../../coordination/kpis/kpi.ts";
+import { type HistorySpan, nextPeriodMs } from "../../../coordination/kpis/kpi-history.ts";
 import { splitCamelCase } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceOption } from "../../command/parameters.ts";
@@ -24,30 +25,35 @@ interface Indicator extends Omit<Kpi, "value" | "met"> {
 /** Indicators by name, among other members. */
 export type Indicators = Readonly<Record<string, unknown>>;
 
-/** An hour, a day or an operation with its indicators. */
+/** An hour, a day, a month or an operation with its indicators. */
 interface Span extends Indicators {
   readonly fromMs?: number;
+  readonly unmeasuredMs?: number;
   readonly endedMs?: number;
   readonly kind?: string;
 }
 
-const SPANS = ["hour", "day", "operation"] as const;
-const MEMBERS = { hour: "hourly", day: "daily", operation: "operations" } as const;
+const SPANS = ["hour", "day", "month", "operation"] as const;
+/** A shorter time that is not measured is only the gap since the last sample, ms. */
+const SAMPLE_GAP_MS = 5000;
+const MEMBERS = {
+  hour: "hourly",
+  day: "daily",
+  month: "monthly",
+  operation: "operations",
+} as const;
 
-/** `kpis [--by hour|day|operation]`. */
+/** `kpis [--by hour|day|month|operation]`. */
 export const kpisCommand: MeshCommand = meshCommand({
   name: "kpis",
   help: "Show the key performance indicators: success, arrival, prediction, conflicts, recovery.",
   details:
-    "Shows values since the start and for the last hour, against their targets. --by shows their history. " +
+    "Shows values since the start and for the last hour, against their targets. --by shows their history, which a data directory keeps. " +
+    "NOT MEASURED is the time in which no mesh ran. " +
     "SKIPPED is the share of selected agents that a rate excludes. A dash means not yet measured. JSON output " +
     "always includes everything.",
   parameters: {
-    by: choiceOption(
-      "span",
-      SPANS,
-      `show history per period, omitting those without measurements: ${SPANS.join(", ")}`,
-    ),
+    by: choiceOption("span", SPANS, `show history per period: ${SPANS.join(", ")}`),
   },
   examples: ["kpis", "kpis --by hour", "kpis --json"],
   changes: false,
@@ -94,15 +100,29 @@ function renderHistory(spans: readonly Span[], by: (typeof SPANS)[number], style
     ([name]) =>
       [
         splitCamelCase(name, " ").toUpperCase(),
-        { right: (span: Span) => coloured(span[name] as Indicator, style) },
+        { right: (span: Span) => coloured(span[name] as Indicator | undefined, style) },
       ] as const,
   );
-  return tableOf(spans, "nothing has been measured yet", style, {
+  const rows = by === "operation" ? spans : withGaps(spans, by);
+  return tableOf(rows, "nothing has been measured yet", style, {
     [by === "operation" ? "ENDED" : "FROM"]: (span: Span) => moment(span.fromMs ?? span.endedMs),
     KIND: by === "operation" && ((span) => span.kind ?? "–"),
     ...Object.fromEntries(figures),
     // The conflict rate is over every kind of operation.
     SKIPPED: { right: (span) => formatPercent((span.conflictRate as Indicator)?.skippedShare) },
+    "NOT MEASURED": rows.some(({ unmeasuredMs }) => unmeasuredMs !== undefined) && {
+      right: ({ unmeasuredMs = 0 }) =>
+        unmeasuredMs < SAMPLE_GAP_MS ? "–" : formatDuration(unmeasuredMs),
+    },
+  });
+}
+
+/** Adds a row for each run of periods in which nothing was measured. */
+function withGaps(spans: readonly Span[], by: HistorySpan): Span[] {
+  return spans.flatMap((span, index) => {
+    const fromMs = nextPeriodMs(by, span.fromMs ?? 0);
+    const unmeasuredMs = (spans[index + 1]?.fromMs ?? 0) - fromMs;
+    return unmeasuredMs > 0 ? [span, { fromMs, unmeasuredMs }] : [span];
   });
 }
 
@@ -140,7 +160,8 @@ function met(indicator: Indicator, style: Style): string {
   return fits ? style.green("yes") : style.red("no");
 }
 
-function coloured(indicator: Indicator, style: Style): string {
+function coloured(indicator: Indicator | undefined, style: Style): string {
+  if (indicator === undefined) return "–";
   const written = figure(indicator);
   return isMet(indicator) === false ? style.red(written) : written;
 }

@@ -234,7 +234,7 @@ async function runOne(
 
 /** A run's indicators as they are printed, and the targets that it missed. */
 export function kpisOf(kpis: Kpis): Pick<RunDocument, "kpis" | "missed"> {
-  const { hourly, daily, operations: _, ...indicators } = kpis;
+  const { hourly, daily, monthly: _, operations: __, ...indicators } = kpis;
   return { kpis: { ...indicators, hourly, daily }, missed: missedTargets(indicators) };
 }
 

@@ -163,7 +163,7 @@ export class Gossip {
       letters: letters.filter(({ id }) => !replayed.has(id)).slice(-KEPT),
       letterCounts,
     });
-    this.#shares.take(origin, kpis, first);
+    this.#shares.take(origin, kpis, first, name);
     if (this.#remoteProcesses.size <= PROCESSES + this.counts.size) return;
     const [oldest] = this.#remoteProcesses.keys();
     this.#remoteProcesses.delete(oldest);
