@@ -60,7 +60,7 @@ export class CellRemote implements RemoteSystem {
   }
 
   toMeshMs(remoteMs: number): number {
-    return this.#remotes.clocks.toMesh(this.#cell.self, remoteMs);
+    return this.#remotes.toMesh(this.#cell.self, remoteMs);
   }
 
   resetTimes(): void {

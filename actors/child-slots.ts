@@ -1,7 +1,7 @@
 import { SpawnLimitError } from "../api/actor/errors.ts";
 import { NOT_STARTED, STOPPED } from "../coordination/registry/agent-state.ts";
 import { firstTag, nextTag } from "../coordination/registry/child-ref.ts";
-import { FLAG_LOST, useRows } from "../coordination/registry/registry.ts";
+import { FLAG_LOST, rowsInUse, useRows } from "../coordination/registry/registry.ts";
 import { fence } from "../mailbox/fence.ts";
 import { Fifo } from "../mailbox/fifo.ts";
 import { seededRandom } from "../platform/clock.ts";
@@ -31,6 +31,16 @@ export class ChildSlots {
     this.#thread = thread;
     this.#outbox = outbox;
     this.#unseen = thread.view.topology.spawnBase;
+    this.#followSequenceWrap();
+  }
+
+  /** Once sequence numbers have wrapped, the messages of an older child would seem to precede its spawn. */
+  #followSequenceWrap(): void {
+    const { view, sequence } = this.#thread;
+    const { registry, placement, topology, thread } = view;
+    for (let row = topology.spawnBase, end = rowsInUse(registry); row < end; row++)
+      if (placement[row] === thread && registry.bornAfter[row] > sequence)
+        registry.bornAfter[row] = 0;
   }
 
   /**

@@ -89,7 +89,7 @@ export async function deleteFrom(ctx: ThreadWriter, from: number): Promise<void>
 
 function noteChange({ state, clock }: ThreadWriter): void {
   state.chat.revision++;
-  state.chat.updatedMs = Math.round(clock.nowMs() + (clock.wallOffsetMs?.() ?? 0));
+  state.chat.updatedMs = Math.round(clock.dateMs());
 }
 
 /** The rows below the position `to`, and from `from` on. */

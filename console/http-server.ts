@@ -14,6 +14,7 @@ import type { TLSSocket } from "node:tls";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { JOIN_PATH } from "../api/protocol/frames.ts";
 import { systemClock } from "../platform/clock.ts";
+import { toDateMs } from "../platform/dates.ts";
 import { isReady } from "../platform/deploys.ts";
 import { guardOpenFiles } from "../platform/files/open-files.ts";
 import { A2aHttp, type A2aPlace, a2aPlaceOf } from "./a2a/a2a-http.ts";
@@ -102,6 +103,7 @@ export class HttpServer {
   private constructor(options: HttpServerOptions) {
     this.#options = options;
     const { commands, name, tls, token, address, nowMs = () => systemClock.nowMs() } = options;
+    const dateMs = (): number => toDateMs(systemClock, nowMs());
     this.#authorizer = options.authorizer ?? new Authorizer();
     const authorizer = this.#authorizer;
     this.#auth = new RequestAuth({
@@ -117,7 +119,7 @@ export class HttpServer {
     this.#sweeping = setInterval(() => sessions.sweep(authorizer.nowMs()), SWEEP_MS).unref();
     this.#commands = new HttpCommands(commands);
     this.#mcp = new McpHttp({ commands, runner: this.#commands, nowMs, authorizer });
-    this.#a2a = new A2aHttp({ commands, authorizer, nowMs });
+    this.#a2a = new A2aHttp({ commands, authorizer, nowMs: dateMs });
     const limits = {
       headersTimeout: HEADERS_MS,
       requestTimeout: REQUEST_MS,
@@ -142,7 +144,7 @@ export class HttpServer {
       (mesh) => {
         this.#mesh = mesh;
         authorizer.watchedBy(mesh);
-        this.#feed = new DashboardFeed(mesh, nowMs);
+        this.#feed = new DashboardFeed(mesh, dateMs);
         if (mesh.devices === undefined) return;
         const { endpoint } = mesh.devices;
         this.#join = new JoinRoute(endpoint);

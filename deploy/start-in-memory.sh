@@ -7,8 +7,8 @@ shift
 program=$(dirname "$0")/../runtime/index.js
 
 if [ ! -e "$MESH_DATA" ] || [ -e "$MESH_DATA/restore.part" ]; then
-  # Backups are named by their time, and an unfinished one ends in .part.
-  newest=$(printf '%s\n' "$backups"/*Z | tail -n 1)
-  if [ -d "$newest" ]; then node "$program" restore "$newest"; fi
+  # A backup's name ends in Z, and an unfinished one's in .part.
+  any=$(printf '%s\n' "$backups"/*Z | tail -n 1)
+  if [ -d "$any" ]; then node "$program" restore --latest "$backups"; fi
 fi
 exec node "$program" start "$@"

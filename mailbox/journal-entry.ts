@@ -90,6 +90,11 @@ export function originOf(run: number, thread: number): number {
   return run * THREADS + thread;
 }
 
+/** The run number in an origin. */
+export function runOf(origin: number): number {
+  return Math.floor(origin / THREADS);
+}
+
 /** Whether an origin is the main thread's, whose messages come from outside rather than from a turn. */
 export function isOfMain(origin: number): boolean {
   return origin % THREADS === 0;

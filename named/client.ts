@@ -22,7 +22,7 @@ import type { WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
-import { wallNowMs } from "../platform/clock.ts";
+import { retentionDateMs } from "../platform/dates.ts";
 import { withinMs } from "../platform/promises.ts";
 import { afterMicrotasks } from "../platform/scheduler.ts";
 import { warnOfOrphans } from "./admin/orphans.ts";
@@ -207,7 +207,7 @@ export class NamedClient implements NamedAgents {
       directory: options.disk?.dataDir,
       importUnchanged: transfer.importUnchanged,
       importAll: (lines) => transfer.import(lines, { replace: true, force: true }),
-      wallMs: () => wallNowMs(parts.main.thread.ports.clock),
+      retentionDateMs: (retentionMs) => retentionDateMs(parts.main.thread.ports.clock, retentionMs),
     });
     this.export = transfer.export;
     this.import = transfer.import;

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { performance } from "node:perf_hooks";
-import type { Clock, Random } from "../api/actor/ports.ts";
+import type { AgentClock, Clock, Random } from "../api/actor/ports.ts";
 
 // Taken at import: a test may install fake timers later.
 const { hrtime } = process;
@@ -14,6 +14,16 @@ const WALL_TOLERANCE_MS = 1;
 /** Ends the measurement of a step if the wall clock does not tick, as under fake timers. */
 const MAX_WALL_READINGS = 50_000;
 
+/** A smaller change of the wall clock is not remembered as a step, ms. */
+const MIN_STEP_MS = 1_000;
+/** Steps remembered of one clock. Beyond this, the oldest are merged. */
+const MAX_STEPS = 64;
+const NO_STEPS: readonly WallStep[] = [];
+
+const stepsByClock = new WeakMap<Clock, readonly WallStep[]>();
+/** Spares most processes the look-up at each reading of the date. */
+let hasStepped = false;
+
 /** The offset from `hrtime` to ms since the epoch. The two clocks tick at the same rate but have different origins. */
 const originMs = findOrigin();
 
@@ -22,8 +32,9 @@ const originMs = findOrigin();
  * `performance.timeOrigin + performance.now()`. It is read once per turn, so it uses `hrtime`, which takes half the
  * time. Its `wallOffsetMs` is equal on all threads to within 3 ms.
  */
-export const systemClock: Required<Clock> = {
+export const systemClock: Required<AgentClock> = {
   nowMs: monotonicMs,
+  dateMs: () => wallNowMs(systemClock),
   wallOffsetMs: trackWallOffset(monotonicMs, wallNow),
 };
 
@@ -58,7 +69,35 @@ export function trackWallOffset(steadyMs: () => number, shownMs: () => number): 
 
 /** The wall clock minus the monotonic clock, ms. Add it to get a date, and subtract it from a date to set a timer. */
 export function wallOffsetMs(clock: Clock): number {
-  return clock.wallOffsetMs?.() ?? 0;
+  const offsetMs = clock.wallOffsetMs?.() ?? 0;
+  if (offsetMs !== 0 || hasStepped) noteStep(clock, offsetMs);
+  return offsetMs;
+}
+
+/** A step of the wall clock: its offsets before and after, and when this thread noticed, ms of the mesh clock. */
+export interface WallStep {
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly noticedMs: number;
+}
+
+/** The steps of a clock's wall clock that this thread has seen, oldest first. Changes below a second add up. */
+export function wallSteps(clock: Clock): readonly WallStep[] {
+  wallOffsetMs(clock);
+  return stepsByClock.get(clock) ?? NO_STEPS;
+}
+
+function noteStep(clock: Clock, toMs: number): void {
+  const known = stepsByClock.get(clock) ?? NO_STEPS;
+  const fromMs = known.at(-1)?.toMs ?? 0;
+  if (Math.abs(toMs - fromMs) < MIN_STEP_MS) return;
+  const steps = [...known, { fromMs, toMs, noticedMs: clock.nowMs() }];
+  if (steps.length > MAX_STEPS) {
+    const [first, second] = steps;
+    steps.splice(0, 2, { ...second, fromMs: Math.min(first.fromMs, second.fromMs) });
+  }
+  stepsByClock.set(clock, steps);
+  hasStepped = true;
 }
 
 /** The wall-clock time, ms since the epoch. It can jump in both directions. */

@@ -81,7 +81,7 @@ async function withDatabaseMark(settings: Settings, options: MeshOptions): Promi
 async function loadKeys(dataDir: string | undefined): Promise<Signing["openKeys"]> {
   if (dataDir === undefined || !hasKeys(dataDir)) return undefined;
   const { renewEndedKeys } = await import("../platform/trust/keys/expired-keys.ts");
-  await renewEndedKeys(dataDir, process.env, systemClock.nowMs());
+  await renewEndedKeys(dataDir, process.env, systemClock.dateMs());
   return (await import("../platform/trust/keys/key-store.ts")).KeyStore.open;
 }
 

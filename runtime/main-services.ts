@@ -28,8 +28,9 @@ import { RouteTable } from "../coordination/routing/routes.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_EPOCH } from "../mailbox/layout.ts";
 import type { NodeEndpoint } from "../network/nodes/node-layer.ts";
-import { seededRandom } from "../platform/clock.ts";
+import { seededRandom, wallNowMs, wallOffsetMs } from "../platform/clock.ts";
 import { warnOfConversion } from "../platform/conversion-warning.ts";
+import { retentionDateMs, withDates } from "../platform/dates.ts";
 import { restoreCut } from "../storage/freeze/cut-restorer.ts";
 import { Freezer } from "../storage/freeze/freezer.ts";
 import { isolatedIn } from "../storage/freeze/isolated-parts.ts";
@@ -140,7 +141,7 @@ export class MainServices {
     // With several nodes, the routes come from the shared configuration instead of a file or a cut.
     const file = dataDir === undefined || this.nodes ? undefined : avoidedNamesFile(dataDir);
     const avoidedNames = view.names && new AvoidedNames(view, view.names, file);
-    this.route = new MeshRoutes(routes, capabilities, () => clock.nowMs(), avoidedNames);
+    this.route = new MeshRoutes(routes, capabilities, () => wallNowMs(clock), avoidedNames);
     if (from !== undefined && !isShared) this.route.adopt(from.routes);
     const isRunning = (): boolean => this.isRunning;
     this.operations = new MainOperations(outside, {
@@ -155,7 +156,7 @@ export class MainServices {
       isPaused: () => this.isRunning && this.freezer.isPaused,
     });
     this.orchestrator = this.operations.orchestrator;
-    const incidents = new Incidents(log, (incident) => listeners.emit("incident", incident));
+    const incidents = new Incidents(log, clock, (incident) => listeners.emit("incident", incident));
     this.incidents = incidents;
     const tell: ActorAccess["tell"] = (target, message, options) =>
       this.tell(target, message, options);
@@ -313,7 +314,11 @@ export class MainServices {
       traceOverNodes: (messageId) => this.#peers.trace(messageId),
       store,
       openLog,
-      nowMs: () => clock.nowMs(),
+      nowMs: () => wallNowMs(clock),
+      retentionDateMs: (withinMs) => retentionDateMs(clock, withinMs),
+      incidents: {
+        raise: (dateMs, ...rest) => common.incidents.raise(dateMs - wallOffsetMs(clock), ...rest),
+      },
       lines: log,
       mayBegin: (priority) =>
         this.#state === "running" && this.guards.modes.allowsInternalWork(priority),
@@ -349,7 +354,10 @@ export class MainServices {
       onDeadLetter: (...letter) => this.deadLetterStore.receive(...letter),
       onConflict: (agent, report) => {
         this.scale.conflicted(agent);
-        this.conflicts.conflicts.receive(agent, report as ConflictReport);
+        this.conflicts.conflicts.receive(
+          agent,
+          withDates(this.#clock, report as ConflictReport, "atMs"),
+        );
       },
     };
   }
@@ -420,7 +428,7 @@ export class MainServices {
 
   stats(): GlobalStats {
     const { clusters, sectors } = this.thread.view;
-    return readGlobalStats(clusters, sectors, this.#clock.nowMs());
+    return readGlobalStats(clusters, sectors, wallNowMs(this.#clock));
   }
 
   status(): MeshStatus {

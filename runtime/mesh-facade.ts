@@ -1,3 +1,4 @@
+import { datedTrace } from "../actors/inspection/dated-traces.ts";
 import { resolve, resolveRef } from "../actors/resolve.ts";
 import { addressIn, isName } from "../actors/thread/addresses.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
@@ -120,7 +121,10 @@ export abstract class MeshFacade {
   }
 
   get traces(): Mesh["traces"] {
-    return this.#services.traces;
+    const { traces } = this.#services;
+    const { clock } = this.#mainServices.thread.ports;
+    // Nodes join the parts of a message's trace by the mesh clock.
+    return { ...traces, of: async (target) => datedTrace(clock, await traces.of(target)) };
   }
 
   get route(): Mesh["route"] {

@@ -9,11 +9,7 @@ import type { AgentImpedance } from "../coordination/registry/agent-impedance.ts
 import { NOT_STARTED, STOPPED, VACANT_SLOT } from "../coordination/registry/agent-state.ts";
 import type { CapabilityTable } from "../coordination/registry/capability.ts";
 import { rowsInUse } from "../coordination/registry/registry.ts";
-import {
-  type ClusterSummary,
-  readSectorSummary,
-  type SectorSummary,
-} from "../coordination/registry/summary.ts";
+import type { ClusterSummary, SectorSummary } from "../coordination/registry/summary.ts";
 import { findBestAgents } from "../coordination/routing/routing.ts";
 import { indexOfAddress, sectorAddress } from "../coordination/topology/address.ts";
 import { isNamedRow, sectorOf } from "../coordination/topology/topology.ts";
@@ -31,7 +27,7 @@ export function meshReader(
   statusReader: StatusReader,
   capabilities: CapabilityTable,
 ): MeshReader {
-  const { topology, registry, names, clusters, sectors, routes } = view;
+  const { topology, registry, names, clusters, routes } = view;
 
   /** Unlike an operation's selection, a list of a sector or of all agents includes the active named ones. */
   function rowsOf(selection: string | undefined): Iterable<number> {
@@ -91,7 +87,7 @@ export function meshReader(
 
     sectors(): readonly SectorSummary[] {
       return Array.from({ length: topology.sectors }, (_, sector) =>
-        readSectorSummary(sectors, topology, sector),
+        statusReader.sectorSummary(sector),
       );
     },
 

@@ -18,7 +18,7 @@ import type { NamedClient } from "../named/client.ts";
 import type { AbortReports } from "../network/devices/hub/abort-reports.ts";
 import type { LocalDevices } from "../network/devices/hub/hub.ts";
 import type * as MultiNode from "../network/nodes/node-layer.ts";
-import { systemClock } from "../platform/clock.ts";
+import { systemClock, WallStepDetector } from "../platform/clock.ts";
 import { coreWaitMs } from "../platform/core-waits.ts";
 import { createLog, droppedLinesCounter } from "../platform/logging/log.ts";
 import { RecentLog, recentLogMemory } from "../platform/logging/recent-log.ts";
@@ -309,10 +309,12 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#stopListening = await this.#deviceParts?.listen(log);
     onProgress?.({ ready: total, total });
     measureContention();
+    const steps = new WallStepDetector(systemClock);
     this.#stopTicker = startTicker(
       () => TICK_MS,
       () => {
         measureContention();
+        if (steps.takeStepMs() !== 0) this.journal?.recordClockStep();
         main.tick();
         this.nodes?.tick();
         this.#kpiFiles?.tick(systemClock.nowMs());

@@ -12,6 +12,8 @@ import type { ThreadContext } from "../actors/thread/context.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
 import type { GlobalStats } from "../coordination/registry/summary.ts";
 import type { NodeEndpoint } from "../network/nodes/node-layer.ts";
+import { wallSteps } from "../platform/clock.ts";
+import { toDateMs } from "../platform/dates.ts";
 import type { Freezer } from "../storage/freeze/freezer.ts";
 import type { ConflictFacade } from "../supervisors/conflicts/conflict-facade.ts";
 import type { AdminActions } from "../supervisors/healing/admin-actions.ts";
@@ -84,10 +86,16 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
       const status = statusReader.read(main.state(), main.stats());
       const lastCascadeMs = scores.sinceCascadeMs(clock.nowMs());
       const isolatedAgents = countIsolated(thread.view);
+      const step = wallSteps(clock).at(-1);
+      const clockStep = step && {
+        byMs: step.toMs - step.fromMs,
+        atMs: toDateMs(clock, step.noticedMs),
+      };
       return {
         ...status,
         ...stalls.status(clock.nowMs()),
         mode: guards.modes.mode,
+        ...(clockStep && { clockStep }),
         ...(isolatedAgents > 0 && { isolatedAgents }),
         conflictsLastHour: scores.conflictsLastHour(status.messages.conflicts),
         ...(lastCascadeMs !== undefined && { lastCascadeMs }),

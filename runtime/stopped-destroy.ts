@@ -32,7 +32,7 @@ export async function destroyStopped(
   const erase = quarantineEraser(
     log,
     (note) => log.append([note]),
-    () => systemClock.nowMs(),
+    () => systemClock.dateMs(),
   );
 
   const resets = new ResetFiles(dataDir);

@@ -33,7 +33,7 @@ export class UnfinishedOperations {
     const { topology } = this.#thread.view;
     if (from !== undefined)
       for (const { gather, shares } of carriedOperations(from, topology).operations)
-        this.resumeOperation(gather, shares, nowMs - from.takenMs);
+        this.resumeOperation(gather, shares, nowMs - from.takenMs + (from.wallOffsetMs ?? 0));
     this.#journal?.resumePending(nowMs, (each) => this.#resumeOperation(each));
   }
 

@@ -1,5 +1,7 @@
-import type { Log } from "../../api/actor/ports.ts";
+import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
+import { wallOffsetMs } from "../../platform/clock.ts";
+import { withDates } from "../../platform/dates.ts";
 
 /** Incidents kept for `inspect`. */
 const KEPT = 5000;
@@ -20,9 +22,13 @@ export function incidentsBelow(address: string, incidents: readonly Incident[]):
   return incidents.filter(isMeant).slice(0, INSPECTED);
 }
 
-/** Failures and their supervisors' decisions. Each is logged, listed and emitted to listeners. */
+/**
+ * Failures and their supervisors' decisions. Each is logged, listed and emitted to listeners. They are added with a time of
+ * the mesh clock, and are listed and emitted with a date.
+ */
 export class Incidents {
   readonly #log: Log;
+  readonly #clock: Clock;
   readonly #notify: (incident: Incident) => void;
   #incidents: Incident[] = [];
   /** The total number of incidents so far. */
@@ -30,7 +36,8 @@ export class Incidents {
   #secondMs = 0;
   #lines = 0;
 
-  constructor(log: Log, tell: (incident: Incident) => void) {
+  constructor(log: Log, clock: Clock, tell: (incident: Incident) => void) {
+    this.#clock = clock;
     this.#log = log;
     this.#notify = tell;
   }
@@ -40,7 +47,7 @@ export class Incidents {
     this.count++;
     if (this.#incidents.length > KEPT * 1.25) this.#incidents = this.#incidents.slice(-KEPT);
     this.#write(incident);
-    this.#notify(incident);
+    this.#notify(withDates(this.#clock, incident, "atMs"));
   }
 
   /** Adds an incident that has no failure class, and whose decision applies at once. */
@@ -50,10 +57,13 @@ export class Incidents {
 
   /** Newest first. */
   list(): readonly Incident[] {
-    return this.#incidents.slice(-KEPT).reverse();
+    const kept = this.#incidents.slice(-KEPT).reverse();
+    return wallOffsetMs(this.#clock) === 0
+      ? kept
+      : kept.map((each) => withDates(this.#clock, each, "atMs"));
   }
 
-  /** Up to `most` incidents after the first `count`, oldest first, and the `count` to pass next time. */
+  /** Up to `most` incidents after the first `count`, oldest first, by the mesh clock, and the next `count`. */
   since(count: number, most: number): { readonly incidents: Incident[]; readonly count: number } {
     const gone = this.count - this.#incidents.length;
     const from = Math.max(0, count - gone);

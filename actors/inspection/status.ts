@@ -33,6 +33,7 @@ import {
   type GlobalStats,
   readClusterSummary,
   readSectorSummary,
+  type SectorSummary,
 } from "../../coordination/registry/summary.ts";
 import { FROZEN_MARKS, SKIP_MARKS } from "../../coordination/routing/routes.ts";
 import { LastingScores } from "../../coordination/safeguards/lasting-scores.ts";
@@ -51,6 +52,8 @@ import {
   Count,
   ThreadState,
 } from "../../mailbox/layout.ts";
+import { wallOffsetMs } from "../../platform/clock.ts";
+import { toDateMs, withDates } from "../../platform/dates.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { MeshPlan, ThreadView } from "../thread/memory.ts";
@@ -274,14 +277,23 @@ export class StatusReader {
       queue: { depth: registry.queueDepth[index], bytes: registry.queueBytes[index] },
       incidents,
       ...(cluster >= 0 && { cluster: this.clusterSummary(cluster) }),
-      ...(sector < 0 ? {} : { sector: readSectorSummary(this.#view.sectors, topology, sector) }),
+      ...(sector < 0 ? {} : { sector: this.sectorSummary(sector) }),
     };
+  }
+
+  sectorSummary(sector: number): SectorSummary {
+    const { sectors, topology } = this.#view;
+    return withDates(this.#clock, readSectorSummary(sectors, topology, sector), "lastUpdatedMs");
   }
 
   /** A cluster's summary, with the names of named agents. */
   clusterSummary(cluster: number): ClusterSummary {
     const { clusters, topology } = this.#view;
-    const summary = readClusterSummary(clusters, topology, cluster);
+    const summary = withDates(
+      this.#clock,
+      readClusterSummary(clusters, topology, cluster),
+      "lastUpdatedMs",
+    );
     if (summary.slowestAgent === null) return summary;
     return {
       ...summary,
@@ -333,15 +345,19 @@ export class StatusReader {
   healthOf(row: number): AgentHealth {
     const { registry, lastErrors } = this.#view;
     const found = this.#probed(row);
+    const error = lastErrors.of(row);
     const down = this.isUnprobed(row)
       ? (found?.containerState ?? "starting")
       : downReason(registry, row);
     const { isDown, downSinceMs, ...probed } = found ?? {};
     return {
       ...probed,
-      ...defined({ downReason: down, lastError: lastErrors.of(row) }),
+      ...defined({ downReason: down, lastError: error && withDates(this.#clock, error, "atMs") }),
       ...(down === undefined && lastErrors.isFailing(row) && { isFailing: true as const }),
-      stateSinceMs: downSinceMs ?? this.#stateTimes.sinceMs(row, this.#clock.nowMs()),
+      stateSinceMs: toDateMs(
+        this.#clock,
+        downSinceMs ?? this.#stateTimes.sinceMs(row, this.#clock.nowMs()),
+      ),
     };
   }
 
@@ -402,7 +418,14 @@ export class StatusReader {
   ): AgentImpedance & Pick<ListedAgent, "isMeasured" | "isProcessingMeasured"> {
     const { registry, topology, names } = this.#view;
     const row = {
-      ...readRow(registry, topology, capabilities, index, this.#lasting.of(index)),
+      ...readRow(
+        registry,
+        topology,
+        capabilities,
+        index,
+        this.#lasting.of(index),
+        wallOffsetMs(this.#clock),
+      ),
       ...defined({ processorMs: this.#view.processorMs[index] || undefined }),
       isMeasured: totalDelayOf(registry, index) !== undefined,
       isProcessingMeasured: (registry.flags[index] & FLAG_PROCESSING_MEASURED) !== 0,

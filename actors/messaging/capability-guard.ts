@@ -11,6 +11,7 @@ import {
 import { addressOf } from "../../coordination/topology/address.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
+import { toDateMs } from "../../platform/dates.ts";
 import {
   MAX_TOKEN_BYTES,
   type TrustedToken,
@@ -126,7 +127,7 @@ export class CapabilityGuard {
 
   /** The capabilities that the sender of the message in `slot` is granted at this agent. */
   granted(self: number, slot: number): readonly string[] {
-    const { view, nowMs } = this.#thread;
+    const { view } = this.#thread;
     const { words, bytes } = view.custody;
     const source = this.#thread.view.custody.sourceOf(slot);
     const message = this.#parts.payloadReader.decodeWhole(words, bytes, slot + SLOT_FRAME);
@@ -138,7 +139,7 @@ export class CapabilityGuard {
     if (token === undefined) return NOTHING;
     const found = this.#check(token, source);
     if (typeof found === "string") return NOTHING;
-    const use = { sender: source, target: self, needs: NOTHING, nowMs };
+    const use = { sender: source, target: self, needs: NOTHING, nowMs: this.#dateMs() };
     return useFault(found, use) === undefined ? found.capabilities : NOTHING;
   }
 
@@ -173,7 +174,8 @@ export class CapabilityGuard {
     needs: readonly string[],
   ): ConflictDetail | undefined {
     if (this.#isTrustedWithAll(sender, target)) return undefined;
-    const { nowMs, view } = this.#thread;
+    const { view } = this.#thread;
+    const nowMs = this.#dateMs();
     const found = this.#check(token, sender);
     const fault =
       typeof found === "string" ? found : useFault(found, { sender, target, needs, nowMs });
@@ -187,7 +189,12 @@ export class CapabilityGuard {
 
   #check(token: Uint8Array, sender: number): TrustedToken | string {
     const { trust, nowMs } = this.#thread;
-    return trust?.tokens.check(token, sender, nowMs) ?? "the mesh verifies none: trust is off";
+    const found = trust?.tokens.check(token, sender, nowMs, this.#dateMs());
+    return found ?? "the mesh verifies none: trust is off";
+  }
+
+  #dateMs(): number {
+    return toDateMs(this.#thread.ports.clock, this.#thread.nowMs);
   }
 }
 

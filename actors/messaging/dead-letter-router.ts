@@ -5,6 +5,7 @@ import { type Header, writeHeader } from "../../mailbox/header.ts";
 import { type DeadMark, entryMemory, entryRoom } from "../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import { toDateMs } from "../../platform/dates.ts";
 import type { CellTable } from "../cell-table.ts";
 import type { DeadLetterSink, Hooks } from "../hooks.ts";
 import {
@@ -198,7 +199,7 @@ export class DeadLetterRouter implements DeadLetterSink {
     if (journal === undefined || !Frame.has(words, at, FrameFlag.DURABLE)) return undefined;
     const origin = Frame.operation(doubles, at);
     const sequence = Frame.sequence(doubles, at);
-    return { origin, sequence, code, atMs: nowMs };
+    return { origin, sequence, code, atMs: toDateMs(this.#thread.ports.clock, nowMs) };
   }
 
   /**
@@ -228,7 +229,7 @@ export class DeadLetterRouter implements DeadLetterSink {
       sequence: Frame.sequence(doubles, at),
       // A stored letter is identified by its origin, which takes this field instead of the creation time.
       createdMs: isStored ? Frame.operation(doubles, at) : Frame.createdMs(doubles, at),
-      deadlineMs: this.#thread.nowMs,
+      deadlineMs: toDateMs(this.#thread.ports.clock, this.#thread.nowMs),
       release: Frame.release(doubles, at),
       payload: carried,
       hash: isStored ? STORED_LETTER : isAbandoned ? ABANDONED_LETTER : 0,

@@ -1,4 +1,4 @@
-import type { Clock, Log, Random } from "../../api/actor/ports.ts";
+import type { AgentClock, Clock, Log, Random } from "../../api/actor/ports.ts";
 import { copyWords } from "../../mailbox/copy.ts";
 import { CycleCounters } from "../../mailbox/cycle-counters.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
@@ -15,6 +15,7 @@ import { RunNextQueue } from "../../mailbox/run-next.ts";
 import { RunQueue } from "../../mailbox/run-queue.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { ContinuationTracer } from "../../platform/continuation-tracer.ts";
+import { agentClock, dateClock } from "../../platform/dates.ts";
 import { ThreadTrust } from "../../platform/trust/lanes/thread-trust.ts";
 import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
 import { SEQUENCES_AN_EPOCH, sequenceBase } from "./epoch-ids.ts";
@@ -72,6 +73,9 @@ export class ThreadContext {
   readonly plan: MeshPlan;
   readonly view: ThreadView;
   readonly ports: ThreadPorts;
+  /** The `ctx.clock` of turns, and that of rules and reads. */
+  readonly agentClock: AgentClock;
+  readonly dateClock: AgentClock;
   readonly epoch: number;
   readonly codec: PayloadCodec;
   readonly wheel: TimerWheel;
@@ -114,6 +118,8 @@ export class ThreadContext {
     this.plan = plan;
     this.view = view;
     this.ports = ports;
+    this.agentClock = agentClock(ports.clock);
+    this.dateClock = dateClock(ports.clock);
     // An object's keys may be a user's data. In the table of shapes, which is stored, they would outlast `destroy`.
     const keyedBytes = topology.named > 0 && plan.journal !== undefined ? plan.maxPayloadBytes : 0;
     this.codec = new PayloadCodec(view.shapes, valuePolicy(plan.values, ports.warn), keyedBytes);
@@ -127,13 +133,13 @@ export class ThreadContext {
     this.mailboxes = new Mailboxes(topology.rows, registry.queueDepth, registry.queueBytes);
     this.runQueue = new RunQueue(topology.rows, this.mailboxes);
     this.runNext = new RunNextQueue(plan.bounds);
-    this.remotes = new RemoteSystems(registry, view.remoteSigns, (row, text) =>
+    this.remotes = new RemoteSystems(registry, view.remoteSigns, ports.clock, (row, text) =>
       view.lastErrors.set(row, text, this.ports.clock.nowMs()),
     );
     this.stalls = thread === 0 ? undefined : new StallLog(controlDoubles);
     this.lamport = controlDoubles[CONTROL_LAMPORT_F64];
     const at = { thread, threads: plan.threads, topology, lanes, children: plan.children };
-    this.trust = ThreadTrust.of(plan.trust, ports.session, at);
+    this.trust = ThreadTrust.of(plan.trust, ports.session, { ...at, clock: ports.clock });
   }
 
   /** Whether anything has changed since the last commit. */

@@ -1,3 +1,4 @@
+import type { Clock } from "../../api/actor/ports.ts";
 import { RemoteClocks } from "../../coordination/clocks/remote-clocks.ts";
 import { PRESENT, type PresenceCode } from "../../coordination/registry/presence.ts";
 import {
@@ -6,6 +7,7 @@ import {
   type Registry,
 } from "../../coordination/registry/registry.ts";
 import type { RemoteSigns } from "../../coordination/registry/remote-signs.ts";
+import { wallOffsetMs } from "../../platform/clock.ts";
 
 /** A larger reported queue depth is cut to this. */
 const MAX_QUEUE_DEPTH = 0xffff;
@@ -16,13 +18,32 @@ export class RemoteSystems {
   readonly clocks: RemoteClocks = new RemoteClocks();
   readonly #registry: Registry;
   readonly #signs: RemoteSigns;
+  readonly #clock: Clock;
   /** Records a row's last error. */
   readonly noteError: (row: number, text: string) => void;
 
-  constructor(registry: Registry, signs: RemoteSigns, noteError: RemoteSystems["noteError"]) {
+  constructor(
+    registry: Registry,
+    signs: RemoteSigns,
+    clock: Clock,
+    noteError: RemoteSystems["noteError"],
+  ) {
+    this.#clock = clock;
     this.noteError = noteError;
     this.#signs = signs;
     this.#registry = registry;
+  }
+
+  /** Converts a time of the mesh clock to a row's remote clock, which counts as a wall clock until it is measured. */
+  toRemote(row: number, meshMs: number): number {
+    const { clocks } = this;
+    return clocks.has(row) ? clocks.toRemote(row, meshMs) : meshMs + wallOffsetMs(this.#clock);
+  }
+
+  /** The inverse of {@link toRemote}. */
+  toMesh(row: number, remoteMs: number): number {
+    const { clocks } = this;
+    return clocks.has(row) ? clocks.toMesh(row, remoteMs) : remoteMs - wallOffsetMs(this.#clock);
   }
 
   /** Makes the next reported latency and processing time replace the row's. */

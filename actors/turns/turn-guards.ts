@@ -4,6 +4,7 @@ import { RouteMark } from "../../coordination/routing/routes.ts";
 import { FrameFlag, FrameKind, frameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { toDateMs } from "../../platform/dates.ts";
 import type { AgentCell } from "../cell.ts";
 import { deadlineOf } from "../current-message.ts";
 import type { Hooks } from "../hooks.ts";
@@ -44,7 +45,7 @@ export function skipReason(
   const sender = Frame.source(words, at);
   if (!isWord || sender < 0 || trust === undefined || view.routes.isClear) return NO_BAR;
   // The sender may have been revoked while the message waited. A child is identified by its ancestor's keys.
-  const saidMs = Frame.createdMs(doubles, at);
+  const saidMs = toDateMs(thread.ports.clock, Frame.createdMs(doubles, at));
   if (!trust.isVoid(view.routes.homeOf(sender), saidMs)) return NO_BAR;
   trust.refusedRevoked();
   return DeadLetterCode.UNTRUSTED;

@@ -1,7 +1,7 @@
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import type { Behavior } from "./behavior.ts";
 import type { MeshMessage, Verb } from "./message.ts";
-import type { Clock, Log, Random } from "./ports.ts";
+import type { AgentClock, Log, Random } from "./ports.ts";
 import type { Receipt } from "./receipt.ts";
 import type { ActorRef, Target } from "./ref.ts";
 import type { RemoteSystem } from "./remote-system.ts";
@@ -162,7 +162,7 @@ export interface OperationEnvelope {
   /** T, when agents should be READY, ms of the mesh clock; undefined means as soon as possible. */
   readonly arrivalMs: number | undefined;
   /**
-   * T on the clock of the external system that the agent proxies, as estimated from its exchanges; on the mesh clock if
+   * T on the clock of the external system that the agent proxies, as estimated from its exchanges; on the wall clock if
    * there is no estimate. For adapters whose external system waits for T and acts itself.
    */
   readonly localArrivalMs: number | undefined;
@@ -194,7 +194,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
    * once and pass it on, because a later read may fall into a turn.
    */
   readonly signal: AbortSignal;
-  readonly clock: Clock;
+  readonly clock: AgentClock;
   readonly random: Random;
   readonly log: Log;
   readonly timers: Timers<Message>;

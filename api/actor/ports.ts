@@ -1,12 +1,21 @@
 /** The source of time, injected so that the simulator can control it. */
 export interface Clock {
-  /** Milliseconds since the epoch, with fractions, monotonic within the mesh and equal on all its threads. */
+  /**
+   * The mesh clock, ms with fractions: monotonic, and equal on all threads. It begins at the date of the process's start,
+   * and does not follow when the wall clock is set.
+   */
   nowMs(): number;
   /**
    * The wall clock minus `nowMs()`, ms. It changes only when the wall clock is set or the machine has slept. A clock
    * without it is its own wall clock.
    */
   wallOffsetMs?(): number;
+}
+
+/** An agent's `ctx.clock`. In a rule or a read, which have no T, `nowMs()` returns the date too. */
+export interface AgentClock extends Clock {
+  /** The wall clock, ms since the epoch. It can jump in both directions, so use `nowMs()` for durations and for T. */
+  dateMs(): number;
 }
 
 /** The source of randomness, injected so that a seed reproduces a run. */

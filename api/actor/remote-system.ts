@@ -18,7 +18,7 @@ export interface RemoteSystem {
    * are by the mesh clock, `receivedMs` and `answeredMs` by the external one. Returns false for impossible times.
    */
   exchanged(sentMs: number, receivedMs: number, answeredMs: number, heardMs: number): boolean;
-  /** Converts a time of the external clock to the mesh clock, ms; unchanged before the first exchange. */
+  /** Converts a time of the external clock to the mesh clock, ms. Before the first exchange, it counts as a date. */
   toMeshMs(remoteMs: number): number;
   /** Makes the next measured latency and processing time replace the estimates, for example after a change of route. */
   resetTimes(): void;

@@ -13,6 +13,8 @@ export interface BackupManifest {
   readonly version: 1;
   /** When the snapshot was taken, ms since the epoch. */
   readonly takenMs: number;
+  /** One more than that of the backups already in its directory. It orders them, whatever the clock showed. Absent up to 0.7.0. */
+  readonly counter?: number;
   /** Version of the package that made it. */
   readonly madeBy: string;
   /** Agents of the fixed topology, and their saved states. */

@@ -36,8 +36,10 @@ import type { AvoidedRoute } from "./operation-api.ts";
  */
 export interface Cut {
   readonly version: typeof CUT_VERSION;
-  /** When it was taken, ms of the mesh clock. That is wall-clock time, so it is comparable across processes. */
+  /** When it was taken, ms since the epoch. */
   readonly takenMs: number;
+  /** Add this to a time of the mesh clock in the snapshot to get its date, ms. Absent if it is 0. */
+  readonly wallOffsetMs?: number;
   readonly topology: TopologySize & Pick<TopologyOptions, "classes">;
   /**
    * Highest epoch of any thread. A mesh that starts from the mesh snapshot continues from it, so that ids stay unique.

@@ -116,6 +116,8 @@ export interface MeshStatus extends BacklogStatus {
   /** This node's workers; those of other nodes are in `nodes`. */
   readonly workers: readonly WorkerStatus[];
   readonly uptimeMs: number;
+  /** The latest step of this machine's wall clock since the start: by how many ms, and its date. Absent if there was none. */
+  readonly clockStep?: { readonly byMs: number; readonly atMs: number };
   /** The queue of delegated tasks. */
   readonly tasks?: TaskCounts;
   /** Conflicts reported within the last hour; absent while they are not counted. */

@@ -159,7 +159,7 @@ export interface NodesStatus {
 /** A node that was declared dead. */
 export interface LostNode {
   readonly name: string;
-  /** When this node noticed, ms of the mesh clock. */
+  /** When this node noticed, ms since the epoch. */
   readonly sinceMs: number;
   /** True once other nodes run its sectors, and have its unfinished messages and dead letters. */
   readonly isTakenOver?: boolean;

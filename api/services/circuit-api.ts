@@ -18,7 +18,7 @@ export interface CircuitStatus {
   /** Set for the breaker of one `kind:key`. `level` is then that of the next breaker above it. */
   readonly isAgent?: true;
   readonly state: CircuitState;
-  /** When it entered this state, ms of the mesh clock; 0 if it never changed. */
+  /** When it entered this state, ms since the epoch; 0 if it never changed. */
   readonly sinceMs: number;
   /** Failures counted within the window. */
   readonly failures: number;
@@ -28,7 +28,7 @@ export interface CircuitStatus {
   readonly reason?: string;
   /** True if it was opened manually. */
   readonly byHand?: true;
-  /** When it is probed next, or closed after its trial, ms of the mesh clock; absent when neither is due. */
+  /** When it is probed next, or closed after its trial, ms since the epoch; absent when neither is due. */
   readonly dueMs?: number;
 }
 

@@ -3,7 +3,7 @@ export interface FailureCount extends FailureClassEntry {
   readonly count: number;
   /** How often it exceeded what the class's automatic recovery handles. */
   readonly escalated: number;
-  /** The last occurrence, ms of the mesh clock; absent if there was none. */
+  /** The last occurrence, ms since the epoch; absent if there was none. */
   readonly lastMs?: number;
 }
 

@@ -80,7 +80,7 @@ export interface OperationCounts {
   readonly skipped: number;
 }
 
-/** A running operation. Times are ms of the mesh clock. */
+/** A running operation. Times are ms since the epoch. */
 export interface LiveOperation {
   readonly id: string;
   readonly verb: Verb;

@@ -8,7 +8,7 @@ export interface ModeStatus {
   readonly description: string;
   /** All restrictions in force, those of milder modes first. */
   readonly restrictions: readonly string[];
-  /** Since when, ms of the mesh clock. */
+  /** Since when, ms since the epoch. */
   readonly sinceMs: number;
   /** Share of the agents that are active, as of the last check. */
   readonly activeRate: number;

@@ -27,7 +27,7 @@ export interface Threat {
   readonly subject: string;
   /** For an operator: the rule that was broken. */
   readonly rule?: OperatorRule;
-  /** When it was detected, ms of the mesh clock. */
+  /** When it was detected, ms since the epoch. */
   readonly detectedMs: number;
   /** When all responses were in force; absent until then. */
   readonly answeredMs?: number;

@@ -11,7 +11,7 @@ export interface Hop {
   /** Address of its sender, or `outside`. */
   readonly from: string;
   readonly to: string;
-  /** When it was sent, ms of the mesh clock. */
+  /** When it was sent, ms since the epoch. */
   readonly sentMs: number;
   /** Time since the causing message was sent, ms: its transit, queueing and turn. 0 for the first hop. */
   readonly afterMs: number;
@@ -44,7 +44,7 @@ export type PathOutcome =
   | "failed"
   | "skipped";
 
-/** An operation at one cluster's lead. Times are ms of the mesh clock, absent where they are not known. */
+/** An operation at one cluster's lead. Times are ms since the epoch, absent where they are not known. */
 export interface ClusterHop {
   readonly address: string;
   /** Agents that were selected, and those that were READY. */
@@ -85,7 +85,7 @@ export interface AgentPath {
   readonly actedMs?: number;
 }
 
-/** The trace of an operation down the tree and back. Times are ms of the mesh clock. */
+/** The trace of an operation down the tree and back. Times are ms since the epoch. */
 export interface OperationTrace {
   readonly operationId: string;
   /** The trace is partial, because the node that started the operation does not answer. */

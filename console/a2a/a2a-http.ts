@@ -120,7 +120,7 @@ export class A2aHttp {
   #forecastOf(mesh: Mesh, where: string): Look {
     const atMs = this.#options.nowMs();
     const known = this.#forecasts.get(where);
-    if (known !== undefined && atMs - known.atMs < LOOK_MS) return known.look;
+    if (known !== undefined && Math.abs(atMs - known.atMs) < LOOK_MS) return known.look;
     try {
       const look = mesh.tasks.forecast(where === "" ? undefined : where);
       setNewest(this.#forecasts, where, { atMs, look }, MAX_LOOKS);

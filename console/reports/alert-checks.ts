@@ -14,7 +14,7 @@ export function alertChecksOf(mesh: Mesh): AlertCheck[] {
       const status = mesh.status();
       // Without a schedule, the line only gives advice.
       if (status.backups?.schedule === undefined || !speaksForMesh(status)) return [];
-      return [findingOf("backups", [await backupLine(mesh, systemClock.nowMs())])];
+      return [findingOf("backups", [await backupLine(mesh, systemClock.dateMs())])];
     },
     async () => [findingOf("damaged agents", await damageLines(mesh))],
     async () => [findingOf("failed runs", await failedRunLines(mesh))],
@@ -26,7 +26,7 @@ function statusFindings(mesh: Mesh): AlertFinding[] {
   const { mode = "FULL" } = status;
   const own = [
     findingOf("journal", journalLines(status)),
-    findingOf("store", storeLines(status, systemClock.nowMs())),
+    findingOf("store", storeLines(status, systemClock.dateMs())),
   ];
   if (!speaksForMesh(status)) return own;
   const problem = mode === "FULL" ? undefined : `the mode is ${mode}; see \`mode\``;

@@ -24,6 +24,7 @@ import {
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { backupLine } from "./backup-health.ts";
 import { trippedCircuits } from "./barriers.ts";
+import { clockLines } from "./clock-health.ts";
 import { describeDown, describeFailing, failingAgents, unreachableAgents } from "./concerns.ts";
 import { diskLines } from "./disk-health.ts";
 import { failedRunLines } from "./failed-runs.ts";
@@ -94,6 +95,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     ...journalLines(mesh.status()),
     ...diskLines(mesh.status()),
     ...storeLines(mesh.status(), nowMs),
+    ...clockLines(mesh.status()),
     ...localAgentLines(mesh),
     ...(await damageLines(mesh)),
     ...storedStateLines(mesh, nowMs),

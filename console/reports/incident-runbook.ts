@@ -98,7 +98,7 @@ type Probe = Pick<Why, "worker" | "workerAnswers" | "blockedBy">;
 
 async function readSector(mesh: Mesh, target: string): Promise<Sector> {
   const clusters = mesh.clusters(target);
-  const nowMs = systemClock.nowMs();
+  const nowMs = systemClock.dateMs();
   const total = clusters.reduce((sum, { agentCount }) => sum + agentCount, 0);
   const active = clusters.reduce((sum, { activeCount }) => sum + activeCount, 0);
   const unreachable = active < total ? await unreachableAgents(mesh, target) : [];
@@ -284,7 +284,7 @@ function followUp(sector: Sector, wasUnhealthy: boolean): Finding {
 
 /** Errors of the last hour in the sector, the most frequent first. */
 function causesIn(mesh: Mesh, target: string): readonly string[] {
-  const sinceMs = systemClock.nowMs() - HOUR_MS;
+  const sinceMs = systemClock.dateMs() - HOUR_MS;
   const errors = mesh
     .incidents()
     .filter(({ atMs, subject }) => atMs >= sinceMs && subject.startsWith(`${target}/`))

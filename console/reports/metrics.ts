@@ -46,7 +46,7 @@ export function metricsOf(mesh: Mesh, kinds: KindTable = {}): string {
     ...kpiFamilies(mesh),
     mesh_backup_age_seconds: [
       "Age of the last backup, on any node.",
-      backups?.last && Math.max(0, systemClock.nowMs() - backups.last.takenMs) / 1_000,
+      backups?.last && Math.max(0, systemClock.dateMs() - backups.last.takenMs) / 1_000,
     ],
     mesh_backup_failing: [
       "Whether the latest scheduled backup failed or was incomplete.",

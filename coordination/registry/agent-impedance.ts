@@ -76,6 +76,7 @@ export function readRow(
   capabilities: CapabilityTable,
   index: number,
   lastingScore = 0,
+  wallOffsetMs = 0,
 ): AgentImpedance {
   const agentId = addressOf(topology, index);
   const cluster = clusterOf(topology, index);
@@ -94,7 +95,7 @@ export function readRow(
     currentLatencyMs: registry.latencyMs[index],
     currentProcessingMs: registry.processingMs[index],
     currentQueueDepth: queuedAt(registry, index),
-    lastHeartbeat: heartbeatMs === 0 ? null : new Date(heartbeatMs).toISOString(),
+    lastHeartbeat: heartbeatMs === 0 ? null : new Date(heartbeatMs + wallOffsetMs).toISOString(),
     impedanceScore: registry.score[index],
     lastingScore,
     usualScore: usualScore(registry, index),

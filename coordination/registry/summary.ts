@@ -106,7 +106,7 @@ export function readSectorSummary(
   };
 }
 
-/** Statistics of the whole mesh at `nowMs` (mesh clock) from what clusters and sectors have reported. */
+/** Statistics of the whole mesh at the date `nowMs` from what clusters and sectors have reported. */
 export function readGlobalStats(
   clusters: ClusterSummaries,
   sectors: SectorSummaries,

@@ -3,7 +3,7 @@
 import { namedLog } from "../../actors/cell.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import type { MeshError } from "../../api/actor/errors.ts";
-import type { Clock, Log } from "../../api/actor/ports.ts";
+import type { AgentClock, Log } from "../../api/actor/ports.ts";
 import { actionOf, agentOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import type { AccessRequest, CallOrigin, RuleContext } from "../../api/named/kind-context.ts";
 import type { Activation } from "../activation.ts";
@@ -70,9 +70,9 @@ export class RuleScope implements RuleContext {
     return this.#agent.name;
   }
 
-  get clock(): Clock {
+  get clock(): AgentClock {
     if (this.#agent.kind !== undefined) clockReaders.set(this.#agent.kind, true);
-    return this.#thread.ports.clock;
+    return this.#thread.context.dateClock;
   }
 
   get log(): Log {

@@ -9,7 +9,7 @@ import { startTicker } from "../../platform/ticker.ts";
 import type { CopyResetRequest } from "../calls/protocol.ts";
 import type { TransferPorts } from "../transfer/ports.ts";
 import { MAX_RESETS } from "../turns/state-resets.ts";
-import { type CopyFilter, type ResetCopy, ResetFiles } from "./reset-files.ts";
+import { type CopyFilter, MAX_COPY_AGE_MS, type ResetCopy, ResetFiles } from "./reset-files.ts";
 
 /** How often expired exports are looked for, ms. */
 const EXPIRY_MS = 60_000;
@@ -20,8 +20,8 @@ export interface ResetCopiesParts extends Pick<TransferPorts, "store" | "codec" 
   importUnchanged(lines: readonly string[]): Promise<readonly string[]>;
   /** Imports all the agents, whatever they have now. */
   importAll(lines: readonly string[]): Promise<unknown>;
-  /** In ms since the epoch. */
-  wallMs(): number;
+  /** The date by which to delete what is kept for `retentionMs`, ms since the epoch. */
+  retentionDateMs(retentionMs: number): number;
 }
 
 /**
@@ -120,6 +120,6 @@ export class ResetCopies {
   }
 
   async #removeExpired(): Promise<void> {
-    await this.#files?.removeExpired(this.#parts.wallMs());
+    await this.#files?.removeExpired(this.#parts.retentionDateMs(MAX_COPY_AGE_MS));
   }
 }

@@ -16,7 +16,7 @@ import { meets, parseWhere } from "../queries/conditions.ts";
 import { decodeFields } from "../queries/fields.ts";
 
 /** How long a reset can be undone, ms. */
-const MAX_COPY_AGE_MS = 86_400_000;
+export const MAX_COPY_AGE_MS = 86_400_000;
 const RESET_ID = /^reset-[0-9a-f-]+$/;
 const [EXPORT, FIELDS] = [".jsonl", ".fields"];
 

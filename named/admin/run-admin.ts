@@ -12,6 +12,7 @@ import type { MainParts } from "../main.ts";
 import { anyValueOf, rangesOf } from "../queries/conditions.ts";
 import { RUNS_FIELD } from "../queries/fields.ts";
 import { unreceivedIn } from "../runs/signals.ts";
+import { hasExpired } from "../runs/stored/kept-runs.ts";
 import { CANCEL, type Entry, isReceipt, RESUME, type RunRecord } from "../runs/stored/records.ts";
 import { RunRows } from "../runs/stored/run-rows.ts";
 import { StoredErrors } from "../runs/stored/stored-errors.ts";
@@ -68,9 +69,9 @@ export function runAdmin(parts: RunAdminParts): Runs {
   }
 
   async function recordsOf(name: string): Promise<RunRecord[]> {
-    const nowMs = wallNowMs(main.thread.ports.clock);
+    const { clock } = main.thread.ports;
     return (await rowsOf(name).records())
-      .filter(({ status, expiresMs = nowMs }) => status !== "finished" && expiresMs >= nowMs)
+      .filter((record) => record.status !== "finished" && !hasExpired(record, clock))
       .sort((a, b) => a.startedMs - b.startedMs);
   }
 

@@ -3,9 +3,11 @@
  * reserved names: `#calls.arguments:ID` describes them, and `#calls.arguments:ID.N` are their parts. The store serves
  * other requests between two parts.
  */
+
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { wallNowMs } from "../../platform/clock.ts";
+import { retentionDateMs } from "../../platform/dates.ts";
 import { SerialTasks } from "../../platform/promises.ts";
 import type { MainParts } from "../main.ts";
 import { agentDamaged, isDamaged, warnOfDamage } from "../stores/damage.ts";
@@ -86,7 +88,7 @@ export class ArgumentStore implements ArgumentWriter {
 
   constructor(parts: MainParts) {
     this.#parts = parts;
-    this.#startedMs = this.#wallMs();
+    this.#startedMs = parts.main.thread.ports.clock.nowMs();
   }
 
   async put(id: string, bytes: Uint8Array, isOneWay: boolean): Promise<void> {
@@ -142,12 +144,14 @@ export class ArgumentStore implements ArgumentWriter {
   }
 
   #hasExpired({ storedMs, isOneWay }: Description): boolean {
-    const nowMs = this.#wallMs();
+    const { plan, ports } = this.#parts.main.thread;
+    const { clock } = ports;
+    const isOlder = (ageMs: number): boolean => retentionDateMs(clock, ageMs) - storedMs > ageMs;
+    const uptimeMs = clock.nowMs() - this.#startedMs;
     // Wait an hour after the start: after a long downtime, the calls in the journal must run before their arguments
     // expire.
-    if (isOneWay) return nowMs - storedMs > ONE_WAY_MS && nowMs - this.#startedMs > HOUR_MS;
-    const { hasNodes } = this.#parts.main.thread.plan;
-    return storedMs < (hasNodes ? nowMs - AWAITED_MS : this.#startedMs);
+    if (isOneWay) return isOlder(ONE_WAY_MS) && uptimeMs > HOUR_MS;
+    return isOlder(plan.hasNodes ? AWAITED_MS : uptimeMs);
   }
 
   /**

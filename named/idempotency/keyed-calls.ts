@@ -5,9 +5,11 @@
 
 import { createHash } from "node:crypto";
 import { MeshError } from "../../api/actor/errors.ts";
+import type { Clock } from "../../api/actor/ports.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { isConflict } from "../../api/actor/result.ts";
 import { wallNowMs } from "../../platform/clock.ts";
+import { recentDatesMs, retentionDateMs } from "../../platform/dates.ts";
 import type { Activation } from "../activation.ts";
 import type { HeaderFields } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
@@ -25,6 +27,8 @@ type Parts = Pick<WorkerParts, "thread" | "codec" | "store">;
 
 const TABLE = "#results";
 const DAY_MS = 86_400_000;
+/** A result is kept until the end of the next day, so for at most this long, ms. */
+const MAX_KEPT_MS = 2 * DAY_MS;
 /** Maximum number of expired results that are deleted each time a new result is stored. */
 const PURGED = 8;
 /** Bytes that a stored result counts against a user's quota in addition to its value. */
@@ -46,17 +50,18 @@ export interface StoredResult {
  */
 async function lookUp(
   table: AgentTable<string, StoredResult>,
-  nowMs: number,
+  clock: Clock,
   action: string,
   key: string,
 ): Promise<{ first: StoredResult | undefined; row: string; expired: string[] }> {
   // A row's key is its day followed by this id, so expired rows sort first.
   const id = rowIdOf([action, key]);
-  // Look in tomorrow's rows too: the clock may have been set back, or a node whose clock is ahead may have written the
-  // row.
+  // Look in tomorrow's rows too: a node whose clock is ahead may have written the row.
+  const dates = recentDatesMs(clock, MAX_KEPT_MS);
+  const days = new Set(dates.flatMap((ms) => [-1, 0, 1].map((offset) => dayOf(ms, offset))));
   const [expired, ...found] = await Promise.all([
-    table.list({ to: dayOf(nowMs, -1), limit: PURGED }),
-    ...[-1, 0, 1].map((offset) => table.get(dayOf(nowMs, offset) + id)),
+    table.list({ to: dayOf(Math.min(...dates), -1), limit: PURGED }),
+    ...Array.from(days, (day) => table.get(day + id)),
   ]);
   const first = found.find((each) => each !== undefined);
   return { first, row: id, expired: expired.map(([old]) => old) };
@@ -85,7 +90,7 @@ export function findResult(
   [action, key]: CallKey,
 ): Promise<{ first: StoredResult | undefined; expired: string[] }> {
   const table = new AgentTable<string, StoredResult>(parts, { activation }, TABLE);
-  return lookUp(table, wallNowMs(parts.thread.ports.clock), action, key);
+  return lookUp(table, parts.thread.ports.clock, action, key);
 }
 
 /** Stores the result of a call that runs no action, and deletes the `expired` rows. */
@@ -120,7 +125,7 @@ export async function storedResultRows(
   maxBytes: number,
 ): Promise<Row[] | undefined> {
   const table = encodeScalar(TABLE);
-  const from = table + encodeScalar(dayOf(wallNowMs(thread.ports.clock), -1));
+  const from = table + encodeScalar(dayOf(retentionDateMs(thread.ports.clock, MAX_KEPT_MS), -1));
   const rows: Row[] = [];
   let range = { from, to: table + HIGHEST, reverse: false, limit: PAGE_ROWS };
   for (let bytes = 0; bytes <= maxBytes; ) {
@@ -160,7 +165,7 @@ export function onceByKey(
     const nowMs = wallNowMs(ctx.clock);
     const { first, row, expired } = await lookUp(
       table,
-      nowMs,
+      thread.ports.clock,
       transaction.action,
       idempotencyKey as string,
     );

@@ -8,8 +8,10 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { isConflict } from "../../api/actor/result.ts";
 import type { CallTicket } from "../../api/named/client-port.ts";
+import { RESEND_WINDOW_MS } from "../../api/named/client-port.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { wallNowMs } from "../../platform/clock.ts";
+import { retentionDateMs } from "../../platform/dates.ts";
 import type { Activation } from "../activation.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { resultsIn } from "../state/record.ts";
@@ -203,7 +205,7 @@ class TicketedCall {
     // A run or a destroyed agent may commit rows in place of its record's contents.
     if (this.#isOneWay || transaction.run !== undefined || transaction.isDestroying) return false;
     if (thread.view.names?.peersReadRecentResults === false) return false;
-    const sentMs = sentMsOf(this.#ticket, atMs);
+    const sentMs = this.#expiryDateMs();
     const entries = keptBeside(recent, this.#ticket, sentMs);
     if (entries === undefined) return false;
     const purge = this.#book?.purge(sentMs);
@@ -226,7 +228,7 @@ class TicketedCall {
     const { session, number } = ticket;
     const packed = ticket.settled < number - 1 ? pack(this.#parts.codec, number, result) : "";
     const { row, earlier, settled, expired, forgottenMs, confirm } = this.#openBook().book(
-      ticket,
+      { ...ticket, sentMs: this.#expiryDateMs() },
       packed,
       atMs,
     );
@@ -235,6 +237,12 @@ class TicketedCall {
     const stored = { session, number, settled, atMs, result, earlier };
     table.set(row, forgottenMs === 0 ? stored : { ...stored, forgottenMs });
     if (!this.#transaction.isDestroying) this.#transaction.onCommit = confirm;
+  }
+
+  /** The date by which this call deletes other sessions' results. A one-way call's is kept for two windows. */
+  #expiryDateMs(): number {
+    const { clock } = this.#parts.thread.ports;
+    return sentMsOf(this.#ticket, retentionDateMs(clock, 2 * RESEND_WINDOW_MS));
   }
 
   #openBook(): TicketBook {

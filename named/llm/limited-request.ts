@@ -1,8 +1,10 @@
 /** Passes a request that a provider of the AI SDK makes through the limit of its model. */
+
 import { LlmError } from "../../api/actor/llm-error.ts";
 import type { Clock, Random } from "../../api/actor/ports.ts";
 import type { AdmittedRequest, ModelTarget } from "../../api/named/ai-port.ts";
 import { backOffMs } from "../../platform/back-off.ts";
+import { wallNowMs } from "../../platform/clock.ts";
 import { EndpointError } from "../../platform/llm/endpoint-error.ts";
 import type { RequestOutcome } from "../../platform/llm/limit/adaptive-limit.ts";
 import { DEFAULT_BACK_OFF } from "../../platform/llm/model-settings.ts";
@@ -79,7 +81,7 @@ function reporter(
 /** The AI SDK would retry a spending cap, which has the status 429. */
 function withoutRetryIfUnpaid(error: unknown, { target, clock }: LimitedCall): unknown {
   const said = endpointErrorOf(error);
-  if (said?.kind(clock.nowMs()) !== "no-credit") return error;
+  if (said?.kind(wallNowMs(clock)) !== "no-credit") return error;
   const text = `${target.endpoint}: ${said.summary}`;
   return new LlmError("MESH_LLM_NO_CREDIT", text, { cause: error, status: said.status });
 }

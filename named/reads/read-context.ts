@@ -1,6 +1,6 @@
 import { namedLog } from "../../actors/cell.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Clock, Log } from "../../api/actor/ports.ts";
+import type { AgentClock, Log } from "../../api/actor/ports.ts";
 import type { CallOrigin, ReadContext } from "../../api/named/kind-context.ts";
 import { freeze } from "../../api/protocol/edits.ts";
 import type { Activation } from "../activation.ts";
@@ -101,12 +101,12 @@ export class CommittedContext implements ReadContext {
     return { user, ...(address !== undefined && { address }) };
   }
 
-  get clock(): Clock {
-    return this.#parts.thread.ports.clock;
+  get clock(): AgentClock {
+    return this.#parts.thread.context.dateClock;
   }
 
   get now(): never {
-    throw readOnly(this.address, "use ctx.now", "use ctx.clock.nowMs() for the date");
+    throw readOnly(this.address, "use ctx.now", "use ctx.clock.dateMs() for the date");
   }
 
   get log(): Log {

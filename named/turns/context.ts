@@ -4,7 +4,7 @@ import { DEFAULT_PRIORITY } from "../../actors/sending/fast-sender.ts";
 import { checkTellOptions } from "../../actors/sending/send-options.ts";
 import type { AskOptions, Envelope, TellOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
-import type { Clock, Log, Random } from "../../api/actor/ports.ts";
+import type { AgentClock, Log, Random } from "../../api/actor/ports.ts";
 import type { Target } from "../../api/actor/ref.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { AiPort } from "../../api/named/ai-port.ts";
@@ -183,7 +183,7 @@ export class ActionContext implements KindContext {
     return this.#transaction.cell.signal;
   }
 
-  get clock(): Clock {
+  get clock(): AgentClock {
     return this.#transaction.cell.clock;
   }
 

@@ -1,5 +1,5 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Clock } from "../../api/actor/ports.ts";
+import type { AgentClock } from "../../api/actor/ports.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { isConflict } from "../../api/actor/result.ts";
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
@@ -36,7 +36,7 @@ export class WatchContext extends SnapshotContext {
     super.local = local;
   }
 
-  override get clock(): Clock {
+  override get clock(): AgentClock {
     this.isVolatile = true;
     return super.clock;
   }

@@ -7,7 +7,7 @@ import { NO_PEERS, type Peers } from "../../api/mesh/peers.ts";
 import type { DeviceHub } from "../../api/named/devices.ts";
 import { publishedKinds } from "../../named/calls/code-features.ts";
 import type { NamedClient } from "../../named/client.ts";
-import { systemSeed } from "../../platform/clock.ts";
+import { systemSeed, wallNowMs } from "../../platform/clock.ts";
 import { logFailure } from "../../platform/log-failure.ts";
 import { systemLater } from "../../platform/scheduler.ts";
 import { isolatedIn } from "../../storage/freeze/isolated-parts.ts";
@@ -162,7 +162,7 @@ export class NodeLayer implements Nodes {
 
   #applyConfig(config: SharedConfig): void {
     const { local, trust, clock } = this.#ports;
-    trust?.revoked.applyKeyOrders(config.keyOrders ?? [], clock.nowMs());
+    trust?.revoked.applyKeyOrders(config.keyOrders ?? [], wallNowMs(clock));
     this.credentials.onConfig(config.credentials);
     local.modes.take(config.mode, config.forced);
     this.services.route.applyConfig(config);

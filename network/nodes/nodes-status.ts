@@ -1,4 +1,5 @@
 import type { LostNode, NodeOutage, NodeStatus, NodesStatus } from "../../api/mesh/node-api.ts";
+import { withDates } from "../../platform/dates.ts";
 import { keyOf } from "./leases/lease-records.ts";
 import type { SeenNode } from "./leases/sector-leases.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -32,7 +33,7 @@ export function nodesStatus(parts: StatusParts): NodesStatus {
     messaging: bus.messaging ?? "nats",
     sharedStore: bus.sharedStore,
     nodes: leases.nodes.map((node) => statusOf(node, parts)),
-    lost: [...lost.values()],
+    lost: Array.from(lost.values(), (node) => withDates(clock, node, "sinceMs")),
     expected: parts.options.expected,
     unhosted,
     held: endpoint.gateway.held,

@@ -19,6 +19,7 @@ import type {
 import { defined } from "../../coordination/primitives/values.ts";
 import { describeRestartEnd } from "../../coordination/registry/agent-health.ts";
 import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
+import { retentionDateMs } from "../../platform/dates.ts";
 import { Semaphore } from "../../platform/http/semaphore.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import { runCommand } from "../../platform/run-command.ts";
@@ -86,6 +87,7 @@ export class ServiceFleet implements ServiceWatch {
       readSent: (name) => records.sent(name),
       readOutages: (name) => records.outages(name),
       wallMs: () => wallNowMs(clock),
+      retentionDateMs: (retentionMs) => retentionDateMs(clock, retentionMs),
       warn: (fields, text) => void (signal.aborted || hub.warn(fields, text)),
       commands: new Semaphore(MAX_COMMANDS),
       run: (command) => runCommand(command, { timeoutMs: MAX_COMMAND_MS, signal, later }),
@@ -127,8 +129,7 @@ export class ServiceFleet implements ServiceWatch {
 
   /** See `Services.outages`. */
   outages(query: OutageQuery): Promise<ServiceOutage[]> {
-    const { wallMs } = this.#ports;
-    return listOutages({ records: this.#records, bridges: this.bridges, wallMs }, query);
+    return listOutages({ ...this.#ports, records: this.#records, bridges: this.bridges }, query);
   }
 
   /**

@@ -13,6 +13,7 @@ export interface HistorySources {
   readonly bridges: ReadonlyMap<string, Pick<MemberSource, "enrolment" | "supervisor">>;
   /** Ms since the epoch. */
   readonly wallMs: () => number;
+  readonly retentionDateMs?: (retentionMs: number) => number;
 }
 
 /** See `Services.outages`. */
@@ -20,7 +21,7 @@ export async function listOutages(
   sources: HistorySources,
   { service, fromMs = 0 }: OutageQuery,
 ): Promise<ServiceOutage[]> {
-  const { records, bridges, wallMs } = sources;
+  const { records, bridges } = sources;
   const kinds = [...bridges.keys()];
   if (service !== undefined && !(service.includes(":") && bridges.has(kindOfName(service))))
     throw new InvalidOptionError(
@@ -37,7 +38,7 @@ export async function listOutages(
   const names = isOne ? [service] : (await Promise.all(wanted.map(namesOf))).flat();
   const lists = await Promise.all(
     Array.from(new Set(names), async (name) =>
-      keptOutages(await outagesOf(sources, name), wallMs()).map((each) => ({
+      keptOutages(await outagesOf(sources, name), sources).map((each) => ({
         service: name,
         ...each,
       })),

@@ -30,11 +30,17 @@ export interface OutageLogPorts {
   readonly readOutages: (name: string) => Promise<Entry<OutageRecord>>;
   /** Ms since the epoch. */
   readonly wallMs: () => number;
+  /** The date by which to delete what is kept for `retentionMs`. Default: `wallMs`. */
+  readonly retentionDateMs?: (retentionMs: number) => number;
   readonly warn: (fields: Record<string, unknown>, text: string) => void;
 }
 
-/** The outages that are within the limits at `wallMs`. */
-export function keptOutages(outages: readonly StoredOutage[], wallMs: number): StoredOutage[] {
+/** The outages that are within the limits now. */
+export function keptOutages(
+  outages: readonly StoredOutage[],
+  dates: Pick<OutageLogPorts, "wallMs" | "retentionDateMs">,
+): StoredOutage[] {
+  const wallMs = dates.retentionDateMs?.(MAX_OUTAGE_AGE_MS) ?? dates.wallMs();
   return outages
     .filter(({ endMs = wallMs }) => wallMs - endMs <= MAX_OUTAGE_AGE_MS)
     .slice(-MAX_OUTAGES);
@@ -69,7 +75,7 @@ export class OutageLog {
   begin(outage: StoredOutage): void {
     // The wall clock may have been set back.
     const startMs = Math.max(outage.startMs, (this.outages.at(-1)?.endMs ?? 0) + 1);
-    this.outages = keptOutages([...this.outages, { ...outage, startMs }], this.#ports.wallMs());
+    this.outages = keptOutages([...this.outages, { ...outage, startMs }], this.#ports);
     this.#changed();
   }
 
@@ -135,7 +141,7 @@ export class OutageLog {
         ? { ...each, endMs: sorted[i + 1].startMs }
         : each,
     );
-    this.outages = keptOutages(closed, this.#ports.wallMs());
+    this.outages = keptOutages(closed, this.#ports);
     if (!this.#hasOwnAlarm) this.alarm = stored?.alarm;
     this.isLoaded = true;
     const { outages, alarm } = this;

@@ -2,10 +2,12 @@
  * One call to a model, with all its attempts. An attempt waits for a connection, then for a slot at the endpoint, and
  * then reserves its maximum cost, of which the unused part is refunded.
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import type { Clock, Random } from "../../api/actor/ports.ts";
 import { type LlmAnswer, type LlmDelta, LlmError } from "../../api/mesh/llm-api.ts";
 import { backOffMs } from "../back-off.ts";
+import { wallNowMs } from "../clock.ts";
 import { originOf } from "../http/http-pool.ts";
 import { isRetryableError, isTooLong, TOO_LONG, wasNeverSent } from "../http/http-retry.ts";
 import { untilAborted } from "../until-aborted.ts";
@@ -152,7 +154,7 @@ export function runCompletion(
       if (!("error" in outcome)) return outcome;
       const { error, body } = outcome;
       const said = error instanceof EndpointError ? error : undefined;
-      const kind = said?.kind(clock.nowMs()) ?? (isPermanent(error) ? "refused" : "transient");
+      const kind = said?.kind(wallNowMs(clock)) ?? (isPermanent(error) ? "refused" : "transient");
       const why = reasonOf(error);
       const failure = (code: string, text: string): LlmError =>
         new LlmError(code, text, { cause: error, status: said?.status });
@@ -160,7 +162,7 @@ export function runCompletion(
       if (kind === "rejected" && said && omitRefusedField(said, body)) continue;
       if (kind !== "transient" && kind !== "quota" && kind !== "busy")
         throw failure(CODES[kind], `${origin}: ${why}`);
-      const askedMs = said?.waitMs(clock.nowMs());
+      const askedMs = said?.waitMs(wallNowMs(clock));
       if (isCommitted)
         throw failure("MESH_REMOTE_BROKEN", `${origin} broke off its answer: ${why}`);
       if (kind !== "transient" && slots !== undefined) {

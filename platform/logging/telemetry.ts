@@ -5,6 +5,8 @@
 
 import type { Attributes, Context, Span, TimeInput } from "@opentelemetry/api";
 import { describeError } from "../../api/actor/error-details.ts";
+import { systemClock } from "../clock.ts";
+import { toDateMs } from "../dates.ts";
 
 export type { Attributes, Context, Span } from "@opentelemetry/api";
 
@@ -182,7 +184,8 @@ export class Telemetry {
 }
 
 /** Seconds and nanoseconds: a plain number would be taken for a reading of `performance.now` when it is small. */
-function timeOf(ms: number): TimeInput {
+function timeOf(meshMs: number): TimeInput {
+  const ms = toDateMs(systemClock, meshMs);
   const seconds = Math.floor(ms / 1_000);
   return [seconds, Math.round((ms - seconds * 1_000) * 1e6)];
 }

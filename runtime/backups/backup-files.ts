@@ -27,6 +27,8 @@ import { type Cut, checkCoverage, type LiveCut } from "../../api/mesh/cut.ts";
 import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
 import { countNamedInSteps, damagedIn } from "../../named/stores/cut-counts.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { retentionDateMs } from "../../platform/dates.ts";
 import { flushDirectory, flushFile } from "../../platform/files/atomic-write.ts";
 import { closeChunks } from "../../platform/files/file-chunks.ts";
 import { makeFolder } from "../../platform/files/make-directory.ts";
@@ -71,7 +73,8 @@ export async function writeBackup(
 ): Promise<Backup> {
   const name = new Date(cut.takenMs).toISOString().replaceAll(":", "-");
   await makeFolder(folder, 0o700);
-  await removeUnfinished(folder, cut.takenMs);
+  await removeUnfinished(folder, retentionDateMs(systemClock, ABANDONED_MS));
+  const [newest] = (await readManifests(folder)).backups;
   const { path, part } = await newPlace(join(folder, name));
   try {
     const bytes = await writeCut(join(part, STATE), cut, (written, total) =>
@@ -83,6 +86,7 @@ export async function writeBackup(
     const manifest: Manifest = {
       version: VERSION,
       takenMs: cut.takenMs,
+      counter: (newest?.counter ?? 0) + 1,
       madeBy: packageVersion(),
       ...(await agentsIn(cut)),
       ...(sectorsByNode && { sectorsByNode }),
@@ -146,21 +150,48 @@ export interface BackupList {
  * {@link verifyBackup} reads those files. Other entries are skipped.
  */
 export async function listBackups(folder: string, limit: number = MAX_LISTED): Promise<BackupList> {
-  const names = await readdir(folder).catch(() => []);
+  const found = await readManifests(folder);
   const backups: ListedBackup[] = [];
-  const unreadable: { path: string; fault: string }[] = [];
+  for (const backup of found.backups.slice(0, limit)) {
+    const fault = await sizeFault(backup.path, backup);
+    backups.push({ ...backup, ...(fault !== undefined && { fault }) });
+  }
+  const fault = `${MANIFEST} is missing, corrupt or of a later release`;
+  const unreadable = found.unreadable.slice(0, limit).map((path) => ({ path, fault }));
+  return { backups, ...(unreadable.length > 0 && { unreadable }) };
+}
+
+/**
+ * The path of the newest backup in a directory, except those that were renamed. Rejects with CONSOLE_BACKUP if there is
+ * none, or if one with a later date cannot be read.
+ */
+export async function latestBackup(folder: string): Promise<string> {
+  const { backups, unreadable } = await readManifests(folder);
+  const latest = backups.find(({ path }) => isBackupName(basename(path)))?.path ?? "";
+  const doubtful = unreadable.find((path) => path > latest);
+  if (doubtful !== undefined)
+    throw broken(
+      doubtful,
+      `this may be the latest backup, but its ${MANIFEST} cannot be read; move it away, or name another`,
+    );
+  if (latest === "") throw broken(folder, "expected a directory with backups, found none");
+  return latest;
+}
+
+/** The backups in a directory, newest first, and the paths of those whose manifest cannot be read. */
+async function readManifests(folder: string): Promise<{ backups: Backup[]; unreadable: string[] }> {
+  const names = await readdir(folder).catch(() => []);
+  const backups: Backup[] = [];
+  const unreadable: string[] = [];
   for (const name of names.sort().reverse()) {
-    if (backups.length + unreadable.length === limit) break;
     if (name.endsWith(".part")) continue;
     const path = join(folder, name);
     const manifest = await readManifest(path).catch(() => undefined);
-    if (manifest !== undefined) {
-      const fault = await sizeFault(path, manifest);
-      backups.push({ ...manifest, path, ...(fault !== undefined && { fault }) });
-    } else if (isBackupName(name))
-      unreadable.push({ path, fault: `${MANIFEST} is missing, corrupt or of a later release` });
+    if (manifest !== undefined) backups.push({ ...manifest, path });
+    else if (isBackupName(name)) unreadable.push(path);
   }
-  return { backups, ...(unreadable.length > 0 && { unreadable }) };
+  backups.sort((a, b) => (b.counter ?? 0) - (a.counter ?? 0) || b.takenMs - a.takenMs);
+  return { backups, unreadable };
 }
 
 async function sizeFault(path: string, { files }: Manifest): Promise<string | undefined> {
@@ -193,11 +224,8 @@ export async function pruneBackups(latest: Backup, keep: number): Promise<void> 
       isBackupName(basename(path)),
   );
   // Truncated and damaged backups go first, or they could displace the last good one.
-  // Next go those that a wrong clock has dated after the latest, which would otherwise stay the newest.
-  const rankOf = ({ fault, damaged, takenMs }: ListedBackup): number => {
-    if (fault !== undefined) return 3;
-    return damaged !== undefined ? 2 : Number(takenMs > latest.takenMs);
-  };
+  const rankOf = ({ fault, damaged }: ListedBackup): number =>
+    fault !== undefined ? 2 : Number(damaged !== undefined);
   others.sort((a, b) => rankOf(a) - rankOf(b));
   for (const { path } of others.slice(keep - 1)) {
     // Renamed first, so that a backup under its final name is always complete.

@@ -33,6 +33,8 @@ import {
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
+import { wallOffsetMs } from "../../platform/clock.ts";
+import { toDateMs, withDates } from "../../platform/dates.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { type MainState, takeCut } from "./cut-capture.ts";
@@ -98,14 +100,15 @@ export class Freezer {
 
   constructor(ports: FreezerPorts) {
     this.#ports = ports;
-    this.parts = new PausedParts(ports.thread.view, ports.requests, () => this.#now());
+    this.parts = new PausedParts(ports.thread.view, ports.requests, ports.thread.ports.clock);
   }
 
   /** What is frozen: the whole mesh first, then parts of it. */
   get frozen(): readonly Frozen[] {
     if (this.#frozen === undefined) return this.parts.list();
     const isForSnapshot = this.#liveSnapshot?.isKept === false;
-    return [{ ...this.#frozen, ...(isForSnapshot && { isForSnapshot }) }, ...this.parts.list()];
+    const whole = { ...this.#dated(this.#frozen), ...(isForSnapshot && { isForSnapshot }) };
+    return [whole, ...this.parts.list()];
   }
 
   /** Whether the whole mesh is paused, by a freeze or for a live cut. */
@@ -122,7 +125,7 @@ export class Freezer {
   assertNotFrozen(what: string): void {
     const { sinceMs } = this.#frozen ?? {};
     if (sinceMs === undefined) return;
-    const since = new Date(sinceMs).toISOString();
+    const since = new Date(this.#toDateMs(sinceMs)).toISOString();
     throw new MeshError("MESH_FROZEN", `${what}: the mesh is frozen since ${since}, thaw it first`);
   }
 
@@ -374,13 +377,14 @@ export class Freezer {
     const frozen = { ...(this.#frozen as Frozen), ...(file !== undefined && { file }) };
     this.#frozen = frozen;
     if (this.#ports.state() === "running") this.#ports.setState("frozen");
-    this.#ports.listeners.emit("frozen", frozen);
-    return frozen;
+    this.#ports.listeners.emit("frozen", this.#dated(frozen));
+    return this.#dated(frozen);
   }
 
   async #preserve(wanted: string | false | undefined, sinceMs: number): Promise<Preserved> {
     const { dataDir } = this.#ports;
-    const file = wanted ?? (dataDir === undefined ? undefined : frozenFile(dataDir, sinceMs));
+    const file =
+      wanted ?? (dataDir === undefined ? undefined : frozenFile(dataDir, this.#toDateMs(sinceMs)));
     const cut = await this.#withStored(this.#take(sinceMs));
     this.#stored = cut.stored;
     const held = this.summarize(cut);
@@ -397,7 +401,8 @@ export class Freezer {
     while (!view.lanes.empty && hooks.cycle.drainLanes() > 0);
     const cut = takeCut(plan, view, this.#ports.mainState(), sinceMs);
     checkCut(cut);
-    return cut;
+    const offsetMs = wallOffsetMs(thread.ports.clock);
+    return offsetMs === 0 ? cut : { ...cut, takenMs: sinceMs + offsetMs, wallOffsetMs: offsetMs };
   }
 
   async #thawAll(whole: Frozen): Promise<ThawResult> {
@@ -488,6 +493,14 @@ export class Freezer {
   #countSuspended(): number {
     const { registry, topology } = this.#ports.thread.view;
     return registry.currentSinceMs.subarray(0, topology.agents).filter((ms) => ms > 0).length;
+  }
+
+  #dated(frozen: Frozen): Frozen {
+    return withDates(this.#ports.thread.ports.clock, frozen, "sinceMs");
+  }
+
+  #toDateMs(meshMs: number): number {
+    return toDateMs(this.#ports.thread.ports.clock, meshMs);
   }
 
   #now(): number {

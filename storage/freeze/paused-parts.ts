@@ -5,12 +5,15 @@ import type { Request } from "../../actors/thread/control-requests.ts";
 import { MAX_PARTS } from "../../actors/thread/frozen-names.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { Clock } from "../../api/actor/ports.ts";
 import type { PausedPart } from "../../api/mesh/node-api.ts";
 import type { Frozen, LateWorker, ThawResult } from "../../api/services/freeze-api.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
 import { RouteMark } from "../../coordination/routing/routes.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
+import { wallOffsetMs } from "../../platform/clock.ts";
+import { withDates } from "../../platform/dates.ts";
 
 interface Part extends Frozen {
   /** Empty for a name, whose row may change. */
@@ -25,17 +28,19 @@ interface Part extends Frozen {
 export class PausedParts {
   readonly #view: ThreadView;
   readonly #requests: ControlSender;
-  readonly #now: () => number;
+  readonly #clock: Clock;
   readonly #parts = new Map<string, Part>();
 
-  constructor(view: ThreadView, requests: ControlSender, now: () => number) {
+  constructor(view: ThreadView, requests: ControlSender, clock: Clock) {
     this.#view = view;
     this.#requests = requests;
-    this.#now = now;
+    this.#clock = clock;
   }
 
   list(): readonly Frozen[] {
-    return [...this.#parts.values()].map(({ ranges: _, ...frozen }) => frozen);
+    return [...this.#parts.values()].map(({ ranges: _, ...frozen }) =>
+      withDates(this.#clock, frozen, "sinceMs"),
+    );
   }
 
   /** The number of distinct agents in all parts, which may overlap. */
@@ -54,7 +59,8 @@ export class PausedParts {
   /** Keeps frozen the parts that another node had frozen. Call it before their agents start here. */
   inherit(parts: readonly PausedPart[]): void {
     const { routes } = this.#view;
-    for (const { subject: scope, sinceMs, agents } of parts) {
+    for (const { subject: scope, sinceMs: dateMs, agents } of parts) {
+      const sinceMs = dateMs - wallOffsetMs(this.#clock);
       const ranges = this.#rangesOf(scope);
       this.#parts.set(scope, { scope, sinceMs, agents, late: [], ranges });
       routes.noteAvoiding();
@@ -95,7 +101,7 @@ export class PausedParts {
     const asked = this.#requestsFor(part, "pause").map(async ([target, request]) => {
       const reply = await this.#requests.ask(target, request, timeoutMs);
       const worker = `worker-${this.#view.placement[target]}`;
-      if (reply === undefined) late.push({ worker, sinceMs: this.#now() - sinceMs });
+      if (reply === undefined) late.push({ worker, sinceMs: this.#clock.nowMs() - sinceMs });
       else suspended += (reply as { suspended: number }).suspended;
     });
     await Promise.all(asked);
@@ -103,7 +109,7 @@ export class PausedParts {
     if (late.length > 0 && this.#parts.get(scope) === part)
       this.#parts.set(scope, { ...part, late });
     const { ranges: _, ...frozen } = { ...part, late };
-    return { frozen, suspended };
+    return { frozen: withDates(this.#clock, frozen, "sinceMs"), suspended };
   }
 
   /** Thaws a part. `whole` means that the whole mesh is frozen and stays frozen. */
@@ -117,7 +123,7 @@ export class PausedParts {
       const how = whole ? " separately, but with the whole mesh: thaw the mesh" : `; ${what}`;
       throw new MeshError("MESH_NOT_FROZEN", `thaw: ${scope} is not frozen${how}`);
     }
-    const startMs = this.#now();
+    const startMs = this.#clock.nowMs();
     this.#parts.delete(scope);
     this.#mark();
     const asked = this.#requestsFor(part, "resume").map(([target, request]) =>
@@ -128,7 +134,7 @@ export class PausedParts {
     // Agents that are also in another frozen part do not resume yet.
     const agents = whole ? 0 : this.#countOutside(part, this.#pausedRows());
     const { sinceMs } = part;
-    return { scope, agents, stoodMs: startMs - sinceMs, thawMs: this.#now() - startMs };
+    return { scope, agents, stoodMs: startMs - sinceMs, thawMs: this.#clock.nowMs() - startMs };
   }
 
   /** Thaws all parts; see {@link thaw}. */

@@ -30,10 +30,11 @@ import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
 import { type ReadJournal, readJournal } from "./journal-segments.ts";
+import { offsetOfOrigin, type RunClocks } from "./run-clocks.ts";
 import { segmentPayloads } from "./segment-payloads.ts";
 
 /** Identifies the mesh that a journal belongs to; written in every segment. */
-export interface JournalMesh {
+export interface JournalMesh extends RunClocks {
   /** Unique among journals. The journal's run numbers are offset by it. */
   readonly id: number;
   readonly run: number;
@@ -162,7 +163,7 @@ export function messageAt(
 
 /**
  * Builds the cut that a mesh resumes from: states, and unfinished messages in each sender's order. Spawned children are
- * not recovered, so their entries are left out.
+ * not recovered, so their entries are left out. `nowMs` is the date.
  */
 export function cutOfJournal(
   { live, mesh, shapes, epoch }: RecoveredJournal,
@@ -177,7 +178,7 @@ export function cutOfJournal(
     .filter(({ target }) => target < targets)
     .map((message) => {
       const sender = message.sender < agents ? message.sender : -1;
-      const leftMs = message.leftMs - nowMs;
+      const leftMs = message.leftMs + offsetOfOrigin(mesh, message.origin as number) - nowMs;
       // A copy of each would double the memory for a long backlog.
       return sender === message.sender && leftMs === message.leftMs
         ? message

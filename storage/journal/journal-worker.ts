@@ -31,6 +31,7 @@ import {
   type JournalStart,
   JournalWriter,
 } from "./journal-writer.ts";
+import { recordedOffsetMs, withOffset } from "./run-clocks.ts";
 
 /** The end of the data on disk, and the number of batches written in this run. */
 export interface JournalWritten extends JournalPlace {
@@ -83,9 +84,10 @@ function serve(task: JournalTask): void {
       files: openJournalFiles(task.folder),
       rings: Array.from({ length: threads }, (_, thread) => journalRing(plan, thread)),
       control,
-      mesh: () =>
+      wallOffsetMs: () => recordedOffsetMs(systemClock),
+      mesh: (offsetMs) =>
         JSON.stringify({
-          ...task.mesh,
+          ...withOffset(task.mesh, offsetMs),
           epoch: highestEpoch(task.control, threads, task.mesh.epoch),
         }),
       shapes: shapesOf(new ShapeTable(task.shapes, 0)),

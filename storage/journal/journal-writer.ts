@@ -76,8 +76,10 @@ export interface JournalWriterPorts {
   readonly rings: readonly Ring[];
   /** The writer's shared status words (`layout.ts`). */
   readonly control: Int32Array;
-  /** The mesh's identity as JSON; written in every segment. */
-  readonly mesh: () => string;
+  /** The mesh's identity as JSON; written in every segment, and whenever `wallOffsetMs` has changed. */
+  readonly mesh: (wallOffsetMs: number) => string;
+  /** See `run-clocks.ts`. */
+  readonly wallOffsetMs?: () => number;
   /** The table of message shapes as JSON; the same string while the table is unchanged. */
   readonly shapes: () => string;
   /** Wakes a thread that waits for its entries to reach the disk. */
@@ -131,6 +133,9 @@ export class JournalWriter {
   /** The store's count of commits that is on disk, and the one that is once the draft has been written. */
   #storeCommits: number;
   #draftedCommits = 0;
+  /** The same for the wall clock's offset, ms. */
+  #offsetMs = 0;
+  #draftedOffsetMs = 0;
   #compaction: SegmentCompaction | undefined;
   #limit = MIN_SEGMENTS;
   /** The segments up to this number are compacted however few there are. */
@@ -186,7 +191,7 @@ export class JournalWriter {
     return (
       Atomics.load(this.#ports.control, JOURNAL_REQUESTED) === 1 ||
       this.#inherited.length > 0 ||
-      this.isBehindStore ||
+      this.#hasUnrecorded ||
       this.#isFailing ||
       (this.#compaction !== undefined && (!this.#compaction.isDead || this.isCompactingAll))
     );
@@ -195,6 +200,11 @@ export class JournalWriter {
   /** True when the store has a commit that the journal has not recorded. */
   get isBehindStore(): boolean {
     return (this.#ports.progress?.storeCommits ?? 0) !== this.#storeCommits;
+  }
+
+  /** True when the journal has yet to record a commit of the store, or a step of the wall clock. */
+  get #hasUnrecorded(): boolean {
+    return this.isBehindStore || (this.#ports.wallOffsetMs?.() ?? 0) !== this.#offsetMs;
   }
 
   /** True after a failed write; the caller should retry later. */
@@ -220,16 +230,17 @@ export class JournalWriter {
     // Before the rings are read, so that a request for later entries is kept.
     Atomics.store(this.#ports.control, JOURNAL_REQUESTED, 0);
     const hasUpdates = this.hasUpdates;
-    const hasWork = hasUpdates || this.#compaction !== undefined || this.isBehindStore;
+    const hasWork = hasUpdates || this.#compaction !== undefined || this.#hasUnrecorded;
     if (!hasWork && !this.#isFailing) return false;
     if (this.#isFailing && !tryRetryLock(this.#ports.control, RetryLock.WRITER)) return false;
     try {
       this.#openSegment();
       // Each segment must be readable alone, because the earlier ones will be deleted.
-      if (this.#bytes === SEGMENT_BYTES) {
-        this.#draft.addText(EntryKind.RUN, this.#ports.mesh());
-        this.#shapes = "";
-      }
+      const isFirst = this.#bytes === SEGMENT_BYTES;
+      if (isFirst) this.#shapes = "";
+      this.#draftedOffsetMs = this.#ports.wallOffsetMs?.() ?? 0;
+      if (isFirst || this.#draftedOffsetMs !== this.#offsetMs)
+        this.#draft.addText(EntryKind.RUN, this.#ports.mesh(this.#draftedOffsetMs));
       // After a failure this makes the batch non-empty, so that a recovered disk is noticed without new entries.
       if (this.#shapes === "") this.#addShapes();
       // Before the new entries, which may end the ones rewritten here.
@@ -289,7 +300,7 @@ export class JournalWriter {
 
   /** Writes the remaining entries, then a clean-stop entry. */
   stop(): void {
-    while ((this.hasUpdates || this.isBehindStore) && this.pump());
+    while ((this.hasUpdates || this.#hasUnrecorded) && this.pump());
     if (this.hasUpdates) Atomics.store(this.#ports.control, JOURNAL_UNSAVED, 1);
     if (this.#file !== undefined && !this.#isFailing) {
       this.#draft.clear();
@@ -422,6 +433,7 @@ export class JournalWriter {
     extent?.advance?.({ first, last: this.#number, bytes: this.#bytes });
     if (progress !== undefined) progress.journalBatch = this.#sequence;
     this.#storeCommits = this.#draftedCommits;
+    this.#offsetMs = this.#draftedOffsetMs;
     this.#sequence++;
     this.#draft.visit((memory, word, place) => {
       this.#live.apply(memory, word, () => this.#ordinal + place);

@@ -41,6 +41,7 @@ import {
   JournalState,
 } from "../../mailbox/layout.ts";
 import { systemClock } from "../../platform/clock.ts";
+import { toDateMs } from "../../platform/dates.ts";
 import { JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
 import { createScratchFile } from "../../platform/files/scratch-file.ts";
 import { storedBytes, WriteRate } from "../../platform/files/write-rate.ts";
@@ -67,6 +68,7 @@ import { JournalTail } from "./journal-tail.ts";
 import type { JournalTask, JournalWorkerEvent } from "./journal-worker.ts";
 import { JOURNAL_RETRY_MS } from "./journal-writer.ts";
 import { entriesOfLetter } from "./letter-entries.ts";
+import { carriedClocks } from "./run-clocks.ts";
 import { inheritedEntries } from "./seed-entries.ts";
 import type { ThreadJournal } from "./thread-journal.ts";
 
@@ -88,7 +90,7 @@ const WRITER_YOUNG_MIB = 6;
 const POLL_MS = 1;
 /** Time that the writer gets to finish at a stop, ms. */
 const STOP_MS = 10_000;
-/** The run numbers available to one journal before they overlap another's. */
+/** The distance between journal ids. A journal with more runs continues in the next id's numbers, as rarely taken as its own. */
 export const RUNS: number = 2 ** 16;
 /** The number of journal ids. */
 const JOURNALS = 2 ** 28;
@@ -182,7 +184,8 @@ export class MeshJournal implements Journal {
       this.#mesh = meshOf(settings, options, recovered);
       if (mesh !== undefined && !live.isEmpty) checkJournalMesh(this.#directory, mesh, this.#mesh);
       if (!live.isEmpty && options.from !== undefined) throw notEmpty(this.#directory);
-      this.cut = live.isEmpty ? undefined : cutOfJournal(recovered, settings.predictor, nowMs);
+      const dateMs = toDateMs(systemClock, nowMs);
+      this.cut = live.isEmpty ? undefined : cutOfJournal(recovered, settings.predictor, dateMs);
       // Main holds the lock, so no other process can be writing this segment.
       if (read.headerless !== undefined) {
         files.remove(read.headerless);
@@ -247,6 +250,11 @@ export class MeshJournal implements Journal {
 
   /** Has the writer record the store's commits soon, even if no entry follows them. */
   recordStoreCommits(): void {
+    ringDoorbell(this.#control);
+  }
+
+  /** Has the writer record that the wall clock was set. */
+  recordClockStep(): void {
     ringDoorbell(this.#control);
   }
 
@@ -464,6 +472,7 @@ function meshOf(
     id: recovered.mesh?.id ?? randomInt(1, JOURNALS) * RUNS,
     run: (recovered.mesh?.run ?? 0) + 1,
     epoch: recovered.epoch,
+    ...carriedClocks(recovered.mesh, recovered.live.messages.keys()),
     topology: {
       ...topologySize(createTopology(given)),
       ...(classes !== undefined && { classes }),

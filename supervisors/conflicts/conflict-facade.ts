@@ -15,7 +15,7 @@ import type { Scheduler } from "../../platform/scheduler.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
 import { ConflictReviews } from "./conflict-reviews.ts";
 import { ConflictService } from "./conflict-service.ts";
-import { QuestionInbox } from "./human-inbox.ts";
+import { type InboxPorts, QuestionInbox } from "./human-inbox.ts";
 import { QuarantineStore } from "./quarantine-store.ts";
 import { type LogTask, openLog } from "./store/log-client.ts";
 import { MemoryLog } from "./store/memory-log.ts";
@@ -26,11 +26,14 @@ const CLOSE_MS = 5000;
 
 /** Dependencies of {@link ConflictFacade}. */
 export interface ConflictPorts extends Omit<StrategyPorts, "log">, LogTask {
+  /** The date, ms since the epoch. */
   readonly nowMs: () => number;
+  readonly retentionDateMs?: InboxPorts["retentionDateMs"];
   readonly later: Scheduler;
   /** Opens a custom log instead of the default one, which is in the data directory or else in memory. */
   readonly openLog: (() => Promise<ConflictLog>) | undefined;
-  readonly incidents: Incidents;
+  /** Is given dates. */
+  readonly incidents: Pick<Incidents, "raise">;
   readonly lines: Log;
   /** Whether the mesh may start automatic work of this priority: it is running, and its mode allows it. */
   readonly mayBegin: (priority: number) => boolean;
@@ -78,7 +81,7 @@ export class ConflictFacade {
       onRefusal: (error) => this.#reportError(error.message),
     });
     const recorder = this.#recorder;
-    this.inbox = new QuestionInbox({ log, recorder, nowMs, newId });
+    this.inbox = new QuestionInbox({ ...ports, log, recorder, newId });
     this.quarantine = new QuarantineStore({ log, recorder, nowMs, tell: ports.tell });
     this.conflicts = new ConflictService({
       ...ports,

@@ -43,7 +43,7 @@ async function serviceOver(memory: MemoryLog, strategy: () => Promise<Finding> =
     state.strategies++;
     return strategy();
   };
-  const incidents = new Incidents(lines, () => {});
+  const incidents = new Incidents(lines, { nowMs: () => 0 }, () => {});
   const service = new ConflictService({
     ...ports,
     recorder,

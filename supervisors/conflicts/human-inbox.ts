@@ -34,6 +34,8 @@ export interface InboxPorts {
   readonly log: ConflictLog;
   readonly recorder: ConflictRecorder;
   readonly nowMs: () => number;
+  /** The date without the clock's steps forward of the last `withinMs`, which must not shorten a person's time. */
+  readonly retentionDateMs?: ((withinMs: number) => number) | undefined;
   readonly newId: () => string;
 }
 
@@ -171,10 +173,10 @@ export class QuestionInbox implements HumanInbox {
 
   /** Emits the reminders and overdue events that are due. Called by main's timer. */
   tick(): void {
-    const nowMs = this.#ports.nowMs();
     for (const open of this.#open.values()) {
       const { deadlineMs, openedMs, overdue } = open.item;
       if (deadlineMs === undefined) continue;
+      const nowMs = this.#ports.retentionDateMs?.(deadlineMs - openedMs) ?? this.#ports.nowMs();
       if (!open.reminded && nowMs >= openedMs + (deadlineMs - openedMs) * REMIND_AT) {
         open.reminded = true;
         this.#listeners.emit("reminder", open.item);

@@ -11,6 +11,7 @@ import { impedanceClassName } from "../../coordination/topology/impedance-class.
 import { kindOf } from "../../coordination/topology/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_THREAD_ID } from "../../mailbox/layout.ts";
+import { toDateMs } from "../../platform/dates.ts";
 import { stackOfThread } from "../../platform/worker-stack.ts";
 import type { AdminActions } from "./admin-actions.ts";
 
@@ -22,7 +23,7 @@ import type { AdminActions } from "./admin-actions.ts";
  * worker hangs. Rejects with UnknownActorError for a non-agent address.
  */
 export async function readWhy(
-  { plan, view }: ThreadContext,
+  { plan, view, ports }: ThreadContext,
   status: StatusReader,
   admin: AdminActions,
   address: string,
@@ -46,7 +47,9 @@ export async function readWhy(
     ...(registry.isUnclassified[index] === 1 && { isUnclassified: true }),
     state: operationalState(reportedState(registry, index)),
     ...(registry.presence[index] !== PRESENT &&
-      registry.lastHeartbeatMs[index] > 0 && { lastHeardMs: registry.lastHeartbeatMs[index] }),
+      registry.lastHeartbeatMs[index] > 0 && {
+        lastHeardMs: toDateMs(ports.clock, registry.lastHeartbeatMs[index]),
+      }),
     ...status.troubleOf(index),
     worker: status.workerOf(index),
     workerAnswers: answers,

@@ -17,6 +17,7 @@ import {
 import { FailingAgents } from "../../coordination/safeguards/failing-agents.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
+import { toDateMs } from "../../platform/dates.ts";
 import { RemoteEvidence } from "./remote-evidence.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";
 
@@ -165,7 +166,7 @@ export class MeshCircuits implements Circuits {
 
   /** The breakers that are not closed, for a cut. */
   snapshot(): readonly CutCircuit[] {
-    const nowMs = this.#ports.nowMs();
+    const nowMs = this.#ports.dateMs();
     return this.list().map(({ target, state, reason = "", dueMs = nowMs }) => ({
       target,
       reason,
@@ -261,6 +262,7 @@ export class MeshCircuits implements Circuits {
   }
 
   #statusOf(place: CircuitPlace): CircuitStatus {
+    const { clock } = this.#ports.thread.ports;
     const circuit = this.#tree.circuit(place);
     const reason = this.#tree.reason(place);
     const target = this.#addressOf(place);
@@ -268,18 +270,19 @@ export class MeshCircuits implements Circuits {
       level: place.level,
       target,
       state: circuit.state,
-      sinceMs: circuit.sinceMs,
+      sinceMs: toDateMs(clock, circuit.sinceMs),
       failures: circuit.failures(this.#ports.nowMs()),
       openings: circuit.openings,
       ...(reason !== undefined && { reason }),
       ...(this.#manuallyOpened.has(target) && { byHand: true }),
-      ...(Number.isFinite(circuit.dueMs) && { dueMs: circuit.dueMs }),
+      ...(Number.isFinite(circuit.dueMs) && { dueMs: toDateMs(clock, circuit.dueMs) }),
     };
   }
 
   #changed(change: CircuitChange): void {
     const { routes, log, listeners } = this.#ports;
-    const { level, to, atMs, reason } = change;
+    const { level, to, reason } = change;
+    const atMs = toDateMs(this.#ports.thread.ports.clock, change.atMs);
     routes.setCircuit(change, to, change.attempt, this.#stride);
     const targetId = this.#addressOf(change);
     if (to === "CLOSED") this.#manuallyOpened.delete(targetId);

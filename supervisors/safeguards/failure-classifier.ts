@@ -16,6 +16,7 @@ import { clusterAddress, sectorAddress } from "../../coordination/topology/addre
 import { clusterOf, isNamedRow, sectorOf } from "../../coordination/topology/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
+import { toDateMs } from "../../platform/dates.ts";
 import { FAILURE_CLASSES, failureClass } from "../failure-classes.ts";
 import { FailureDetector } from "../failure-detector.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
@@ -205,7 +206,7 @@ export class FailureClassifier implements FailureReport {
     const known = getOrCreate(this.#counts, failure, () => ({ count: 0, escalated: 0, lastMs: 0 }));
     known.count++;
     if (escalated) known.escalated++;
-    known.lastMs = atMs;
+    known.lastMs = toDateMs(this.#ports.thread.ports.clock, atMs);
   }
 
   /** Records a failure and returns the agent's number of consecutive failures, including this one. */

@@ -17,6 +17,7 @@ import {
   type OperatingMode,
   rankOf,
 } from "../../coordination/safeguards/operating-mode.ts";
+import { toDateMs } from "../../platform/dates.ts";
 import { unlessAborted } from "../../platform/until-aborted.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";
 
@@ -105,7 +106,7 @@ export class MeshModes implements Modes {
       mode: this.mode,
       description: this.#describe(rank),
       restrictions: restrictionsOf(this.#enforced),
-      sinceMs: this.#sinceMs,
+      sinceMs: toDateMs(this.#ports.thread.ports.clock, this.#sinceMs),
       activeRate: this.#activeRate,
       ...(this.#isolatedRate > 0 && { isolatedRate: this.#isolatedRate }),
       ...(this.#unreachable > 0 && { unreachable: this.#unreachable }),
@@ -310,7 +311,8 @@ export class MeshModes implements Modes {
     if (alert) log.error(facts, `${message}; operators are needed`);
     else log.warn(facts, message);
     const restrictions = restrictionsOf(this.#enforced);
-    listeners.emit("mode", { from, to, atMs, activeRate, forced, restrictions, alert });
+    const dateMs = toDateMs(this.#ports.thread.ports.clock, atMs);
+    listeners.emit("mode", { from, to, atMs: dateMs, activeRate, forced, restrictions, alert });
     // With several nodes, only one raises the alert.
     if (alert && rank > rankOf(from) && this.#ports.peers.isLeader()) this.#alert(to, atMs);
     this.#reviewWork();

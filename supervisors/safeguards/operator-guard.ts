@@ -18,7 +18,10 @@ const AGAIN_MS = 5;
 
 /** The parts of the mesh that the guard uses. */
 export interface OperatorGuardPorts
-  extends Pick<SafeguardPorts, "later" | "nowMs" | "freeze" | "isPaused" | "isRunning" | "usual"> {
+  extends Pick<
+    SafeguardPorts,
+    "later" | "nowMs" | "dateMs" | "freeze" | "isPaused" | "isRunning" | "usual"
+  > {
   readonly threatLog: ThreatLog;
 }
 
@@ -90,14 +93,14 @@ export class OperatorGuard {
     // Read-only commands and emergency freezes are always allowed.
     if (act.kind === "brake" || act.kind === "look") return;
     this.assertNotSuspended(act.who.name);
-    const alarm = this.#watch.act(act, this.#ports.nowMs());
+    const alarm = this.#watch.act(act, this.#ports.dateMs());
     if (alarm === undefined) return;
     this.#answer(act.who, alarm, act.command);
     if (alarm.freezes) this.assertNotSuspended(act.who.name);
   }
 
   sign(sign: OperatorSign): void {
-    const alarm = this.#watch.sign(sign, this.#ports.nowMs());
+    const alarm = this.#watch.sign(sign, this.#ports.dateMs());
     if (alarm !== undefined) this.#answer(sign.who, alarm, sign.sign);
   }
 

@@ -15,6 +15,8 @@ import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
 export interface SafeguardPorts {
   readonly thread: ThreadContext;
   readonly nowMs: () => number;
+  /** The wall clock, ms since the epoch. */
+  readonly dateMs: () => number;
   readonly later: Scheduler;
   readonly outbox: Outbox;
   readonly requests: ControlSender;

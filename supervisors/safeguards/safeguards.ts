@@ -1,5 +1,6 @@
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
+import { wallNowMs } from "../../platform/clock.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
 import { MeshCircuits } from "./circuits.ts";
 import { FailureClassifier } from "./failure-classifier.ts";
@@ -16,8 +17,9 @@ export class Safeguards {
   readonly failures: FailureClassifier;
   readonly threats: ThreatResponder;
 
-  constructor(given: Omit<SafeguardPorts, "nowMs">) {
-    const ports = { ...given, nowMs: () => given.thread.ports.clock.nowMs() };
+  constructor(given: Omit<SafeguardPorts, "nowMs" | "dateMs">) {
+    const { clock } = given.thread.ports;
+    const ports = { ...given, nowMs: () => clock.nowMs(), dateMs: () => wallNowMs(clock) };
     this.circuits = new MeshCircuits(ports);
     this.modes = new MeshModes(ports);
     this.failures = new FailureClassifier(ports, this.circuits);

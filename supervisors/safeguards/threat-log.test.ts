@@ -8,6 +8,7 @@ test("the threat that holds the mesh stays in the log, however many rogue agents
   const threatLog = new ThreatLog({
     log,
     nowMs: () => 0,
+    dateMs: () => 0,
     onIncident: ignore,
     onThreat: ignore,
   });

@@ -8,7 +8,8 @@ const KEPT = 256;
 const LINES = 16;
 
 /** The threat log's clock and outputs. */
-export interface ThreatLogPorts extends Pick<SafeguardPorts, "log" | "nowMs" | "onIncident"> {
+export interface ThreatLogPorts
+  extends Pick<SafeguardPorts, "log" | "nowMs" | "dateMs" | "onIncident"> {
   readonly onThreat: (threat: Threat) => void;
 }
 
@@ -69,7 +70,7 @@ export class ThreatLog {
       const threat = this.#change(known, { evidence: added(known.evidence, evidence) });
       return { threat, isNew: false };
     }
-    const detectedMs = this.#ports.nowMs();
+    const detectedMs = this.#ports.dateMs();
     const id = `threat-${++this.#serial}`;
     const threat: Threat = {
       id,
@@ -88,7 +89,12 @@ export class ThreatLog {
     this.#ports.log.error(facts, `${kind} of ${subject}: ${evidence}`);
     this.#ports.onThreat(threat);
     if (decision !== undefined) {
-      const incident = { atMs: detectedMs, subject, error: `${kind}: ${evidence}`, decision };
+      const incident = {
+        atMs: this.#ports.nowMs(),
+        subject,
+        error: `${kind}: ${evidence}`,
+        decision,
+      };
       this.#ports.onIncident({ ...incident, delayMs: 0, escalated: true });
     }
     return { threat, isNew: true };
@@ -106,7 +112,7 @@ export class ThreatLog {
     const threat = this.#threats.get(id);
     if (threat === undefined) return;
     const responses = added(threat.responses, response);
-    const answered = all && threat.answeredMs === undefined && { answeredMs: this.#ports.nowMs() };
+    const answered = all && threat.answeredMs === undefined && { answeredMs: this.#ports.dateMs() };
     this.#ports.log.warn({ event: "THREAT_ANSWERED", id, response }, `${threat.kind}: ${response}`);
     this.#ports.onThreat(this.#change(threat, { responses, ...answered }));
   }

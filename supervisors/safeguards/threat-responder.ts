@@ -138,7 +138,7 @@ export class ThreatResponder implements Threats {
       this.#places.delete(threat.id);
       this.#circuits.pass(subject);
       const reason = "its sector runs on another node, which isolates it";
-      this.#threatLog.close(threat, { state: "over", liftedMs: this.#ports.nowMs(), reason });
+      this.#threatLog.close(threat, { state: "over", liftedMs: this.#ports.dateMs(), reason });
     }
   }
 
@@ -191,7 +191,7 @@ export class ThreatResponder implements Threats {
     this.operators.assertNotSuspended(by);
     const closed = this.#threatLog.close(threat, {
       state: "lifted",
-      liftedMs: this.#ports.nowMs(),
+      liftedMs: this.#ports.dateMs(),
       liftedBy: by,
       ...(reason !== undefined && { reason: reason.slice(0, MAX_REASON) }),
     });
@@ -314,7 +314,7 @@ export class ThreatResponder implements Threats {
     if (alert?.state === "ends") {
       const threat = this.#threatLog.open("denial_of_service", "mesh");
       if (threat !== undefined)
-        this.#threatLog.close(threat, { state: "over", liftedMs: this.#ports.nowMs() });
+        this.#threatLog.close(threat, { state: "over", liftedMs: this.#ports.dateMs() });
     } else if (alert?.state === "begins") {
       const evidence =
         `${Math.round(alert.rate)} messages a second, usually ${Math.round(alert.usual)} at most, ` +

@@ -27,6 +27,7 @@ import {
 } from "../../storage/journal/journal-recovery.ts";
 import { isCopied, JournalTail } from "../../storage/journal/journal-tail.ts";
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
+import { carriedClocks, recordedOffsetMs, withOffset } from "../../storage/journal/run-clocks.ts";
 import type { JournalDisk } from "./journal-disk.ts";
 import { SeededRandom } from "./random.ts";
 import type { VirtualTime } from "./virtual-time.ts";
@@ -95,12 +96,14 @@ export class SimulatedJournal implements RunningJournal {
     const found = recoverJournal(disk);
     const { mesh, live, read, epoch } = found;
     this.#recovered = found;
-    this.cut = live.isEmpty ? undefined : cutOfJournal(found, predictor, time.currentMs);
+    const dateMs = time.currentMs + time.wallOffsetMs();
+    this.cut = live.isEmpty ? undefined : cutOfJournal(found, predictor, dateMs);
     const [id, run] = [mesh?.id ?? number * RUNS, (mesh?.run ?? 0) + 1];
     this.#mesh = {
       id,
       run,
       epoch,
+      ...carriedClocks(mesh, live.messages.keys()),
       topology: {
         ...topologySize(createTopology(topology)),
         ...(topology.classes !== undefined && { classes: topology.classes }),
@@ -135,8 +138,12 @@ export class SimulatedJournal implements RunningJournal {
         files: this.#disk,
         rings: Array.from(this.#rings.keys(), (thread) => journalRing(this.plan, thread)),
         control: this.#control,
-        mesh: () =>
-          JSON.stringify({ ...this.#mesh, epoch: highestEpoch(control, plan.threads, epoch) }),
+        wallOffsetMs: () => recordedOffsetMs(this.#time),
+        mesh: (offsetMs) =>
+          JSON.stringify({
+            ...withOffset(this.#mesh, offsetMs),
+            epoch: highestEpoch(control, plan.threads, epoch),
+          }),
         shapes: () => view.shapes.text(),
         wake: (thread) => ringDoorbell(controlOf(control, thread)),
         segmentBytes: this.#options.segmentBytes ?? SEGMENT_BYTES,

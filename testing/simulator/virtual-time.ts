@@ -1,5 +1,6 @@
 import { type TimerId, TimerWheel } from "../../actors/thread/timer-wheel.ts";
 import type { Clock } from "../../api/actor/ports.ts";
+import { wallNowMs } from "../../platform/clock.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 
 /** The cost of reading the clock, ms. Nothing else advances virtual time while a thread works. */
@@ -39,6 +40,11 @@ export class VirtualTime implements Clock {
   /** The wall clock minus this clock, ms: the sum of all steps. */
   wallOffsetMs(): number {
     return this.#wallOffsetMs;
+  }
+
+  /** Reads the wall clock, ms since the epoch. */
+  dateMs(): number {
+    return wallNowMs(this);
   }
 
   /** Sets the wall clock forward, or back if `ms` is negative. To a process, a sleep of `ms` looks the same. */

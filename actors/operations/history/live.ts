@@ -22,6 +22,8 @@ import {
 import { reportedState } from "../../../coordination/registry/presence.ts";
 import { FLAG_DEGRADED } from "../../../coordination/registry/registry.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import { wallNowMs } from "../../../platform/clock.ts";
+import { toDateMs } from "../../../platform/dates.ts";
 import { groupLoads } from "../../inspection/group-loads.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import {
@@ -71,7 +73,7 @@ export function liveMesh(
       if (recent.length === MAX_ENDED) recent.shift();
       recent.push({
         ...describe(gather, countsOf(gather)),
-        endedMs: clock.nowMs(),
+        endedMs: wallNowMs(clock),
         end,
         moments: momentsOf(gather),
         ...(gather.plan.isPart === true && { isPart: true }),
@@ -108,8 +110,8 @@ export function liveMesh(
       verb: facts.verb,
       ...(plan.call && { call: plan.call }),
       strategy,
-      createdMs,
-      arrivalMs: plan.arrivalMs || undefined,
+      createdMs: toDateMs(clock, createdMs),
+      arrivalMs: toDateMs(clock, plan.arrivalMs) || undefined,
       hold: (flags & OperationFlag.HOLD) !== 0,
       sectors: { expected: shares.size, confirmed: strategy === "wave" ? confirmed : seen.sectors },
       clusters: { expected: seen.expected, reached: seen.reached },

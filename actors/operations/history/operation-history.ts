@@ -2,6 +2,7 @@ import { checkWholeNumber, MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
 import type { OperationTrace, Traces } from "../../../api/services/trace-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
+import { datedOperationTrace } from "../../inspection/dated-traces.ts";
 import { isName, nameMember, rowAddressOf, rowIn } from "../../thread/addresses.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import { type Gather, type GatherEnd, strategyOf } from "../orchestrator/gather.ts";
@@ -106,7 +107,7 @@ export function operationHistory(
     const tiers = tiersOf(found, topology);
     const hops = tiers.map(({ hop }) => hop);
     const { paths, total } = slowestPaths(found, tiers, topology, spans, limit);
-    return {
+    return datedOperationTrace(clock, {
       operationId: id,
       ...(found.isPart && { isPart: true as const }),
       verb,
@@ -125,7 +126,7 @@ export function operationHistory(
         ...path,
         ...nameMember(view, rowIn(view, path.address), createdMs),
       })),
-    };
+    });
   };
 }
 

@@ -63,7 +63,7 @@ export function followWallClock(thread: ThreadContext, gathers: ScatterGather): 
     if (stepMs === 0) return;
     // Where time is adjusted in small steps, this happens every few minutes.
     if (Math.abs(stepMs) >= POLL_MS)
-      ports.log.info({ stepMs }, "the wall clock was set, or the machine has slept");
+      ports.log.warn({ stepMs }, "the wall clock was set, or the machine has slept");
     check();
     thread.nudge();
   };

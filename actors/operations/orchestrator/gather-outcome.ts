@@ -213,7 +213,7 @@ function* plansOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<Age
       yield {
         status: "SCHEDULED",
         address,
-        sendAtMs: gather.plan.arrivalMs - row[ROW_LEAD],
+        sendAtMs: gather.plan.arrivalMs + facts.wallOffsetMs - row[ROW_LEAD],
         leadTimeMs: row[ROW_LEAD],
         expectedProcessingMs: row[ROW_PROCESSING],
         confidence: row[ROW_CONFIDENCE],

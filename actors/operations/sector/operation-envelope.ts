@@ -46,7 +46,7 @@ export class SectorOperationEnvelope implements OperationEnvelope {
 
   get localArrivalMs(): number | undefined {
     if (this.arrivalMs === undefined) return undefined;
-    return this.#thread.remotes.clocks.toRemote(this.#agent, this.arrivalMs);
+    return this.#thread.remotes.toRemote(this.#agent, this.arrivalMs);
   }
 
   message(): MeshMessage {

@@ -19,7 +19,7 @@ export const healthCommand: MeshCommand = meshCommand({
   parameters: {},
   examples: ["health", "health --json"],
   changes: false,
-  run: ({ mesh }) => healthOf(mesh, systemClock.nowMs()),
+  run: ({ mesh }) => healthOf(mesh, systemClock.dateMs()),
   render: renderHealth,
   failed: ({ verdict }) => verdict !== "ok",
 });

@@ -100,7 +100,7 @@ export const incidentCommand: MeshCommand = meshCommand({
     }
     return {
       target,
-      atMs: systemClock.nowMs(),
+      atMs: systemClock.dateMs(),
       steps,
       // The last step checks the target again, after any repairs. A sector's does not cover its coordinator.
       resolved: steps.at(-1)?.state === "ok" && (isName || steps[1].state === "ok"),

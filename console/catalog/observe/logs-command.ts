@@ -55,7 +55,7 @@ export const logsCommand: MeshCommand = meshCommand({
     );
   },
   run: ({ mesh }, { about, level = "debug", since, grep, limit }): readonly LogEntry[] => {
-    const fromMs = since === undefined ? 0 : systemClock.nowMs() - since;
+    const fromMs = since === undefined ? 0 : systemClock.dateMs() - since;
     const named = about === undefined ? undefined : patternOf(about);
     const matches = (entry: LogEntry): boolean => {
       if (entry.timeMs < fromMs || LEVELS.indexOf(entry.level) < LEVELS.indexOf(level))

@@ -4,7 +4,11 @@ import { dirname, resolve } from "node:path";
 import type { Backup, BackupResult } from "../../../api/mesh/backup-api.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { backupsOf } from "../../../platform/files/data-paths.ts";
-import { type BackupList, listBackups } from "../../../runtime/backups/backup-files.ts";
+import {
+  type BackupList,
+  latestBackup,
+  listBackups,
+} from "../../../runtime/backups/backup-files.ts";
 import { readBackupRecord } from "../../../runtime/backups/backup-record.ts";
 import {
   type FrontEndCommand,
@@ -206,17 +210,22 @@ export const restoreCommand: FrontEndCommand = frontEndCommand({
       "directory of the backup, as shown by backup list",
     ),
     data: directoryOption("data directory to restore into (default: MESH_DATA, or .mesh-30k here)"),
+    latest: flagOption("FROM is a directory of backups: restore the one that was made last"),
     dryRun: flagOption("check the backup without writing anything"),
   },
-  examples: ["restore .mesh-30k/backups/2026-11-24T20-55-50.728Z --data /srv/mesh"],
+  examples: [
+    "restore .mesh-30k/backups/2026-11-24T20-55-50.728Z --data /srv/mesh",
+    "restore /mnt/backups --latest",
+  ],
   inRepl: true,
   changes: ({ dryRun }) => dryRun !== true,
   run: async (
     frontEnd,
-    { from, data, dryRun = false },
+    { from, data, latest, dryRun = false },
   ): Promise<Restored & { dryRun: boolean }> => {
     const folder = dataFolder(frontEnd, data ?? frontEnd.data);
-    const source = resolve(frontEnd.cwd, from);
+    const named = resolve(frontEnd.cwd, from);
+    const source = latest === true ? await latestBackup(named) : named;
     using _ = dryRun ? undefined : keepOwner(frontEnd, folder, source);
     const restored = await restoreBackup(source, folder, {
       dryRun,

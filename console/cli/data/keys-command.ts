@@ -222,7 +222,7 @@ function withoutKeys(
 }
 
 function outcomeOf(store: KeyStore, asked: Asked, rows: IndexRange): Outcome {
-  const nowMs = systemClock.nowMs();
+  const nowMs = systemClock.dateMs();
   const topology = keyedTopology(store.identities.shape);
   const states = { valid: 0, due: 0, expired: 0, revoked: 0 };
   const identities: Listed[] = [];

@@ -38,7 +38,7 @@ export const setSecretCommand: FrontEndCommand = frontEndCommand({
         "expected the new secret in MESH_JOIN_SECRET: openssl rand -hex 32",
       );
     const { replaceSecret } = await import("../../../network/nodes/postgres/mesh-secret.ts");
-    return { mesh, replaced: await replaceSecret(plan, mesh, secret, systemClock.nowMs()) };
+    return { mesh, replaced: await replaceSecret(plan, mesh, secret, systemClock.dateMs()) };
   },
   render: ({ mesh, replaced }: Outcome) =>
     replaced

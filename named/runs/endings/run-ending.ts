@@ -1,7 +1,9 @@
 /** What becomes of a run's rows in the transaction that ends its turn. */
+
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
 import { describeError, summaryOf, thrownMessage } from "../../../api/actor/error-details.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
+import type { Clock } from "../../../api/actor/ports.ts";
 import { agentOf, type Call } from "../../../api/named/call.ts";
 import { RESEND_WINDOW_MS } from "../../../api/named/client-port.ts";
 import { wallNowMs } from "../../../platform/clock.ts";
@@ -14,7 +16,7 @@ import { isOneWay } from "../../stores/store-outages.ts";
 import type { Transaction } from "../../transaction.ts";
 import { noticeMessage, REQUEST_PRIORITY } from "../child-protocol.ts";
 import type { Run } from "../run.ts";
-import { KeptRuns, keyOf, originOfCall } from "../stored/kept-runs.ts";
+import { hasExpired, KeptRuns, keyOf, originOfCall } from "../stored/kept-runs.ts";
 import {
   CANCEL,
   type Entry,
@@ -36,6 +38,8 @@ import { deadLetterSignals, renewSignalKeys } from "./signal-ending.ts";
  * How long a failed run with an idempotency key is kept, ms. It matches the time for which that key's result would be
  * kept.
  */
+/** How often a purge is retried while records are kept past their date, ms. */
+const PURGE_AGAIN_MS = 3_600_000;
 const KEY_MS = 2 * 86_400_000;
 /**
  * How long an ended run is kept if another run called it, or if the message that started it may still be delivered, ms.
@@ -70,8 +74,8 @@ export function updateRuns(parts: LogParts, last: Transaction, change: RunChange
   const { id, next, verdict, reset, staysAbsent } = change;
   activation.runs ??= new KeptRuns();
   const { runs } = activation;
-  const nowMs = wallNowMs(parts.thread.ports.clock);
-  const gone = new Set(runs.outdated(last.newSchedule, nowMs, id, next !== undefined));
+  const { clock } = parts.thread.ports;
+  const gone = new Set(runs.outdated(last.newSchedule, clock, id, next !== undefined));
   // A run's waiting signals must become dead letters, so such a run is deleted in a later turn, which can read them.
   for (const record of [...gone].filter(({ waitingSignals }) => waitingSignals)) {
     const header = { run: record.id, failures: record.failures, isOutdated: true };
@@ -99,6 +103,7 @@ export function updateRuns(parts: LogParts, last: Transaction, change: RunChange
       schedule,
       activation.revision + 1,
       next ? [...kept, next] : kept,
+      earliestPurgeMs(kept, clock),
     );
   }
   last.whenCommitted(() => {
@@ -106,6 +111,14 @@ export function updateRuns(parts: LogParts, last: Transaction, change: RunChange
     if (next !== undefined) runs.set(next);
     else if (id !== undefined) runs.delete(id);
   });
+}
+
+/** After a step of the wall clock, records are kept past their date. A purge that was due at once would repeat endlessly. */
+function earliestPurgeMs(kept: readonly RunRecord[], clock: Clock): number {
+  const nowMs = wallNowMs(clock);
+  const isHeld = (record: RunRecord): boolean =>
+    record.expiresMs !== undefined && record.expiresMs <= nowMs && !hasExpired(record, clock);
+  return kept.some(isHeld) ? nowMs + PURGE_AGAIN_MS : 0;
 }
 
 /**

@@ -1,3 +1,6 @@
+import type { Clock } from "../../../api/actor/ports.ts";
+import { wallNowMs } from "../../../platform/clock.ts";
+import { retentionDateMs } from "../../../platform/dates.ts";
 import { type CallHeader, fieldsOf } from "../../calls/call-header.ts";
 import type { ScheduleTable } from "../../schedules/schedule-table.ts";
 import type { RunRecord } from "./records.ts";
@@ -64,7 +67,7 @@ export class KeptRuns {
    */
   outdated(
     newSchedule: ScheduleTable | undefined,
-    nowMs: number,
+    clock: Clock,
     id: string | undefined,
     isAdding: boolean,
   ): RunRecord[] {
@@ -72,7 +75,7 @@ export class KeptRuns {
     for (const record of newSchedule === undefined ? [] : this.retrying)
       if (!newSchedule?.calls.some((call) => call.id === record.scheduleId)) gone.add(record);
     const isFull = isAdding && this.byId.size > MAX_KEPT;
-    if (this.#expiresMs <= nowMs || isFull) {
+    if (this.#expiresMs <= wallNowMs(clock) || isFull) {
       const expiry = ({ expiresMs = Number.MAX_VALUE }: RunRecord): number => expiresMs;
       const records = [...this.byId.values()]
         .filter((record) => record.id !== id && record !== this.open)
@@ -80,7 +83,7 @@ export class KeptRuns {
       if (isFull) gone.add(records[0]);
       let rows = 0;
       for (const record of records) {
-        if (expiry(record) > nowMs || rows > PURGED_ROWS) break;
+        if (!hasExpired(record, clock) || rows > PURGED_ROWS) break;
         gone.add(record);
         rows += record.entries + 2;
       }
@@ -88,4 +91,9 @@ export class KeptRuns {
     }
     return [...gone].filter((record) => record.id !== id);
   }
+}
+
+/** Whether a run's record may be deleted. A step of the wall clock does not shorten its time. */
+export function hasExpired({ expiresMs, updatedMs }: RunRecord, clock: Clock): boolean {
+  return expiresMs !== undefined && expiresMs <= retentionDateMs(clock, expiresMs - updatedMs);
 }

@@ -301,16 +301,19 @@ export function withRuns(table: ScheduleTable, hasRuns: boolean, open?: RunRecor
 
 /**
  * The schedule of an agent that does not exist at `revision`, and is stored only to keep these run records. The
- * schedule deletes the agent when all of them have expired.
+ * schedule deletes the agent when all of them have expired, but not before `earliestMs`.
  */
 export function withAbsence(
   table: ScheduleTable,
   revision: number,
   records: readonly RunRecord[],
+  earliestMs = 0,
 ): ScheduleTable {
   const absent = { ...withRuns(table, true), absentAt: revision };
   const lastMs = Math.max(...records.map(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs));
-  return Number.isFinite(lastMs) ? withCall(absent, resumeAt(PURGE_ID, lastMs + 1)) : absent;
+  return Number.isFinite(lastMs)
+    ? withCall(absent, resumeAt(PURGE_ID, Math.max(lastMs + 1, earliestMs)))
+    : absent;
 }
 
 function resumeAt(id: number, dueMs: number): ScheduleEntry {

@@ -9,6 +9,7 @@ import { notBegun } from "../../../api/operation/not-begun.ts";
 import { partsOf } from "../../../platform/a2a/a2a-parts.ts";
 import { requireA2a } from "../../../platform/a2a/a2a-sdk.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
+import { toDateMs } from "../../../platform/dates.ts";
 import { splitLogin } from "../../../platform/http/http-headers.ts";
 import { HttpPool } from "../../../platform/http/http-pool.ts";
 import { KindOptions, REQUEST_OPTIONS } from "../../../platform/kind-options.ts";
@@ -96,7 +97,10 @@ export function createAgent(options: A2aAgentOptions, host: AgentHost): Behavior
       agent: ctx.address,
       ...(skill !== undefined && { skill }),
       // Also send a relative timeout, because the remote clock may differ from ours.
-      ...(isBound && { deadlineMs, timeoutMs: Math.max(1, Math.round(deadlineMs - startedMs)) }),
+      ...(isBound && {
+        deadlineMs: toDateMs(ctx.clock, deadlineMs),
+        timeoutMs: Math.max(1, Math.round(deadlineMs - startedMs)),
+      }),
       ...(operation !== undefined && { operation: { id: operation.id, verb: operation.verb } }),
     };
     const parts = readOrRefuse(() => partsOf(message));

@@ -1,4 +1,5 @@
 /** A2A client: fetches agent cards, sends messages and interprets the responses. */
+
 import type { Probe } from "../../../api/actor/behavior.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
@@ -16,6 +17,7 @@ import {
   TASK_STATE,
 } from "../../../platform/a2a/a2a-sdk.ts";
 import { retryAfterMs } from "../../../platform/back-off.ts";
+import { wallNowMs } from "../../../platform/clock.ts";
 import { detailOf } from "../../../platform/http/http-answer.ts";
 import { splitLogin } from "../../../platform/http/http-headers.ts";
 import { type HttpPool, originOf } from "../../../platform/http/http-pool.ts";
@@ -226,7 +228,7 @@ export class A2aPeers {
           trouble.why = `status ${reply.status}`;
           trouble.notBegun = isBusyStatus(reply.status);
           trouble.isCrowd = reply.status === TOO_MANY;
-          trouble.waitMs = retryAfterMs(reply.retryAfter, clock.nowMs());
+          trouble.waitMs = retryAfterMs(reply.retryAfter, wallNowMs(clock));
         }
         return new Response(reply.status === 204 ? null : reply.body, {
           status: reply.status,

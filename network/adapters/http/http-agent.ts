@@ -5,6 +5,7 @@ import { type Behavior, defineAgent } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import type { AgentHost, HttpAgentOptions } from "../../../api/mesh/agent-api.ts";
 import { retryAfterMs } from "../../../platform/back-off.ts";
+import { toDateMs } from "../../../platform/dates.ts";
 import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import { HttpPool, type HttpReply, originOf } from "../../../platform/http/http-pool.ts";
 import { isBusyStatus, isRetryableError, wasNeverSent } from "../../../platform/http/http-retry.ts";
@@ -62,7 +63,7 @@ export function createAgent(options: HttpAgentOptions, host: AgentHost): Behavio
     const sentMs = ctx.clock.nowMs();
     let reply: HttpReply | undefined;
     try {
-      const headers = webhookHeaders(target, key, sentMs, body);
+      const headers = webhookHeaders(target, key, toDateMs(ctx.clock, sentMs), body);
       reply = await pool.send({
         method: "POST",
         url,
@@ -87,7 +88,7 @@ export function createAgent(options: HttpAgentOptions, host: AgentHost): Behavio
     const outcome = classifyResponse(reply, isRepeated);
     if (outcome.kind === "result") return { ...outcome, sentMs, heardMs, isRepeated };
     if (outcome.kind === "refused") return { ...outcome, status: reply.status };
-    const waitMs = retryAfterMs(reply.retryAfter, ctx.clock.nowMs());
+    const waitMs = retryAfterMs(reply.retryAfter, ctx.clock.dateMs());
     // Under load most requests get 429, repeatedly. They are waiting, so this does not count as a failure.
     const kind = reply.status === TOO_MANY ? "transit" : outcome.kind;
     return { kind, why: `status ${reply.status}`, waitMs, notBegun: isBusyStatus(reply.status) };

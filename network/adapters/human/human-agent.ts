@@ -168,9 +168,9 @@ export function attend(
   const ends = (["opened", "reminder", "overdue", "decided"] as const).map((event) =>
     inbox.on(event, (item) => tell(event, item)),
   );
-  let lookedMs = systemClock.nowMs();
+  let lookedMs = systemClock.dateMs();
   const remind = async (periodMs: number): Promise<void> => {
-    const [sinceMs, untilMs] = [lookedMs, systemClock.nowMs()];
+    const [sinceMs, untilMs] = [lookedMs, systemClock.dateMs()];
     lookedMs = untilMs;
     try {
       for (const item of await inbox.list({ here: true })) {
@@ -200,7 +200,7 @@ export function attend(
         // The node that held the item is gone. Reopen it here with the remaining time.
         const { deadlineMs } = item;
         if (deadlineMs !== undefined)
-          asked = { ...asked, withinMs: Math.max(1, deadlineMs - systemClock.nowMs()) };
+          asked = { ...asked, withinMs: Math.max(1, deadlineMs - systemClock.dateMs()) };
       }
     },
     async close() {

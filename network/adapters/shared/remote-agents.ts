@@ -223,7 +223,7 @@ export class RemoteAgents {
 
   #usesShared(ctx: ActorContext): boolean {
     const nowMs = ctx.clock.nowMs();
-    if (!this.#shared.isTrusted(nowMs)) return false;
+    if (!this.#shared.isTrusted(nowMs) || !Number.isFinite(this.#shared.boundMs)) return false;
     const boundMs = this.#agentOf(ctx).leastRttMs / 2;
     if (!Number.isFinite(boundMs)) return this.#systems === "one" || this.#hasSharedProbe;
     const factor = this.#systems === "one" ? 1 : MORE_EXACT;

@@ -5,6 +5,7 @@ import { type Result, ready } from "../../../api/actor/result.ts";
 import { notBegun } from "../../../api/operation/not-begun.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { type BackOff, backOffMs } from "../../../platform/back-off.ts";
+import { toDateMs } from "../../../platform/dates.ts";
 import { withCollections } from "../../../platform/json-collections.ts";
 import { messageKey } from "./message-key.ts";
 import { readOrRefuse } from "./read-message.ts";
@@ -133,7 +134,7 @@ export function messageBody(
     id,
     agent: ctx.address,
     message,
-    ...(Number.isFinite(deadlineMs) && { deadlineMs }),
+    ...(Number.isFinite(deadlineMs) && { deadlineMs: toDateMs(ctx.clock, deadlineMs) }),
     ...(operation && { operation: { id: operation.id, verb: operation.verb, arrivalMs } }),
   };
   return readOrRefuse(() => JSON.stringify(body, withCollections));

@@ -1,6 +1,8 @@
 /** Posts to a webhook: signed if it has a secret, and with an idempotency key. */
+
 import type { Clock } from "../../../api/actor/ports.ts";
 import { retryAfterMs } from "../../../platform/back-off.ts";
+import { wallNowMs } from "../../../platform/clock.ts";
 import { HttpPool } from "../../../platform/http/http-pool.ts";
 import { connectionProblem, isRetryableStatus } from "../../../platform/http/http-retry.ts";
 import { type WebhookTarget, webhookHeaders } from "./request-signature.ts";
@@ -42,14 +44,14 @@ export class WebhookClient {
   async post(id: string, body: string): Promise<WebhookFailure | undefined> {
     const { url } = this.#target;
     try {
-      const headers = webhookHeaders(this.#target, id, this.#clock.nowMs(), body);
+      const headers = webhookHeaders(this.#target, id, wallNowMs(this.#clock), body);
       const request = { method: "POST", url, body, timeoutMs: TIMEOUT_MS, headers };
       const { status, retryAfter } = await this.#pool.send(request);
       if (status >= 200 && status < 300) return undefined;
       return {
         why: `status ${status}`,
         isRefused: status >= 400 && status < 500 && !isRetryableStatus(status),
-        retryAfterMs: retryAfterMs(retryAfter, this.#clock.nowMs()),
+        retryAfterMs: retryAfterMs(retryAfter, wallNowMs(this.#clock)),
       };
     } catch (error) {
       const { origin, hostname } = new URL(url);

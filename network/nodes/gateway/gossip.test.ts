@@ -19,7 +19,7 @@ interface Node {
 }
 
 function open(name: string): Node {
-  const incidents = new Incidents(silent, () => {});
+  const incidents = new Incidents(silent, { nowMs: () => 0 }, () => {});
   const letters = new DeadLetterStore({
     topology: createTopology({ sectors: 1 }),
     nowMs: () => 0,
@@ -32,6 +32,7 @@ function open(name: string): Node {
   const sources = { name: () => name, origin: name, counts: () => COUNTS, incidents, letters };
   const heard: string[] = [];
   const desk = new Gossip({
+    wallOffsetMs: () => 0,
     ...sources,
     kpis,
     events: new RecentNodeEvents(),

@@ -31,6 +31,8 @@ type LetterCounts = ReturnType<DeadLetters["summary"]>;
 export interface GossipSources {
   readonly name: () => string;
   readonly origin: string;
+  /** The wall clock minus the mesh clock, ms. Gossip has times of the mesh clock, whose offset the links measure. */
+  readonly wallOffsetMs: () => number;
   readonly counts: () => NodeCounts;
   readonly incidents: Incidents;
   readonly letters: DeadLetterStore;
@@ -89,6 +91,11 @@ export class Gossip {
     this.#sources = sources;
   }
 
+  /** This node's wall clock minus its mesh clock, ms. */
+  get wallOffsetMs(): number {
+    return this.#sources.wallOffsetMs();
+  }
+
   /** Encodes the next gossip message for each of these nodes. */
   write(nodes: Iterable<string>): ReadonlyMap<string, Uint8Array> {
     // Counting scans every agent, so do it once for all receivers.
@@ -97,7 +104,7 @@ export class Gossip {
   }
 
   #write(node: string, counts: NodeCounts): Uint8Array {
-    const { incidents, letters, kpis, name, origin, events } = this.#sources;
+    const { incidents, letters, kpis, name, origin, events, wallOffsetMs } = this.#sources;
     const cursor = this.#cursor.get(node);
     const noted = this.#incidentsSince(cursor?.incidents ?? incidents.count - KEPT);
     const dead = letters.after(cursor?.letter ?? letters.lastId - KEPT, LETTERS);
@@ -113,7 +120,10 @@ export class Gossip {
       incidents: noted.incidents.map((incident) => {
         return { ...incident, error: incident.error.slice(0, ERROR_LENGTH) };
       }),
-      letters: dead.map((each) => this.#withoutLongMessage(each)),
+      letters: dead.map((each) => ({
+        ...this.#withoutLongMessage(each),
+        atMs: each.atMs - wallOffsetMs(),
+      })),
       replayed: letters.replayed,
       letterCounts: letters.summary(),
       kpis: changes,
@@ -145,7 +155,7 @@ export class Gossip {
     this.counts.set(node, counts);
     const before = first ? undefined : this.#remoteProcesses.get(origin);
     const moved = <T extends { readonly atMs: number }>(one: T): T & { readonly node: string } => {
-      return { ...one, atMs: one.atMs - offsetMs, node: name };
+      return { ...one, atMs: one.atMs - offsetMs + this.#sources.wallOffsetMs(), node: name };
     };
     const replayed = new Set(message.replayed);
     // Reinsert the entry at the end, so that the map's first entry is the process that has been silent for longest.

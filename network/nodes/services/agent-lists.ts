@@ -3,6 +3,7 @@ import type { Clock } from "../../../api/actor/ports.ts";
 import type { AgentListFilter, ListedAgent, Mesh } from "../../../api/mesh/mesh-api.ts";
 import { severityOf } from "../../../coordination/registry/agent-health.ts";
 import { totalDelayMs } from "../../../coordination/registry/agent-impedance.ts";
+import { wallNowMs } from "../../../platform/clock.ts";
 import { withinMs } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
@@ -58,7 +59,7 @@ export function distributedAgentList(
       // A node of 0.6.0 or earlier ignores this filter.
       (row) => filter.restarts !== true || hasCrashed(row),
     );
-    const rankOf = rankFor(filter, clock.nowMs());
+    const rankOf = rankFor(filter, wallNowMs(clock));
     const rows = all.sort((a, b) => rankOf(b) - rankOf(a)).slice(0, filter.limit ?? 100);
     const silent = [
       ...replies.flatMap(({ node }) => (hosts.has(node) ? [] : `${node} did not answer`)),

@@ -30,6 +30,8 @@ export function distributedDeadLetters(
   gossip: Gossip,
   replayOwn: (id: number) => Promise<boolean>,
 ): DeadLetters {
+  // As in gossip, times travel as those of the mesh clock.
+  const offsetMs = (): number => gossip.wallOffsetMs;
   nodes.handle({
     replay: replayOwn,
     "letters.match": (filter, afterId) =>
@@ -40,7 +42,7 @@ export function distributedDeadLetters(
         .reverse()
         .map(
           ({ id, atMs, callerGaveUp }): MatchedLetter =>
-            callerGaveUp ? [id, atMs, true] : [id, atMs],
+            callerGaveUp ? [id, atMs - offsetMs(), true] : [id, atMs - offsetMs()],
         ),
   });
 
@@ -53,7 +55,7 @@ export function distributedDeadLetters(
         found.push({
           id,
           node,
-          atMs: atMs - (clockOffsetMs ?? 0),
+          atMs: atMs - (clockOffsetMs ?? 0) + offsetMs(),
           ...(callerGaveUp && { callerGaveUp }),
         });
       if (page.length < PAGE) return found;

@@ -1,5 +1,6 @@
 import type { NodeCounts } from "../../../api/mesh/node-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
+import { wallOffsetMs } from "../../../platform/clock.ts";
 import { Gossip, type GossipSources } from "../gateway/gossip.ts";
 import type { NodeParts } from "../node-parts.ts";
 import type { DistributedEvents } from "./events.ts";
@@ -28,6 +29,7 @@ export interface GossipPorts
 export function openGossip({ local, endpoint, events, clock, name, origin }: GossipPorts): Gossip {
   const { incidents, deadLetters, scores } = local;
   endpoint.gossip = new Gossip({
+    wallOffsetMs: () => wallOffsetMs(clock),
     name,
     origin,
     counts: () => countsOf(local),

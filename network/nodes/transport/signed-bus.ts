@@ -1,6 +1,8 @@
 import { createHash } from "node:crypto";
 import type { Clock } from "../../../api/actor/ports.ts";
 import type { Refusal } from "../../../api/services/trust-api.ts";
+import { wallNowMs } from "../../../platform/clock.ts";
+import { toDateMs } from "../../../platform/dates.ts";
 import { turnOfEventLoop } from "../../../platform/scheduler.ts";
 import type { BelievedKey, NodeTrust } from "../../../platform/trust/authority/node-trust.ts";
 import { ReplayWindow } from "../../../platform/trust/crypto/replay-window.ts";
@@ -138,20 +140,21 @@ export function signedBus(ports: SignedBusPorts): NodeBus {
   ): VerifiedKey | Refusal {
     const name = String(lasting) + certificates.map(textOf).join("");
     const known = verifiedKeys.get(name);
-    if (known !== undefined) return nowMs < known.notAfterMs ? known : "expired";
+    const dateMs = toDateMs(clock, nowMs);
+    if (known !== undefined) return dateMs < known.notAfterMs ? known : "expired";
     // Limit the certificate checks after failures. A legitimate node sends often enough to get through despite the
     // limit.
     if (budget.state(nowMs) !== "open") return "throttled";
     // The database may have the only copy of the states, also of a mesh that was stopped for longer than a key lasts.
     const ignoresExpiry = lasting && bus.sharedStore === "postgres";
-    const peerIdentity = trust.verifyChain(certificates, lasting, nowMs, ignoresExpiry);
+    const peerIdentity = trust.verifyChain(certificates, lasting, dateMs, ignoresExpiry);
     if (typeof peerIdentity === "string") {
       budget.failed(nowMs);
       return peerIdentity;
     }
     // Evict expired keys. Their certificates are rejected from now on.
     for (const [other, { notAfterMs }] of verifiedKeys)
-      if (nowMs >= notAfterMs) verifiedKeys.delete(other);
+      if (dateMs >= notAfterMs) verifiedKeys.delete(other);
     const verified = { ...peerIdentity, windows: new Map() };
     verifiedKeys.set(name, verified);
     return verified;
@@ -191,7 +194,7 @@ export function signedBus(ports: SignedBusPorts): NodeBus {
 
     publish(subject: string, bytes: Uint8Array, join?: Join): void {
       if (!bus.connected) return;
-      const key = trust.sessionKey(clock.nowMs());
+      const key = trust.sessionKey(wallNowMs(clock));
       bus.publish(subject, sign(key, { about: subject, number: ++lastNumber, bytes }, join));
     },
 

@@ -65,6 +65,8 @@ export interface MeshTrustOptions {
   /** Supplies the root when there is no key store. Default: an ephemeral root that lasts as long as the process. */
   readonly root?: (() => PassingRoot) | undefined;
   readonly nowMs: number;
+  /** The same moment on the clock that `accused` is given. Default: `nowMs`. */
+  readonly meshClockMs?: number;
 }
 
 /** Gives a thread a new session key to sign with. */
@@ -72,7 +74,7 @@ export type SessionHand = (thread: number, session: Session) => void;
 
 /**
  * The main thread's side of trust: opens and renews thread sessions, and tells all threads which agents are revoked.
- * Its keys come from the data directory's key store, if there is one.
+ * Its keys come from the data directory's key store, if there is one. Each `nowMs` is a date.
  */
 export class MeshTrust {
   readonly plan: TrustPlan;
@@ -106,6 +108,8 @@ export class MeshTrust {
   #endMs = Number.POSITIVE_INFINITY;
   #rotationError: string | undefined;
   #pollMs = 0;
+  /** The date of the last tick, which shows that the clock was set back. */
+  #tickMs = 0;
   #rotation: { readonly made: number; readonly total: number } | undefined;
 
   constructor(options: MeshTrustOptions) {
@@ -114,7 +118,7 @@ export class MeshTrust {
     const { rows } = topology;
     const memory = new SharedArrayBuffer(TrustMemory.bytes(threads, rows));
     this.#memory = new TrustMemory(memory, threads, rows);
-    this.accused = forgeryDetector(this.#memory, threads, options.nowMs);
+    this.accused = forgeryDetector(this.#memory, threads, options.meshClockMs ?? options.nowMs);
     this.#kept = options.openKeys !== undefined;
     if (this.#kept) this.#reportedVersion = keysVersion(dataDir as string);
     const store = this.#kept ? this.#store() : undefined;
@@ -124,7 +128,8 @@ export class MeshTrust {
     const conductor = store ? conductorOf(store) : ephemeralConductor(nowMs, this.#root);
     const tap = new SharedArrayBuffer(EvidenceTap.bytes);
     this.#tap = new EvidenceTap(tap);
-    this.plan = { level, meshId: conductor.meshId, root: conductor.chain[0], memory, tap };
+    const { meshId, chain } = conductor;
+    this.plan = { level, meshId, root: chain[0], isRootEphemeral: !this.#kept, memory, tap };
     this.tokens = new TokenIssuer(
       topology,
       () => this.#granting(),
@@ -139,22 +144,36 @@ export class MeshTrust {
 
   /** Opens the session of a thread's new incarnation. */
   open(thread: number, epoch: number, nowMs: number): Session {
+    this.#renewEphemeralConductor(nowMs);
     this.#open.set(thread, { epoch, sinceMs: nowMs });
     return this.#sessionIssuer.open(thread, epoch, nowMs);
   }
 
   /** Gives a new session to each thread whose session has passed half its lifetime. */
   renew(nowMs: number, hand: SessionHand): void {
-    if (this.#root !== undefined && nowMs - this.#conductorMs >= RENEW_CONDUCTOR_MS) {
-      this.#conductorMs = nowMs;
-      this.#sessionIssuer.conductor = ephemeralConductor(nowMs, this.#root);
-    }
-    for (const [thread, { epoch, sinceMs }] of [...this.#open])
-      if (nowMs - sinceMs >= RENEW_SESSION_MS) hand(thread, this.open(thread, epoch, nowMs));
+    this.#renewEphemeralConductor(nowMs);
+    const due = [...this.#open].filter(([, { sinceMs }]) =>
+      isDue(sinceMs, RENEW_SESSION_MS, nowMs),
+    );
+    // The clock may have been set past the end of the stored keys. The sessions in use last until those are renewed.
+    if (
+      due.length === 0 ||
+      nowMs >= certificateOf(this.#sessionIssuer.conductor.chain[1]).notAfterMs
+    )
+      return;
+    for (const [thread, { epoch }] of due) hand(thread, this.open(thread, epoch, nowMs));
+  }
+
+  #renewEphemeralConductor(nowMs: number): void {
+    if (this.#root === undefined || !isDue(this.#conductorMs, RENEW_CONDUCTOR_MS, nowMs)) return;
+    this.#conductorMs = nowMs;
+    this.#sessionIssuer.conductor = ephemeralConductor(nowMs, this.#root);
   }
 
   /** Called twice a second: picks up external changes to the keys, and renews what is due. */
   tick(nowMs: number, hand: SessionHand, log: Log): void {
+    if (nowMs < this.#tickMs) this.#pollMs = this.#keepMs = 0;
+    this.#tickMs = nowMs;
     try {
       this.#pollKeyStore(nowMs, hand);
     } catch (error) {
@@ -307,7 +326,7 @@ export class MeshTrust {
       index,
       proof: levels.map(toHex),
       lane: { target, urgent },
-      session: [this.plan.root, ...posted].map(toHex),
+      session: [this.#sessionIssuer.conductor.chain[0], ...posted].map(toHex),
       ...this.#identityOf(sender, readCertificate(posted[1]) as Certificate),
     };
   }
@@ -367,6 +386,11 @@ export class MeshTrust {
       `${folder}: expected the keys of a mesh of ${wants}, got ${has}`,
     );
   }
+}
+
+/** Whether what was issued at `issuedMs` has reached `ageMs`, or is not valid yet because the clock was set back. */
+function isDue(issuedMs: number, ageMs: number, nowMs: number): boolean {
+  return nowMs - issuedMs >= ageMs || nowMs < issuedMs;
 }
 
 function conductorOf(store: KeyStore): SessionSigner {

@@ -2,6 +2,7 @@ import type { Clock, Log } from "../../../api/actor/ports.ts";
 import type { ActorRef } from "../../../api/actor/ref.ts";
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
 import type { Trust } from "../../../api/services/trust-api.ts";
+import { wallNowMs } from "../../clock.ts";
 import { startTicker } from "../../ticker.ts";
 import type { Session } from "../lanes/trust-plan.ts";
 import type { Accused } from "./forgery-detector.ts";
@@ -45,29 +46,29 @@ export function openTrustService(
   { clock, hand, threadOf, ref, onForged }: TrustServicePorts,
 ): TrustService {
   const root = nodes && (() => joinedRoot(nodes, options.env));
-  const trust = new MeshTrust({ ...options, root, nowMs: clock.nowMs() });
+  const dateMs = (): number => wallNowMs(clock);
+  const trust = new MeshTrust({ ...options, root, nowMs: dateMs(), meshClockMs: clock.nowMs() });
   return {
     nodes: trust.nodes,
     plan: trust.plan,
     trust: {
       status: () => trust.status(),
-      refresh: () => trust.refresh(clock.nowMs(), hand),
-      grant: (tokenRequest) => trust.tokens.grant(tokenRequest, clock.nowMs()),
-      narrow: (token, tokenRequest) => trust.tokens.narrow(token, tokenRequest, clock.nowMs()),
-      read: (token) => trust.tokens.read(token, clock.nowMs()),
+      refresh: () => trust.refresh(dateMs(), hand),
+      grant: (tokenRequest) => trust.tokens.grant(tokenRequest, dateMs()),
+      narrow: (token, tokenRequest) => trust.tokens.narrow(token, tokenRequest, dateMs()),
+      read: (token) => trust.tokens.read(token, dateMs()),
       evidence: (address, { withinMs = 10_000 } = {}) =>
         trust.evidence(ref(address), withinMs, () => clock.nowMs()),
     },
-    openSession: (thread, epoch) => trust.open(thread, epoch, clock.nowMs()),
+    openSession: (thread, epoch) => trust.open(thread, epoch, dateMs()),
     delegateToken: (thread, request) =>
-      trust.tokens.delegateToken(request, (row) => threadOf(row) === thread, clock.nowMs()),
+      trust.tokens.delegateToken(request, (row) => threadOf(row) === thread, dateMs()),
     begin(log) {
       const { kept, level } = trust.status();
       const periodMs = kept || level !== "nodes" ? TICK_MS : RENEWAL_TICK_MS;
       const tick = (): void => {
-        const nowMs = clock.nowMs();
-        trust.tick(nowMs, hand, log);
-        for (const accused of trust.accused(nowMs)) onForged(accused);
+        trust.tick(dateMs(), hand, log);
+        for (const accused of trust.accused(clock.nowMs())) onForged(accused);
       };
       return startTicker(() => periodMs, tick);
     },

@@ -51,6 +51,8 @@ export type ChainFault =
 export interface ChainPolicy {
   /** Accepts expired certificates, for a value that was stored while they were valid. */
   readonly ignoresExpiry?: boolean;
+  /** Accepts the root's certificate at any date. */
+  readonly ignoresRootDates?: boolean;
   readonly meshId: Uint8Array;
   /** The trust anchor: the root's public key. */
   readonly rootKey: Uint8Array;
@@ -91,9 +93,15 @@ export function checkChain(
   return verifyChain(certificates);
 }
 
+interface OwnRoot {
+  readonly meshId: Uint8Array;
+  readonly root: Uint8Array;
+  readonly isRootEphemeral?: boolean;
+}
+
 /** {@link checkChain} for certificates under this mesh's own root, whose revocations are tracked by row instead. */
 export function checkUnderRoot(
-  { meshId, root }: { readonly meshId: Uint8Array; readonly root: Uint8Array },
+  { meshId, root, isRootEphemeral = false }: OwnRoot,
   certificates: readonly Uint8Array[],
   nowMs: number,
   ignoresExpiry = false,
@@ -104,6 +112,7 @@ export function checkUnderRoot(
     rootKey,
     nowMs,
     ignoresExpiry,
+    ignoresRootDates: isRootEphemeral,
     revoked: NOTHING_REVOKED,
   });
 }
@@ -123,7 +132,7 @@ function relationFault(
   certificate: Certificate,
   issuer: Certificate,
   place: number,
-  { meshId, nowMs, ignoresExpiry, revoked }: ChainPolicy,
+  { meshId, nowMs, ignoresExpiry, ignoresRootDates, revoked }: ChainPolicy,
 ): ChainFault | undefined {
   const { kind, notBeforeMs, notAfterMs } = certificate;
   if (Buffer.compare(certificate.meshId, meshId) !== 0) return "mesh";
@@ -131,8 +140,9 @@ function relationFault(
     return "issuer-kind";
   if (certificate.from < issuer.from || certificate.to > issuer.to) return "rows";
   if (notAfterMs - notBeforeMs > LIFETIME_MS[kind]) return "lifetime";
-  if (nowMs < notBeforeMs) return "not-yet";
-  if (nowMs >= notAfterMs && !ignoresExpiry) return "expired";
+  const hasDates = !(kind === "root" && ignoresRootDates);
+  if (hasDates && nowMs < notBeforeMs) return "not-yet";
+  if (hasDates && nowMs >= notAfterMs && !ignoresExpiry) return "expired";
   // Session serials do not come from the key store. A revocation is detected at the delegating certificate.
   if (kind !== "session" && isRevoked(revoked, certificate)) return "revoked";
   return undefined;

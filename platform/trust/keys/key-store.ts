@@ -114,7 +114,7 @@ export class KeyStore {
       );
       const meshId = new Uint8Array(randomBytes(MESH_ID_BYTES));
       const root = signerOf(seed);
-      const issue = { meshId, serial: 1, nowMs: systemClock.nowMs() };
+      const issue = { meshId, serial: 1, nowMs: systemClock.dateMs() };
       const store = new KeyStore(paths, env, {
         meshId,
         shape,
@@ -235,7 +235,7 @@ export class KeyStore {
    * message is dropped. Revoked agents are reinstated, unless their revocation names a narrower range than `rows`.
    */
   async rotate(rows: IndexRange, progress?: KeyProgress): Promise<void> {
-    const nowMs = systemClock.nowMs();
+    const nowMs = systemClock.dateMs();
     // Taken first, so that a revocation during the rotation gets a later timestamp.
     const renewedMs = nextOrderMs(this.orders, nowMs);
     await this.#rotate(rows, progress, nowMs, () => this.#stayingRevoked(rows));
@@ -314,7 +314,7 @@ export class KeyStore {
         this.#reload();
         before = this.identities.nextSerial;
         this.revoked = this.#readRevoked();
-        const atMs = nextOrderMs(this.orders, systemClock.nowMs());
+        const atMs = nextOrderMs(this.orders, systemClock.dateMs());
         this.revoked = revoke(this.revoked, { from, to, before, atMs });
         const { meshId } = this.identities;
         replaceFile(this.#paths.revoked, writeRevocations(this.revoked, meshId, this.#root()));
@@ -334,7 +334,7 @@ export class KeyStore {
     rows: IndexRange,
     nextSerial: number,
     progress?: KeyProgress,
-    nowMs: number = systemClock.nowMs(),
+    nowMs: number = systemClock.dateMs(),
     staying?: IdentityStates,
   ): Promise<void> {
     const { identities } = this;

@@ -146,7 +146,7 @@ export class TierCertificates {
 
   /** Lists the CAs, then the other certificates by name. Throws MESH_CERTS if there is no CA. */
   list(): readonly TierCertificate[] {
-    const nowMs = systemClock.nowMs();
+    const nowMs = systemClock.dateMs();
     const authorities = this.#authorities().map((one) =>
       described(AUTHORITY, this.#path(AUTHORITY), one, nowMs),
     );
@@ -199,7 +199,7 @@ export class TierCertificates {
 
   /** Writes `ca.pem`: this CA, and the earlier ones whose certificates may still be in use. */
   #trust({ certificate, old }: Authority): void {
-    const nowMs = systemClock.nowMs();
+    const nowMs = systemClock.dateMs();
     const inUse = new Set(
       old.filter(({ untilMs }) => untilMs > nowMs).map(({ fingerprint }) => fingerprint),
     );
@@ -271,7 +271,7 @@ function mustBe({ name, hosts, tier, days }: TierRequest): void {
 
 /** A validity period starting now, in whole seconds, which is the resolution of X.509. */
 function lifetimeOf(days: number): Lifetime {
-  const nowMs = Math.floor(systemClock.nowMs() / 1000) * 1000;
+  const nowMs = Math.floor(systemClock.dateMs() / 1000) * 1000;
   return { notBeforeMs: nowMs - SKEW_MS, notAfterMs: nowMs + days * DAY_MS };
 }
 

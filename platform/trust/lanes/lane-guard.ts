@@ -1,3 +1,4 @@
+import type { Clock } from "../../../api/actor/ports.ts";
 import {
   BATCH_BYTES,
   BATCH_COUNT,
@@ -106,6 +107,7 @@ export class LaneGuard {
     lane: InLane,
     self: number,
     placement: Uint8Array,
+    clock?: Clock,
   ) {
     this.#lane = lane;
     this.#self = self;
@@ -113,7 +115,7 @@ export class LaneGuard {
     this.#memory = memory;
     this.#placement = placement;
     this.#tap = new EvidenceTap(plan.tap);
-    this.#findSession = sessionKeys(plan, memory, this.#source);
+    this.#findSession = sessionKeys(plan, memory, this.#source, clock);
     this.#signed = new SignedBatch(plan.meshId);
     this.#epoch = lane.ring.doubles[RING_SEEN_EPOCH_F64];
     this.#sequence = lane.ring.doubles[RING_SEEN_SEQUENCE_F64];

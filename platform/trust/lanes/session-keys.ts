@@ -1,4 +1,7 @@
-import { checkUnderRoot } from "../crypto/certificate-chain.ts";
+import type { Clock } from "../../../api/actor/ports.ts";
+import { wallOffsetMs } from "../../clock.ts";
+import { recentDatesMs } from "../../dates.ts";
+import { checkUnderRoot, LIFETIME_MS } from "../crypto/certificate-chain.ts";
 import type { Verifier } from "../crypto/signatures.ts";
 import type { Refusal, TrustMemory, TrustPlan } from "./trust-plan.ts";
 
@@ -17,8 +20,16 @@ const MAX_KEPT = 4;
 /** Returns a thread's session with this number and epoch, or the reason to reject it. */
 export type FindSession = (number: number, epoch: number, nowMs: number) => KnownSession | Refusal;
 
-/** A reader's cache of another thread's verified sessions, so that each is verified once. */
-export function sessionKeys(plan: TrustPlan, memory: TrustMemory, thread: number): FindSession {
+/**
+ * A reader's cache of another thread's verified sessions, so that each is verified once. With a `clock`, it is given
+ * times of the mesh clock, and otherwise dates.
+ */
+export function sessionKeys(
+  plan: TrustPlan,
+  memory: TrustMemory,
+  thread: number,
+  clock?: Clock,
+): FindSession {
   let verified: readonly KnownSession[] = [];
 
   function verify(number: number, epoch: number, nowMs: number): KnownSession | Refusal {
@@ -32,7 +43,7 @@ export function sessionKeys(plan: TrustPlan, memory: TrustMemory, thread: number
     return { number, epoch, notBeforeMs, notAfterMs, verifier: chain.verifier };
   }
 
-  return function find(number: number, epoch: number, nowMs: number): KnownSession | Refusal {
+  function find(number: number, epoch: number, nowMs: number): KnownSession | Refusal {
     let session = verified.find((known) => known.number === number && known.epoch === epoch);
     if (session === undefined) {
       const found = verify(number, epoch, nowMs);
@@ -41,5 +52,17 @@ export function sessionKeys(plan: TrustPlan, memory: TrustMemory, thread: number
       verified = [session, ...verified].slice(0, MAX_KEPT);
     }
     return nowMs >= session.notBeforeMs && nowMs < session.notAfterMs ? session : "expired";
+  }
+
+  if (clock === undefined) return find;
+  return (number, epoch, nowMs) => {
+    const found = find(number, epoch, nowMs + wallOffsetMs(clock));
+    if (found !== "expired") return found;
+    // A step of the wall clock must not end the session of batches in flight. It may also be newer than `nowMs`.
+    for (const dateMs of recentDatesMs(clock, LIFETIME_MS.session)) {
+      const earlier = find(number, epoch, dateMs);
+      if (earlier !== "expired") return earlier;
+    }
+    return found;
   };
 }

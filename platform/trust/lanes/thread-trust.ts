@@ -1,3 +1,4 @@
+import type { Clock } from "../../../api/actor/ports.ts";
 import { type PlacedChild, placeIndices } from "../../../coordination/topology/placement.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
 import type { Lanes } from "../../../mailbox/lanes.ts";
@@ -12,6 +13,8 @@ export interface TrustedThread {
   readonly threads: number;
   readonly topology: Topology;
   readonly lanes: Lanes;
+  /** Gives the date for certificates. Without it, the mesh clock counts as the date. */
+  readonly clock?: Clock;
   /** As in the mesh's plan. */
   readonly children?: readonly PlacedChild[] | undefined;
 }
@@ -45,7 +48,7 @@ export class ThreadTrust {
     this.guards = lanes.incoming.map((lane) => {
       if (!isSigned(lane.id >>> 1)) return undefined;
       placement ??= placeIndices(topology, threads - 1, children);
-      return new LaneGuard(plan, memory, lane, thread, placement);
+      return new LaneGuard(plan, memory, lane, thread, placement, at.clock);
     });
   }
 

@@ -64,7 +64,12 @@ export class TokenChecks {
   }
 
   /** Verifies a token from `sender`, or returns why not. A cached token's validity period is not checked again. */
-  check(token: Uint8Array, sender: number, nowMs: number): TrustedToken | TokenRefusal {
+  check(
+    token: Uint8Array,
+    sender: number,
+    nowMs: number,
+    dateMs: number = nowMs,
+  ): TrustedToken | TokenRefusal {
     if (this.#revision !== this.#memory.revision) {
       this.#revision = this.#memory.revision;
       this.#known.clear();
@@ -74,7 +79,7 @@ export class TokenChecks {
     if (known !== undefined) return known;
     const budget = this.#budgetOf(sender);
     if (budget.state(nowMs) !== "open") return TOO_MANY_REFUSED;
-    const found = this.verify(token, nowMs);
+    const found = this.verify(token, dateMs);
     if (typeof found === "string") {
       if (isForged(found)) budget.failed(nowMs);
       return found;

@@ -28,6 +28,8 @@ export interface TrustPlan {
   readonly meshId: Uint8Array;
   /** The root's own certificate. */
   readonly root: Uint8Array;
+  /** The root lasts as long as the process, whatever date the clock showed at its start. */
+  readonly isRootEphemeral?: boolean;
   readonly memory: SharedArrayBuffer;
   /** See `evidence-tap.ts`. */
   readonly tap: SharedArrayBuffer;

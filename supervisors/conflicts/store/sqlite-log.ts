@@ -190,7 +190,7 @@ export class SqliteLog extends SqlLog<false> implements ConflictFile {
     this.#head = check.head;
     const { count } = check.head;
     if (count === 0) return undefined;
-    this.append([{ entry: { kind: "taken-over", atMs: systemClock.nowMs(), entries: count } }]);
+    this.append([{ entry: { kind: "taken-over", atMs: systemClock.dateMs(), entries: count } }]);
     return count;
   }
 
