@@ -84,6 +84,10 @@ export function startChaos(ports: ChaosPorts): Chaos {
     agent: chance.below(topology.agents),
     messages: profile.floodMessages,
   }));
+  hourly(profile.clockStepsAnHour, () => ({
+    kind: "step-clock",
+    ms: chance.between(-1, 1) * profile.clockStepMs,
+  }));
 
   function end(): void {
     isOver = true;
@@ -127,6 +131,10 @@ export function startChaos(ports: ChaosPorts): Chaos {
       case "spoil-disk":
         noteFault(ports, "spoil-disk", DISK_FAULTS.indexOf(fault.how));
         disk.injectFault(fault.how, time.currentMs + fault.ms);
+        return;
+      case "step-clock":
+        noteFault(ports, "step-clock", Math.round(Math.abs(fault.ms) / 1000));
+        time.stepWallClock(fault.ms);
         return;
       case "crash-agent":
         agentFaults.failNextTurn(fault.agent);

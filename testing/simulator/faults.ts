@@ -36,6 +36,11 @@ const NONE = {
   /** The disk under the conflict log is full, reports false errors or is slow, for a while. */
   diskFaultsAnHour: 0,
   diskFaultMs: 0,
+  /** The mesh's wall clock is set forward or back, by at most this much. */
+  clockStepsAnHour: 0,
+  clockStepMs: 0,
+  /** Probability that the mesh has been started so often that one of its ids is about to wrap. */
+  highEpochs: 0,
   /** Maximum offset of a remote system's clock, ms, and its maximum drift. */
   clockOffsetMs: 0,
   clockDriftPpm: 0,
@@ -74,6 +79,9 @@ const CRASHES = {
   leadDeathsAnHour: 360,
   mainStallsAnHour: 120,
   mainStallMs: 500,
+  clockStepsAnHour: 240,
+  clockStepMs: 3 * 86_400_000,
+  highEpochs: 0.5,
 };
 
 /**
@@ -104,6 +112,9 @@ export const FAULT_PROFILES: readonly FaultProfile[] = Object.freeze([
     mainStallMs: 30,
     diskFaultsAnHour: 1,
     diskFaultMs: 2000,
+    clockStepsAnHour: 1,
+    clockStepMs: 3_600_000,
+    highEpochs: 0,
     clockOffsetMs: 50,
     clockDriftPpm: 50,
     byzantineShare: 0.001,
@@ -150,6 +161,8 @@ export type Fault =
   | { readonly kind: "lose-worker"; readonly thread: number; readonly ms: number }
   | { readonly kind: "stall"; readonly thread: number; readonly ms: number }
   | { readonly kind: "spoil-disk"; readonly how: DiskFault; readonly ms: number }
+  /** Sets the wall clock forward, or back if `ms` is negative. */
+  | { readonly kind: "step-clock"; readonly ms: number }
   | { readonly kind: "fail-cluster"; readonly cluster: number }
   | { readonly kind: "kill-coordinator"; readonly sector: number }
   /** `cluster` is a mesh-wide index. */
@@ -176,6 +189,9 @@ export const FAILPOINTS: readonly Failpoint[] = [
   "commit-done",
   "commit-published",
 ];
+
+/** Epochs that are a few worker deaths short of a wrap of ask ids, of sequence numbers, and of the epoch itself. */
+export const HIGH_EPOCHS: readonly number[] = [4092, 2 ** 16 - 3, 2 ** 30 - 3];
 
 /** A fault at a given time, ms since the start of the run. */
 export interface ScriptedFault {
@@ -205,6 +221,7 @@ export const FAULT_NAMES = [
   "flood",
   "timing-attack",
   "corrupt",
+  "step-clock",
 ] as const;
 
 export type FaultName = (typeof FAULT_NAMES)[number];

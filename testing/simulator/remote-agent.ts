@@ -23,8 +23,9 @@ export interface ElsewhereAgentPorts {
 
 /** The factor by which a lying agent understates its impedance, to attract traffic. */
 const LIE = 0.1;
-/** Multiplier that packs the thread into a message id; sequence numbers stay below 2^45. */
+/** A message's id packs its thread and the remainder of its sequence number. */
 const THREADS = 256;
+const SEQUENCES = 2 ** 45;
 
 /** A question with one right answer. */
 export const QUESTION: { readonly question: string } = Object.freeze({ question: "the earth?" });
@@ -49,7 +50,7 @@ export function elsewhereAgent(ports: ElsewhereAgentPorts): Behavior<NearSide> {
       const { sequence, deadlineMs, operation, sender } = envelope;
       oracle.turn(self, sequence, deadlineMs);
       agentFaults.crash(self);
-      const id = sequence * THREADS + (sender === undefined ? 0 : threadOf(sender));
+      const id = (sequence % SEQUENCES) * THREADS + (sender === undefined ? 0 : threadOf(sender));
       return elsewhere
         .call(near, id, deadlineMs, operation === undefined)
         .then(({ rttMs, processingMs }) => {

@@ -1,4 +1,6 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
+import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { MainServicesPorts } from "../../runtime/main-ports.ts";
 import { MainServices } from "../../runtime/main-services.ts";
@@ -15,6 +17,8 @@ export interface SimulatedHostPorts
   readonly journal?: SimulatedJournal | undefined;
   /** Behaviors by module, for main to read their settings. */
   readonly mainBehaviors?: readonly Behavior[];
+  /** The epoch that earlier runs have left, unless the mesh starts from a cut. Default: 0. */
+  readonly epoch?: number;
 }
 
 /** One process of a mesh in virtual time: main's services, the workers and the journal's writer. */
@@ -28,7 +32,9 @@ export class SimulatedHost {
   readonly later: Scheduler;
 
   constructor(ports: SimulatedHostPorts) {
-    const { time: clock, mainBehaviors: behaviors = [] } = ports;
+    const { time: clock, mainBehaviors: behaviors = [], plan, epoch = 0 } = ports;
+    for (let thread = 0; thread < plan.threads; thread++)
+      controlOf(plan.memory.control, thread)[CONTROL_EPOCH] = epoch;
     const workers = new Threads({ ...ports, listener: () => this.mainServices.workerSupervisor });
     const later: Scheduler = (delayMs, act) => clock.later(delayMs, () => this.inside(act));
     this.threads = workers;

@@ -31,6 +31,7 @@ import {
   type Fault,
   type FaultCounts,
   type FaultProfile,
+  HIGH_EPOCHS,
   noFaults,
   type ScriptedFault,
 } from "./faults.ts";
@@ -210,8 +211,10 @@ export async function simulate(options: SimulationOptions): Promise<SimulationOu
         : live.skills.map((skills) => agentOf(skills))
     ) as readonly Behavior[];
     const plan = planOf(options, topology, behaviors, moduleOf);
+    const age = chance("epoch");
     return new SimulatedHost({
       plan,
+      epoch: age.happens(profile.highEpochs) ? age.pick(HIGH_EPOCHS) : 0,
       behaviors,
       time,
       chance: chance("threads"),

@@ -394,7 +394,7 @@ export class Threads implements WorkerHost {
     thread.booting = false;
     thread.dueMs = time.currentMs;
     standUp(control);
-    if (epoch === 1) return;
+    if (thread.restarts === 0) return;
     trace.note(time.elapsedMs, Event["thread-back"], index, epoch);
     this.inside(0, () => listener().onBack(index, time.currentMs - thread.lostMs));
   }
