@@ -84,7 +84,7 @@ testWith("systemd-analyze")(
     await mesh.says(/mesh ready/);
     const crontab = [
       ...consoleOf("docs/runbook.md", "0 8 * * *").typed,
-      ...consoleOf("docs/deployment.md", "# /etc/cron.d/mesh-30k").typed,
+      ...consoleOf("docs/raspberry-pi.md", "# /etc/cron.d/mesh-30k").typed,
     ];
     await using terminal = new Terminal(cwd, places);
     const said = await terminal.run(

@@ -150,7 +150,7 @@ test("the manual's service for SD cards keeps its data through a restart and a r
     "kinds.js": KINDS,
     "mesh.yaml": "kinds: kinds.js\nworkers: 1\nhttp: 'off'\n",
   });
-  const recipe = blocksOf("docs/deployment.md").find(({ text }) =>
+  const recipe = blocksOf("docs/raspberry-pi.md").find(({ text }) =>
     text.includes("RuntimeDirectory="),
   )?.text;
   expect(recipe).toMatch(/^RuntimeDirectoryPreserve=yes$/m);
