@@ -18,9 +18,10 @@ function begin(at: { nowMs: number }): OperatorGuard {
   const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
   const nowMs = (): number => at.nowMs;
   return new OperatorGuard({
-    threatLog: new ThreatLog({ log, nowMs, onIncident: ignore, onThreat: ignore }),
+    threatLog: new ThreatLog({ log, nowMs, dateMs: nowMs, onIncident: ignore, onThreat: ignore }),
     later: () => ignore,
     nowMs,
+    dateMs: nowMs,
     freeze: async () => {},
     isPaused: () => false,
     isRunning: () => true,
