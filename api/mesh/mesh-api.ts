@@ -65,6 +65,7 @@ import type {
   ForecastOptions,
   GatherOptions,
   GatherResult,
+  LeftOut,
   Operation,
   PipelineOptions,
   PipelineResult,
@@ -631,6 +632,8 @@ export interface BroadcastResult {
   readonly skipped: number;
   /** Number of skipped agents by reason. */
   readonly skippedBy: SkipCounts;
+  /** The devices that the selection left out; absent if there are none. */
+  readonly leftOut?: LeftOut;
   readonly elapsedMs: number;
 }
 

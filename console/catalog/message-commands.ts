@@ -2,7 +2,6 @@
 
 import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
 import type { BroadcastResult } from "../../api/mesh/mesh-api.ts";
-import type { LeftOut } from "../../api/mesh/operation-api.ts";
 import type { AllProgress } from "../../api/named/all.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { withinMs } from "../../platform/promises.ts";
@@ -37,7 +36,6 @@ interface TellOutcome {
 
 /** The result of `broadcast`. */
 interface BroadcastOutcome extends BroadcastResult {
-  readonly leftOut?: LeftOut;
   /** Agents that it was sent to. */
   readonly received: number;
   /** Agents that answered READY or CONFLICT. */

@@ -212,11 +212,13 @@ export function threatLine(mesh: Mesh): HealthLine {
 
 function breakerLine(mesh: Mesh): HealthLine {
   const tripped = trippedCircuits(mesh);
-  if (tripped.length === 0) return checkLine("breakers", "ok", "none tripped");
+  const earlier = earlierBreakers(mesh);
+  if (tripped.length === 0)
+    return checkLine("breakers", "ok", earlier === "" ? "none tripped" : `none open now${earlier}`);
   const names = tripped.map(({ target, state }) => `${shownAddress(target)} ${state}`);
   const avoided = tripped.find(({ target }) => isNameIn(mesh, target));
   const until = avoided ? `; avoided until \`route allow ${typedAddress(avoided.target)}\`` : "";
-  const found = `${formatNumber(tripped.length)} tripped: ${firstFew(names)}${until}`;
+  const found = `${formatNumber(tripped.length)} tripped: ${firstFew(names)}${until}${earlier}`;
   const wide = tripped.find(({ level, isAgent }) => level !== "cluster" && !isAgent);
   const grade = wide === undefined ? "attention" : "critical";
   return checkLine(
@@ -225,6 +227,15 @@ function breakerLine(mesh: Mesh): HealthLine {
     found,
     `circuits show ${typedAddress((wide ?? tripped[0]).target)}`,
   );
+}
+
+/** The breakers that have closed in the last day, newest first, to follow those that are open; empty without any. */
+function earlierBreakers(mesh: Mesh): string {
+  const periods = (mesh.kpis().breakers ?? [])
+    .toReversed()
+    .map(({ target, openMs }) => `${shownAddress(target)} for ${formatDuration(openMs)}`);
+  if (periods.length === 0) return "";
+  return `; ${formatNumber(periods.length)} tripped in the last day: ${firstFew(periods)}`;
 }
 
 /** Empty for a single-process mesh. */

@@ -2,6 +2,7 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { healthOf } from "../../console/reports/health.ts";
 import { DAY_MS, HOUR_MS } from "../../coordination/kpis/kpi-history.ts";
 import { KpiShares } from "../../coordination/kpis/kpi-shares.ts";
 import { KpiStats } from "../../coordination/kpis/kpis.ts";
@@ -49,6 +50,10 @@ test("a restart keeps the history and the breakers of the last day", async () =>
     expect([kpis.coordinationSuccessRate.count, kpis.recoveries.cluster.count]).toEqual([1, 1]);
     expect(kpis.breakers).toMatchObject(
       Array(run).fill({ target: "sector-1/cluster-1", reason: "a test" }),
+    );
+    const { lines } = await healthOf(mesh, Date.now());
+    expect(JSON.stringify(lines)).toContain(
+      `${run} tripped in the last day: sector-1/cluster-1 for`,
     );
   }
 });
