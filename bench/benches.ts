@@ -8,6 +8,7 @@ import { firstPaint } from "./console/first-paint.ts";
 import { watched } from "./console/watched.ts";
 import { actAtT } from "./devices/act-at-t.ts";
 import { DEVICES } from "./devices/index.ts";
+import { mixedFleet } from "./devices/mixed-fleet.ts";
 import { reconnect } from "./devices/reconnect.ts";
 import { servicesAtT } from "./devices/services-at-t.ts";
 import { freeze } from "./faults/freeze.ts";
@@ -62,6 +63,7 @@ export const BENCHES: readonly Bench[] = [
   firstCascadeBusy,
   actAtT,
   servicesAtT,
+  mixedFleet,
   reconnect,
   operations,
   delegate,

@@ -106,3 +106,12 @@ test("http-agents: one agent crashes, one hangs, and 298 keep calling the web se
   assert.match(stdout, /worker-2 is back/);
   assert.match(stdout, /agent-13 is well again/);
 });
+
+test("mixed-fleet: 100 agents of six classes, most in other processes, act at one T", () => {
+  const { typed } = consoleOf("docs/mixed-fleet.md", "$ node examples/mixed-fleet/main.js");
+  const story = run("mixed-fleet", {}, [typed[0].split(" ")[1]]);
+  assert.match(
+    story,
+    /^100 agents\nPROCEED: \d+ of 100 agents were READY\n\d+ acted, half of them within/,
+  );
+});
