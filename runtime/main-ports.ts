@@ -15,6 +15,7 @@ import type { StorePlan } from "../platform/databases/store-plan.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import type { Session } from "../platform/trust/lanes/trust-plan.ts";
 import type { NamedSnapshotSource } from "../storage/freeze/freezer.ts";
+import type { DeviceActs } from "../storage/freeze/outside-acts.ts";
 import type { RunningJournal } from "../storage/journal/journal.ts";
 import type { WorkerHost } from "../supervisors/worker-host.ts";
 
@@ -26,6 +27,8 @@ export interface NamedPorts extends NamedSnapshotSource {
   readonly sharedStore?: SharedStore | undefined;
   /** Returns undefined until the mesh listens for devices. */
   readonly deviceConnections?: () => DeviceConnections | undefined;
+  /** Returns undefined in a mesh without remote kinds. */
+  readonly deviceActs?: () => DeviceActs | undefined;
 }
 
 /** The dependencies of the main thread's services. */

@@ -34,6 +34,7 @@ import { retentionDateMs, withDates } from "../platform/dates.ts";
 import { restoreCut } from "../storage/freeze/cut-restorer.ts";
 import { Freezer } from "../storage/freeze/freezer.ts";
 import { isolatedIn } from "../storage/freeze/isolated-parts.ts";
+import { OutsideActs } from "../storage/freeze/outside-acts.ts";
 import { ConflictFacade } from "../supervisors/conflicts/conflict-facade.ts";
 import type { ConflictReport } from "../supervisors/conflicts/conflict-reporter.ts";
 import { AdminActions } from "../supervisors/healing/admin-actions.ts";
@@ -223,6 +224,11 @@ export class MainServices {
     return new Freezer({
       ...common,
       named: outside.named,
+      outsideActs: new OutsideActs({
+        ...common,
+        gathers: this.gathers,
+        deviceActs: () => outside.named?.deviceActs?.(),
+      }),
       checkName: (name) => this.route.names?.checkAgent("scope", name),
       assertCanThaw: () => this.guards.threats.operators.assertCanThaw(),
       mainState: () => ({

@@ -70,6 +70,7 @@ export async function openNamed(
       store: sharedStore ? undefined : store,
       sharedStore,
       deviceConnections: () => devices?.connections(),
+      deviceActs: () => devices?.plannedActs(),
       selections: () => client?.selections,
       count: countNamed,
     },

@@ -38,6 +38,8 @@ export interface DeviceParts {
   /** Lets MQTT devices join, and probes the services. Call it once the mesh runs. Rejects with MESH_MQTT or MESH_DOCKER. */
   openBridges(alerts: AlertSink, listAgents: Mesh["listAgents"]): Promise<void>;
   /** Answers a worker's request about devices. */
+  /** Returns undefined until the mesh is connected. */
+  readonly plannedActs: () => LocalDevices["plannedActs"] | undefined;
   readonly serve: (...request: Parameters<LocalDevices["serve"]>) => unknown;
   /** The connections of the join endpoint; undefined until it is open. */
   connections(): ReturnType<Devices["endpoint"]["status"]> | undefined;
@@ -124,6 +126,7 @@ export async function prepareDevices(
       return opening;
     },
     serve: (request) => local.serve(request),
+    plannedActs: () => local?.plannedActs,
     connections: () => opened?.endpoint.status(),
   };
 }

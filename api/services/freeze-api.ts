@@ -20,6 +20,11 @@ export interface FreezeResult extends Frozen {
   readonly barrierMs: number;
   /** Turns that are awaiting something; they continue after the thaw. */
   readonly suspended: number;
+  /**
+   * Outside agents that may still act at T; absent if there are none. They are the devices that did not confirm the
+   * withdrawal of their acts before T or within 2 s, and the agents of `http` and `nats` adapters that have been sent a T.
+   */
+  readonly unstopped?: number;
   /** The saved state; undefined for a partial freeze, and while a worker is late. */
   readonly preserved?: Preserved;
 }

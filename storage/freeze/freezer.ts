@@ -40,6 +40,7 @@ import type { Scheduler } from "../../platform/scheduler.ts";
 import { type MainState, takeCut } from "./cut-capture.ts";
 import { assertReplaceable, frozenFile, writeCut } from "./cut-file.ts";
 import { countStates } from "./cut-states.ts";
+import type { OutsideActs } from "./outside-acts.ts";
 import { PausedParts, thawedTogether } from "./paused-parts.ts";
 
 /** How long a freeze or a thaw waits for the workers, ms. */
@@ -63,6 +64,7 @@ export interface NamedSnapshotSource {
 /** The parts of the mesh that freezing uses. */
 export interface FreezerPorts {
   readonly named: NamedSnapshotSource | undefined;
+  readonly outsideActs: OutsideActs;
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "cycle">;
   readonly outbox: Outbox;
@@ -139,9 +141,21 @@ export class Freezer {
     this.#assertNotBusy("freeze");
     if (this.isFrozen) this.assertNotFrozen("freeze");
     // A part whose worker hangs must not keep the whole mesh from being frozen.
-    return scope === ALL
+    const result = await (scope === ALL
       ? this.#exclusively(() => this.#freezeAll(options, timeoutMs))
-      : this.#freezePart(scope, options, timeoutMs);
+      : this.#freezePart(scope, options, timeoutMs));
+    return this.#withUnstopped(result);
+  }
+
+  /** Makes a {@link pause} a freeze, unlike that for a live cut: withdraws the acts of this node's devices. */
+  withdrawActs(paused: FreezeResult): Promise<FreezeResult> {
+    this.#ports.outsideActs.setAllFrozen(this.isPaused);
+    return this.#withUnstopped(paused);
+  }
+
+  async #withUnstopped(result: FreezeResult): Promise<FreezeResult> {
+    const unstopped = await this.#ports.outsideActs.countUnstopped();
+    return { ...result, ...(unstopped > 0 && { unstopped }) };
   }
 
   /**
@@ -178,6 +192,7 @@ export class Freezer {
   }
 
   #emitThawed(result: ThawResult): ThawResult {
+    this.#ports.outsideActs.followParts();
     this.#ports.listeners.emit("thawed", result);
     return result;
   }
@@ -310,6 +325,7 @@ export class Freezer {
     if (isName(this.#ports.thread.view, scope)) this.#checkName(scope);
     const startMs = this.#now();
     const { frozen, suspended } = await this.parts.pause(scope, startMs, timeoutMs);
+    this.#ports.outsideActs.followParts();
     const result = { ...frozen, suspended, barrierMs: this.#now() - startMs };
     this.#ports.listeners.emit("frozen", frozen);
     return result;
@@ -324,6 +340,7 @@ export class Freezer {
 
   async #freezeAll(options: FreezeOptions, timeoutMs: number): Promise<FreezeResult> {
     if (this.#liveSnapshot !== undefined) this.#liveSnapshot.isKept = true;
+    this.#ports.outsideActs.setAllFrozen(true);
     const { barrierMs, isQuiet } = await this.#pauseWorkers(timeoutMs);
     const { sinceMs } = this.#frozen as Frozen;
     if (!isQuiet) return { ...this.#markFrozen(), barrierMs, suspended: this.#countSuspended() };
@@ -422,6 +439,7 @@ export class Freezer {
     this.#frozen = undefined;
     thread.refreshClock();
     outbox.unsent.releaseHeld(stoodMs);
+    this.#ports.outsideActs.setAllFrozen(false);
     thread.nudge();
     const thawMs = this.#now() - startMs;
     if (this.#ports.state() === "frozen") this.#ports.setState("running");

@@ -26,7 +26,8 @@ export const freezeCommand: MeshCommand = meshCommand({
   name: "freeze",
   help: "Pause all agents, or a sector, cluster or agent, between messages, and save the state.",
   details:
-    "Messages stay queued, and TTLs and timers pause. Freezing the whole mesh saves its state to a file under " +
+    "Messages stay queued, and TTLs and timers pause. Planned acts are withdrawn from connected devices; the output " +
+    "counts the outside agents that may still act. Freezing the whole mesh saves its state to a file under " +
     "frozen/ in the data directory; start --thaw FILE resumes from it elsewhere. A part of the mesh is frozen in " +
     "memory only, and operations skip it. Exit code 1 if a worker did not pause in time; the output names it, " +
     "and it pauses as soon as it can. Over HTTP and MCP, --to can only name a new file under frozen/.",
@@ -65,12 +66,19 @@ export const freezeCommand: MeshCommand = meshCommand({
 });
 
 function renderFreeze(result: FreezeResult, style: Style): string {
-  const { scope, agents, barrierMs, late, preserved, suspended } = result;
+  const { scope, agents, barrierMs, late, preserved, suspended, unstopped } = result;
   const isAll = scope === ALL;
   const what = isAll ? "MESH FROZEN" : `${scope} FROZEN`;
   const lines = [
     style.bold(what),
     `${isAll ? "All " : ""}${formatCount(agents, "agent")} paused`,
+    ...(unstopped === undefined
+      ? []
+      : [
+          style.red(
+            `${formatCount(unstopped, "outside agent")} could not be stopped, and may still act at T`,
+          ),
+        ]),
     ...(preserved?.file === undefined ? [] : [`State preserved to ${preserved.file}`]),
     `To resume: mesh.thaw(${isAll ? "" : JSON.stringify(scope)})`,
   ];

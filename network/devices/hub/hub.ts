@@ -26,6 +26,7 @@ import { unavailable } from "../refusal.ts";
 import { type DeviceCall, type DeviceCallsPorts, deviceCalls } from "./device-calls.ts";
 import { capabilityGrants, type Grant } from "./grants.ts";
 import { Link } from "./link.ts";
+import { PlannedActs } from "./planned-acts.ts";
 import { Twins } from "./twins.ts";
 import { limitedWarnings, type Warn } from "./warnings.ts";
 import { WorkerChannel } from "./worker-channel.ts";
@@ -57,6 +58,7 @@ export class LocalDevices implements DeviceHub {
   /** The largest answer that a worker can pass on, bytes. */
   readonly maxPayloadBytes: number;
   readonly twins: Twins;
+  readonly plannedActs: PlannedActs;
   readonly warn: Warn;
   /** Gets the name of an offline device that has a message, if its kind `joinsWhenCalled`. */
   onCalled: (name: string) => void = () => {};
@@ -84,6 +86,7 @@ export class LocalDevices implements DeviceHub {
     this.#parts = parts;
     this.kinds = parts.kinds;
     this.warn = limitedWarnings(thread.ports);
+    this.plannedActs = new PlannedActs(thread.ports.clock);
     this.twins = new Twins(parts.named, this.warn);
     this.call = deviceCalls({ ...parts, view: thread.view });
     this.heartbeatMs = heartbeatMs;
@@ -286,12 +289,12 @@ export class LocalDevices implements DeviceHub {
       // Otherwise the worker is about to learn of the change, and sends the message again then.
       if (link === undefined || link.connection !== messages[at + 1]) continue;
       const [message, prepareAtMs] = [messages[at + 2], messages[at + 3] as number];
-      if (prepareAtMs === 0) link.outbox.send(message as Delivery | string);
+      if (prepareAtMs === 0) this.plannedActs.send(link, message as Delivery | string);
       else {
         // A literal, because spreading an object from another thread is slow.
         const { id, action, args, payload, act, atMs, untilMs, urgent, isShared } =
           message as Delivery;
-        link.outbox.send({
+        this.plannedActs.send(link, {
           id,
           action,
           args,

@@ -81,14 +81,17 @@ export class Link implements DeviceLink, Connection {
   }
 
   acted(id: string, atMs: number, value: unknown): void {
+    this.#owner.plannedActs.forget(this, id);
     this.#report(ReportType.ACTED, id, value, atMs);
   }
 
   failed(id: string, error: DeviceError): void {
+    this.#owner.plannedActs.forget(this, id);
     this.#report(ReportType.FAILED, id, error, 0);
   }
 
   cancelled(id: string): void {
+    this.#owner.plannedActs.confirmed(this, id);
     this.#report(ReportType.CANCELLED, id, undefined, 0);
   }
 

@@ -315,7 +315,11 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
       (sum, { value }) => sum + (value?.suspended ?? 0),
       local.suspended,
     );
-    return { ...local, late, suspended };
+    const unstopped = others.reduce(
+      (sum, { value }) => sum + (value?.unstopped ?? 0),
+      local.unstopped ?? 0,
+    );
+    return { ...local, late, suspended, ...(unstopped > 0 && { unstopped }) };
   }
 
   async function resumeAll({ number }: SharedConfig): Promise<ThawResult> {
@@ -362,7 +366,8 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
 
   async function untilPaused(number: number): Promise<FreezeResult> {
     await waitUntil(() => (pause?.number ?? 0) >= number, TIMEOUT_MS);
-    return (pause as { result: Promise<FreezeResult> }).result;
+    const paused = await (pause as { result: Promise<FreezeResult> }).result;
+    return isFrozen() ? freezer.withdrawActs(paused) : paused;
   }
 
   async function waitForResume(number: number): Promise<unknown> {
