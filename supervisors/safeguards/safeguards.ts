@@ -1,3 +1,4 @@
+import type { Clock } from "../../api/actor/ports.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
 import { wallNowMs } from "../../platform/clock.ts";
@@ -18,8 +19,8 @@ export class Safeguards {
   readonly threats: ThreatResponder;
 
   constructor(given: Omit<SafeguardPorts, "nowMs" | "dateMs">) {
-    const { clock } = given.thread.ports;
-    const ports = { ...given, nowMs: () => clock.nowMs(), dateMs: () => wallNowMs(clock) };
+    const clock = (): Clock => given.thread.ports.clock;
+    const ports = { ...given, nowMs: () => clock().nowMs(), dateMs: () => wallNowMs(clock()) };
     this.circuits = new MeshCircuits(ports);
     this.modes = new MeshModes(ports);
     this.failures = new FailureClassifier(ports, this.circuits);

@@ -57,12 +57,12 @@ describe("an idempotency key", () => {
     await keyed("k", { oneWay: true }).add(5);
     await mesh.crash();
     await mesh.advance(120_000);
-    mesh.stepWallClock(DAY_MS - 200_000);
+    await mesh.advance(DAY_MS - 200_000);
     expect([await keyed("other").add(5), await keyed("k").add(5)]).toEqual([
       { sum: 10 },
       { sum: 5 },
     ]);
-    mesh.stepWallClock(2 * DAY_MS);
+    await mesh.advance(2 * DAY_MS);
     expect(await keyed("k").add(5)).toEqual({ sum: 15 });
   });
 
