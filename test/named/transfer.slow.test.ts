@@ -626,6 +626,10 @@ test.each([
   ["commas", 'email,name,credit\nada@a.test,"Löve; Ada, Lady",12.50\n\n'],
   ["a BOM and semicolons", '\ufeffemail;name;credit\r\nada@a.test;"Löve; Ada, Lady";12,50\r\n'],
   ["capitals and spaces", 'Email;Name ; Credit\n ada@a.test ;"Löve; Ada, Lady"; 12,50\n'],
+  [
+    "a title above the header",
+    'Members, May\n\nemail;name;credit\nada@a.test;"Löve; Ada, Lady";12,50\n;;\n',
+  ],
 ])(
   "the guide's recipe imports a spreadsheet with %s",
   async (_, csv) => {
@@ -654,9 +658,29 @@ test.each([
     writeFileSync(join(directory, "members.csv"), csv.replace("\ufeff", ""), "latin1");
     await expect(shell("node convert.js")).rejects.toThrow(/ERR_ENCODING_INVALID_ENCODED_DATA/);
     writeFileSync(join(directory, "members.csv"), csv.replace("ada@a.test", ""));
-    await expect(shell("node convert.js")).rejects.toThrow(/Lady has no email/);
+    await expect(shell("node convert.js")).rejects.toThrow(
+      /row \d: Löve; Ada, Lady, .* has no email/,
+    );
     writeFileSync(join(directory, "members.csv"), "email;name;credit\na;A;1\nb;B;1.200,00\n");
     await expect(shell("node convert.js")).rejects.toMatchObject({ stdout: "" });
   },
   180_000,
 );
+
+test.each([
+  ["email;name;credit\na@a.test;A;1\n\nTotal;;1\n", 'row 4: "Total" is no email address'],
+  ["email;name;credit\na@a.test;A;1\n;Total;1\n", "row 3: Total, 1 has no email"],
+  ["Members\nemail;credit\na@a.test;1\n", "row 2: the column name is missing"],
+  ["mail;name;credit\na@a.test;A;1\n", "no row has the column email"],
+  ["email,name,credit\na@a.test,A,12,50\n", "row 2: it has 4 cells instead of 3"],
+  ["email;name;credit\na@a.test;A;1.200,00\n", 'row 2: a@a.test has the credit "1.200,00"'],
+  ['email;name;credit\na@a.test;"A;1\n', "row 2: Quoted field unterminated"],
+])("the guide's recipe refuses the spreadsheet %j", async (csv, error) => {
+  const { directory, node } = projectWith({
+    "convert.js": fileOf("docs/changing-an-app.md", "convert.js").text,
+    "members.csv": csv,
+  });
+  symlinkSync(join(ROOT, "node_modules/papaparse"), join(directory, "node_modules/papaparse"));
+  const stderr = expect.stringContaining(`Error: ${error}`);
+  expect(await node("convert.js")).toEqual({ code: 1, stdout: "", stderr });
+});
