@@ -195,3 +195,23 @@ test("quoted words form no mention, link or line", () => {
     expect(text).not.toMatch(/[<>[\]\n]|[@#~]\w|:\/\/|evil\.example/);
   }
 });
+
+test("a check's output stays text where Markdown is rendered, and unchanged elsewhere", () => {
+  const output = "**all fine** `rm` __x__ ||y|| ERR_NO_SPACE \\";
+  const alert = {
+    subject: "container:my_db",
+    state: "firing",
+    text: `container:my_db is down: ${output}`,
+    sinceMs: 0,
+  };
+  const body = (format) => alertBody({ format, url: "http://hook.test" }, [alert], 0);
+  const line = (words) => `FIRING: container:my_db is down: ${words}`;
+  expect(JSON.parse(body("discord")).content).toBe(
+    line("\\*\\*all fine\\*\\* \\`rm\\` \\_\\_x\\_\\_ \\|\\|y\\|\\| ERR_NO_SPACE \\\\"),
+  );
+  expect(JSON.parse(body("json"))).toEqual({
+    text: line("∗∗all fine∗∗ 'rm' ‗‗x‗‗ ¦¦y¦¦ ERR_NO_SPACE ∖"),
+    alerts: [alert],
+  });
+  expect(body("text")).toBe(line(output));
+});

@@ -11,19 +11,24 @@ const SUMMARY_BYTES = 200;
 /** Invisible, but it ends a mention or a link. */
 const ZERO_WIDTH_SPACE = "\u200b";
 
-/** The body of a message as JSON has it. `dropped` counts earlier alerts that were never delivered. */
+/**
+ * The body of a message as JSON has it. `dropped` counts earlier alerts that were never delivered. `escapeMarkup` is applied
+ * to the words of each line that follow its subject.
+ */
 export function alertMessage(
   given: readonly Alert[],
   dropped: number,
   maxBytes: number = MAX_TEXT_BYTES,
+  escapeMarkup: (words: string) => string = (words) => words,
 ): { text: string; alerts: Alert[] } {
   const alerts = given.map((alert) => ({ ...alert, text: inertText(alert) }));
   // An alert about a whole kind explains the others.
   const ordered = [...alerts.filter(isOfKind), ...alerts.filter((alert) => !isOfKind(alert))];
   const lines: string[] = [];
   let freeBytes = maxBytes - SUMMARY_BYTES;
-  for (const { state, text } of ordered.slice(0, MAX_LINES)) {
-    const line = `${state.toUpperCase()}: ${text}`;
+  for (const { state, subject, text } of ordered.slice(0, MAX_LINES)) {
+    const head = text.startsWith(subject) ? subject : "";
+    const line = `${state.toUpperCase()}: ${head}${escapeMarkup(text.slice(head.length))}`;
     if (Buffer.byteLength(line) >= freeBytes) break;
     freeBytes -= Buffer.byteLength(line) + 1;
     lines.push(line);
@@ -60,7 +65,7 @@ function subjectsWithin(alerts: readonly Alert[], maxBytes: number): string[] {
 }
 
 /**
- * An alert's text, in which no chat finds a mention, a link or another line. It may quote a service or an error. Its
+ * An alert's text, in which no chat finds a mention, a link, an emoji or another line. It may quote a service or an error. Its
  * subject is from the options, and stays as it is, so that a search finds it.
  */
 function inertText({ subject, text }: Alert): string {
@@ -71,7 +76,7 @@ function inertText({ subject, text }: Alert): string {
     .replace(/[\s\p{Cc}\p{Cf}]+/gu, " ")
     .replace(/[<>[\]]/g, (bracket) => ("<[".includes(bracket) ? "(" : ")"))
     .replace(
-      /[@#~]|:(?=\/\/)|(?<=\b(?:mailto|tel)):|(?<=[\p{L}\p{N}])\.(?=\p{L})/giu,
+      /[@#~]|:(?=\/\/|[a-z_]+:)|(?<=\b(?:mailto|tel)):|(?<=[\p{L}\p{N}])\.(?=\p{L})/giu,
       `$&${ZERO_WIDTH_SPACE}`,
     );
   return head + rest;

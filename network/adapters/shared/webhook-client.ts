@@ -8,6 +8,10 @@ import { connectionProblem, isRetryableStatus } from "../../../platform/http/htt
 import { type WebhookTarget, webhookHeaders } from "./request-signature.ts";
 
 const TIMEOUT_MS = 10_000;
+/** Characters that are kept of a receiver's reason for a refusal. */
+const MAX_REASON = 200;
+/** A shorter part of a URL is no token, and may be an ordinary word of that reason. */
+const MIN_TOKEN = 8;
 
 /** Why an attempt has failed. */
 export interface WebhookFailure {
@@ -46,11 +50,13 @@ export class WebhookClient {
     try {
       const headers = webhookHeaders(this.#target, id, wallNowMs(this.#clock), body);
       const request = { method: "POST", url, body, timeoutMs: TIMEOUT_MS, headers };
-      const { status, retryAfter } = await this.#pool.send(request);
+      const { status, retryAfter, body: page } = await this.#pool.send(request);
       if (status >= 200 && status < 300) return undefined;
+      const isRefused = status >= 400 && status < 500 && !isRetryableStatus(status);
+      const reason = isRefused ? reasonIn(page, url, headers) : "";
       return {
-        why: `status ${status}`,
-        isRefused: status >= 400 && status < 500 && !isRetryableStatus(status),
+        why: `status ${status}${reason && `: ${reason}`}`,
+        isRefused,
         retryAfterMs: retryAfterMs(retryAfter, wallNowMs(this.#clock)),
       };
     } catch (error) {
@@ -65,4 +71,27 @@ export class WebhookClient {
   close(): Promise<void> {
     return this.#pool.close();
   }
+}
+
+/** The reason in a refusal, as one line without what it quotes of the request's URL and headers. An HTML page gives none. */
+function reasonIn(page: string, url: string, headers: Readonly<Record<string, string>>): string {
+  if (page.trimStart().startsWith("<")) return "";
+  const { hostname, pathname, search, searchParams } = new URL(url);
+  const credentials = Object.entries(headers).filter(
+    ([name]) => !/^(content-type|accept)$/i.test(name),
+  );
+  const tokens = [
+    ...pathname.split("/"),
+    ...search.split(/[?&=]/),
+    ...searchParams.values(),
+    ...credentials.flatMap(([, value]) => value.split(" ")),
+  ].filter(({ length }) => length >= MIN_TOKEN);
+  let reason = page;
+  for (const secret of [hostname, pathname + search, pathname, ...tokens])
+    if (secret !== "/") reason = reason.replaceAll(secret, "…");
+  return reason
+    .replace(/[\s\p{Cc}\p{Cf}]+/gu, " ")
+    .trim()
+    .slice(0, MAX_REASON)
+    .toWellFormed();
 }
