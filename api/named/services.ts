@@ -53,7 +53,7 @@ export interface ServiceMember extends ServiceSettings {
 
 /** The containers of one remote kind. Access to Docker's socket is as powerful as root. */
 export interface DockerOptions {
-  /** The path of the engine's socket. Default: that of `DOCKER_HOST` if it begins with `unix://`, or else `/var/run/docker.sock`. */
+  /** The path of the engine's socket. Default: that of `DOCKER_HOST`, which must begin with `unix://`, or else `/var/run/docker.sock`. */
   readonly socket?: string | undefined;
   /** Restarts a container that is `unhealthy`, and lets `heal` start one that has crashed. Default false. */
   readonly restart?: boolean | undefined;

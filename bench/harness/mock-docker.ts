@@ -5,6 +5,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 
 /** In each container's environment, where the mesh must never show it. */
 export const CONTAINER_SECRET = "hunter2-of-the-container";
+const API_VERSION = "1.45";
 const [SIGKILL, SIGTERM] = [9, 15];
 
 type Health = "starting" | "healthy" | "unhealthy";
@@ -23,6 +24,13 @@ export class MockContainer {
   health: Health | undefined;
   failingStreak = 0;
   checkOutput = "";
+  /** Of a failed check; -1 if the engine could not run it, or has timed it out. */
+  checkCode = 1;
+  restartPolicy = "no";
+  /** `stop_grace_period`, in seconds. */
+  stopTimeout: number | undefined;
+  /** A job of `docker compose run`. */
+  isOneOff = false;
   exitCode = 0;
   /** The code with which its process answers SIGTERM. */
   stopCode = 143;
@@ -109,11 +117,13 @@ export class MockContainer {
     return this;
   }
 
-  /** Its row in `GET /containers/json`. */
-  summary(): object {
+  /** Its row in `GET /containers/json`. Podman's has no health. */
+  summary(isPodman = false): object {
     const { id, name, state, health, age, exitCode } = this;
     const check =
-      health === undefined ? "" : ` (${health === "starting" ? "health: " : ""}${health})`;
+      health === undefined || isPodman
+        ? ""
+        : ` (${health === "starting" ? "health: " : ""}${health})`;
     const statuses: Record<string, string> = {
       created: "Created",
       running: `Up ${age}${check}`,
@@ -161,7 +171,7 @@ export class MockContainer {
       "container-number": "1",
       depends_on: "",
       image: `sha256:${this.id}`,
-      oneoff: "False",
+      oneoff: this.isOneOff ? "True" : "False",
       project: "lab",
       "project.config_files": "/srv/lab/compose.yaml",
       "project.working_dir": "/srv/lab",
@@ -176,7 +186,7 @@ export class MockContainer {
   /** `GET /containers/ID/json`. */
   inspection(): object {
     const { state, health, failingStreak, checkOutput } = this;
-    const log = [{ ExitCode: failingStreak > 0 ? 1 : 0, Output: checkOutput }];
+    const log = [{ ExitCode: failingStreak > 0 ? this.checkCode : 0, Output: checkOutput }];
     return {
       Id: this.id,
       Name: `/${this.name}`,
@@ -191,7 +201,12 @@ export class MockContainer {
         Error: this.error,
         ...(health && { Health: { Status: health, FailingStreak: failingStreak, Log: log } }),
       },
-      Config: { Env: [`PASSWORD=${CONTAINER_SECRET}`], Labels: this.labels() },
+      Config: {
+        Env: [`PASSWORD=${CONTAINER_SECRET}`],
+        Labels: this.labels(),
+        StopTimeout: this.stopTimeout,
+      },
+      HostConfig: { RestartPolicy: { Name: this.restartPolicy } },
     };
   }
 }
@@ -200,10 +215,15 @@ export class MockContainer {
 export class MockDocker {
   readonly socket: string;
   readonly containers: Set<MockContainer> = new Set();
-  /** Each request as `GET /path`, with a container's name in place of its id. */
+  /** Each request as `GET /path`, without a version, and with a container's name in place of its id. */
   readonly requests: string[] = [];
   /** It accepts requests, and answers none. */
   isHung = false;
+  isPodman = false;
+  /** A proxy in front of it answers 403 to other requests, given as `GET /v1.45/path`. */
+  allowed: RegExp = /(?:)/;
+  /** Awaited between a restart's signal to stop and the container's end. */
+  stopping: (() => Promise<void>) | undefined;
   /** The open streams, and the actions that each has asked for. */
   readonly #followers = new Map<ServerResponse, readonly string[] | undefined>();
   readonly #server = createServer({ keepAliveTimeout: 0 }, (request, response) =>
@@ -263,7 +283,10 @@ export class MockDocker {
   };
 
   #serve({ method, url = "" }: IncomingMessage, response: ServerResponse): void {
-    const { pathname, searchParams } = new URL(url, "http://localhost");
+    const { pathname: sent, searchParams } = new URL(url, "http://localhost");
+    if (!this.allowed.test(`${method} ${sent}`))
+      return void response.writeHead(403).end("Forbidden\n");
+    const pathname = sent.replace(`/v${API_VERSION}/`, "/");
     const [, id, verb] = /^\/containers\/(\w+)\/(\w+)$/.exec(pathname) ?? [];
     const container = [...this.containers].find((each) => each.id === id);
     const answer = (status: number, body?: unknown): void =>
@@ -272,7 +295,8 @@ export class MockDocker {
         .end(JSON.stringify(body));
     this.requests.push(`${method} ${container ? pathname.replace(id, container.name) : pathname}`);
     if (this.isHung) return;
-    if (pathname === "/events") {
+    if (pathname === "/_ping") response.writeHead(200, { "api-version": API_VERSION }).end("OK");
+    else if (pathname === "/events") {
       this.#followers.set(response, JSON.parse(searchParams.get("filters") ?? "{}").event);
       response.on("close", () => this.#followers.delete(response)).flushHeaders();
     } else if (pathname === "/containers/json") {
@@ -281,13 +305,24 @@ export class MockDocker {
       );
       answer(
         200,
-        listed.map((each) => each.summary()),
+        listed.map((each) => each.summary(this.isPodman)),
       );
     } else if (container === undefined)
       answer(404, { message: id ? `No such container: ${id}` : "page not found" });
     else if (method === "GET" && verb === "json") answer(200, container.inspection());
     else if (method !== "POST" || verb !== "restart") answer(404, { message: "page not found" });
-    else if (container.stop().start().error === "") answer(204);
-    else answer(500, { message: `Cannot restart container ${id}: ${container.error}` });
+    else void this.#restart(container, answer);
+  }
+
+  async #restart(
+    container: MockContainer,
+    answer: (status: number, body?: unknown) => void,
+  ): Promise<void> {
+    if (this.stopping !== undefined) {
+      container.kill(SIGTERM);
+      await this.stopping();
+    }
+    if (container.stop().start().error === "") answer(204);
+    else answer(500, { message: `Cannot restart container ${container.id}: ${container.error}` });
   }
 }

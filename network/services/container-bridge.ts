@@ -25,6 +25,8 @@ import { type Findings, SupervisedService } from "./supervised-service.ts";
 const GATHER_MS = 500;
 /** A request to the engine may take two heartbeats, but at least this long, ms. */
 const MIN_REQUEST_MS = 2000;
+/** The longest time to stop that a restart waits for, ms. */
+const MAX_STOP_MS = 3_600_000;
 const WATCHED_ONLY: MemberSettings = { capabilities: [], isWatchedOnly: true };
 /** The worker refuses each call of a container, so nothing is delivered. */
 const NO_SESSION: DeviceSession = {
@@ -193,16 +195,11 @@ export class ContainerBridge implements MemberSource {
     if (this.#isClosed) return;
     for (const { id } of all) unlisted.delete(id);
     for (const id of unlisted) this.#lives.delete(id);
-    const listed = all.filter(({ name }) => !this.#excepted.test(name));
+    const listed = all.filter(({ name, isOneOff }) => !isOneOff && !this.#excepted.test(name));
     // A pattern may be for containers that come and go.
     this.#unmatched = this.#settings.except.filter(
       (entry) => !entry.includes("*") && !all.some(({ name }) => name === entry),
     );
-    const running = listed.filter(({ state }) => state === "running");
-    this.#counts = {
-      running: running.length,
-      unchecked: running.filter(({ health }) => !health).length,
-    };
     if (this.#followMembers(listed, clock.nowMs()))
       await Promise.all([this.#tellWorkers(), withinMs(this.supervisor.synced(), START_MS, later)]);
     for (const container of listed) {
@@ -212,7 +209,7 @@ export class ContainerBridge implements MemberSource {
       if (agent === undefined || supervised === undefined) continue;
       const life = this.#lifeOf(container.id);
       if (agent.id !== "" && agent.id !== container.id) life.noteReplacement();
-      if (life.noteListed(container, supervised.log.open !== undefined)) {
+      if (life.noteListed(container)) {
         try {
           const details = await this.#engine.inspect(container.id, this.#requestMs);
           if (details === undefined) continue;
@@ -227,12 +224,20 @@ export class ContainerBridge implements MemberSource {
       agent.id = container.id;
       this.#judge(agent, supervised, life);
     }
+    const running = listed.filter(({ state }) => state === "running");
+    this.#counts = {
+      running: running.length,
+      unchecked: running.filter(({ id, health }) => !health && !this.#lives.get(id)?.hasCheck)
+        .length,
+    };
   }
 
   async #follow(timeoutMs: number): Promise<void> {
     const onEnd = (): void => {
       this.#isFollowing = false;
     };
+    // The stream also ends when the engine is upgraded.
+    await this.#engine.negotiate(timeoutMs);
     this.#isFollowing = true;
     await this.#engine.follow(this.#onEvent, onEnd, timeoutMs).catch((error) => {
       onEnd();
@@ -325,7 +330,10 @@ export class ContainerBridge implements MemberSource {
         return { error: "skipped, because the container has changed", output: "" };
     }
     agent.isRestarting = true;
-    const end = await this.#engine.restart(id, MAX_COMMAND_MS);
+    const life = this.#lives.get(id);
+    life?.noteRestart();
+    const stopMs = Math.min(life?.stopTimeoutMs ?? 0, MAX_STOP_MS);
+    const end = await this.#engine.restart(id, stopMs + MAX_COMMAND_MS);
     agent.isRestarting = agent.isCurrent = false;
     return end;
   }

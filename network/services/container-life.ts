@@ -1,4 +1,5 @@
 /** Whether a container is up, down, starting or stopped. Its state does not show who ended it, so this also reads its events. */
+import { defined } from "../../coordination/primitives/values.ts";
 import type { ContainerDetails, ContainerEvent, ListedContainer } from "./docker-engine.ts";
 import { STABLE_MS } from "./restart-policy.ts";
 import type { Remedy } from "./supervised-service.ts";
@@ -43,6 +44,8 @@ export class ContainerLife {
   #askedMs: number | undefined;
   #lastSignal = Number.NaN;
   #isOutOfMemory = false;
+  /** The mesh has asked for its restart, and it has not started since. */
+  #isRestarting = false;
   /** Its end has been seen as an event. */
   #hasDied = false;
   /** Its latest unasked ends that were early or failed, oldest first. */
@@ -57,6 +60,21 @@ export class ContainerLife {
   /** Whether it has been asked to stop since its start. */
   get isAskedToStop(): boolean {
     return this.#askedMs !== undefined;
+  }
+
+  /** Whether it has a health check, as far as is known. */
+  get hasCheck(): boolean {
+    return (this.#listed?.health ?? this.#details?.health) !== undefined;
+  }
+
+  /** See {@link ContainerDetails.stopTimeoutMs}. */
+  get stopTimeoutMs(): number | undefined {
+    return this.#details?.stopTimeoutMs;
+  }
+
+  /** The mesh restarts it, so the request to stop that follows is not its owner's. */
+  noteRestart(): void {
+    this.#isRestarting = true;
   }
 
   noteEvent({ action, signal, exitCode }: ContainerEvent, nowMs: number): void {
@@ -80,8 +98,8 @@ export class ContainerLife {
     this.#hasRun = true;
   }
 
-  /** Takes its row of the list, and returns whether {@link noteDetails} has to follow. `isSuspect`: it has an open outage. */
-  noteListed(listed: ListedContainer, isSuspect: boolean): boolean {
+  /** Takes its row of the list, and returns whether {@link noteDetails} has to follow. */
+  noteListed(listed: ListedContainer): boolean {
     const { state, health, isYoung } = listed;
     const before = this.#listed;
     this.#listed = listed;
@@ -89,13 +107,15 @@ export class ContainerLife {
     if (state === "running" && this.#hasGap) this.#noteStart();
     this.#hasGap = false;
     const known = this.#details ?? before;
+    // A row shows no failed start. One without health may be Podman's, and then differs from each inspection.
     const isNew =
       known === undefined
-        ? isYoung || (isSuspect && state !== "running")
+        ? isYoung || state !== "running" || health === undefined
         : state !== known.state || (state === "running" && health !== known.health);
     const hasNews = this.#hasNews;
     this.#hasNews = false;
-    const mayFailToStart = this.#hasRun && (state === "exited" || state === "created");
+    const isExpected = this.#hasRun || this.#details?.isPermanent !== false;
+    const mayFailToStart = isExpected && (state === "exited" || state === "created");
     const isDue = mayFailToStart && ++this.#listsSinceDetails >= LISTS_PER_RECHECK;
     return hasNews || isNew || isDue || state === "restarting" || health === "unhealthy";
   }
@@ -121,8 +141,11 @@ export class ContainerLife {
    * has is kept, because a loop or a failed start would otherwise seem to be over.
    */
   noteFailedInspection(listed: ListedContainer, nowMs: number): void {
-    const { state, error = "", restartCount = 0 } = this.#details ?? {};
+    const { state, error = "", restartCount = 0, health } = this.#details ?? {};
+    const { isPermanent, stopTimeoutMs } = this.#details ?? {};
     const kept = {
+      ...defined({ isPermanent, stopTimeoutMs }),
+      health: listed.health ?? (state === listed.state ? health : undefined),
       error: state === listed.state ? error : "",
       restartCount: listed.state === "restarting" ? Math.max(1, restartCount) : restartCount,
     };
@@ -135,19 +158,17 @@ export class ContainerLife {
     if (state === "running") return this.#whileRunning(nowMs);
     const details = this.#details;
     if (details === undefined || state === "paused") return STOPPED;
-    if (details.error && (this.#hasRun || openReason !== undefined))
+    if (details.error && (details.isPermanent || this.#hasRun || openReason !== undefined))
       return { is: "down", failure: `could not start: ${details.error}`, remedy: "heal" };
     if (this.isAskedToStop) return STOPPED;
-    const failure = endOf(details);
+    const isOutOfMemory = details.isOutOfMemory === true || this.#isOutOfMemory;
+    const failure = endOf({ ...details, isOutOfMemory });
+    const isClean = details.exitCode === 0 && !isOutOfMemory;
     if (state === "restarting")
-      return (
-        this.#loop(nowMs) ??
-        (details.exitCode === 0 ? STARTING : { is: "down", failure, remedy: "none" })
-      );
-    if (details.exitCode === 0 || !(this.#hasRun || openReason !== undefined)) return STOPPED;
+      return this.#loop(nowMs) ?? (isClean ? STARTING : { is: "down", failure, remedy: "none" });
+    if (isClean || !(this.#hasRun || openReason !== undefined)) return STOPPED;
     // Without the events, as when the engine shuts down, only the exit code shows a request.
-    const seemsAsked =
-      !this.#hasDied && !details.isOutOfMemory && STOP_CODES.includes(details.exitCode);
+    const seemsAsked = !this.#hasDied && !isOutOfMemory && STOP_CODES.includes(details.exitCode);
     return seemsAsked && failure !== openReason ? STOPPED : { is: "down", failure, remedy: "heal" };
   }
 
@@ -168,12 +189,17 @@ export class ContainerLife {
     }
     const { health } = this.#details ?? (this.#listed as ListedContainer);
     if (health !== "unhealthy") return health === "starting" ? STARTING : UP;
-    if (this.isAskedToStop) return STOPPED;
-    const { failingStreak, checkOutput } = this.#details ?? {};
+    if (this.isAskedToStop && !this.#isRestarting) return STOPPED;
+    const { failingStreak, checkOutput, isCheckBroken } = this.#details ?? {};
     // After a pause, Docker says `unhealthy` until the next check.
     if (failingStreak === 0) return STARTING;
-    const failure = `its health check fails${checkOutput ? `: ${checkOutput}` : ""}`;
-    return { is: "down", failure, remedy: "restart" };
+    const how = isCheckBroken ? "cannot be run" : "fails";
+    const failure = `its health check ${how}${checkOutput ? `: ${checkOutput}` : ""}`;
+    return {
+      is: "down",
+      failure,
+      remedy: isCheckBroken || this.isAskedToStop ? "none" : "restart",
+    };
   }
 
   /** A loop is over once the container has run for its time to boot. */
@@ -199,7 +225,7 @@ export class ContainerLife {
     this.#askedMs = undefined;
     this.#lastSignal = Number.NaN;
     this.#hasRun = true;
-    this.#hasDied = this.#isOutOfMemory = false;
+    this.#hasDied = this.#isOutOfMemory = this.#isRestarting = false;
   }
 
   #noteAsked(nowMs: number): void {
@@ -212,9 +238,10 @@ export class ContainerLife {
     this.#hasDied = this.#hasRun = true;
     if (exitCode === KILLED + this.#lastSignal) this.#noteAsked(nowMs);
     const isEarly = nowMs - (this.startedMs ?? Number.NEGATIVE_INFINITY) < this.#bootMs;
-    if (this.isAskedToStop || (exitCode === 0 && !isEarly)) return;
+    const hasFailed = exitCode !== 0 || this.#isOutOfMemory;
+    if (this.isAskedToStop || !(hasFailed || isEarly)) return;
     const how = endOf({ exitCode, isOutOfMemory: this.#isOutOfMemory });
-    if (exitCode !== 0) this.#crash = { how };
+    if (hasFailed) this.#crash = { how };
     this.#ends = [...this.#ends, { atMs: nowMs, how }].slice(-LOOP_ENDS);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The four requests that the mesh makes of Docker's Engine API. Their paths name no version, because no version is served by
- * both old and new engines, and the fields that are read are the same in all.
+ * The five requests that the mesh makes of Docker's Engine API. Their paths name the engine's own version, because some socket
+ * proxies admit no others. No version is served by both old and new engines, and the fields that are read are the same in all.
  *
  * They use `node:http`. The first is made during the start, so V8 would optimize undici's parser before `preferLittleMemory`
  * can prevent that. It takes 30 MiB, and the process cannot exit until it is done.
@@ -31,7 +31,17 @@ const EVENT_FILTER = {
 };
 /** Characters that are kept of a check's output, or of an error. */
 const MAX_TEXT = 200;
-const NOT_FOUND = 404;
+const [FORBIDDEN, NOT_FOUND] = [403, 404];
+const PING = "/_ping";
+/** The restart policies of a container that is meant to run all the time. */
+const PERMANENT_POLICIES = ["always", "unless-stopped"];
+/** Docker's exit code for a check that it could not run or has timed out, and a shell's for a program that it cannot run. */
+const NOT_RUN_CODES = [-1, 126, 127];
+const TIMED_OUT = /^(Health check exceeded timeout|timed out starting health check)/;
+/** What a shell prints for a missing program. After `|| exit 1`, only this shows it. */
+const SHELL_NOT_FOUND = /^(\S*\/)?(ba)?sh: .*: (command )?not found$/m;
+/** The heading and the rows of the progress meter that `curl` prints without `-s`. */
+const CURL_METER = /^ *% Total .*\n *Dload .*$|\r[ \d.:kMGTdh-]{70,80}/gm;
 const FIXES: Readonly<Record<string, string>> = {
   ENOENT: "there is no such socket; start Docker, or set socket or DOCKER_HOST to its path",
   EACCES:
@@ -45,12 +55,14 @@ export interface ListedContainer {
   readonly name: string;
   /** `created`, `running`, `paused`, `restarting`, `removing`, `exited` or `dead`. */
   readonly state: string;
-  /** Undefined unless it runs and has a check. */
+  /** Undefined unless it runs and has a check. Podman's list never has it. */
   readonly health: string | undefined;
   /** 0 unless it has ended. */
   readonly exitCode: number;
   /** It has been running for less than a minute. */
   readonly isYoung: boolean;
+  /** A job of `docker compose run`, which has inherited its service's check. */
+  readonly isOneOff: boolean;
 }
 
 /** All that is kept of an inspection, which also has the container's environment. Without one, a row of the list stands in. */
@@ -63,6 +75,12 @@ export interface ContainerDetails extends Pick<ListedContainer, "state" | "healt
   /** The consecutive failures of its check, and the output of the last. */
   readonly failingStreak?: number;
   readonly checkOutput?: string;
+  /** The last check could not be run, as when the image lacks its program. */
+  readonly isCheckBroken?: boolean;
+  /** Its restart policy is `always` or `unless-stopped`. */
+  readonly isPermanent?: boolean;
+  /** How long the engine lets it stop, ms; Infinity without a limit, and absent for the engine's default. */
+  readonly stopTimeoutMs?: number;
 }
 
 /** Something that has happened to a container. */
@@ -79,6 +97,8 @@ export class DockerEngine {
   readonly #socket: string;
   readonly #later: Scheduler;
   readonly #agent = new Agent({ keepAlive: true });
+  /** Such as `/v1.45`; empty if the engine has named no version. */
+  #versionPath = "";
   #isClosed = false;
 
   constructor(socket: string, later: Scheduler) {
@@ -86,21 +106,34 @@ export class DockerEngine {
     this.#later = later;
   }
 
+  /** Asks for the engine's version, which later requests then name. They name none if a proxy refuses this one. */
+  async negotiate(timeoutMs: number): Promise<void> {
+    const version = await this.#request("GET", PING, timeoutMs, (body) =>
+      String(body.resume().headers["api-version"]),
+    ).catch((error) => {
+      if (error.status === undefined) throw error;
+      return "";
+    });
+    this.#versionPath = /^\d+\.\d+$/.test(version) ? `/v${version}` : "";
+  }
+
   /** All containers, also those that do not run. */
   async list(timeoutMs: number): Promise<ListedContainer[]> {
     const listed = await this.#ask("GET", "/containers/json?all=1", timeoutMs);
     if (!Array.isArray(listed)) throw new Error("its answer is no list of containers");
-    return listed.flatMap(({ Id: id, Names: names, State: state, Status: status }) => {
-      // A link adds a name such as /web/db. A container that is being removed may have none.
-      const name = (names as string[] | null)
-        ?.find((each) => each.lastIndexOf("/") === 0)
-        ?.slice(1);
-      const health = /\((?:health: )?(starting|healthy|unhealthy)\)$/.exec(status)?.[1];
-      const exitCode = Number(/\((\d+)\)/.exec(status)?.[1] ?? 0);
-      return name
-        ? { id, name, state, health, exitCode, isYoung: /^Up .*second/.test(status) }
-        : [];
-    });
+    return listed.flatMap(
+      ({ Id: id, Names: names, State: state, Status: status, Labels: labels }) => {
+        // A link adds a name such as /web/db. A container that is being removed may have none.
+        const name = (names as string[] | null)
+          ?.find((each) => each.lastIndexOf("/") === 0)
+          ?.slice(1);
+        const health = /\((?:health: )?(starting|healthy|unhealthy)\)$/.exec(status)?.[1];
+        const exitCode = Number(/\((\d+)\)/.exec(status)?.[1] ?? 0);
+        const isYoung = /^Up .*second/.test(status);
+        const isOneOff = /^true$/i.test(labels?.["com.docker.compose.oneoff"]);
+        return name ? { id, name, state, health, exitCode, isYoung, isOneOff } : [];
+      },
+    );
   }
 
   /** Undefined if the container no longer exists. */
@@ -110,18 +143,33 @@ export class DockerEngine {
       return null;
     });
     if (found === null) return undefined;
-    const { State: state, RestartCount: restartCount = 0 } = Object(found);
+    const {
+      State: state,
+      RestartCount: restartCount = 0,
+      Config: config,
+      HostConfig: host,
+    } = Object(found);
     if (!isRecord(state)) throw new Error("its answer has no state of a container");
     const { Status: health, FailingStreak: failingStreak, Log: log } = Object(state.Health);
+    const { ExitCode: checkCode, Output: output = "" } = Object(log?.at(-1));
+    const stopS = config?.StopTimeout;
     return {
       state: String(state.Status),
-      health,
+      // Podman sends an empty status for a container without a check.
+      health: health || undefined,
       exitCode: Number(state.ExitCode),
       isOutOfMemory: state.OOMKilled === true,
-      error: oneLine(state.Error),
+      error: oneLine(state.Error).slice(0, MAX_TEXT).toWellFormed(),
       restartCount,
       failingStreak,
-      checkOutput: oneLine(log?.at(-1)?.Output),
+      checkOutput: endOfOutput(String(output)),
+      isCheckBroken:
+        (NOT_RUN_CODES.includes(checkCode) && !TIMED_OUT.test(output)) ||
+        SHELL_NOT_FOUND.test(output),
+      isPermanent: PERMANENT_POLICIES.includes(host?.RestartPolicy?.Name),
+      ...(typeof stopS === "number" && {
+        stopTimeoutMs: stopS < 0 ? Number.POSITIVE_INFINITY : stopS * 1000,
+      }),
     };
   }
 
@@ -174,6 +222,12 @@ export class DockerEngine {
     });
   }
 
+  #refusal(method: string, path: string, said: string): string {
+    const request = `${method} ${path.split("?")[0].replace(/[0-9a-f]{64}/, "ID")}`;
+    const ping = this.#versionPath === "" ? `, or GET ${PING} for paths with a version` : "";
+    return `it answered ${FORBIDDEN} to ${request}; allow that in the socket's proxy${ping}${said && ` (${said})`}`;
+  }
+
   async #request<T>(
     method: string,
     path: string,
@@ -186,13 +240,15 @@ export class DockerEngine {
     );
     let status: number | undefined;
     try {
-      const body = await this.#send(method, path, late.signal);
+      const sent = path === PING ? path : this.#versionPath + path;
+      const body = await this.#send(method, sent, late.signal);
       const statusCode = body.statusCode as number;
       if (statusCode < 300) return await read(body);
       status = statusCode;
-      throw new Error(
-        `it answered ${status} ${oneLine(Object(parseJson(await textOf(body))).message)}`.trim(),
-      );
+      const said = oneLine(Object(parseJson(await textOf(body))).message).slice(0, MAX_TEXT);
+      const why =
+        status === FORBIDDEN ? this.#refusal(method, sent, said) : `it answered ${status} ${said}`;
+      throw new Error(why.trim().toWellFormed());
     } catch (thrown) {
       const error = late.signal.reason ?? thrown;
       throw Object.assign(new Error(FIXES[Object(error).code] ?? connectionProblem(error)), {
@@ -207,7 +263,11 @@ export class DockerEngine {
 function oneLine(text: unknown): string {
   return String(text ?? "")
     .replace(/\s+/g, " ")
-    .trim()
-    .slice(0, MAX_TEXT)
-    .toWellFormed();
+    .trim();
+}
+
+/** The end of a check's output, where programs print their error. */
+function endOfOutput(output: string): string {
+  const line = oneLine(output.replace(CURL_METER, " "));
+  return (line.length > MAX_TEXT ? `…${line.slice(1 - MAX_TEXT)}` : line).toWellFormed();
 }

@@ -1,5 +1,7 @@
 /** Reads the `docker` option of a remote kind. */
+
 import { isAbsolute } from "node:path";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import { maskLogin } from "../../platform/logging/mask-login.ts";
 import { DEFAULT_STARTUP_MS, readMs } from "./options.ts";
@@ -24,8 +26,15 @@ export function readDocker(
 ): DockerSettings {
   // In YAML, `docker:` without a value is null.
   const read = new KindOptions(`remoteKinds.${name}.docker`, given ?? {}, FIELDS);
-  const written =
-    read.text("socket") ?? (DOCKER_HOST.startsWith(SCHEME) ? DOCKER_HOST : DEFAULT_SOCKET);
+  const own = read.text("socket");
+  // The local engine would be another one than that of the user's `docker` command.
+  if (own === undefined && DOCKER_HOST !== "" && !DOCKER_HOST.startsWith(SCHEME))
+    throw new InvalidOptionError(
+      "DOCKER_HOST",
+      maskLogin(DOCKER_HOST),
+      `${SCHEME} and the path of a socket; TCP and SSH are not supported. To watch this machine's engine, unset it or set docker.socket`,
+    );
+  const written = own ?? (DOCKER_HOST || DEFAULT_SOCKET);
   const socket = written.startsWith(SCHEME) ? written.slice(SCHEME.length) : written;
   if (!isAbsolute(socket)) {
     const expected = `the full path of a Unix socket, such as ${DEFAULT_SOCKET}; TCP and SSH are not supported`;

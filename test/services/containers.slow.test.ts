@@ -1,4 +1,5 @@
 // Containers as agents, against a mock engine on a temporary socket.
+import { createHook } from "node:async_hooks";
 import { execFile } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -213,6 +214,142 @@ test("a container that fails to start after a stop or an update is down", async 
   ]);
   await fleet.shows({ db: "unreachable", web: "unreachable", idle: "stopped" });
   expect(fleet.restarted()).toEqual([]);
+});
+
+test("a container that is meant to run, and whose start has failed unseen, is down", async () => {
+  const engine = await mockEngine();
+  const failing = (name, restartPolicy) =>
+    Object.assign(engine.create(name), { restartPolicy, startError: "no such device" });
+  failing("zigbee", "unless-stopped").start();
+  failing("trial", "no").start();
+  const updated = failing("updated", "always");
+  const fleet = await watch(engine);
+  await fleet.shows({ zigbee: "unreachable", trial: "stopped", updated: "stopped" });
+  updated.start();
+  await fleet.hasAlerts(2);
+  expect(fleet.alerts).toEqual(
+    ["zigbee", "updated"].map(
+      (name) => `firing container:${name} is down: could not start: no such device`,
+    ),
+  );
+  expect(fleet.restarted()).toEqual([]);
+});
+
+test("a job of `compose run` has no agent, and is never restarted", async () => {
+  const engine = await mockEngine();
+  engine.create("web").start();
+  const fleet = await watch(engine);
+  const job = Object.assign(engine.create("web-run-1", { hasCheck: true }), { isOneOff: true });
+  job.start().check("connection refused");
+  await fleet.polls(8);
+  await fleet.shows({ web: "up" });
+  expect([fleet.alerts, fleet.restarted()]).toEqual([[], []]);
+});
+
+test("a check that cannot be run only alerts, and one that times out restarts", async () => {
+  const engine = await mockEngine();
+  const checks = {
+    exec: [
+      -1,
+      'OCI runtime exec failed: exec: "curl": executable file not found in $PATH: unknown',
+    ],
+    shell: [127, "/bin/sh: 1: curl: not found\n"],
+    masked: [1, "/bin/sh: curl: not found\n"],
+    hung: [-1, "Health check exceeded timeout (30s)"],
+  };
+  const containers = Object.keys(checks).map((name) => withCheck(engine, name).check());
+  const fleet = await watch(engine);
+  for (const each of containers) {
+    const [checkCode, output] = checks[each.name];
+    Object.assign(each, { checkCode }).check(output);
+  }
+  await until("a restart", () => fleet.restarted().length > 0);
+  await fleet.polls(8);
+  expect(fleet.restarted()).toEqual(["hung"]);
+  expect(fleet.alerts.filter((text) => text.includes("check cannot be run"))).toHaveLength(3);
+});
+
+test("a restart waits for the container's time to stop, and the alert lasts even beyond it", async () => {
+  const engine = await mockEngine();
+  const db = Object.assign(withCheck(engine, "db").check(), { stopTimeout: 120 });
+  let endStop: () => void;
+  engine.stopping = () => new Promise((resolve) => (endStop = resolve));
+  // The mesh ignores fake timers, so its real ones are collected.
+  const timers = [];
+  const hook = createHook({
+    init: (_id, type, _by, timer) => type === "Timeout" && timers.push(timer),
+  });
+  hook.enable();
+  onTestFinished(() => void hook.disable());
+  const fleet = await watch(engine);
+  db.check("no response");
+  await until("the restart", () => endStop !== undefined);
+  // Its time, and a minute.
+  timers.find((timer) => timer._idleTimeout === 180_000)._onTimeout();
+  await until("it has given up", async () => (await fleet.outages("db"))[0].restarts[0].error);
+  await fleet.polls(8);
+  expect([fleet.alerts.length, fleet.restarted()]).toEqual([1, ["db"]]);
+  endStop();
+  await fleet.shows({ db: "starting" });
+  db.check();
+  await fleet.hasAlerts(2);
+  expect(fleet.alerts[1]).toMatch(/^resolved .* and 1 restart$/);
+});
+
+test("a container that runs out of memory and exits with 0 is down", async () => {
+  const engine = await mockEngine();
+  const [ended, revived] = ["ended", "revived"].map((name) => engine.create(name).start());
+  const fleet = await watch(engine);
+  ended.exit(0, { isOutOfMemory: true });
+  revived.exit(0, { isOutOfMemory: true, isRestarted: true }).startByPolicy();
+  await fleet.hasAlerts(3);
+  await fleet.shows({ ended: "unreachable", revived: "up" });
+  for (const name of ["ended", "revived"])
+    expect(fleet.alerts).toContain(
+      `firing container:${name} is down: ran out of memory and exited with code 0`,
+    );
+});
+
+test("an alert has the end of a check's output, without curl's progress meter", async () => {
+  const engine = await mockEngine();
+  const [web, talker] = ["web", "talker"].map((name) => withCheck(engine, name).check());
+  const fleet = await watch(engine, { restart: false });
+  const meter =
+    "  % Total    % Received % Xferd  Average Speed   Time    Time     Time  Current\n" +
+    "                                 Dload  Upload   Total   Spent    Left  Speed\n" +
+    "\r  0     0    0     0    0     0      0      0 --:--:-- --:--:-- --:--:--     0";
+  web.check(`${meter}curl: (7) Failed to connect\n`);
+  talker.check(`${"checking\n".repeat(100)}disk is full\n`);
+  await fleet.hasAlerts(2);
+  expect(fleet.alerts.toSorted()).toEqual([
+    expect.stringMatching(/fails: ….* checking disk is full$/),
+    "firing container:web is down: its health check fails: curl: (7) Failed to connect",
+  ]);
+});
+
+test("a proxy that admits only versioned paths works, and a refused request is named", async () => {
+  const engine = await mockEngine();
+  const db = withCheck(engine, "db").check();
+  engine.allowed = /^GET \/v1\.45\//;
+  await expect(watch(engine)).rejects.toThrow(/403 to GET \/events; allow that .*, or GET \/_ping/);
+  engine.allowed = /^GET \/(_ping|v1\.45\/)/;
+  const fleet = await watch(engine);
+  db.check("no");
+  await expect
+    .poll(async () => (await fleet.outages("db"))[0]?.restarts[0]?.error)
+    .toMatch(/403 to POST \/v1\.45\/containers\/ID\/restart/);
+});
+
+test("with Podman, whose list has no health, a check counts without an event", async () => {
+  const engine = Object.assign(await mockEngine(), { isPodman: true });
+  const [, later] = [withCheck(engine, "sick").check("no"), withCheck(engine, "later").check()];
+  engine.create("plain").start();
+  for (const each of engine.containers) each.age = "2 hours";
+  const fleet = await watch(engine, { restart: false });
+  await fleet.shows({ sick: "unreachable", later: "up", plain: "up" });
+  expect(fleet.mesh.devices.services.engines()).toMatchObject([{ running: 3, unchecked: 1 }]);
+  Object.assign(later, { health: "unhealthy", failingStreak: 3 });
+  await fleet.shows({ sick: "unreachable", later: "unreachable", plain: "up" });
 });
 
 test("stopping a container that is down resolves its alert", async () => {
