@@ -158,8 +158,8 @@ export interface OperationTurns {
   begin(slot: number): void;
   /** True when the slot holds an operation of which this thread has a part. */
   has(slot: number): boolean;
-  /** Whether each agent simply takes one turn: no T, `act` or earlier attempt. */
-  isImmediate(slot: number): boolean;
+  /** Whether each agent simply takes one turn: no T, `act`, earlier attempt or journal entry. */
+  isPlain(slot: number): boolean;
   /** Whether the agent's turn of the operation is its `act`, after an earlier READY. */
   isActing(slot: number, agent: number): boolean;
   /** True if no turn is needed: its work was done elsewhere, or it is an `act` that was aborted after T. */

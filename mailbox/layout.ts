@@ -117,11 +117,8 @@ export const CONTROL_STALL_COUNT_F64 = 82;
  * have chosen a T. A hint for background work.
  */
 export const CONTROL_ARRIVAL_F64 = 83;
-/**
- * Float64 index: 1 when a worker starts, and 0 once V8 has compiled its operations (`actors/thread/slowdown.ts`). The
- * spare thread has no control block, and uses this word of the main thread's.
- */
-export const CONTROL_COLDNESS_F64 = 84;
+/** Float64 index: the processor time that a worker's thread took to load the runtime, ms. It shows the machine's speed. */
+export const CONTROL_START_MS_F64 = 84;
 /** Float64 index, on the main thread: the time that other processes add to the workers' work, as a multiple of it. */
 export const CONTROL_CONTENTION_F64 = 85;
 /** Float64 indices, on the main thread: start and end of the last debugger pause, ms of the mesh clock. */

@@ -1,4 +1,4 @@
-/** How long threads have waited for a core, from Linux's scheduler. Other systems do not report it. */
+/** How long threads have run and have waited for a core, from Linux's scheduler. Other systems do not report waits. */
 import { readFileSync, readlinkSync } from "node:fs";
 import { attempt } from "../coordination/primitives/values.ts";
 
@@ -25,4 +25,24 @@ export function schedulerTimes(
   // The fields are the time on a core and the time in the run queue, in ns, and the number of time slices.
   const [runNs, waitNs] = text?.split(" ").map(Number) ?? [];
   return Number.isFinite(waitNs) ? { runMs: runNs / 1e6, waitMs: waitNs / 1e6 } : undefined;
+}
+
+/** Returns a function that reads the calling thread's processor time, ms; undefined if the system does not report it. */
+export function threadProcessorClock(): (() => number) | undefined {
+  // It came with Node 22.19.
+  const { threadCpuUsage } = process as { threadCpuUsage?: () => NodeJS.CpuUsage };
+  if (threadCpuUsage !== undefined) {
+    return () => {
+      const { user, system } = threadCpuUsage();
+      return (user + system) / 1000;
+    };
+  }
+  const threadId = systemThreadId();
+  if (schedulerTimes(threadId) === undefined) return undefined;
+  let lastMs = 0;
+  return () => {
+    // A process that is out of file descriptors cannot read it.
+    lastMs = schedulerTimes(threadId)?.runMs ?? lastMs;
+    return lastMs;
+  };
 }

@@ -59,6 +59,8 @@ export interface ThreadPorts {
   readonly afterMicrotasks?: ((then: () => void) => void) | undefined;
   /** Finds out which suspended turn kills the thread. Without it, all of them are suspects. */
   readonly traceContinuations?: ContinuationTracer | undefined;
+  /** The processor time that this thread has used, ms. Without it, the time of its turns counts as that. */
+  readonly processorMs?: (() => number) | undefined;
   /**
    * True for the mesh of a JIT warm-up, which gets no fast paths. They are closures, and V8 compiles the addresses and
    * lengths of a closure's arrays into its code only while the thread has a single instance of it.

@@ -4,7 +4,8 @@ import {
   JOURNAL_SYNC_MS_F64,
   JOURNAL_SYNC_SINCE_F64,
 } from "../../mailbox/layout.ts";
-import { journalDoubles } from "./journal-memory.ts";
+import { journalControl, journalDoubles } from "./journal-memory.ts";
+import type { MeshPlan } from "./memory.ts";
 
 /** The times of one journal's syncs. All arguments are ms of the mesh clock. */
 export class DiskTimes {
@@ -40,4 +41,9 @@ export class DiskTimes {
   hasHeldTurns(sinceMs: number): boolean {
     return this.#doubles[JOURNAL_HELD_F64] >= sinceMs;
   }
+}
+
+/** The times of a mesh's disk; undefined without a data directory. */
+export function diskTimesOf({ journal }: Pick<MeshPlan, "journal">): DiskTimes | undefined {
+  return journal && new DiskTimes(journalControl(journal));
 }

@@ -138,6 +138,8 @@ export interface MeshMemory {
   readonly lastErrors: SharedArrayBuffer;
   /** By row: the time for which its agent has occupied its worker, ms (Float64). Unlike the registry, it is never stored. */
   readonly processorMs: SharedArrayBuffer;
+  /** By row: its worker's time for it in an operation, ms; 0 until measured. See `coordination/planning/worker-speed.ts`. */
+  readonly workMs: SharedArrayBuffer;
   /** By thread: the bytes in use in a worker's heap, as of the last heartbeat period (Float64). */
   readonly heapBytes: SharedArrayBuffer;
   readonly clusters: SharedArrayBuffer;
@@ -203,6 +205,7 @@ export function createMemory(
     remoteSigns: new SharedArrayBuffer(remoteSignsBytes(topology.rows)),
     lastErrors: new SharedArrayBuffer(lastErrorsBytes(agents)),
     processorMs: new SharedArrayBuffer(topology.rows * Float64Array.BYTES_PER_ELEMENT),
+    workMs: new SharedArrayBuffer(topology.rows * Float32Array.BYTES_PER_ELEMENT),
     heapBytes: new SharedArrayBuffer(threads * Float64Array.BYTES_PER_ELEMENT),
     clusters: new SharedArrayBuffer(clusterSummariesBytes(topology)),
     sectors: new SharedArrayBuffer(sectorSummariesBytes(topology)),
@@ -250,6 +253,7 @@ export interface ThreadView {
   readonly remoteSigns: RemoteSigns;
   readonly lastErrors: LastErrors;
   readonly processorMs: Float64Array;
+  readonly workMs: Float32Array;
   readonly heapBytes: Float64Array;
   readonly clusters: ClusterSummaries;
   readonly sectors: SectorSummaries;
@@ -303,6 +307,7 @@ export function viewMemory(plan: MeshPlan, thread: number, epoch: number): Threa
     remoteSigns: createRemoteSigns(memory.remoteSigns, topology.rows),
     lastErrors: new LastErrors(memory.lastErrors, topology.agents),
     processorMs: new Float64Array(memory.processorMs),
+    workMs: new Float32Array(memory.workMs),
     heapBytes: new Float64Array(memory.heapBytes),
     clusters: createClusterSummaries(memory.clusters, topology),
     sectors: createSectorSummaries(memory.sectors, topology),

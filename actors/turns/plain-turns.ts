@@ -1,8 +1,7 @@
 import { ready } from "../../api/actor/result.ts";
-import { isOver } from "../../coordination/registry/agent-state.ts";
 import { observeOutcome } from "../../coordination/registry/profile.ts";
 import type { Custody } from "../../mailbox/custody.ts";
-import { FrameFlag, FrameKind, frameType } from "../../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameKind, frameType } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { WorkClass } from "../../mailbox/run-queue.ts";
@@ -11,8 +10,10 @@ import type { AgentCell } from "../cell.ts";
 import type { CellTable } from "../cell-table.ts";
 import type { Hooks } from "../hooks.ts";
 import type { Outbox } from "../sending/outbox.ts";
+import { isTraced } from "../sending/spans.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { type HandlerCalls, UNDECODABLE } from "./handler-calls.ts";
+import { mayRunAtOnce } from "./may-run.ts";
 import type { OpenTurns } from "./open-turns.ts";
 import type { TurnTimes } from "./turn-times.ts";
 
@@ -31,7 +32,7 @@ const NOT_ENCODED = frameType(0, 0, FrameFlag.NOTHING | FrameFlag.NUMBER);
 /** The collaborators of {@link createPlainTurns}. */
 export interface PlainTurnsParts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "cycle">;
+  readonly hooks: Pick<Hooks, "cycle" | "operations">;
   readonly cells: CellTable;
   readonly outbox: Outbox;
   readonly calls: HandlerCalls;
@@ -40,7 +41,7 @@ export interface PlainTurnsParts {
 }
 
 /**
- * The fast path of a turn: `TurnRunner`'s general turn, without the steps that a plain tell does not need. It runs the
+ * The fast path of a turn: `TurnRunner`'s general turn, without the steps that a plain message does not need. It runs the
  * message in `slot`, and then those of the `RunNextQueue`, until `untilMs`; the rest move into their
  * mailboxes. Only the first `most` turns add to that queue. Returns the number of turns.
  */
@@ -52,13 +53,22 @@ export type PlainTurns = (
   untilMs: number,
 ) => number;
 
-/** Whether the message is a tell without a deadline or a trace, and nothing of its turn goes to the journal. */
-export function isPlain({ words, doubles }: Custody, cell: AgentCell, slot: number): boolean {
+/**
+ * Whether the message is a tell without a deadline, or an operation that asks for nothing but one turn. It has no trace,
+ * and nothing of its turn goes to the journal.
+ */
+export function isPlain(
+  { words, doubles }: Custody,
+  hooks: Pick<Hooks, "operations">,
+  cell: AgentCell,
+  slot: number,
+): boolean {
   const at = slot + SLOT_FRAME;
+  const type = Frame.type(words, at);
+  if (cell.behavior.durable === true) return false;
+  if ((type & ~INDIFFERENT) === FrameKind.TELL) return Frame.deadlineMs(doubles, at) === 0;
   return (
-    (Frame.type(words, at) & ~INDIFFERENT) === FrameKind.TELL &&
-    Frame.deadlineMs(doubles, at) === 0 &&
-    cell.behavior.durable !== true
+    frameKind(type) === FrameKind.OPERATION && !isTraced(type) && hooks.operations.isPlain(slot)
   );
 }
 
@@ -67,20 +77,24 @@ export function createPlainTurns(parts: PlainTurnsParts): PlainTurns {
   const { thread, hooks, cells, outbox, calls, open, times } = parts;
   const { view, mailboxes, runQueue, runNext, counters } = thread;
   const { custody, registry, routes } = view;
-  const { words } = custody;
+  const { words, doubles } = custody;
   const { smallReader } = thread.codec;
   const { overhear } = thread.ports;
   const { counts } = counters;
-  const { delayedUntilMs } = view.gauge;
 
   return function plainTurns(first, firstSlot, mayShareClock, most, untilMs) {
     let cell = first;
     let slot = firstSlot;
     let turns = 1;
     for (; ; turns++) {
-      if (!routes.isClear && calls.skips(cell, slot)) break;
       const at = slot + SLOT_FRAME;
-      const isEncoded = (Frame.type(words, at) & NOT_ENCODED) === 0;
+      const type = Frame.type(words, at);
+      const isTell = frameKind(type) === FrameKind.TELL;
+      // An operation's deadline and its reported latency are exact.
+      if (!isTell) times.catchUp();
+      const isOver = !isTell && Frame.deadlineMs(doubles, at) <= thread.nowMs;
+      if ((isOver || !routes.isClear) && calls.skips(cell, slot)) break;
+      const isEncoded = isTell && (type & NOT_ENCODED) === 0;
       const small = isEncoded
         ? smallReader.read(words, Frame.data(at), Frame.payload(words, at))
         : UNREAD;
@@ -90,8 +104,8 @@ export function createPlainTurns(parts: PlainTurnsParts): PlainTurns {
       // A small message carries no capabilities.
       const isUnchecked =
         small !== UNREAD && behavior.guarded === undefined && overhear === undefined;
-      calls.enter(cell, slot, mayShareClock);
-      runNext.isOpen = turns <= most;
+      calls.enter(cell, slot, isTell && mayShareClock);
+      runNext.isOpen = isTell && turns <= most;
       let result: unknown;
       try {
         result = isUnchecked
@@ -111,8 +125,10 @@ export function createPlainTurns(parts: PlainTurnsParts): PlainTurns {
       }
       times.end(cell.self, true);
       observeOutcome(registry, cell.self, true);
-      counts[Count.HANDLED]++;
-      if (custody.isSentIn(slot, counters.cycle)) {
+      if (isTell) counts[Count.HANDLED]++;
+      if (!isTell) {
+        hooks.operations.noteReady(slot, cell.self);
+      } else if (custody.isSentIn(slot, counters.cycle)) {
         // Neither a successor nor the journal knows of it, so its slot need not wait for the commit.
         custody.recycle(slot);
         counts[Count.IN_FLIGHT]--;
@@ -127,14 +143,10 @@ export function createPlainTurns(parts: PlainTurnsParts): PlainTurns {
       const next = cells.cellOf(agent);
       // Only if the run queue would offer the agent this very message, for a brief turn.
       const isNext =
-        next?.alive === true &&
-        !next.busy &&
+        mayRunAtOnce(next, view) &&
         next.behavior.durable !== true &&
         mailboxes.depth[agent] === 0 &&
-        delayedUntilMs[agent] === 0 &&
-        !isOver(registry.state[agent]) &&
         runQueue.isSparse(agent) &&
-        routes.marks[agent] === 0 &&
         agent !== thread.suspect;
       if (!isNext || thread.nowMs > untilMs) break;
       runNext.shift();

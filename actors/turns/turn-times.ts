@@ -19,6 +19,10 @@ const CAUTIOUS_TURNS = 64;
 export class TurnTimes {
   /** A lower bound on the agent's own time in the latest timed turn, ms. */
   lastMs = 0.5;
+  /** An upper bound on it: from the turn's start to its end, without pauses of the process, ms. */
+  lastElapsedMs = 0.5;
+  /** The time for which turns have kept the thread so far, ms. */
+  totalMs = 0.5;
   /** The reading with which the current run began: the end of the one before. */
   sinceMs = 0.5;
   readonly #thread: ThreadContext;
@@ -84,7 +88,7 @@ export class TurnTimes {
       this.#turnMs[run[i]] = mostMs;
       isOneAgent &&= run[i] === run[0];
     }
-    this.lastMs = this.#unpausedMs(sinceMs, nowMs) / turns;
+    this.lastElapsedMs = this.lastMs = this.#unpausedMs(sinceMs, nowMs) / turns;
     // Of several agents, any one may have been slow.
     if (!learns || !isOneAgent) return;
     const { registry } = this.#thread.view;
@@ -122,12 +126,15 @@ export class TurnTimes {
     const workMs = stallMs === 0 ? 0 : this.#unpausedMs(nowMs - continuedMs, nowMs);
     this.#thread.view.processorMs[agent] += workMs;
     this.lastMs = beforeMs + Math.min(awaitedMs, awaitedMs - stallMs + workMs);
+    this.lastElapsedMs = beforeMs + this.#unpausedMs(sinceMs, nowMs);
     if (learns) observeProcessingWithin(registry, agent, this.lastMs, beforeMs + awaitedMs);
   }
 
   #readClock(): number {
     const thread = this.#thread;
-    this.sinceMs = thread.refreshClock();
+    const nowMs = thread.refreshClock();
+    this.totalMs += nowMs - this.sinceMs;
+    this.sinceMs = nowMs;
     thread.clockStale = false;
     thread.isClockShared = false;
     return this.sinceMs;

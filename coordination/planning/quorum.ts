@@ -48,6 +48,10 @@ export type QuorumDecision =
       readonly decision: "WAIT" | "RESOLVE_CONFLICTS" | "RETRY";
       readonly reason: string;
       readonly recommendation: string;
+      /** What was too slow, if the operation ran out of time. */
+      readonly cause?: "workers" | "disk" | "agents";
+      /** The time from the call to T that would have sufficed, ms. Absent if the operation has not shown it. */
+      readonly wouldNeedMs?: number;
     });
 
 /**

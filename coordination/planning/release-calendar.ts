@@ -1,44 +1,64 @@
-import { wholeNumber } from "../primitives/check.ts";
-
 /**
- * Spreads a thread's scheduled sends over milliseconds. Agents of one class have nearly the same lead time, so their
- * messages would all be due at once, and the last would be late by the time needed to send them all. A message whose
- * millisecond is full is therefore sent a little earlier, making its agent READY early rather than late.
+ * Spreads a thread's scheduled sends over the time before T. Agents of one class have nearly the same lead time, so their
+ * messages would all be due at once, and the last would be late by the time needed for all the others. A message whose
+ * time is taken is therefore sent earlier, making its agent READY early rather than late.
  */
-const SLOTS = 8192;
+
+/** The sends that were moved into one slot leave together, so the thread wakes once for them, ms. */
+const SLOT_MS = 2;
+const SLOTS = 16_384;
 const MASK = SLOTS - 1;
 
-/** One thread's send reservations. Only times within about eight seconds of each other are tracked separately. */
+/** One thread's reserved time. Only times within about half a minute of each other are tracked separately. */
 export class ReleaseCalendar {
-  readonly #taken = new Uint16Array(SLOTS);
-  /** The millisecond that each slot currently represents. */
-  readonly #slotTimesMs = new Float64Array(SLOTS);
-  readonly #perMs: number;
-
-  /** `perMs` is how many messages the thread can comfortably send per millisecond, 1–65,535. */
-  constructor(perMs: number) {
-    this.#perMs = wholeNumber("perMs", perMs, 1, 65_535);
-  }
+  /** The number of the slot that each place currently represents. */
+  readonly #slots = new Float64Array(SLOTS);
+  readonly #freeMs = new Float32Array(SLOTS);
+  /** For a full slot: how many slots from it backwards are known to be full. */
+  readonly #fullRun = new Int32Array(SLOTS);
 
   /**
-   * Reserves and returns the latest time from `nowMs` to `dueMs` that has capacity. Returns `dueMs` itself if its own
-   * millisecond has capacity, and `otherwiseMs` if none has. A `slowdown` above 1 divides the capacity.
+   * Reserves `workMs` for a send, and returns its time: `dueMs` if the thread is free then, and otherwise the latest
+   * earlier time. Returns `otherwiseMs` if the thread has no time from `nowMs` on.
    */
-  reserve(dueMs: number, nowMs: number, otherwiseMs: number = dueMs, slowdown: number = 1): number {
-    const perMs = Math.ceil(this.#perMs / slowdown);
-    const due = Math.floor(dueMs);
-    const first = Math.max(Math.floor(nowMs), due - SLOTS + 1);
-    for (let ms = due; ms >= first; ms--) {
-      const slot = ms & MASK;
-      if (this.#slotTimesMs[slot] !== ms) {
-        this.#slotTimesMs[slot] = ms;
-        this.#taken[slot] = 0;
-      }
-      if (this.#taken[slot] >= perMs) continue;
-      this.#taken[slot]++;
-      // Stagger the sends within their millisecond.
-      return ms === due ? dueMs : ms + this.#taken[slot] / (perMs + 1);
+  reserve(dueMs: number, workMs: number, nowMs: number, otherwiseMs: number): number {
+    // The work begins when it is due, and takes its slots from its end backwards.
+    const last = Math.floor((dueMs + Math.max(0, workMs - SLOT_MS)) / SLOT_MS);
+    const first = Math.max(Math.floor(nowMs / SLOT_MS), last - SLOTS + 1);
+    let slot = last + 1;
+    for (let leftMs = workMs; leftMs > 0; ) {
+      const adjacent = slot - 1;
+      slot = this.#latestFree(adjacent, first);
+      if (slot < first) return otherwiseMs;
+      // A turn cannot be split around the work of others.
+      if (slot !== adjacent) leftMs = workMs;
+      const freeMs = this.#freeMs[slot & MASK];
+      this.#freeMs[slot & MASK] = freeMs - leftMs;
+      leftMs -= freeMs;
     }
-    return otherwiseMs;
+    return (slot + 1) * SLOT_MS > dueMs ? dueMs : slot * SLOT_MS;
+  }
+
+  /** The latest slot up to `from` that has time left; less than `first` if there is none. */
+  #latestFree(from: number, first: number): number {
+    let slot = from;
+    while (slot >= first && this.#isFull(slot)) {
+      const next = slot - this.#fullRun[slot & MASK];
+      // Lengthen the step, or each of thousands of sends would pass all full slots.
+      if (next >= first && this.#isFull(next))
+        this.#fullRun[slot & MASK] += this.#fullRun[next & MASK];
+      slot = next;
+    }
+    return slot;
+  }
+
+  #isFull(slot: number): boolean {
+    const place = slot & MASK;
+    if (this.#slots[place] !== slot || this.#fullRun[place] === 0) {
+      this.#slots[place] = slot;
+      this.#freeMs[place] = SLOT_MS;
+      this.#fullRun[place] = 1;
+    }
+    return this.#freeMs[place] <= 0;
   }
 }

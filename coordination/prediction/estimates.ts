@@ -5,7 +5,14 @@
  */
 
 import { columnViews, tableBytes } from "../primitives/columns.ts";
-import { arrivalBytes, arrivalColumns, BINS, COUNT, FLOATS } from "./arrival-columns.ts";
+import {
+  type ArrivalColumns,
+  arrivalBytes,
+  arrivalColumns,
+  BINS,
+  COUNT,
+  FLOATS,
+} from "./arrival-columns.ts";
 import { createPredictor, type Predictor } from "./prediction.ts";
 
 /** Actions with separate estimates. A further one replaces the one that was measured longest ago. */
@@ -37,6 +44,13 @@ export class Evidence {
     if (this.measuredMs[agent] !== 0) this.measuredMs[agent] = 0;
     if (this.skips[agent] !== 0) this.skips[agent] = 0;
   }
+}
+
+/** Discards what the `arrival` predictor has learned of an agent. */
+export function forgetArrivals({ floats, votes }: ArrivalColumns, agent: number): void {
+  if (floats[agent * FLOATS + COUNT] === 0) return;
+  floats.fill(0, agent * FLOATS, (agent + 1) * FLOATS);
+  votes.fill(0, agent * BINS, (agent + 1) * BINS);
 }
 
 /** A predictor and the evidence behind it. */
@@ -116,12 +130,10 @@ export class ActionEstimates {
     const memory = this.#memory.actions[at];
     const predictor = createPredictor({ agents, classes: 0, buffer: memory.arrivals });
     const evidence = new Evidence(memory.evidence, agents);
-    const { floats, votes } = arrivalColumns(memory.arrivals, agents);
+    const columns = arrivalColumns(memory.arrivals, agents);
     const forget = (agent: number): void => {
       evidence.forget(agent);
-      if (floats[agent * FLOATS + COUNT] === 0) return;
-      floats.fill(0, agent * FLOATS, (agent + 1) * FLOATS);
-      votes.fill(0, agent * BINS, (agent + 1) * BINS);
+      forgetArrivals(columns, agent);
     };
     this.#opened[at] = { predictor, evidence, forget };
     return this.#opened[at];

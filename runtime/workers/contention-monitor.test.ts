@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { viewMemory } from "../../actors/thread/memory.ts";
-import { contentionOf } from "../../actors/thread/slowdown.ts";
+import { contentionOf } from "../../actors/thread/worker-time.ts";
 import { planThreads } from "../../test/support/two-threads.ts";
 import { contentionMonitor } from "./contention-monitor.ts";
 

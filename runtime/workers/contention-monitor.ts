@@ -1,6 +1,6 @@
 /** Measures how much other processes compete with the workers for the cores. */
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { contentionBetween, type ProcessorTimes } from "../../coordination/planning/slowdown.ts";
+import { contentionBetween, type ProcessorTimes } from "../../coordination/planning/contention.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CONTENTION_F64, CONTROL_SYSTEM_THREAD_ID } from "../../mailbox/layout.ts";
 import { systemClock } from "../../platform/clock.ts";

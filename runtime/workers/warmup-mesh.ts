@@ -150,6 +150,7 @@ export class WarmUpMesh {
       overhear: undefined,
       afterMicrotasks,
       traceContinuations,
+      processorMs: () => this.clock.ms,
       isWarmUp: true,
     };
     this.#shard = new Dispatcher(this.#plan, view, ports);

@@ -36,15 +36,12 @@ const MUTANTS = [
     name: "a wait for the worker makes an agent too slow for later cascades",
     detail: /skips|none of 240 agents/,
     sabotage(mesh) {
-      for (const { arrivalPlanner, view } of workersOf(mesh)) {
-        const plan = arrivalPlanner.plan.bind(arrivalPlanner);
-        arrivalPlanner.plan = (part, bit) => {
-          view.registry.ownDelayMs[part.firstAgent + bit] = Number.POSITIVE_INFINITY;
-          return plan(part, bit);
+      for (const { arrivalPlanner, turnRunner } of workersOf(mesh)) {
+        const arrived = arrivalPlanner.arrived.bind(arrivalPlanner);
+        arrivalPlanner.arrived = (part, bit, nowMs) => {
+          turnRunner.times.lastMs = turnRunner.times.lastElapsedMs = nowMs - part.createdMs;
+          arrived(part, bit, nowMs);
         };
-        const observe = arrivalPlanner.observe.bind(arrivalPlanner);
-        arrivalPlanner.observe = (agent, ms, weight, queued) =>
-          observe(agent, ms, weight, queued, 0);
       }
     },
   },

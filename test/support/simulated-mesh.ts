@@ -50,6 +50,8 @@ export interface SimulatedMeshOptions {
   readonly hasNodes: boolean;
   /** The disk for its journal, from which it also recovers. Without one nothing is durable. */
   readonly disk?: JournalDisk | undefined;
+  /** False if a write is acknowledged without waiting for a copy. */
+  readonly isCopied?: boolean;
 }
 
 /** A simulated mesh (main and workers, without load or faults) in a virtual time that it may share with others. */

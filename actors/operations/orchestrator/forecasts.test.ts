@@ -1,9 +1,7 @@
 import { assert, describe, test } from "vitest";
-import {
-  FLAG_LATENCY_REPORTED,
-  FLAG_PROCESSING_MEASURED,
-} from "../../../coordination/registry/registry.ts";
-import { CONTROL_COLDNESS_F64, CONTROL_CONTENTION_F64 } from "../../../mailbox/layout.ts";
+import { WORK_MARGIN } from "../../../coordination/planning/worker-speed.ts";
+import { FLAG_PROCESSING_MEASURED } from "../../../coordination/registry/registry.ts";
+import { CONTROL_CONTENTION_F64, CONTROL_START_MS_F64 } from "../../../mailbox/layout.ts";
 import { planThreads } from "../../../test/support/two-threads.ts";
 import { viewMemory } from "../../thread/memory.ts";
 import { Forecasts } from "./forecasts.ts";
@@ -45,47 +43,13 @@ test("with a quorum of zero, T is when the first agent can be READY", () => {
   assert.isAtLeast(earliestMs, Math.min(...leads));
 });
 
-test("the earliest T leaves the cores time for a large fleet's turns, and more for the first ones", () => {
-  const plan = planThreads(
-    { sectors: 32, clustersPerSector: 20, agentsPerCluster: 30, classes: { CLASS_A_EDGE: 1 } },
-    2,
-    1_048_576,
-  );
-  const view = viewMemory(plan, 0, 1);
-  const agents = Int32Array.from({ length: 19_200 }, (_, agent) => agent);
-  const question = { agents, nowMs: 0, readyBy: 0.95, weight: 1, payload: null, quorum: 0 };
-  const earliestMs = (cores, more) =>
-    new Forecasts({ ...plan, cores }, view, []).earliestQuorumMs({
-      ...question,
-      hold: true,
-      ttlMs: 5000,
-      ...more,
+describe("the earliest T of 19,200 agents on two workers", () => {
+  function fleet(cores = 2) {
+    const topology = { sectors: 32, clustersPerSector: 20, agentsPerCluster: 30 };
+    const plan = planThreads({ ...topology, classes: { CLASS_A_EDGE: 1 } }, 2, 1_048_576, {
+      cores,
     });
-  assert.equal(earliestMs(1), 150, "agents in the process need less");
-  view.registry.flags.fill(FLAG_LATENCY_REPORTED);
-  assert.deepEqual(
-    [1, 2, 8].map((cores) => earliestMs(cores)),
-    [1200, 600, 600],
-  );
-  view.registry.handled.fill(1);
-  assert.deepEqual(
-    [1, 2, undefined].map((cores) => earliestMs(cores)),
-    [600, 300, 300],
-  );
-  assert.equal(earliestMs(1, { ttlMs: 500 }), 250);
-  assert.isBelow(earliestMs(1, { hold: false }), 100);
-  assert.isBelow(earliestMs(1, { agents: agents.subarray(0, 300) }), 100);
-});
-
-describe("workers that are cold or short of processor time", () => {
-  function fleet() {
-    const plan = planThreads(
-      { sectors: 32, clustersPerSector: 20, agentsPerCluster: 30, classes: { CLASS_A_EDGE: 1 } },
-      2,
-      1_048_576,
-    );
     const view = viewMemory(plan, 0, 1);
-    view.registry.flags.fill(FLAG_LATENCY_REPORTED);
     const forecasts = new Forecasts(plan, view, []);
     const question = {
       agents: Int32Array.from({ length: 19_200 }, (_, agent) => agent),
@@ -98,45 +62,55 @@ describe("workers that are cold or short of processor time", () => {
       windowMs: 100,
       ttlMs: Number.POSITIVE_INFINITY,
     };
+    const earliestMs = (more) => forecasts.earliestQuorumMs({ ...question, ...more });
+    const leadMs = earliestMs({ agents: question.agents.subarray(0, 1) });
     return {
-      main: view.threadDoubles[0],
-      worker: view.threadDoubles[2],
+      view,
       question,
-      earliestMs: (more) => forecasts.earliestQuorumMs({ ...question, ...more }),
+      earliestMs,
+      /** The part of it that is for the workers. */
+      workMs: (more) => earliestMs(more) - leadMs,
       forecast: (atMs) => forecasts.forecast(question, atMs, 0, new Int32Array()),
     };
   }
 
-  test("get a later T, by the time that their work takes longer", () => {
-    const { main, worker, earliestMs, question } = fleet();
-    const few = { agents: question.agents.subarray(0, 10) };
-    const [warmMs, fewMs] = [earliestMs(), earliestMs(few)];
-    main[CONTROL_CONTENTION_F64] = 1;
-    assert.closeTo(earliestMs(), 2 * warmMs, 20);
-    assert.closeTo(earliestMs(few), fewMs + 12, 1);
-    const workMs = earliestMs() - warmMs;
-    worker[CONTROL_COLDNESS_F64] = 1;
-    // Twice as long for the other processes, and three times that while cold.
-    assert.closeTo(earliestMs(), warmMs + (2 * 3 - 1) * workMs, 1);
-    main[CONTROL_CONTENTION_F64] = 0;
-    worker[CONTROL_COLDNESS_F64] = 0;
-    assert.equal(earliestMs(), warmMs);
+  test("allows for the slowest worker's measured time, with the margin", () => {
+    const { view, workMs, question } = fleet();
+    view.workMs.fill(0.01);
+    assert.closeTo(workMs(), WORK_MARGIN * 96, 3);
+    view.workMs.fill(0.1, 9600);
+    assert.closeTo(workMs(), WORK_MARGIN * 960, 3);
+    assert.closeTo(workMs({ agents: question.agents.subarray(0, 100) }), WORK_MARGIN, 0.1);
   });
 
-  test("do not move T past half of the caller's timeout or time to live", () => {
-    const { main, earliestMs } = fleet();
-    const warmMs = earliestMs();
-    main[CONTROL_CONTENTION_F64] = 7;
-    assert.equal(earliestMs({ timeoutMs: 2000 }), 1000);
-    assert.equal(earliestMs({ ttlMs: 3000 }), 1500);
-    assert.equal(earliestMs({ timeoutMs: 700 }), warmMs);
+  test("is later if the workers share a core, or other processes take it", () => {
+    const [own, shared] = [fleet(2), fleet(1)];
+    assert.closeTo(shared.workMs(), 2 * own.workMs(), 3);
+    own.view.threadDoubles[0][CONTROL_CONTENTION_F64] = 1;
+    assert.closeTo(own.workMs(), shared.workMs(), 12);
   });
 
-  test("are forecast to miss a T that warm ones make, and to make the earliest", () => {
-    const { main, forecast } = fleet();
+  test("scales with the speed of the workers' start until they have measured", () => {
+    const { view, workMs } = fleet();
+    const [fastMs, slowMs] = [100, 500].map((startMs) => {
+      view.threadDoubles[1][CONTROL_START_MS_F64] = startMs;
+      return workMs();
+    });
+    assert.closeTo(slowMs / fastMs, 5, 0.1);
+  });
+
+  test("leaves the window within the caller's timeout or time to live", () => {
+    const { view, earliestMs } = fleet();
+    view.workMs.fill(1);
+    assert.equal(earliestMs({ timeoutMs: 2000 }), 1900);
+    assert.equal(earliestMs({ ttlMs: 3000, windowMs: 2500 }), 1500);
+  });
+
+  test("is forecast to have its quorum, unlike a T that only faster workers make", () => {
+    const { view, forecast } = fleet();
     const { arrivalMs, quorumProbability } = forecast(undefined);
     assert.isAbove(quorumProbability, 0.99);
-    main[CONTROL_CONTENTION_F64] = 3;
+    view.workMs.fill(0.1);
     assert.isBelow(forecast(arrivalMs).quorumProbability, 0.01);
     assert.isBelow(forecast(arrivalMs).expectedReady, 19_200 / 2);
     assert.isAbove(forecast(undefined).quorumProbability, 0.99);

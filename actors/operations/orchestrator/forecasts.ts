@@ -12,11 +12,7 @@ import {
   expectedReady,
   quorumProbability,
 } from "../../../coordination/planning/schedule.ts";
-import {
-  localWorkMs,
-  remoteWorkMs,
-  WAKE_MS,
-} from "../../../coordination/planning/worker-capacity.ts";
+import { WORK_MARGIN } from "../../../coordination/planning/worker-speed.ts";
 import { probabilityAt } from "../../../coordination/prediction/margin-curve.ts";
 import type { Load, Predictor } from "../../../coordination/prediction/prediction.ts";
 import { PRESENT, UNCONFIRMED } from "../../../coordination/registry/presence.ts";
@@ -26,26 +22,21 @@ import {
 } from "../../../coordination/registry/registry.ts";
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
+import { diskTimesOf } from "../../thread/disk-times.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
-import { workerSlowdown } from "../../thread/slowdown.ts";
-import {
-  LeadTimes,
-  outstandingWork,
-  queuedWork,
-  waitsOnlyForWorker,
-} from "../sector/lead-times.ts";
+import { contentionOf, workerTimeMs } from "../../thread/worker-time.ts";
+import { isUsuallyInTime, LeadTimes, outstandingWork, queuedWork } from "../sector/lead-times.ts";
 import { type TimedAction, timedActionOf } from "../sector/timed-action.ts";
-import type { GatherSettings, OperationPlan } from "./operation-plan.ts";
+import { changes, type GatherSettings, type OperationPlan } from "./operation-plan.ts";
 import { countSkips, endedReason, type Skip, skipPlan, unroutable } from "./skips.ts";
 
-/** Dispatch overhead of an operation before lead times count, ms: a fixed part, and a part per agent. */
+/** Main's time to send an operation, before lead times count, ms: a fixed part, and a part per agent. */
 const DISPATCH_MS = 2;
 const DISPATCH_MS_AN_AGENT = 1e-4;
-/** The part per named agent, all of which get their message at once. */
-const DISPATCH_MS_A_NAMED_AGENT = 5e-3;
-
-/** The most time that is allowed for slow workers, ms. */
-const MAX_WORKER_DELAY_MS = 10_000;
+/** The time for which a thread waits for a core that another process has, ms: a few of the scheduler's time slices. */
+const WAKE_MS = 10;
+/** Syncs until an operation is on disk: one that is running, and its own. */
+const SYNCS_TO_STORE = 2;
 
 const MEASURED = FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED;
 
@@ -70,6 +61,8 @@ export interface Question extends Pick<OperationPlan, "readyBy" | "weight" | "pa
   readonly ttlMs: number;
   /** The timeout that the caller has chosen, ms. */
   readonly timeoutMs?: number | undefined;
+  /** Whether the operation is journaled, if the mesh has a data directory. */
+  readonly isStored?: boolean;
 }
 
 /**
@@ -111,25 +104,6 @@ export class Forecasts {
   }
 
   /**
-   * How much later this node's workers get to the last of the agents because they are cold or short of processor time,
-   * ms. It is 0 for warm workers on an idle machine.
-   */
-  workerDelayMs({ agents, hold, payload }: Pick<Question, "agents" | "hold" | "payload">): number {
-    const slowdown = workerSlowdown(this.#view);
-    if (slowdown === 1) return 0;
-    const isAction = hold === true && timedActionOf(this.#view.names, payload) !== undefined;
-    const workMs = WAKE_MS + dispatchMs(agents.length, isAction) + this.#turnsMs(agents);
-    return Math.min(MAX_WORKER_DELAY_MS, (slowdown - 1) * workMs);
-  }
-
-  /** The time that warm workers need for one turn of each of this node's fixed agents among `agents`, ms. */
-  #turnsMs(agents: Int32Array): number {
-    return (
-      remoteWorkMs(this.#plan, this.#view, agents) + localWorkMs(this.#plan, this.#view, agents)
-    );
-  }
-
-  /**
    * Predicts the outcome with T at `arrivalMs`, listing at most `limit` skipped agents. `shut` are selected agents that
    * the routes exclude.
    */
@@ -148,7 +122,7 @@ export class Forecasts {
     const unreachable = unroutable(this.#view, shut);
     const slow: (Skip & { readonly wouldNeedMs: number })[] = [];
     const inWindow: number[] = [];
-    const delayMs = this.workerDelayMs(question);
+    const delayMs = workerTimeMs(this.#plan, this.#view, agents);
     let byT = 0;
     for (let i = 0; i < agents.length; i++) {
       const isLate = leads[i] > availableMs;
@@ -158,11 +132,11 @@ export class Forecasts {
         unreachable.push({ agent, reason: ended });
         continue;
       }
-      const isHeldUp =
-        arrivalMs === undefined && waitsOnlyForWorker(this.#view.registry, agent, availableMs);
+      const isSent =
+        arrivalMs === undefined && isUsuallyInTime(this.#view.registry, agent, availableMs);
       if (
         isInVain ||
-        (isLate && !isHeldUp && this.#isSkipped(agent, question, leads[i], availableMs))
+        (isLate && !isSent && this.#isSkipped(agent, question, leads[i], availableMs))
       ) {
         slow.push({
           agent,
@@ -177,7 +151,7 @@ export class Forecasts {
         inWindow.push(0);
         continue;
       }
-      // It is sent at its lead time, not immediately, so it has only the lead time and the window. Slow workers get to
+      // It is sent at its lead time, not immediately, so it has only the lead time and the window. The workers get to
       // the agents one after another, and may leave it less.
       const hasMs = Math.min(leads[i], availableMs - (delayMs * (i + 1)) / agents.length);
       byT += hasMs < leads[i] ? this.#probabilityReady(agent, hasMs, question) : question.readyBy;
@@ -354,7 +328,7 @@ export class Forecasts {
   }
 
   #earliest(question: Question, leads: Float64Array): number {
-    const { agents, nowMs, quorum, isOfSelected, hold, ttlMs } = question;
+    const { agents, nowMs, quorum, isOfSelected, ttlMs, windowMs } = question;
     const { registry } = this.#view;
     const machines = new Float64Array(leads.length);
     let count = 0;
@@ -368,23 +342,21 @@ export class Forecasts {
       devicesMs,
       Math.min(connectionWaitMs(this.#view, agents), ttlMs / 2),
     );
-    const sendMs = dispatchMs(agents.length, this.#action !== undefined) + socketsMs;
+    const sendMs = DISPATCH_MS + agents.length * DISPATCH_MS_AN_AGENT;
     // Even with a quorum of 0, choose a T at which one agent can be READY. Where skips count against the quorum, a T
     // that skips as many agents as it allows would leave no room for one that is late.
     const share = isOfSelected ? 1 : Math.max(quorum, 1 / counted.length);
-    // Only agents that hold can be sent to early, which spreads the work over the time until T.
-    const workMs = hold === true ? this.#turnsMs(agents) : 0;
+    const readyMs = earliestArrivalMs(nowMs, counted, share) + sendMs;
+    const workMs =
+      WORK_MARGIN * workerTimeMs(this.#plan, this.#view, agents) +
+      WAKE_MS * contentionOf(this.#view);
+    const disk = question.isStored === true ? diskTimesOf(this.#plan) : undefined;
+    const storedMs = nowMs + SYNCS_TO_STORE * (disk?.syncMs(nowMs) ?? 0);
     // A late act is better than an expired one.
-    const leastMs = Math.min(workMs, ttlMs / 2);
-    const warmMs = Math.max(earliestArrivalMs(nowMs, counted, share) + sendMs, nowMs + leastMs);
-    const latestMs = nowMs + Math.min(ttlMs, question.timeoutMs ?? ttlMs) / 2;
-    return Math.max(warmMs, Math.min(warmMs + this.workerDelayMs(question), latestMs));
+    const limitMs = Math.min(ttlMs, question.timeoutMs ?? ttlMs);
+    const latestMs = nowMs + Math.max(limitMs / 2, limitMs - windowMs);
+    return Math.max(readyMs + socketsMs, Math.min(Math.max(readyMs + workMs, storedMs), latestMs));
   }
-}
-
-/** The overhead of an operation on `agents` agents before lead times count, ms. `isAction`: they are named agents. */
-function dispatchMs(agents: number, isAction: boolean): number {
-  return DISPATCH_MS + agents * (isAction ? DISPATCH_MS_A_NAMED_AGENT : DISPATCH_MS_AN_AGENT);
 }
 
 /** The forecast input for a planned operation and its agents. */
@@ -405,6 +377,7 @@ export function questionOf(
     windowMs,
     ttlMs,
     timeoutMs: isTimeoutChosen ? timeoutMs : undefined,
+    isStored: changes(plan),
     quorum: thresholds.requiredReadyRate,
     isOfSelected: thresholds.quorumOf === "selected",
   };

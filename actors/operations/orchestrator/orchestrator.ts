@@ -21,7 +21,7 @@ import { CONTROL_ARRIVAL_F64 } from "../../../mailbox/layout.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { pauseOn } from "../../../platform/promises.ts";
-import { workerSlowdown } from "../../thread/slowdown.ts";
+import { slowdownOf, workerTimeMs } from "../../thread/worker-time.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { questionOf } from "./forecasts.ts";
@@ -55,6 +55,7 @@ import { type OnCounting, withProgressReports } from "./progress-reports.ts";
 import { readCarried } from "./resumed-operation.ts";
 import type { GatherAbout } from "./scatter-gather.ts";
 import { limitSectorTier, sectorTierMs } from "./sector-tier.ts";
+import { withShortfall } from "./shortfall.ts";
 import { skipStreakLog } from "./skip-streaks.ts";
 import { countSkips, type Skip, skippedBySectors, unroutable } from "./skips.ts";
 
@@ -401,7 +402,7 @@ export class Orchestrator {
           quorumMs,
           resume: async (options) => conclude([await resume(options, false)])[0].outcome,
         };
-        const outcome = gatherOutcome([ended], facts);
+        const outcome = this.#outcomeOf(attempt, ended, facts);
         const nobody = isNobody
           ? this.#noRecipientsError(attempt, ended, facts.skippedBy)
           : undefined;
@@ -429,10 +430,30 @@ export class Orchestrator {
     });
   }
 
-  #tierMs({ plan, agents }: Attempt, { deadlineMs }: GatherPlan): number {
-    const { thread, forecasts } = this.#ports;
-    const delayMs = forecasts.workerDelayMs({ ...plan, agents });
-    return sectorTierMs(workerSlowdown(thread.view), delayMs, deadlineMs - thread.refreshClock());
+  #tierMs({ agents }: Attempt, { deadlineMs }: GatherPlan): number {
+    const { thread } = this.#ports;
+    const { plan, view } = thread;
+    const workMs = workerTimeMs(plan, view, agents);
+    return sectorTierMs(slowdownOf(plan, view), workMs, deadlineMs - thread.refreshClock());
+  }
+
+  /** The result of an attempt, with the cause of a quorum that it has missed for lack of time. */
+  #outcomeOf(
+    { plan, settings, agents }: Attempt,
+    gather: Gather,
+    facts: OutcomeFacts,
+  ): GatherResult {
+    const { forecasts, thread } = this.#ports;
+    const outcome = gatherOutcome([gather], facts);
+    const forecastMs = (): number => {
+      const { nowMs } = thread;
+      const unlimited = { ttlMs: Number.POSITIVE_INFINITY, timeoutMs: undefined };
+      const question = { ...questionOf(plan, settings, agents, nowMs), ...unlimited };
+      return forecasts.earliestQuorumMs(question) - nowMs;
+    };
+    const { quorumOf } = settings.thresholds;
+    const quorum = withShortfall(outcome, { gather, quorumOf }, thread, forecastMs);
+    return Object.assign(outcome, { quorum });
   }
 
   #onGatherEnded({ settings }: Attempt, gather: Gather): void {

@@ -3,17 +3,17 @@ import { CONTROL_EPOCH, CONTROL_STATE, ThreadState } from "../../../mailbox/layo
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { MeshPlan } from "../../thread/memory.ts";
 
-/** How long the sectors of a wave may take to confirm, if the workers are warm and the machine is idle, ms. */
+/** How long the sectors of a wave may take to confirm, if each worker has a core and little work, ms. */
 const TIER_MS = 200;
 /** How often to check whether a replacement worker is up, ms. */
 const LOOK_MS = 10;
 
 /**
- * How long the sectors of a wave may take to confirm, ms. It grows with the workers' `slowdown`, and by the `delayMs`
- * that T allows for them. It does not grow beyond `leftMs`, after which the wave would end as a plain timeout.
+ * How long the sectors of a wave may take to confirm, ms. It grows with the workers' `slowdown`, and by the `workMs`
+ * that they need for the wave. It does not grow beyond `leftMs`, after which the wave would end as a plain timeout.
  */
-export function sectorTierMs(slowdown: number, delayMs: number, leftMs: number): number {
-  return Math.max(TIER_MS, Math.min(TIER_MS * slowdown + delayMs, leftMs));
+export function sectorTierMs(slowdown: number, workMs: number, leftMs: number): number {
+  return Math.max(TIER_MS, Math.min(TIER_MS * slowdown + workMs, leftMs));
 }
 
 /**

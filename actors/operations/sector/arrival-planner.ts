@@ -1,5 +1,4 @@
 import { proportionOf, weightOf } from "../../../api/actor/behavior.ts";
-import { ColdStart } from "../../../coordination/planning/cold-start.ts";
 import { ConnectionTurns } from "../../../coordination/planning/connection-wait.ts";
 import {
   DEVICE_MARGIN_MS,
@@ -7,20 +6,14 @@ import {
   isDeviceRow,
 } from "../../../coordination/planning/device-traffic.ts";
 import { ReleaseCalendar } from "../../../coordination/planning/release-calendar.ts";
-import { coldnessAfter } from "../../../coordination/planning/slowdown.ts";
 import { StallAllowance } from "../../../coordination/planning/stall-allowance.ts";
-import {
-  remoteSendsPerMs,
-  SENDS_PER_MS,
-  WAKE_MS,
-} from "../../../coordination/planning/worker-capacity.ts";
+import { WORK_MARGIN } from "../../../coordination/planning/worker-speed.ts";
 import type { Load, Observation } from "../../../coordination/prediction/prediction.ts";
-import { FLAG_LATENCY_REPORTED } from "../../../coordination/registry/registry.ts";
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
-import { CONTROL_COLDNESS_F64, SLOT_FRAME } from "../../../mailbox/layout.ts";
+import { SLOT_FRAME } from "../../../mailbox/layout.ts";
 import {
   OperationFlag,
   ROW_CONFIDENCE,
@@ -34,16 +27,23 @@ import type { TurnTimings } from "../../hooks.ts";
 import type { PayloadReader } from "../../messaging/payload-reader.ts";
 import type { SharedPayloads } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import { contentionOf } from "../../thread/slowdown.ts";
 import { longestStallMs } from "../../thread/stalls.ts";
+import { slowdownOf, unmeasuredWorkMs } from "../../thread/worker-time.ts";
 import type { TurnRunner } from "../../turns/turn-runner.ts";
-import { KNOWN, LeadTimes, queuedWork, waitsOnlyForWorker } from "./lead-times.ts";
+import { isUsuallyInTime, LeadTimes, queuedWork } from "./lead-times.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 import { SelfReportedTiming } from "./self-reported-timing.ts";
 import { type TimedAction, timedActionOf } from "./timed-action.ts";
+import { WorkMeter } from "./work-meter.ts";
 
 /** How much earlier a large operation's messages are sent, ms. A short stall then delays no act. */
 const LARGE_MARGIN_MS = 50;
+
+/** Until an agent has been measured, its send gets this many times its expected work, if T allows it. */
+const UNMEASURED_SPACING = 3;
+
+/** Sends that find no time leave within this share of the time until they are due, so that slow agents are still first. */
+const OVERBOOKED_SHARE = 0.05;
 
 /** The lead time of an action that has no `prepare` or is not measured yet, if T allows it, ms. */
 const EARLY_MS = 30_000;
@@ -73,14 +73,12 @@ export class ArrivalPlanner implements TurnTimings {
   // Fractions from the start, so that V8 need not change these objects' layout during the first operation.
   readonly #load: Load = { tMs: 0.5, weight: 0.5, queuedWork: 0.5 };
   readonly #observation: Observation = { tMs: 0.5, weight: 0.5, queuedWork: 0.5, delayMs: 0.5 };
-  readonly #calendar = new ReleaseCalendar(SENDS_PER_MS);
-  readonly #remoteCalendar: ReleaseCalendar;
+  readonly #calendar = new ReleaseCalendar();
   #deviceCalendar: ReleaseCalendar | undefined;
-  /** The operation that has filled that calendar, which each further device would search in vain. */
-  #overbooked = -1;
+  /** By operation. */
+  readonly #meters = new Map<number, WorkMeter>();
   readonly #connectionTurns = new ConnectionTurns();
   readonly #allowance = new StallAllowance();
-  readonly #coldStart = new ColdStart();
   /** The agents' self-reported timings. */
   readonly selfReported: SelfReportedTiming;
   /** Called after an operation with each agent, other than a person, that it skipped as too slow. */
@@ -94,7 +92,6 @@ export class ArrivalPlanner implements TurnTimings {
     this.#payloads = payloads;
     this.#payloadReader = payloadReader;
     this.#turnRunner = turnRunner;
-    this.#remoteCalendar = new ReleaseCalendar(remoteSendsPerMs(thread.plan));
     this.selfReported = new SelfReportedTiming(thread, this);
   }
 
@@ -102,7 +99,21 @@ export class ArrivalPlanner implements TurnTimings {
   begin(): void {
     const { plan, view } = this.#thread;
     this.#leads = new LeadTimes(plan, view, view.thread);
-    this.selfReported.begin(this.#leads.from, this.#leads.to);
+    const { from, to } = this.#leads;
+    this.selfReported.begin(from, to);
+    // This thread has compiled none of the code with which its predecessor measured them.
+    const firstMs = unmeasuredWorkMs(view, view.thread);
+    for (let agent = from; agent < to; agent++)
+      if (view.workMs[agent] > 0) view.workMs[agent] = Math.max(view.workMs[agent], firstMs);
+  }
+
+  /** Starts to measure the work of a part with a T, whose agents are planned next. {@link closed} ends that. */
+  beginPart(part: SectorOperation): void {
+    const meter =
+      this.#meters.get(part.operation) ?? new WorkMeter(this.#thread, this.#turnRunner.times);
+    this.#meters.set(part.operation, meter);
+    meter.parts++;
+    part.meter = meter;
   }
 
   /** The number of the agent's timing samples. */
@@ -140,9 +151,7 @@ export class ArrivalPlanner implements TurnTimings {
     const isLate = ownMs > availableMs;
     const isSkipped =
       isLate &&
-      !(
-        part.has(OperationFlag.EARLIEST) && waitsOnlyForWorker(view.registry, agent, availableMs)
-      ) &&
+      !(part.has(OperationFlag.EARLIEST) && isUsuallyInTime(view.registry, agent, availableMs)) &&
       leads.isSkipped({ agent, action, q, leadMs: ownMs, availableMs, nowMs });
     leads.planned(agent, action, isSkipped);
     if (isSkipped) return Number.POSITIVE_INFINITY;
@@ -184,37 +193,31 @@ export class ArrivalPlanner implements TurnTimings {
   }
 
   /**
-   * An agent that holds loses nothing by an early message. So a large operation is sent early, by a thread that is cold
-   * or short of processor time even more so, and a device is sent to at once if there is no time for its margin.
+   * Finds the time at which the thread can take a send that is due at `plannedMs`. An agent that holds loses nothing by an
+   * early message, so a large operation leaves a margin, and a device is sent to at once if there is no time for its own.
    */
   #reserve(part: SectorOperation, agent: number, plannedMs: number): number {
     const { view, plan, nowMs } = this.#thread;
-    if (!part.holds) return this.#calendar.reserve(plannedMs, nowMs);
-    const contention = contentionOf(view);
+    const slowdown = slowdownOf(plan, view);
     const dueInMs = Math.max(0, plannedMs - nowMs);
-    const isLarge = part.has(OperationFlag.LARGE);
-    const idleMarginMs = isLarge ? LARGE_MARGIN_MS : 0;
-    const marginMs = Math.min(idleMarginMs + contention * (idleMarginMs + WAKE_MS), dueInMs);
-    const coldMs = this.#coldStart.earlierMs(part.operation, dueInMs, isLarge);
-    const dueMs = plannedMs - Math.max(marginMs, coldMs);
-    if (!isDeviceRow(view.topology, view.registry, agent)) {
-      const isRemote = (view.registry.flags[agent] & FLAG_LATENCY_REPORTED) !== 0;
-      const calendar = isRemote ? this.#remoteCalendar : this.#calendar;
-      return calendar.reserve(dueMs, nowMs, dueMs, 1 + contention);
+    const marginMs = part.has(OperationFlag.LARGE) ? LARGE_MARGIN_MS * slowdown : 0;
+    const dueMs = plannedMs - Math.min(marginMs, dueInMs);
+    if (part.holds && isDeviceRow(view.topology, view.registry, agent)) {
+      this.#deviceCalendar ??= new ReleaseCalendar();
+      const earlyMs = dueMs - (part.arrivalMs - dueMs) / 2 - DEVICE_MARGIN_MS;
+      const socketMs = (plan.threads - 1) / DEVICES_PER_MS;
+      return this.#deviceCalendar.reserve(earlyMs, socketMs, nowMs, Math.min(dueMs, nowMs));
     }
-    this.#deviceCalendar ??= new ReleaseCalendar(Math.ceil(DEVICES_PER_MS / (plan.threads - 1)));
-    const earlyMs = dueMs - (part.arrivalMs - dueMs) / 2 - DEVICE_MARGIN_MS;
-    const atOnceMs = Math.min(dueMs, nowMs);
-    if (part.operation === this.#overbooked) return atOnceMs;
-    const sendAtMs = this.#deviceCalendar.reserve(earlyMs, nowMs, atOnceMs);
-    if (sendAtMs === atOnceMs && earlyMs > nowMs + DEVICE_MARGIN_MS)
-      this.#overbooked = part.operation;
-    return sendAtMs;
+    const spacing = part.holds && view.workMs[agent] === 0 ? UNMEASURED_SPACING : 1;
+    const workMs = spacing * WORK_MARGIN * slowdown * (part.meter as WorkMeter).expectedMs(agent);
+    const overbookedMs = Math.min(dueMs, nowMs + OVERBOOKED_SHARE * dueInMs);
+    return this.#calendar.reserve(dueMs, workMs, nowMs, overbookedMs);
   }
 
   /** Records a send: its deviation from the plan, and the agent's queue at that moment. */
   released(part: SectorOperation, bit: number, nowMs: number): void {
     if (part.rows === undefined || part.arrivalMs === 0) return;
+    part.meter?.sample();
     const errorMs = nowMs - (part.arrivalMs - part.at(bit, ROW_LEAD));
     part.row(bit, ROW_RELEASE_ERROR, errorMs);
     const load = this.#loadOf(part, part.firstAgent + bit);
@@ -223,8 +226,12 @@ export class ArrivalPlanner implements TurnTimings {
 
   /** Records an arrival: the agent is READY or in CONFLICT. */
   arrived(part: SectorOperation, bit: number, nowMs: number): void {
-    const extras =
-      part.arrivalMs > 0 ? this.#cells.cellOf(part.firstAgent + bit)?.extras : undefined;
+    const agent = part.firstAgent + bit;
+    const cell = part.arrivalMs > 0 ? this.#cells.cellOf(agent) : undefined;
+    const extras = cell?.extras;
+    // A named agent may be READY without a turn.
+    const hasTurn = cell?.slot === part.slot;
+    part.meter?.answered(agent, hasTurn ? this.#thread.runQueue.turnMs[agent] : 0);
     const readyMs = extras?.readyMs ?? nowMs;
     // Of a remote system that has waited for T and gives no time, it is known only that it was READY by then.
     part.row(
@@ -234,18 +241,30 @@ export class ArrivalPlanner implements TurnTimings {
     );
     if (part.arrivalMs === 0 || Number.isNaN(readyMs)) return;
     const othersMs = nowMs - readyMs + (extras?.queue?.totalMs(nowMs) ?? 0);
-    this.#learn(part, bit, nowMs - othersMs, Math.max(0, this.#turnRunner.times.lastMs - othersMs));
+    this.#learn(part, bit, othersMs, hasTurn);
   }
 
-  /** The agent ran out of time, with or without a turn. The elapsed time is learned as a lower bound. */
-  gaveUp(part: SectorOperation, bit: number, nowMs: number): void {
-    if (part.arrivalMs > 0) this.#learn(part, bit, nowMs, undefined);
+  /** The agent ran out of time, with or without a turn, after waiting `queuedMs` for a connection. */
+  gaveUp(part: SectorOperation, bit: number, queuedMs: number): void {
+    if (part.arrivalMs > 0) this.#learn(part, bit, queuedMs, false);
   }
 
-  /** Updates the stall allowance from the number of late agents in a finished part, whatever the cause. */
+  /** Learns from a part that has ended or was withdrawn. */
   closed(part: SectorOperation): void {
+    const { meter } = part;
+    if (meter === undefined) return;
+    part.meter = undefined;
+    if (--meter.parts === 0) this.#meters.delete(part.operation);
+    if (part.hasLeft) return;
+    meter.learn(part);
+    this.#observeLateness(part);
+    this.#reportTooSlow(part);
+  }
+
+  /** Updates the stall allowance from the number of late agents, whatever the cause. */
+  #observeLateness(part: SectorOperation): void {
     const { rows, stride } = part;
-    if (rows === undefined || part.arrivalMs === 0) return;
+    if (rows === undefined) return;
     let all = 0;
     let late = 0;
     for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1)) {
@@ -256,13 +275,7 @@ export class ArrivalPlanner implements TurnTimings {
       if (!(rows[at + ROW_READY_ERROR] <= 0)) late++;
     }
     const { from, to } = this.#leads as LeadTimes;
-    const whole = to - from;
-    this.#allowance.observe(late, all, 1 - part.readyBy, all / whole);
-    this.#coldStart.finished(all / whole);
-    const { controlDoubles } = this.#thread.view;
-    const coldness = controlDoubles[CONTROL_COLDNESS_F64];
-    controlDoubles[CONTROL_COLDNESS_F64] = coldnessAfter(coldness, all / whole);
-    this.#reportTooSlow(part);
+    this.#allowance.observe(late, all, 1 - part.readyBy, all / (to - from));
   }
 
   #reportTooSlow(part: SectorOperation): void {
@@ -276,30 +289,41 @@ export class ArrivalPlanner implements TurnTimings {
     }
   }
 
-  /** `turnMs` is the agent's own time in the turn, where it has completed one. */
-  #learn(part: SectorOperation, bit: number, nowMs: number, turnMs: number | undefined): void {
+  /**
+   * Learns the agent's own delay, which leaves out its wait for the worker, and `othersMs` of waiting for a connection or
+   * for T. Unless it `hasAnswered` in a turn, that delay is only a lower bound.
+   */
+  #learn(part: SectorOperation, bit: number, othersMs: number, hasAnswered: boolean): void {
     const releaseError = part.at(bit, ROW_RELEASE_ERROR);
     // The send time is unknown: it was sent by a previous worker, or never.
     if (Number.isNaN(releaseError)) return;
+    const { view, nowMs } = this.#thread;
+    const { times } = this.#turnRunner;
     const sentMs = part.arrivalMs - part.at(bit, ROW_LEAD) + releaseError;
     const agent = part.firstAgent + bit;
-    if (this.samples(agent) >= KNOWN && this.#coldStart.distorts(part.operation)) return;
     const queuedWork = part.loads?.[bit] ?? 0;
-    const { threadDoubles } = this.#thread.view;
-    const isAlone = turnMs !== undefined && queuedWork === 0;
-    const waitedMs = isAlone
-      ? nowMs - sentMs - turnMs
-      : longestStallMs(threadDoubles, sentMs, nowMs);
-    const delayMs = this.#deviceDelayMs(part, agent) || nowMs - sentMs;
+    const turnMs = hasAnswered ? Math.max(0, times.lastElapsedMs - othersMs) : 0;
+    const sinceSendMs = nowMs - othersMs - sentMs;
+    let ownMs = turnMs;
+    if (queuedWork > 0 || !hasAnswered) {
+      // A backlog of the worker may have been the agent's own, of turns like this one.
+      const unstalledMs = sinceSendMs - longestStallMs(view.threadDoubles, sentMs, nowMs);
+      ownMs = Math.max(unstalledMs, Math.min(sinceSendMs, (1 + queuedWork) * turnMs));
+    }
+    const delayMs = this.#deviceDelayMs(part, agent) || ownMs;
+    // An awaited call may have waited for another agent's worker.
+    const doubtfulMs = hasAnswered ? Math.min(delayMs, times.lastElapsedMs - times.lastMs) : 0;
     const action = this.#actionAt(part, agent);
     if (action === undefined) {
+      const weight = this.#weightAt(part, agent);
+      if (!hasAnswered && !this.#isUnderestimated(agent, delayMs, weight)) return;
       if (queuedWork === 0) this.selfReported.seen(agent, "operation", delayMs);
-      this.observe(agent, delayMs, this.#weightAt(part, agent), queuedWork, waitedMs);
-    } else if (action.prepares && (queuedWork === 0 || turnMs !== undefined)) {
+      this.observe(agent, delayMs, weight, queuedWork, doubtfulMs);
+    } else if (action.prepares && (hasAnswered || (queuedWork === 0 && delayMs > WAITED_MS))) {
       // Behind other calls, only its own turn says anything about the action.
-      const seen = this.#seen(queuedWork === 0 ? delayMs : (turnMs as number), 1, 0);
-      const ownMs = Math.min(delayMs, turnMs ?? delayMs - waitedMs);
-      this.#leads?.observeAction(agent, action, seen, ownMs);
+      const actionMs = queuedWork === 0 ? delayMs : turnMs;
+      const sureMs = Math.max(0, actionMs - doubtfulMs);
+      this.#leads?.observeAction(agent, action, this.#seen(actionMs, 1, 0), sureMs);
     }
   }
 
@@ -364,8 +388,8 @@ export class ArrivalPlanner implements TurnTimings {
   }
 
   /**
-   * Notes that an agent was READY `delayMs` after a message of `weight` was sent to it, of which it waited `waitedMs`
-   * for its worker.
+   * Notes that an agent was READY `delayMs` after a message of `weight` was sent to it, of which it may have waited
+   * `waitedMs` for a worker.
    */
   observe(agent: number, delayMs: number, weight: number, queuedWork: number, waitedMs = 0): void {
     if (!this.#covers(agent)) return;

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { createPredictor } from "../../../coordination/prediction/prediction.ts";
 import { observeProcessing, reportLatency } from "../../../coordination/registry/profile.ts";
 import { createRegistry, registryBytes } from "../../../coordination/registry/registry.ts";
-import { queuedWork, waitsOnlyForWorker } from "./lead-times.ts";
+import { isUsuallyInTime, queuedWork } from "./lead-times.ts";
 
 const BARE = { tMs: 0, weight: 1, queuedWork: 0 };
 
@@ -26,7 +26,7 @@ test("an unmeasured agent's queued work is estimated from its own turns, not fro
   expect(work(3)).toBe(13);
 });
 
-test("only a measured agent in this process whose own work fits is said to wait for its worker", () => {
+test("only a measured agent in this process whose own work fits is usually in time", () => {
   const registry = createRegistry(new ArrayBuffer(registryBytes(5)), 5);
   const [fast, slow, backlogged, remote, unmeasured] = [0, 1, 2, 3, 4];
   for (const agent of [fast, backlogged, remote]) observeProcessing(registry, agent, 1);
@@ -34,5 +34,5 @@ test("only a measured agent in this process whose own work fits is said to wait 
   registry.queueDepth[backlogged] = 200;
   reportLatency(registry, remote, 1);
   const agents = [fast, slow, backlogged, remote, unmeasured];
-  expect(agents.filter((agent) => waitsOnlyForWorker(registry, agent, 100))).toEqual([fast]);
+  expect(agents.filter((agent) => isUsuallyInTime(registry, agent, 100))).toEqual([fast]);
 });

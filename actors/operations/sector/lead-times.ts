@@ -1,8 +1,10 @@
 /** Lead times, and the rule for skipping an agent. A worker plans with them, and main forecasts with the same code. */
+import { arrivalColumns } from "../../../coordination/prediction/arrival-columns.ts";
 import {
   ActionEstimates,
   type Estimates,
   Evidence,
+  forgetArrivals,
 } from "../../../coordination/prediction/estimates.ts";
 import {
   createPredictor,
@@ -38,6 +40,8 @@ const UNLADEN: Load = { tMs: 0, weight: 1, queuedWork: 0 };
 const OWN_DELAY_MARGIN = 1.5;
 /** Decay of that longest delay per measurement. */
 const OWN_DELAY_KEPT = 31 / 32;
+/** A lead time of more than this many times that delay is learned again from scratch. */
+const UNFOUNDED_FACTOR = 4;
 /** Mean deviations above the median within which nearly all turns of an agent end. */
 const SURE_SPREADS = 2;
 /** A delay up to this may be just a garbage collection or a descheduled thread, ms. */
@@ -67,15 +71,10 @@ export function openPredictor(plan: MeshPlan, view: ThreadView, thread: number):
 }
 
 /**
- * Whether an agent in this process needs less than `availableMs` for its own work. If its lead time is longer all the
- * same, the rest is time spent waiting for its worker. The earliest T of a quorum always leaves out the agents that
- * were last in their worker's queue, so they are sent to at once instead of being skipped.
+ * Whether an agent in this process usually needs less than `availableMs`. The earliest T of a quorum is too early for the
+ * widest margins, and such an agent is sent to at once instead of being skipped.
  */
-export function waitsOnlyForWorker(
-  registry: Registry,
-  agent: number,
-  availableMs: number,
-): boolean {
+export function isUsuallyInTime(registry: Registry, agent: number, availableMs: number): boolean {
   const flags = registry.flags[agent] & (FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED);
   if (flags !== FLAG_PROCESSING_MEASURED) return false;
   return registry.processingMs[agent] * (1 + outstandingWork(registry, agent)) < availableMs;
@@ -131,6 +130,8 @@ export class LeadTimes {
   readonly #actions: ActionEstimates;
   readonly #registry: Registry;
   readonly #freshMs: number;
+  /** Discards an agent's general estimate; undefined for the simpler predictors. */
+  readonly #forget: ((index: number) => void) | undefined;
   readonly #weighed: Load = { tMs: 0.5, weight: 0.5, queuedWork: 0.5 };
 
   constructor(plan: MeshPlan, view: ThreadView, thread: number) {
@@ -140,6 +141,10 @@ export class LeadTimes {
     this.to = to;
     this.general = { predictor, evidence: new Evidence(memory.evidence, to - from) };
     this.#actions = new ActionEstimates(memory, to - from);
+    if (plan.predictor === "arrival") {
+      const columns = arrivalColumns(plan.memory.arrivals[thread], to - from);
+      this.#forget = (index) => forgetArrivals(columns, index);
+    }
     this.#registry = view.registry;
     this.#freshMs = FRESH_HEARTBEATS * plan.heartbeatMs;
   }
@@ -199,8 +204,7 @@ export class LeadTimes {
       const provenMs = estimates === this.general ? 0 : Math.min(ownMs, latestMs);
       return this.#provenBacklogMs(agent, nowMs) + provenMs > allowedMs;
     }
-    // The predictor also learns waits for the worker, so that operations which keep it busy are sent early enough. They
-    // are no reason to skip. The agent's queue and the payload's weight count as they do in the lead.
+    // An awaited call may have waited for a busy worker, which is no reason to skip. The agent's queue and the payload's weight count as they do in the lead.
     const usualMs = estimates.predictor.predict(index, q, UNLADEN);
     const ownMs = Math.min(latestMs, this.#longestOwnMs(agent, isRemote));
     return (ownMs < usualMs ? (leadMs * ownMs) / usualMs : leadMs) > allowedMs;
@@ -221,6 +225,12 @@ export class LeadTimes {
     const { ownDelayMs } = this.#registry;
     const keptMs = ownDelayMs[agent] * OWN_DELAY_KEPT;
     ownDelayMs[agent] = ownMs > keptMs ? ownMs : keptMs;
+    // Stored estimates may include long waits for a worker, which would take dozens of operations to fade.
+    const longestMs = Math.max(ownDelayMs[agent], seen.delayMs);
+    const isUnfounded =
+      predictor.samples(index) > 1 &&
+      predictor.predict(index, 0.95, UNLADEN) > UNFOUNDED_FACTOR * longestMs + NOISE_MS;
+    if (isUnfounded) this.#forget?.(index);
     predictor.observe(index, seen);
     let weightFactor = 1;
     if (seen.weight !== 1) {

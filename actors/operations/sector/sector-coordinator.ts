@@ -202,9 +202,11 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   }
 
   #start(part: SectorOperation): void {
+    const startMs = this.#thread.nowMs;
     if (this.isOpen(part)) {
       // Keep the part open, or an agent that is refused at once would end it before the others are planned.
       part.open++;
+      if (part.arrivalMs > 0) this.#arrivalPlanner.beginPart(part);
       if (part.isImmediate && !part.hasLeft && part.progress.isEmpty) this.#takeAll(part);
       else
         for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1))
@@ -215,6 +217,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       part.open = 0;
     }
     part.plannedMs = this.#thread.refreshClock();
+    part.meter?.planned(part, part.plannedMs - startMs);
     this.#settle(part);
   }
 
@@ -462,9 +465,13 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   }
 
   /** See {@link SectorOperation.isImmediate}. The fast path does not look for an abort. */
-  isImmediate(slot: number): boolean {
+  isPlain(slot: number): boolean {
     const part = this.#partOf(slot);
-    return part.isImmediate && !this.#thread.view.gates.wasAborted(part);
+    return (
+      part.isImmediate &&
+      !part.has(OperationFlag.JOURNALED) &&
+      !this.#thread.view.gates.wasAborted(part)
+    );
   }
 
   isActing(slot: number, agent: number): boolean {
@@ -790,7 +797,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       part.leaveOut(bit);
     } else {
       part.stopWaitingFor(bit);
-      this.#arrivalPlanner.gaveUp(part, bit, this.#thread.nowMs - queuedMs);
+      this.#arrivalPlanner.gaveUp(part, bit, queuedMs);
     }
     this.#settle(part);
   }
@@ -870,7 +877,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     part.closed = true;
     this.devices?.onClosed(part);
     const { wheel } = this.#thread;
-    if (!part.hasLeft) this.#arrivalPlanner.closed(part);
+    this.#arrivalPlanner.closed(part);
     if (part.holding > 0) this.#heldActs.giveUp(part);
     if (part.closeTimer !== 0) wheel.cancel(part.closeTimer);
     if (part.reportTimer !== 0) wheel.cancel(part.reportTimer);

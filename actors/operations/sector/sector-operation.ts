@@ -26,6 +26,7 @@ import type { OperationTimes } from "../../thread/wave-gate.ts";
 import type { PriorOutcomes } from "./attempts.ts";
 import { SectorProgress } from "./sector-progress.ts";
 import type { TimedAction } from "./timed-action.ts";
+import type { WorkMeter } from "./work-meter.ts";
 
 /** An agent that makes a hedged attempt on behalf of a straggler. */
 export interface Hedge {
@@ -80,6 +81,8 @@ export class SectorOperation {
   readonly weights: Map<object, number> = new Map();
   /** The action that the payload calls at named agents; null if there is none, undefined until it is read. */
   action: TimedAction | null | undefined;
+  /** Measures the thread's work for the operation, from the planning of a part with a T until it closes. */
+  meter: WorkMeter | undefined = undefined;
   /** The outcomes of all attempts; undefined while there is only one. */
   known: PriorOutcomes | undefined;
   /** Hedged attempts, by the bit of the agent that makes them. */

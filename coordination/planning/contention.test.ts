@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { coldnessAfter, contentionBetween, slowdownOf } from "./slowdown.ts";
+import { contentionBetween } from "./contention.ts";
 
 const START = { atMs: 0, cores: 2, othersMs: 0, runMs: 0, waitMs: 0 };
 const inASecond = (times, workers = 2) =>
@@ -30,10 +30,4 @@ test("counters that fall, as after a worker's replacement, add no contention", (
     inASecond({ othersMs: 2000 }),
   );
   expect(inASecond({ othersMs: -50 })).toBe(0);
-});
-
-test("a worker is warm after two operations on all its agents, and a small one changes little", () => {
-  expect(slowdownOf(0, coldnessAfter(1, 1))).toBeGreaterThan(1);
-  expect(slowdownOf(0, coldnessAfter(coldnessAfter(1, 1), 1))).toBe(1);
-  expect(coldnessAfter(1, 0.001)).toBeGreaterThan(0.99);
 });

@@ -1,14 +1,8 @@
 /**
- * How many times as long the workers need as when they are warm and have the cores to themselves. Lead times are
- * learned from the past, so they know nothing of a compiler that has yet to run, or of a neighbour that has just started.
+ * How much other processes slow the workers down. A worker's measured time is processor time, which knows nothing of a
+ * neighbour that takes the cores.
  */
 
-/** A cold worker needs up to this many times as long, mostly because V8's compiler threads take its core. */
-const COLD_SLOWDOWN = 3;
-/** The share of its coldness that a worker keeps after a timed operation on all of its agents. */
-const COLDNESS_KEPT = 0.4;
-/** Below this coldness, a worker is warm. */
-const MIN_COLDNESS = 0.2;
 /** Other processes use this many cores on a machine that counts as idle. */
 const IDLE_CORES = 0.25;
 /** Running time that is assumed to have needed no wait, ms. The waits of a nearly idle thread say little. */
@@ -46,15 +40,4 @@ export function contentionBetween(
   const wantedCores = usedCores * (1 + waitMs / (runMs + PRIOR_RUN_MS));
   const slowdown = (workers + wantedCores) / Math.max(after.cores, workers);
   return Math.min(MAX_CONTENTION, Math.max(0, slowdown - 1));
-}
-
-/** The slowdown, at least 1, of a worker whose `coldness` is from 0 (warm) to 1 (just started). */
-export function slowdownOf(contention: number, coldness: number): number {
-  return (1 + contention) * (1 + (COLD_SLOWDOWN - 1) * coldness);
-}
-
-/** A worker's coldness after the share `part` of its agents, 0 to 1, has finished a timed operation. */
-export function coldnessAfter(coldness: number, part: number): number {
-  const left = coldness * COLDNESS_KEPT ** part;
-  return left < MIN_COLDNESS ? 0 : left;
 }

@@ -1,0 +1,66 @@
+/** Says what was too slow in an operation that missed its quorum, and how much time it needs. */
+import type { GatherResult } from "../../../api/mesh/operation-api.ts";
+import type { QuorumDecision, QuorumOf } from "../../../coordination/planning/quorum.ts";
+import { coordinatorOf } from "../../../coordination/topology/topology.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import { diskTimesOf } from "../../thread/disk-times.ts";
+import { stalledMs } from "../../thread/stalls.ts";
+import { ProgressMap } from "../sector/sector-progress.ts";
+import type { Gather } from "./gather.ts";
+
+/** A worker that had a backlog for this share of the time in which agents were overdue has held them up. */
+const STALLED_SHARE = 0.8;
+
+const CAUSES = {
+  workers: "the workers were too slow or too busy",
+  disk: "the disk was too slow for the journal",
+  agents: "they did not answer in time",
+};
+
+/**
+ * The result's decision, with the cause if it missed the quorum for lack of time. `forecastMs` gives the time from a call
+ * to the earliest T, by the estimates that the operation has just updated.
+ */
+export function withShortfall(
+  result: GatherResult,
+  { gather, quorumOf }: { readonly gather: Gather; readonly quorumOf: QuorumOf | undefined },
+  thread: ThreadContext,
+  forecastMs: () => number,
+): QuorumDecision {
+  const { quorum, transit, failed, refused, skipped, addressed } = result;
+  const silent = transit - failed - refused;
+  const others = Math.max(failed + refused, quorumOf === "selected" ? skipped : 0);
+  if (quorum.achieved || quorum.decision === "RESOLVE_CONFLICTS" || silent <= others) return quorum;
+  const { createdMs, arrivalMs, deadlineMs } = gather.plan;
+  const hadMs = Math.min(deadlineMs, thread.nowMs) - createdMs;
+  const cause = causeOf(gather, thread);
+  // The disk is not forecast, and would take the remaining states at the same rate.
+  const needMs = cause === "disk" ? (hadMs * addressed) / (addressed - silent) : forecastMs();
+  // An agent or a worker that never answered has not shown how long it needs.
+  const isKnown =
+    Number.isFinite(needMs) && needMs > (arrivalMs > 0 ? arrivalMs - createdMs : hadMs);
+  const wouldNeedMs = Math.ceil(needMs);
+  const need = isKnown
+    ? `about ${wouldNeedMs} ms would have sufficed`
+    : `${Math.ceil(hadMs)} ms did not suffice`;
+  const reason = `${quorum.reason}: ${CAUSES[cause]}; ${need}`;
+  return { ...quorum, reason, cause, ...(isKnown && { wouldNeedMs }) };
+}
+
+function causeOf({ plan, shares }: Gather, thread: ThreadContext): keyof typeof CAUSES {
+  if (diskTimesOf(thread.plan)?.hasHeldTurns(plan.createdMs) === true) return "disk";
+  const { placement, topology, threadDoubles } = thread.view;
+  const fromMs = plan.arrivalMs || plan.createdMs;
+  const overdueMs = Math.min(plan.deadlineMs, thread.nowMs) - fromMs;
+  let unfinished = 0;
+  let heldUp = 0;
+  for (const share of shares.values()) {
+    const worker = placement[coordinatorOf(topology, share.sector)];
+    // Main stands for other nodes, whose workers are known only by their reports.
+    const busyMs = worker === 0 ? 0 : stalledMs(threadDoubles[worker], fromMs, thread.nowMs);
+    const left = share.selected - share.count(ProgressMap.DONE) - share.count(ProgressMap.SKIPPED);
+    unfinished += left;
+    if (!share.final || busyMs > STALLED_SHARE * overdueMs) heldUp += left;
+  }
+  return 2 * heldUp > unfinished ? "workers" : "agents";
+}

@@ -1,0 +1,155 @@
+// What holds for a turn, whichever way it is run.
+import { describe, expect, test } from "vitest";
+import { RouteMark } from "../../coordination/routing/routes.ts";
+import { CONTROL_CURRENT, Count } from "../../mailbox/layout.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import { operationPlan, twoThreads } from "../support/two-threads.ts";
+
+const AGENT = 1;
+const SENDER = 2;
+
+function operate({ gathers, clock }, fields = {}) {
+  const plan = operationPlan(clock.nowMs, "work", 60_000, fields);
+  const shares = gathers.sharesOf(Int32Array.of(AGENT));
+  gathers.scatter(gathers.nextOperation(), plan, shares, { onEnd() {} });
+}
+
+/** Each way prepares what it needs, and returns the step that gives `AGENT` one turn of work. */
+const WAYS = {
+  "a plain tell":
+    ({ main }) =>
+    () =>
+      main.outbox.tell(0, AGENT, "work", undefined, undefined),
+  "a tell that runs next": ({ main, settle }) => {
+    // Only agents whose turns have been brief bypass the mailbox.
+    for (let i = 0; i < 100; i++) {
+      main.outbox.tell(0, SENDER, { pass: "nothing" }, undefined, undefined);
+      settle();
+    }
+    return () => main.outbox.tell(0, SENDER, { pass: "work" }, undefined, undefined);
+  },
+  "a plain operation": (threads) => () => operate(threads),
+  "a tell with a deadline":
+    ({ main }) =>
+    () =>
+      main.outbox.tell(0, AGENT, "work", { ttlMs: 60_000 }, undefined),
+  "an operation with a T": (threads) => () =>
+    operate(threads, { arrivalMs: threads.clock.nowMs + 1 }),
+  "an act at T": (threads) => {
+    const arrivalMs = threads.clock.nowMs + 2000;
+    operate(threads, {
+      arrivalMs,
+      flags: OperationFlag.ROWS | OperationFlag.HOLD,
+      payload: "prepare",
+    });
+    threads.settle();
+    threads.clock.nowMs = arrivalMs - 2;
+    threads.settle();
+    return () => (threads.clock.nowMs = arrivalMs + 1);
+  },
+};
+
+describe.each(Object.keys(WAYS))("%s", (way) => {
+  /** `work` is the handler of that turn. */
+  async function prepared(work = (_state) => {}, more = {}) {
+    const log = [];
+    let release: () => void;
+    const turn = (state) => {
+      log.push("work");
+      return work(state);
+    };
+    const threads = await twoThreads({
+      init(ctx) {
+        if (ctx.self === AGENT) log.push("init");
+        return { count: 0 };
+      },
+      receive(state, message, ctx) {
+        if (message === "work") return turn(state);
+        if (message === "hang") return new Promise((resolve) => (release = resolve));
+        if (message === "other") log.push("other");
+        if (message.pass) ctx.tell(AGENT, message.pass);
+      },
+      act: turn,
+      ...more,
+    });
+    const { main, shard, clock } = threads;
+    for (const { ports } of [main, shard]) ports.clock.nowMs = () => (clock.nowMs += 0.001);
+    const begin = WAYS[way](threads);
+    const settle = async () => {
+      for (let i = 0; i < 5; i++, clock.nowMs += 20) {
+        threads.settle();
+        await new Promise(setImmediate);
+      }
+    };
+    const run = async () => {
+      begin();
+      await settle();
+    };
+    const tell = (message) => {
+      main.outbox.tell(0, AGENT, message, undefined, undefined);
+      threads.settle();
+    };
+    log.length = 0;
+    return { shard, log, run, settle, tell, release: () => release() };
+  }
+
+  test("runs once, in sight of the watchdog, and leaves nothing in flight", async () => {
+    const seen = [];
+    const { shard, log, run } = await prepared(
+      () => void seen.push(shard.view.control[CONTROL_CURRENT]),
+    );
+    await run();
+    expect([log, seen, shard.view.control[CONTROL_CURRENT]]).toEqual([["work"], [AGENT + 1], 0]);
+    expect(shard.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
+  });
+
+  test("waits for the agent's open turn", async () => {
+    const { log, run, tell, release, settle } = await prepared();
+    tell("hang");
+    await run();
+    expect(log).toEqual([]);
+    release();
+    await settle();
+    expect(log).toEqual(["work"]);
+  });
+
+  test("holds the agent's other messages while it awaits", async () => {
+    let finish: () => void;
+    const { log, run, tell, settle } = await prepared(
+      () => new Promise((resolve) => (finish = resolve)),
+    );
+    await run();
+    tell("other");
+    expect(log).toEqual(["work"]);
+    finish();
+    await settle();
+    expect(log).toEqual(["work", "other"]);
+  });
+
+  test("waits while the agent is frozen", async () => {
+    const { shard, log, run, settle } = await prepared();
+    shard.view.routes.marks[AGENT] |= RouteMark.NAME_FROZEN;
+    await run();
+    expect(log).toEqual([]);
+    shard.view.routes.marks[AGENT] = 0;
+    shard.turnRunner.wake(AGENT);
+    await settle();
+    expect(log).toEqual(["work"]);
+  });
+
+  test("restarts the agent if it throws, and is not repeated", async () => {
+    const { shard, log, run } = await prepared(() => {
+      throw new Error("broken");
+    });
+    await run();
+    expect(log).toEqual(["work", "init"]);
+    expect(shard.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
+  });
+
+  test("saves the state that it has changed", async () => {
+    const saved = { snapshot: ({ count }) => count, restore: (count) => ({ count }) };
+    const { shard, run } = await prepared((state) => void state.count++, saved);
+    await run();
+    expect(shard.checkpoints.statesOf(AGENT, AGENT + 1)).toEqual([[AGENT, 1]]);
+  });
+});
