@@ -27,7 +27,7 @@ import { MODELS } from "./models/index.ts";
 import { NAMED } from "./named/index.ts";
 import { NODE_BENCHES } from "./nodes/index.ts";
 import { linkTell } from "./nodes/link-tell.ts";
-import { fixedActAtT, savedActAtT } from "./operations/act-at-t.ts";
+import { computingActAtT, fixedActAtT, savedActAtT, tellingActAtT } from "./operations/act-at-t.ts";
 import { arrival } from "./operations/arrival.ts";
 import { delegate } from "./operations/delegate.ts";
 import { firstCascade, firstCascadeBusy } from "./operations/first-cascade.ts";
@@ -55,6 +55,8 @@ export const BENCHES: readonly Bench[] = [
   linkTell,
   trust,
   values,
+  tellingActAtT,
+  computingActAtT,
   fixedActAtT,
   savedActAtT,
   release,

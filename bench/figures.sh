@@ -5,7 +5,7 @@ cd "$(dirname "$0")/.."
 status=0
 bench() { npm run --silent bench -- --runs 1 "$@"; }
 
-bench act-at-t workload.heartbeats --runs 3 --without nact --without "bare loop" "$@" || status=1
+bench act-at-t-tells act-at-t-computes workload.heartbeats --runs 3 --without nact --without "bare loop" "$@" || status=1
 bench timer-heartbeats "$@" || status=1
 
 # Separate from the others, because PostgreSQL cannot start in the peers' user namespace.

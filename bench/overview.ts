@@ -3,7 +3,7 @@ import type { Bench } from "./harness/harness.ts";
 
 /** Acting at T, heartbeats, mailboxes, calls, durable calls and a cascade. Each needs only Node, and runs in tinybench. */
 const NAMES = [
-  "act-at-t",
+  "act-at-t-tells",
   "workload.heartbeats",
   "workload.ping-pong",
   "workload.ping-pong-cross",

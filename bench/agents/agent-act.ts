@@ -5,6 +5,8 @@ import { ready } from "../../api/actor/result.ts";
 export interface ActMessage {
   readonly round?: number;
   readonly report?: number;
+  /** The round of an act that another agent reports. */
+  readonly acted?: number | undefined;
 }
 
 /** The last round in which the agent acted, and how long after T, ms. */

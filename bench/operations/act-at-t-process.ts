@@ -7,35 +7,42 @@ import { answer, question } from "../harness/processes.ts";
 
 /** A new mesh that cascades at once, and then again after each pause. */
 export interface ActQuestion {
+  /** A module below `bench/agents/` that answers as `agent-act` does. */
+  readonly agent: string;
   readonly sectors: number;
   readonly rounds: number;
   readonly pauseMs: number;
-  /** With one, the agents have snapshots. */
   readonly dataDir?: string;
 }
 
-/** By round and agent: how long after T the agent's `act` read the clock, ms. */
-export type ActAnswer = number[][];
+/** One cascade. */
+export interface ActRound {
+  /** From the call to T, ms. */
+  readonly waitMs: number;
+  /** By agent: how long after T its `act` read the clock, ms. */
+  readonly lateMs: number[];
+}
 
 const ASKS_AT_ONCE = 1_000;
 
-const { sectors, rounds, pauseMs, dataDir } = question<ActQuestion>();
+const { agent, sectors, rounds, pauseMs, dataDir } = question<ActQuestion>();
 answer(await cascades());
 
-async function cascades(): Promise<ActAnswer> {
-  const agent = dataDir === undefined ? "agents/agent-act" : "agents/agent-act-saved";
-  await using mesh = await startMesh(agent, { topology: { sectors }, ...(dataDir && { dataDir }) });
-  const lateMs: ActAnswer = [];
+async function cascades(): Promise<ActRound[]> {
+  const options = { topology: { sectors }, ...(dataDir && { dataDir }) };
+  await using mesh = await startMesh(`agents/${agent}`, options);
+  const measured: ActRound[] = [];
   const cascade = async (): Promise<void> => {
-    const round = lateMs.length;
-    const { quorum } = await mesh.cascade({ payload: { round } });
+    const round = measured.length;
+    const calledMs = Date.now();
+    const { quorum, arrivalMs = Number.NaN } = await mesh.cascade({ payload: { round } });
     assert.equal(quorum.decision, "PROCEED");
-    lateMs.push(await reportsOf(mesh, round));
+    measured.push({ waitMs: arrivalMs - calledMs, lateMs: await reportsOf(mesh, round) });
     await sleep(pauseMs);
   };
   const bench = new Rounds({ time: 0, iterations: rounds, warmup: false, throws: true });
   await bench.add("cascade", cascade, { async: true }).run();
-  return lateMs;
+  return measured;
 }
 
 async function reportsOf(mesh: Mesh, round: number): Promise<number[]> {

@@ -2,25 +2,28 @@ import { withDirectory } from "../capacity/directory.ts";
 import { type Bench, type Measured, median, parameter } from "../harness/harness.ts";
 import { askProcess } from "../harness/processes.ts";
 import { erlang } from "../peers/peer-erlang.ts";
-import type { ActAnswer, ActQuestion } from "./act-at-t-process.ts";
+import type { ActQuestion, ActRound } from "./act-at-t-process.ts";
 
 /*
  *   start ─▶ cascade ─▶ each agent's `act` reads the clock ─▶ ask all for their readings ─▶ pause ─▶ cascade …
  */
 const QUESTION: ActQuestion = {
+  agent: "agent-act",
   sectors: parameter("act-at-t sectors of 300 agents", { smoke: 2, full: 100 }),
-  rounds: parameter("act-at-t cascades", { smoke: 2, full: 6 }),
+  rounds: parameter("act-at-t cascades", { smoke: 2, full: 8 }),
   pauseMs: parameter("act-at-t pause ms", { smoke: 10, full: 1_000 }),
 };
 const AGENTS_PER_SECTOR = 300;
 const TOLERANCE_MS = 50;
 
 async function measure(measured: Measured, question: ActQuestion): Promise<void> {
-  const [first, ...later] = await askProcess<ActAnswer>("operations/act-at-t-process", question);
-  measured("first.median", median(first));
-  measured("first.within50", punctualPercent(first));
-  measured("later.median", median(later.flat()));
-  measured("later.within50", punctualPercent(later.flat()));
+  const [first, ...later] = await askProcess<ActRound[]>("operations/act-at-t-process", question);
+  const laterMs = later.flatMap(({ lateMs }) => lateMs);
+  measured("first.median", median(first.lateMs));
+  measured("first.within50", punctualPercent(first.lateMs));
+  measured("later.wait", median(later.map(({ waitMs }) => waitMs)));
+  measured("later.median", median(laterMs));
+  measured("later.within50", punctualPercent(laterMs));
 }
 
 function punctualPercent(lateMs: readonly number[]): number {
@@ -31,12 +34,35 @@ function metrics(firstMs: number, laterPercent: number): Bench["metrics"] {
   return {
     "first.median": { unit: "ms", better: "less", goal: firstMs },
     "first.within50": { unit: "%", better: "more" },
+    "later.wait": { unit: "ms", better: "less" },
     "later.median": { unit: "ms", better: "less" },
     "later.within50": { unit: "%", better: "more", goal: laterPercent },
   };
 }
 
-/** The main job, timed by the agents themselves. */
+/** The main job, timed by the agents themselves. Erlang's processes prepare and answer, and are then told T. */
+export const tellingActAtT: Bench = {
+  name: "act-at-t-tells",
+  question: "How soon is T, and how punctual are 30,000 fixed agents whose acts send a message?",
+  metrics: metrics(75, 95),
+  ours: (measured) => measure(measured, { ...QUESTION, agent: "agent-act-tell" }),
+  peers: {
+    Erlang: erlang("tell", [QUESTION.sectors * AGENTS_PER_SECTOR, QUESTION.rounds], {
+      module: "peers/erlang_timers",
+    }),
+  },
+};
+
+/** The same with the work of a slow machine before T. */
+export const computingActAtT: Bench = {
+  name: "act-at-t-computes",
+  question: "How soon is T, and how punctual are they if each computes for 60 µs to prepare?",
+  metrics: metrics(75, 95),
+  ours: (measured) => measure(measured, { ...QUESTION, agent: "agent-act-compute" }),
+  peers: {},
+};
+
+/** The same with acts that only read the clock. Erlang's processes are told a T that is a second away. */
 export const fixedActAtT: Bench = {
   name: "act-at-t",
   question: "How long after T do 30,000 fixed agents act, right after the start and later?",
@@ -54,6 +80,9 @@ export const savedActAtT: Bench = {
   name: "act-at-t-disk",
   question: "How long after T do they act if they have snapshots and a dataDir?",
   metrics: metrics(75, 90),
-  ours: (measured) => withDirectory((dataDir) => measure(measured, { ...QUESTION, dataDir })),
+  ours: (measured) =>
+    withDirectory((dataDir) =>
+      measure(measured, { ...QUESTION, agent: "agent-act-saved", dataDir }),
+    ),
   peers: {},
 };

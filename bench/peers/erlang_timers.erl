@@ -5,6 +5,8 @@
 -export([main/1]).
 
 -define(LEAD_MS, 1000).
+-define(SECOND_PHASE_MS, 150).
+-define(CLUSTER, 30).
 -define(QUIET_MS, 500).
 -define(TOLERANCE_MS, 50).
 -define(PHASE_STEP, 7919).
@@ -19,6 +21,11 @@ ask("act", [Count, Rounds]) ->
     Agents = [spawn(fun acting/0) || _ <- lists:seq(1, Count)],
     [First | Later] = [act_round(Agents) || _ <- lists:seq(1, Rounds)],
     lateness("first", First) ++ lateness("later", lists:append(Later));
+ask("tell", [Count, Rounds]) ->
+    Gateways = [spawn(fun gateway/0) || _ <- lists:seq(1, Count div ?CLUSTER)],
+    Agents = [spawn(fun() -> telling(Gateway) end) || Gateway <- Gateways, _ <- lists:seq(1, ?CLUSTER)],
+    {[_ | Waits], [First | Later]} = lists:unzip([tell_round(Agents) || _ <- lists:seq(1, Rounds)]),
+    lateness("first", First) ++ [{"later.wait", middle(Waits)} | lateness("later", lists:append(Later))];
 ask("heartbeats", [Clusters, Members, PeriodMs, Periods]) ->
     StartMs = erlang:monotonic_time(millisecond),
     Leads = [cluster(Number, Members, PeriodMs, StartMs) || Number <- lists:seq(0, Clusters - 1)],
@@ -33,23 +40,51 @@ ask("heartbeats", [Clusters, Members, PeriodMs, Periods]) ->
 
 act_round(Agents) ->
     T = erlang:monotonic_time(millisecond) + ?LEAD_MS,
+    act_at(T, Agents).
+
+act_at(T, Agents) ->
     [Agent ! {at, T} || Agent <- Agents],
-    timer:sleep(?LEAD_MS + ?QUIET_MS),
+    timer:sleep(max(0, T - erlang:monotonic_time(millisecond)) + ?QUIET_MS),
     [Agent ! {report, self()} || Agent <- Agents],
     [receive {late, Ms} -> Ms end || _ <- Agents].
 
 acting() ->
-    T = receive {at, At} -> At end,
-    erlang:send_after(T, self(), act, [{abs, true}]),
-    LateMs = receive act -> erlang:monotonic_time(microsecond) / 1000 - T end,
+    LateMs = wait_for_t(),
     receive {report, To} -> To ! {late, LateMs} end,
     acting().
+
+wait_for_t() ->
+    T = receive {at, At} -> At end,
+    erlang:send_after(T, self(), act, [{abs, true}]),
+    receive act -> erlang:monotonic_time(microsecond) / 1000 - T end.
+
+middle(Values) ->
+    lists:nth((length(Values) + 1) div 2, lists:sort(Values)).
 
 lateness(Name, LateMs) ->
     Count = length(LateMs),
     Punctual = length([Ms || Ms <- LateMs, Ms =< ?TOLERANCE_MS]),
-    [{Name ++ ".median", lists:nth((Count + 1) div 2, lists:sort(LateMs))},
+    [{Name ++ ".median", middle(LateMs)},
      {Name ++ ".within50", 100 * Punctual / Count}].
+
+%% --- tell: all prepare and answer, and then each sends a message to its gateway at T ---
+
+tell_round(Agents) ->
+    CalledMs = erlang:monotonic_time(millisecond),
+    [Agent ! {prepare, self()} || Agent <- Agents],
+    [receive ready -> ok end || _ <- Agents],
+    T = erlang:monotonic_time(millisecond) + ?SECOND_PHASE_MS,
+    {T - CalledMs, act_at(T, Agents)}.
+
+telling(Gateway) ->
+    receive {prepare, From} -> From ! ready end,
+    LateMs = wait_for_t(),
+    Gateway ! {acted, self()},
+    receive {report, To} -> To ! {late, LateMs} end,
+    telling(Gateway).
+
+gateway() ->
+    receive {acted, _} -> gateway() end.
 
 %% --- heartbeats: each member sends its figures to its lead from its own timer ---
 
