@@ -49,6 +49,8 @@ export interface StrategyPorts {
   /** Resends an operation's payload to an agent that got a corrupt copy, if it matches the `promised` hash. */
   readonly resend: (operation: number, agent: number, promised: string) => Promise<Resend>;
   readonly delegate: (task: unknown, options: DelegateOptions) => Promise<DelegationResult>;
+  /** The date of a time of the mesh clock. Default: the same number. */
+  readonly toDateMs?: (meshMs: number) => number;
   /** Traces a message across all nodes; undefined in a single-node mesh. */
   readonly traceOverNodes?: (messageId: string) => Promise<Trace> | undefined;
 }

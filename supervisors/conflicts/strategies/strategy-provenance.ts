@@ -99,7 +99,7 @@ async function traceOf(
     const sender = indexOfAddress(at.ports.view.topology, name);
     if (sender >= 0) origins.add(sender);
     hops = Math.min(hops, messages);
-    originMs = Math.max(originMs, sentMs);
+    originMs = Math.max(originMs, at.ports.toDateMs?.(sentMs) ?? sentMs);
   }
   // An agent that holds a value without naming its origin counts as a source itself, with no further provenance.
   if (ids.length === 0 && value === at.record.expected) {
