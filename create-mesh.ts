@@ -1,4 +1,5 @@
-import type { Mesh, MeshOptions, MeshWithKinds } from "./api/mesh/mesh-api.ts";
+import type { Mesh, MeshOptions, MeshWithKinds, MeshWithTree } from "./api/mesh/mesh-api.ts";
+import type { Tree, WithTree } from "./api/mesh/tree.ts";
 import type { Devices } from "./api/named/device-access.ts";
 import type { UntypedKinds } from "./api/named/handle.ts";
 import { startCheckedMesh } from "./console/cli/start-checked-mesh.ts";
@@ -33,7 +34,11 @@ export function createMesh<Kinds = UntypedKinds>(
  * const answer = await mesh.ask("sector-1/cluster-1/agent-1", { add: 2 });
  */
 export function createMesh(
-  options: MeshOptions & { readonly kinds?: undefined; readonly remoteKinds?: undefined },
+  options: MeshOptions & {
+    readonly kinds?: undefined;
+    readonly remoteKinds?: undefined;
+    readonly tree?: undefined;
+  },
 ): Promise<Mesh>;
 /** Starts a mesh with both named agents and devices. `Kinds` has the types of both. */
 export function createMesh<Kinds = UntypedKinds>(
@@ -51,6 +56,24 @@ export function createMesh<Kinds = UntypedKinds>(
   options: MeshOptions & { readonly remoteKinds: object },
 ): Promise<MeshWithKinds<Kinds> & { readonly devices: Devices }>;
 /**
+ * Starts a mesh whose fixed agents are declared by name. Each role of the `tree` is an export of the `agent` module. Give
+ * that module's type as `Roles`, and messages and answers are checked against the role in each name.
+ *
+ * Rejects with InvalidOptionError or MESH_AGENT_MODULE, which name the path of a mistake in the tree.
+ *
+ * @example
+ * const tree = { line: { clusters: 10, agents: { gateway: 1, pump: 9 } } };
+ * await using mesh = await createMesh({ agent: new URL("./plant.js", import.meta.url), tree });
+ * await mesh.ask("line-7/pump-2", { type: "speed" });
+ */
+export function createMesh<Roles = object>(
+  options: MeshOptions & {
+    readonly tree: Tree;
+    readonly kinds?: undefined;
+    readonly remoteKinds?: undefined;
+  },
+): Promise<MeshWithTree<Roles>>;
+/**
  * Starts a mesh with named agents. Give it the type of their module, and calls are checked and their results inferred.
  * Rejects with MESH_KINDS_MODULE if the module cannot be loaded or exports no kind.
  *
@@ -62,6 +85,10 @@ export function createMesh<Kinds = UntypedKinds>(
 export function createMesh<Kinds = UntypedKinds>(
   options: MeshOptions & { readonly kinds: string | URL },
 ): Promise<MeshWithKinds<Kinds>>;
+/** Starts a mesh with both named agents and a tree. Give it the types of both modules. */
+export function createMesh<Kinds, Roles>(
+  options: MeshOptions & { readonly kinds: string | URL; readonly tree: Tree },
+): Promise<WithTree<MeshWithKinds<Kinds>, Roles>>;
 /** Starts a mesh from options whose type does not tell whether it has named agents or devices. */
 export function createMesh(options: MeshOptions): Promise<Mesh>;
 export async function createMesh(options: MeshOptions): Promise<Mesh> {

@@ -9,11 +9,13 @@ export {
 } from "./api/actor/behavior.ts";
 export type {
   ActorContext,
+  AgentDelegateOptions,
   AskOptions,
   Envelope,
   OperationEnvelope,
   Priority,
   SendOptions,
+  SpawnOptions,
   TellOptions,
   Timer,
   Timers,
@@ -32,6 +34,7 @@ export {
   UndeliverableError,
   UnknownActorError,
 } from "./api/actor/errors.ts";
+export { later } from "./api/actor/later.ts";
 export {
   type AcknowledgeMessage,
   type AnswerMessage,
@@ -52,7 +55,7 @@ export {
 } from "./api/actor/message.ts";
 export type { AgentClock, Clock, Log, Random } from "./api/actor/ports.ts";
 export type { Receipt, ReceiptStatus } from "./api/actor/receipt.ts";
-export type { ActorRef, Target } from "./api/actor/ref.ts";
+export type { ActorRef, RoleRef, Target } from "./api/actor/ref.ts";
 export { RefusalError, type RefusalReason, refuse } from "./api/actor/refusal.ts";
 export type { Presence, RemoteSystem } from "./api/actor/remote-system.ts";
 export {
@@ -105,6 +108,7 @@ export type {
 export type * from "./api/mesh/operation-api.ts";
 export type * from "./api/mesh/supervision.ts";
 export type * from "./api/mesh/task-api.ts";
+export type * from "./api/mesh/tree.ts";
 export type {
   AllForecastOptions,
   AllOptions,

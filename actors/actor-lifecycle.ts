@@ -34,6 +34,8 @@ import type { DeathWatch } from "./death-watch.ts";
 import type { Hooks, LifecycleHooks } from "./hooks.ts";
 import type { Inbox } from "./messaging/inbox.ts";
 import type { ResourceSnapshots } from "./resource-snapshots.ts";
+import { behaviorAt } from "./role-behaviors.ts";
+import { RoleFinder } from "./role-finder.ts";
 import { DeadLetterCode } from "./sending/dead-letter-code.ts";
 import type { Outbox } from "./sending/outbox.ts";
 import type { ThreadContext } from "./thread/context.ts";
@@ -58,12 +60,15 @@ export interface ActorLifecycleParts extends BehaviorSwapParts {
 
 /** The lifecycle of a thread's agents: starts, restarts and stops their incarnations. */
 export class ActorLifecycle implements LifecycleHooks {
+  readonly roleFinder: RoleFinder;
   readonly #thread: ThreadContext;
   readonly #hooks: ActorLifecycleHooks;
   readonly #cells: CellTable;
   readonly #parts: ActorLifecycleParts;
   #behaviors: Behavior[] = [];
   readonly #childSlots: ChildSlots;
+  /** By row: the names of children, which outlast their incarnations. */
+  readonly #childNames = new Map<number, string>();
   /** Rows of children that were quarantined, oldest first. An operator may have restarted some since. */
   readonly #quarantinedChildren = new Set<number>();
   readonly #terminator: CellTerminator;
@@ -73,6 +78,7 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#thread = parts.thread;
     this.#hooks = parts.hooks;
     this.#cells = parts.cells;
+    this.roleFinder = new RoleFinder(parts.thread.view.topology);
     this.#childSlots = new ChildSlots(parts.thread, parts.outbox);
     this.#terminator = new CellTerminator(parts, (child) => this.#finishStop(child, "stopped"));
   }
@@ -88,6 +94,7 @@ export class ActorLifecycle implements LifecycleHooks {
   async boot(behaviors: readonly Behavior[], range: Range): Promise<void> {
     const { view } = this.#thread;
     this.#behaviors = [...behaviors];
+    this.roleFinder.learn((agent) => this.#behaviorOf(agent));
     this.#cells.open(range, { from: view.topology.spawnBase, to: view.topology.rows });
     const pending: Promise<void>[] = [];
     for (let agent = range.from; agent < range.to; agent++) {
@@ -116,6 +123,7 @@ export class ActorLifecycle implements LifecycleHooks {
       const behavior = resourceSnapshots.behaviorOf(resource);
       if (behavior !== undefined && bereft.get(parent) && this.#cells.isAlive(parent)) {
         this.#cells.children.add(parent, child);
+        this.#nameChild(child, resource.childName);
         pending.push(this.#start(child, behavior, parent));
         continue;
       }
@@ -171,6 +179,13 @@ export class ActorLifecycle implements LifecycleHooks {
 
   /** Switches a module's agents to a new version through `swap`; returns how many. Nothing changes if it throws. */
   change(module: number, behavior: Behavior, swap: (agents: Iterable<number>) => number): number {
+    const { plan, view } = this.#thread;
+    // First, because the new version's `restore` may look for its roles.
+    this.roleFinder.learn((agent) =>
+      (plan.moduleOf?.[agent] ?? 0) === module
+        ? behaviorAt(behavior, view.topology, agent)
+        : this.#behaviorOf(agent),
+    );
     const changed = swap(this.#agentsOf(module));
     this.#behaviors[module] = behavior;
     // The new version may be able to restore snapshots that the old one could not.
@@ -191,7 +206,8 @@ export class ActorLifecycle implements LifecycleHooks {
   }
 
   #behaviorOf(agent: number): Behavior {
-    return this.#behaviors[this.#thread.plan.moduleOf?.[agent] ?? 0];
+    const { plan, view } = this.#thread;
+    return behaviorAt(this.#behaviors[plan.moduleOf?.[agent] ?? 0], view.topology, agent);
   }
 
   /** Creates a new incarnation. Undefined if it is ready immediately, else a promise that never rejects. */
@@ -214,6 +230,8 @@ export class ActorLifecycle implements LifecycleHooks {
     cell.parent = parent;
     if (parent >= 0) routes.setParent(agent, parent);
     cell.bornIn = bornIn;
+    if (parent >= 0 && this.#childNames.has(agent))
+      cell.more.childName = this.#childNames.get(agent);
     this.#cells.set(agent, cell);
     registry.generation[agent]++;
     registry.currentSinceMs[agent] = 0;
@@ -547,6 +565,7 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#close(cell, STOPPED, this.stoppedCode, reason);
     if (cell.parent < 0) return;
     this.#quarantinedChildren.delete(cell.self);
+    this.#childNames.delete(cell.self);
     this.#cells.children.remove(cell.parent, cell.self);
     this.#cells.set(cell.self, undefined);
     if (cell.extras?.remote !== undefined) this.#thread.remotes.reset(cell.self);
@@ -615,14 +634,14 @@ export class ActorLifecycle implements LifecycleHooks {
     if (cell?.parent !== parent.self || cell.context.self !== child) {
       throw new MeshError(
         "MESH_NOT_A_CHILD",
-        `${parent.address} did not spawn actor ${child}: only a parent stops a child`,
+        `${parent.label} did not spawn actor ${child}: only a parent stops a child`,
       );
     }
     this.stop(cell, "stopped");
   }
 
   /** Starts a child and returns its ref. */
-  spawn(parent: AgentCell, behavior: Behavior): number {
+  spawn(parent: AgentCell, behavior: Behavior, name?: string): number {
     const { view } = this.#thread;
     const index = this.#childSlots.take(() => this.#stopQuarantinedChild());
     this.#cells.children.add(parent.self, index);
@@ -631,8 +650,14 @@ export class ActorLifecycle implements LifecycleHooks {
     // The row's last child may have had another policy, and failures of its own.
     this.#hooks.supervisor.clearFailures(index);
     this.#clearCounts(index);
+    this.#nameChild(index, name);
     this.#start(index, behavior, parent.self, parent.turn);
     return refOf(view.topology, view.registry, index);
+  }
+
+  #nameChild(row: number, name: string | undefined): void {
+    if (name !== undefined) this.#childNames.set(row, name);
+    this.#thread.view.childNames.set(row, name);
   }
 
   /** A quarantined child stays for an operator to look at, until its place is needed. False if there is none. */

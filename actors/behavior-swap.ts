@@ -6,6 +6,7 @@ import type { AgentCell } from "./cell.ts";
 import type { CellTable } from "./cell-table.ts";
 import type { Checkpoints } from "./checkpoints.ts";
 import type { Hooks } from "./hooks.ts";
+import { behaviorAt } from "./role-behaviors.ts";
 import type { StopHooks } from "./stop-hooks.ts";
 import type { ThreadContext } from "./thread/context.ts";
 import type { SavedState } from "./thread/control-requests.ts";
@@ -32,7 +33,7 @@ interface Turned extends Before {
 /** The collaborators of {@link BehaviorSwap}. */
 export interface BehaviorSwapParts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "freezeGate" | "supervisor">;
+  readonly hooks: Pick<Hooks, "freezeGate" | "supervisor" | "turns">;
   readonly cells: CellTable;
   readonly capabilities: CapabilityTable;
   readonly checkpoints: Checkpoints;
@@ -51,6 +52,8 @@ export class BehaviorSwap {
   readonly #pendingRollbacks = new Map<number, Before>();
   /** The old version can read the new version's snapshots: they contain everything that its own did. */
   #isReadable = true;
+  /** The agents whose state is the promise of an asynchronous `restore`. */
+  readonly #restoring = new WeakSet<AgentCell>();
 
   constructor(parts: BehaviorSwapParts) {
     this.#parts = parts;
@@ -61,7 +64,7 @@ export class BehaviorSwap {
     this.#before.clear();
     this.#isReadable = true;
     try {
-      for (const agent of agents) this.#swapAgent(agent, next);
+      for (const agent of agents) this.#swapAgent(agent, this.#behaviorAt(next, agent));
     } catch (error) {
       for (const { cell, behavior, state, timer } of this.#before.values()) {
         if (cell.extras !== undefined) cell.extras.nextBehavior = undefined;
@@ -97,11 +100,17 @@ export class BehaviorSwap {
   back(agents: Iterable<number>, old: Behavior, unreadable: readonly SavedState[]): number {
     const befores = new Map<number, Before>(this.#before);
     this.#before.clear();
-    const inherited = { cell: undefined, behavior: old, state: undefined, isSaved: true };
+    const inherited = { cell: undefined, state: undefined, isSaved: true };
     for (const [agent, snapshot] of unreadable)
-      if (!befores.has(agent)) befores.set(agent, { ...inherited, snapshot });
-    for (const agent of agents) this.#rollBackAgent(agent, old, befores.get(agent));
+      if (!befores.has(agent))
+        befores.set(agent, { ...inherited, behavior: this.#behaviorAt(old, agent), snapshot });
+    for (const agent of agents)
+      this.#rollBackAgent(agent, this.#behaviorAt(old, agent), befores.get(agent));
     return befores.size;
+  }
+
+  #behaviorAt(ofModule: Behavior, agent: number): Behavior {
+    return behaviorAt(ofModule, this.#parts.thread.view.topology, agent);
   }
 
   /** Commits to the new version, and drops the rollback data. */
@@ -169,7 +178,8 @@ export class BehaviorSwap {
     }
     this.#set(cell, next, converted(cell, next));
     if (snapshot !== undefined && next.snapshot !== undefined)
-      this.#isReadable &&= holds(structuredClone(next.snapshot(cell.state)), snapshot);
+      this.#isReadable &&=
+        !cell.busy && holds(structuredClone(next.snapshot(cell.state)), snapshot);
   }
 
   #rollBackAgent(agent: number, old: Behavior, before: Before | undefined): void {
@@ -234,7 +244,8 @@ export class BehaviorSwap {
   /** Saves a snapshot again: the one in custody is the new version's, or was deleted with a failed incarnation. */
   #save(cell: AgentCell, { isSaved }: Before): void {
     const isWanted = isSaved || this.#parts.checkpoints.has(cell.self);
-    if (isWanted && cell.behavior.snapshot !== undefined) this.#parts.checkpoints.take(cell, false);
+    if (isWanted && cell.behavior.snapshot !== undefined && !(cell.state instanceof Promise))
+      this.#parts.checkpoints.take(cell, false);
   }
 
   #set(cell: AgentCell, behavior: Behavior, state: unknown): void {
@@ -243,6 +254,33 @@ export class BehaviorSwap {
     cell.state = state;
     setCapabilities(registry, cell.self, this.#parts.capabilities, behavior.capabilities ?? []);
     noteActs(registry, cell.self, behavior);
+    // A switch that is undone at once no longer waits for its `restore`.
+    if (this.#restoring.delete(cell)) cell.busy = false;
+    if (state instanceof Promise) this.#awaitRestore(cell, state);
+  }
+
+  /** Blocks the agent's turns until an asynchronous `restore` has settled. A rejection is the agent's failure. */
+  #awaitRestore(cell: AgentCell, restoring: Promise<unknown>): void {
+    const { hooks, thread, stopHooks } = this.#parts;
+    const { behavior } = cell;
+    const isCurrent = (): boolean => cell.alive && cell.state === restoring;
+    cell.busy = true;
+    this.#restoring.add(cell);
+    const resume = (state: unknown): void => {
+      if (!isCurrent()) {
+        stopHooks.cleanUp(cell, behavior, state, { reason: "reloaded" });
+        return;
+      }
+      this.#restoring.delete(cell);
+      cell.state = state;
+      cell.busy = false;
+      this.late(cell);
+      hooks.turns.wake(cell.self);
+      thread.nudge();
+    };
+    restoring.then(resume, (error) =>
+      hooks.freezeGate.whenRunning(() => isCurrent() && hooks.supervisor.fail(cell, error)),
+    );
   }
 }
 

@@ -174,13 +174,17 @@ export class CellTerminator {
   #dispose(cell: AgentCell, reason: Ending, controller: AbortController | undefined): void {
     const { extras } = cell;
     // Only when something waits for it: an error's stack trace costs more than all the rest of a stop.
-    if ((controller ?? extras?.lifetime) !== undefined || extras?.timers?.isSleeping === true) {
+    if (
+      (controller ?? extras?.lifetime ?? extras?.owedAnswers) !== undefined ||
+      extras?.timers?.isSleeping === true
+    ) {
       const error = new MeshError(
         "MESH_INCARNATION_ENDED",
-        `this incarnation of ${cell.address} was ${reason}`,
+        `this incarnation of ${cell.label} was ${reason}`,
       );
       controller?.abort(error);
       extras?.lifetime?.abort(error);
+      for (const answer of extras?.owedAnswers ?? []) answer.abandon(error);
       extras?.timers?.rejectSleeps(error);
     }
     extras?.timers?.cancelAll();

@@ -1,7 +1,15 @@
 import type { Behavior } from "../api/actor/behavior.ts";
-import type { ActorContext, AskOptions, TellOptions, TokenRequest } from "../api/actor/context.ts";
+import type {
+  ActorContext,
+  AgentDelegateOptions,
+  AskOptions,
+  SpawnOptions,
+  TellOptions,
+  TokenRequest,
+} from "../api/actor/context.ts";
+import type { DelegationResult } from "../api/actor/delegation.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
-import type { ActorRef, Target } from "../api/actor/ref.ts";
+import type { ActorRef, RoleRef, Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
 
 /**
@@ -19,6 +27,10 @@ export class ChildContext implements ActorContext {
 
   get address(): ActorContext["address"] {
     return this.#cell.address;
+  }
+
+  get name(): ActorContext["name"] {
+    return this.#cell.name;
   }
 
   get impedanceClass(): ActorContext["impedanceClass"] {
@@ -65,8 +77,27 @@ export class ChildContext implements ActorContext {
     return this.#cell.ask(target, message, options);
   }
 
-  spawn<S, M, A>(behavior: Behavior<S, M, A>): ActorRef<M, A> {
-    return this.#cell.spawn(behavior);
+  find<S, M, A>(role: Behavior<S, M, A> | string): RoleRef<M, A> {
+    return this.#cell.find(role);
+  }
+
+  ref<M, A>(name: string): RoleRef<M, A> {
+    return this.#cell.ref(name);
+  }
+
+  delegate<S, M, A>(
+    task: M,
+    options?: AgentDelegateOptions<S, M, A>,
+  ): Promise<DelegationResult<A>> {
+    return this.#cell.delegate(task, options);
+  }
+
+  emit(name: string, value?: unknown): void {
+    this.#cell.emit(name, value);
+  }
+
+  spawn<S, M, A>(behavior: Behavior<S, M, A>, options?: SpawnOptions): ActorRef<M, A> {
+    return this.#cell.spawn(behavior, options);
   }
 
   stop(child?: ActorRef): void {

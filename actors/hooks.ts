@@ -124,6 +124,8 @@ export interface LifecycleHooks {
 export interface TurnHooks {
   /** Queues an agent that has messages, if it can take a turn. */
   wake(agent: number): void;
+  /** Keeps the cell's turn open until the promise settles, as if its handler had returned it. */
+  suspend(cell: AgentCell, promise: PromiseLike<unknown>): void;
   /**
    * Called when a cell's last waiting send has gone out. The turn must end in the same cycle: a death in between would
    * redeliver its message and repeat its sends.

@@ -2,7 +2,7 @@
 
 import { UnknownActorError } from "../api/actor/errors.ts";
 import { refOf, rowOfRef } from "../coordination/registry/child-ref.ts";
-import { addressOf, indexOfAddress } from "../coordination/topology/address.ts";
+import { expectedAgent, indexOfAddress } from "../coordination/topology/address.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
 import type { ThreadContext } from "./thread/context.ts";
 
@@ -25,8 +25,7 @@ function resolveOther(topology: Topology, target: number | string): number {
   }
   const index = indexOfAddress(topology, target);
   if (index >= 0 && takesMessages(topology, index)) return index;
-  const last = addressOf(topology, topology.agents - 1);
-  throw new UnknownActorError(target, `sector-1/cluster-1/agent-1 to ${last}`);
+  throw new UnknownActorError(target, expectedAgent(topology, target));
 }
 
 /** A ref as it is, or the ref of the actor that an address names now. Throws as {@link resolve} does. */

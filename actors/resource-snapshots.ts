@@ -1,5 +1,6 @@
 import type { Behavior } from "../api/actor/behavior.ts";
 import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
+import { defined } from "../coordination/primitives/values.ts";
 import { QUARANTINED, STOPPED } from "../coordination/registry/agent-state.ts";
 import {
   type ActorResource,
@@ -102,11 +103,14 @@ export class ResourceSnapshots {
     this.#thread.touch();
   }
 
-  #keepChild({ self, parent, origin }: AgentCell): boolean {
+  #keepChild({ self, parent, origin, extras }: AgentCell): boolean {
     const state = this.#thread.view.registry.state[self];
     if (state === QUARANTINED || state === STOPPED) return false;
     const from = this.catalog.origins.get(origin);
-    return from !== undefined && this.#keep({ kind: "child", child: self, parent, ...from });
+    const given = defined({ childName: extras?.childName });
+    return (
+      from !== undefined && this.#keep({ kind: "child", child: self, parent, ...from, ...given })
+    );
   }
 
   #keep(resource: ActorResource): boolean {
@@ -168,7 +172,7 @@ export class ResourceSnapshots {
       try {
         more.timers.resume(leftMs, periodMs, codec.decodeBytes(bytes));
       } catch (error) {
-        ports.log.warn({ actor: cell.address, error: String(error) }, "a timer cannot be read");
+        ports.log.warn({ actor: cell.label, error: String(error) }, "a timer cannot be read");
       }
     }
   }

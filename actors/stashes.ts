@@ -11,14 +11,14 @@ export function stashRunning(cell: AgentCell): void {
   const { plan, view } = cell.host.thread;
   const { more } = cell;
   if (cell.slot === 0)
-    throw new MeshError("MESH_NO_MESSAGE", `${cell.address} has no current message to stash`);
+    throw new MeshError("MESH_NO_MESSAGE", `${cell.label} has no current message to stash`);
   if (view.custody.kindOf(cell.slot) === FrameKind.OPERATION)
     throw new MeshError("MESH_STASH", "a message for many agents cannot be stashed");
   more.stash ??= [];
   if (more.stash.length >= plan.bounds.maxMessages) {
     throw new MeshError(
       "MESH_STASH_FULL",
-      `${cell.address} has stashed ${more.stash.length} messages, its mailbox limit`,
+      `${cell.label} has stashed ${more.stash.length} messages, its mailbox limit`,
     );
   }
   if (more.stash[more.stash.length - 1] !== cell.slot) more.stash.push(cell.slot);

@@ -54,7 +54,8 @@ export class StopHooks {
 
   /** Calls `cleanup` for a state that the agent no longer uses, after an earlier hook of the same incarnation. */
   cleanUp(cell: AgentCell, behavior: Behavior, state: unknown, why: CleanupReason): void {
-    if (behavior.cleanup === undefined) return;
+    // A reload's asynchronous `restore` has not settled. Its state is cleaned up when it does.
+    if (behavior.cleanup === undefined || state instanceof Promise) return;
     const call = (): Promise<void> | undefined =>
       this.#call(cell, "cleanup", () => behavior.cleanup?.(state, why, cell.context));
     const before = this.#pending.get(cell);
@@ -75,7 +76,7 @@ export class StopHooks {
     const { ports } = this.#thread;
     const complain = (error: unknown): void => {
       const exception = describeError(error);
-      const fields = { actor: cell.address, error: summaryOf(exception), exception };
+      const fields = { actor: cell.label, error: summaryOf(exception), exception };
       ports.log.warn(fields, `${hook}() threw`);
     };
     let returned: unknown;
@@ -93,7 +94,7 @@ export class StopHooks {
     const { wheel, ports } = this.#thread;
     return new Promise((resolve) => {
       const onTimer = (): void => {
-        ports.log.warn({ actor: cell.address }, `${hook}() has not finished after ${HOOK_MS} ms`);
+        ports.log.warn({ actor: cell.label }, `${hook}() has not finished after ${HOOK_MS} ms`);
         resolve();
       };
       const timer = wheel.schedule(ports.clock.nowMs() + HOOK_MS, { onTimer }, 0);

@@ -374,7 +374,7 @@ export class Dialogue {
   /** Makes the command's target the only referent of "it". */
   #rememberNamed(args: Call["args"]): void {
     const affected = Array.isArray(args.agents) ? args.agents.map(String) : [targetOf(args)];
-    const isAgents = affected.every((name) => name.includes("/agent-") || /:(?!\*$)/.test(name));
+    const isAgents = affected.every((name) => /\/(?!cluster-)/.test(name) || /:(?!\*$)/.test(name));
     if (isAgents) this.#agents = affected;
     if (isAgents && affected.length === 1) this.#place = undefined;
     if (isAgents || !/^sector-|:\*$/.test(affected[0] ?? "") || affected[0] === this.#place) return;

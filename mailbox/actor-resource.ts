@@ -25,6 +25,8 @@ export interface ChildResource {
   readonly module: number;
   /** Export name of the behavior. */
   readonly name: string;
+  /** The name that its parent gave it, if any. */
+  readonly childName?: string;
 }
 
 /** A death watch: `watcher` is signalled when `watched` ends. */
@@ -83,8 +85,9 @@ export function rowOf(resource: ActorResource): ResourceRow {
       return { ...BLANK, kind: Kind.TIMER, owner: agent, peer: agent, leftMs, periodMs, bytes };
     }
     case "child": {
-      const { child, parent, module, name } = resource;
-      const bytes = new TextEncoder().encode(name);
+      const { child, parent, module, name, childName } = resource;
+      const text = childName === undefined ? name : `${name}\0${childName}`;
+      const bytes = new TextEncoder().encode(text);
       return { ...BLANK, kind: Kind.CHILD, owner: child, peer: parent, module, bytes };
     }
     case "watch": {
@@ -109,8 +112,9 @@ export function resourceOf(row: ResourceRow): ActorResource | undefined {
     case Kind.TIMER:
       return { kind: "timer", agent: owner, leftMs, periodMs, bytes };
     case Kind.CHILD: {
-      const name = new TextDecoder().decode(bytes);
-      return { kind: "child", child: owner, parent: peer, module, name };
+      const [name, ...rest] = new TextDecoder().decode(bytes).split("\0");
+      const given = rest.length > 0 && { childName: rest.join("\0") };
+      return { kind: "child", child: owner, parent: peer, module, name, ...given };
     }
     case Kind.WATCH:
       return {

@@ -65,8 +65,12 @@ export const FrameKind = {
   CONFLICT: 15,
   /** Receipts of finished messages, one Float64 each, sent to main: see flag RECEIPT. */
   RECEIPTS: 16,
+  /** An event of `ctx.emit`, sent to main. */
+  EVENT: 17,
+  /** A task of `ctx.delegate`, sent to main; without a payload, its abort. `operation` is the id of the ask that waits. */
+  DELEGATION: 18,
 } as const;
-export const MAX_FRAME_KIND = 16;
+export const MAX_FRAME_KIND = 18;
 
 /** Flags, in the upper half of FRAME_TYPE. */
 export const FrameFlag = {

@@ -29,6 +29,7 @@ export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
   return {
     topology: view.topology,
     names: view.names,
+    childNames: view.childNames,
     nowMs: () => dispatcher.ports.clock.nowMs(),
 
     async resend(

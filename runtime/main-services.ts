@@ -1,6 +1,7 @@
 import { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
 import { Incidents } from "../actors/inspection/incidents.ts";
 import { StatusReader } from "../actors/inspection/status.ts";
+import type { DelegationRequest } from "../actors/messaging/agent-delegations.ts";
 import { isEnclosing } from "../actors/messaging/capability-guard.ts";
 import { ControlSender } from "../actors/messaging/control-sender.ts";
 import { AvoidedNames } from "../actors/operations/orchestrator/avoided-names.ts";
@@ -17,7 +18,7 @@ import type { Clock } from "../api/actor/ports.ts";
 import { REJECTED, type Receipt } from "../api/actor/receipt.ts";
 import type { Target } from "../api/actor/ref.ts";
 import type { Cut } from "../api/mesh/cut.ts";
-import type { MeshStatus } from "../api/mesh/mesh-api.ts";
+import type { EmittedEvent, MeshStatus } from "../api/mesh/mesh-api.ts";
 import { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { ActorAccess, MeshFreezer } from "../api/mesh/mesh-services.ts";
 import { NO_PEERS, type Peers } from "../api/mesh/peers.ts";
@@ -44,6 +45,7 @@ import { Population } from "../supervisors/scaling/population.ts";
 import { Scaling } from "../supervisors/scaling/scaling.ts";
 import type { ShardIncident } from "../supervisors/supervision-tree.ts";
 import { WorkerSupervisor } from "../supervisors/worker-supervisor.ts";
+import { AgentTasks } from "./agent-tasks.ts";
 import { approvalFrom, preserverIn } from "./approvals.ts";
 import { avoidedNamesFile } from "./avoided-names-file.ts";
 import { deadLetterHost } from "./dead-letter-host.ts";
@@ -96,6 +98,7 @@ export class MainServices {
   halted = false;
   readonly #clock: Clock;
   readonly #monitor: StatusMonitor;
+  readonly #agentTasks: AgentTasks;
   readonly #peers: Peers;
   readonly requests: ControlSender;
   #state: MeshStatus["state"] = "starting";
@@ -157,7 +160,9 @@ export class MainServices {
       isPaused: () => this.isRunning && this.freezer.isPaused,
     });
     this.orchestrator = this.operations.orchestrator;
-    const incidents = new Incidents(log, clock, (incident) => listeners.emit("incident", incident));
+    const incidents = new Incidents(view.topology, log, clock, (incident) =>
+      listeners.emit("incident", incident),
+    );
     this.incidents = incidents;
     const tell: ActorAccess["tell"] = (target, message, options) =>
       this.tell(target, message, options);
@@ -199,6 +204,13 @@ export class MainServices {
     this.guards = this.#createSafeguards(outside, common, routes, this.#peers);
     if (from?.guards !== undefined && !isShared) this.guards.adopt(from.guards);
     this.ingress = openIngress(this.operations, this.guards.modes, dispatcher.spans, thread);
+    this.#agentTasks = new AgentTasks({
+      thread,
+      posts: outbox.posts,
+      selector: this.operations.selector,
+      ingress: this.ingress,
+      behaviors: outside.behaviors ?? [],
+    });
     this.#monitor = statusMonitor({
       thread,
       statusReader: this.statusReader,
@@ -356,6 +368,9 @@ export class MainServices {
         for (const incident of incidents as readonly ShardIncident[])
           this.incidents.add(this.guards.take(incident));
       },
+      onEvent: (event) => this.listeners.pass(event as EmittedEvent),
+      onDelegation: (agent, id, request) =>
+        this.#agentTasks.take(agent, id, request as DelegationRequest | undefined),
       onSilence: (agent, waitedMs) => this.guards.failures.silent(agent, waitedMs),
       onDeadLetter: (...letter) => this.deadLetterStore.receive(...letter),
       onConflict: (agent, report) => {

@@ -51,7 +51,7 @@ import type {
   GlobalStats,
   SectorSummary,
 } from "../coordination/registry/summary.ts";
-import { indexOfAddress } from "../coordination/topology/address.ts";
+import { indexOfAddress, withTreeName } from "../coordination/topology/address.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
 import type { NamedClient } from "../named/client.ts";
 import { withNameCircuits } from "../supervisors/safeguards/name-circuits.ts";
@@ -144,7 +144,7 @@ export abstract class MeshFacade {
   }
 
   async inspect(target: string | ActorRef): Promise<Inspection> {
-    if (typeof target !== "number") return this.#services.actors.inspect(target);
+    if (typeof target !== "number") return this.#services.actors.inspect(this.#named(target));
     const { thread, view } = this.#mainServices.dispatcher;
     const row = resolve(thread, target);
     if (refOf(this.topology, view.registry, row) !== target)
@@ -153,7 +153,7 @@ export abstract class MeshFacade {
   }
 
   why(address: string): Promise<Why> {
-    return this.#services.actors.why(address);
+    return this.#services.actors.why(this.#named(address));
   }
 
   kpis(): Kpis {
@@ -165,15 +165,15 @@ export abstract class MeshFacade {
   }
 
   heal(target?: string, options?: HealOptions): Promise<HealResult> {
-    return this.#services.healer.heal(target, options);
+    return this.#services.healer.heal(target && this.#named(target), options);
   }
 
   freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult> {
-    return this.#services.freezer.freeze(scope, options);
+    return this.#services.freezer.freeze(scope && this.#named(scope), options);
   }
 
   thaw(scope?: string): Promise<ThawResult> {
-    return this.#services.freezer.thaw(scope);
+    return this.#services.freezer.thaw(scope && this.#named(scope));
   }
 
   cut(): Cut {
@@ -292,6 +292,11 @@ export abstract class MeshFacade {
 
   delegate<Value>(task: unknown, options?: DelegateOptions): Promise<DelegationResult<Value>> {
     return this.#mainServices.ingress.delegate<Value>(task, options);
+  }
+
+  /** The services compare addresses as text, so a numeric one becomes its name in the tree. */
+  #named(address: string): string {
+    return withTreeName(this.topology, address);
   }
 
   #namedFor(method: string): NamedClient {

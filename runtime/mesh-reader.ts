@@ -72,7 +72,12 @@ export function meshReader(
     clusters(sector: string): readonly ClusterSummary[] {
       const index = indexOfAddress(topology, sector);
       const place = index < 0 ? -1 : sectorOf(topology, index);
-      if (place < 0) throw new UnknownActorError(sector, `sector-1 to sector-${topology.sectors}`);
+      if (place < 0) {
+        const named = topology.tree
+          ? `, or a cluster such as ${topology.tree.clusterNames.find(Boolean)}`
+          : "";
+        throw new UnknownActorError(sector, `sector-1 to sector-${topology.sectors}${named}`);
+      }
       const { clustersPerSector } = topology;
       const all = Array.from(
         { length: clustersPerSector },

@@ -4,6 +4,7 @@ import type { MeshStatus } from "../api/mesh/mesh-api.ts";
 import type { Incident } from "../api/services/incident-api.ts";
 import { isUnrestored, STOPPED } from "../coordination/registry/agent-state.ts";
 import { addressOf } from "../coordination/topology/address.ts";
+import { roleAt } from "../coordination/topology/tree.ts";
 import { type Pause, realPause } from "../platform/scheduler.ts";
 
 /** Timeout and polling interval for a worker's error report, ms. */
@@ -25,7 +26,7 @@ export function unrestoredStatus({ view }: ThreadContext): Pick<MeshStatus, "unr
 }
 
 /**
- * Rejects with MESH_RESTORE_FAILED when a module had stored states at this start and restored none of them. That is
+ * Rejects with MESH_RESTORE_FAILED when a module, or a role of a tree, had stored states at this start and restored none of them. That is
  * almost always a mistake in a new release, which should not go into service.
  */
 export async function checkRestored(
@@ -34,21 +35,24 @@ export async function checkRestored(
   incidentsOf: (agent: number) => readonly Incident[],
   pause: Pause = realPause,
 ): Promise<void> {
-  const failed = new Map<number, number[]>();
-  const restored = new Set<number>();
+  const failed = new Map<string, number[]>();
+  const restored = new Set<string>();
   for (const agent of snapshotAgents) {
     // Skip children and agents on other nodes.
     if (agent >= view.topology.agents || view.placement[agent] === 0) continue;
-    const module = plan.moduleOf?.[agent] ?? 0;
+    const place = plan.moduleOf?.[agent] ?? 0;
+    const role = roleAt(view.topology.tree, agent);
+    const module = role === undefined ? `${place}` : role.name;
     if (!isUnrestored(view.registry, agent)) restored.add(module);
     else if (failed.get(module)?.push(agent) === undefined) failed.set(module, [agent]);
   }
   for (const [module, agents] of failed) {
     if (restored.has(module)) continue;
     const example = await firstReport(() => incidentsOf(agents[agents.length - 1]), pause);
+    const code = view.topology.tree ? `the role ${module}` : plan.modules[Number(module)];
     throw new MeshError(
       "MESH_RESTORE_FAILED",
-      `agent: ${plan.modules[module]} restored none of its stored states (${agents.length})` +
+      `agent: ${code} restored none of its stored states (${agents.length})` +
         (example === undefined ? "" : `; ${example.subject}: ${example.error}`) +
         ". The states are kept: fix `restore`, or start the previous release",
     );

@@ -6,14 +6,24 @@ import type {
   SupervisionOptions,
   SupervisionPolicy,
 } from "../api/mesh/supervision.ts";
+import type { Tree } from "../api/mesh/tree.ts";
 import { ArgumentError } from "../coordination/primitives/check.ts";
 import {
   addressOf,
   clusterAddress,
   indexOfAddress,
+  numericAddressOf,
   sectorAddress,
+  withoutTreeName,
 } from "../coordination/topology/address.ts";
-import { clusterOf, kindOf, sectorOf, type Topology } from "../coordination/topology/topology.ts";
+import {
+  clusterOf,
+  kindOf,
+  leadOf,
+  type NodeKind,
+  sectorOf,
+  type Topology,
+} from "../coordination/topology/topology.ts";
 import { completeSupervision, RESTART_TYPES } from "./restart.ts";
 
 type Policies = Pick<MeshPlan, "supervision" | "restart" | "regions">;
@@ -31,32 +41,61 @@ export function policyOf(plan: Policies, topology: Topology, index: number): Sup
   );
 }
 
+/** What each group of a tree says of its policy. Throws as {@link completeRegions} does. */
+export function groupPolicies(
+  tree: Tree | undefined,
+  ofMesh: SupervisionPolicy,
+): readonly RegionSupervisionOptions[] {
+  return Object.entries(tree ?? {}).map(([name, { agents, clusters, ...options }]) => {
+    narrow(ofMesh, options, name);
+    return options;
+  });
+}
+
 /**
- * The complete policy of each region, by address; undefined if there are none. Throws an ArgumentError that names the
- * field, the value and what was expected.
+ * The complete policy of each region, by address; undefined if there are none. That of a cluster narrows its group's,
+ * which narrows its sector's. Throws an ArgumentError that names the field, the value and what was expected.
  */
 export function completeRegions(
   regions: SupervisionOptions["regions"],
   ofMesh: SupervisionPolicy,
   topology: Topology,
+  groups: readonly RegionSupervisionOptions[] = [],
 ): MeshPlan["regions"] {
-  if (regions === undefined) return undefined;
-  checkObject("regions", regions, 'policies by address, such as { "sector-2": { … } }');
+  if (regions === undefined && groups.length === 0) return undefined;
+  const given = regions === undefined ? {} : regions;
+  checkObject("regions", given, 'policies by address, such as { "sector-2": { … } }');
   const policies = new Map<string, SupervisionPolicy>();
-  // A sector sorts before its clusters.
-  for (const address of Object.keys(regions).sort()) {
-    checkAddress(address, topology);
-    const wider = policies.get(address.split("/")[0]) ?? ofMesh;
-    policies.set(address, narrow(wider, regions[address], `regions.${address}`));
+  const plan = { supervision: ofMesh, restart: ofMesh.restart, regions: policies };
+  const apply = (index: number, options: RegionSupervisionOptions, path: string): void => {
+    policies.set(
+      addressOf(topology, index),
+      narrow(policyOf(plan, topology, index), options, path),
+    );
+  };
+  const applyRegions = (kind: NodeKind): void => {
+    for (const [address, options] of Object.entries(given)) {
+      const index = indexOfRegion(address, topology);
+      if (kindOf(topology, index) === kind) apply(index, options, `regions.${address}`);
+    }
+  };
+  applyRegions("coordinator");
+  for (const [group, options] of groups.entries()) {
+    if (Object.keys(options).length === 0) continue;
+    for (const cluster of topology.tree?.clustersOf[group] ?? [])
+      apply(leadOf(topology, cluster), options, "tree");
   }
+  applyRegions("lead");
   return policies;
 }
 
-function checkAddress(address: string, topology: Topology): void {
+function indexOfRegion(address: string, topology: Topology): number {
   const index = indexOfAddress(topology, address);
   const kind = index < 0 ? undefined : kindOf(topology, index);
-  if ((kind === "lead" || kind === "coordinator") && addressOf(topology, index) === address) return;
-  const last = clusterAddress(topology, topology.clusters - 1);
+  const isRegion = kind === "lead" || kind === "coordinator";
+  if (isRegion && numericAddressOf(topology, index) === withoutTreeName(topology, address))
+    return index;
+  const last = numericAddressOf(topology, leadOf(topology, topology.clusters - 1));
   const expected = `addresses of sectors and clusters, from sector-1 to ${last}`;
   throw new ArgumentError("regions", expected, address, JSON.stringify(address));
 }

@@ -142,7 +142,7 @@ export class SupervisionTree implements SupervisorHooks {
     const text = `its snapshot could not be restored: ${summary}`;
     if (++this.#failedRestores <= LOGGED_RESTORES) {
       this.#thread.ports.log.error(
-        { actor: cell.address, error: summary, stack: exception.stack },
+        { actor: cell.label, error: summary, stack: exception.stack },
         "restore failed: the agent is stopped and its snapshot is kept",
       );
     }
@@ -286,7 +286,7 @@ export class SupervisionTree implements SupervisorHooks {
     const parentCell = this.#parts.cells.cellOf(parent);
     if (decision.action === "escalate" && parentCell !== undefined) {
       this.#lifecycle.stopIndex(child, reason);
-      this.fail(parentCell, error ?? new Error(`child ${cell.address} failed too often`));
+      this.fail(parentCell, error ?? new Error(`child ${cell.label} failed too often`));
       return;
     }
     this.#applyDecision(decision, child, child, reason, () => true);

@@ -1,4 +1,5 @@
 /** `mesh-30k/testing`: runs agents on the real runtime, on the calling thread and in virtual time. */
+import type { Tree, WithTree } from "../api/mesh/tree.ts";
 import { checkNodeVersion } from "../platform/node-version.ts";
 import type {
   AgentDefinition,
@@ -7,6 +8,7 @@ import type {
   TestAgents,
   TestMesh,
   TestMeshOptions,
+  TreeTestMesh,
 } from "./test-mesh-api.ts";
 
 export type { FaultMixName } from "./fault-mixes.ts";
@@ -25,6 +27,7 @@ export type {
   TestLinks,
   TestMesh,
   TestMeshOptions,
+  TreeTestMesh,
 } from "./test-mesh-api.ts";
 
 /**
@@ -44,8 +47,20 @@ export function testMesh<State, Message, Answer>(
   options: TestMeshOptions & {
     readonly agent: AgentDefinition<State, Message, Answer>;
     readonly kinds?: undefined;
+    readonly tree?: undefined;
   },
 ): Promise<AgentTestMesh<Message, Answer>>;
+/** With a `tree`, `agent` has its roles: an imported module, or `{ gateway, pump }`. One stands in for a role's own `agent` too. */
+export function testMesh<Roles extends object>(
+  options: TestMeshOptions & {
+    readonly agent: Roles;
+    readonly tree: Tree;
+    readonly kinds?: undefined;
+  },
+): Promise<TreeTestMesh<Roles>>;
+export function testMesh<Kinds extends object, Roles extends object>(
+  options: TestMeshOptions & { readonly kinds: Kinds; readonly agent: Roles; readonly tree: Tree },
+): Promise<WithTree<TestMesh<Kinds>, Roles>>;
 export function testMesh<Kinds extends object, State, Message, Answer>(
   options: TestMeshOptions & {
     readonly kinds: Kinds;

@@ -36,7 +36,15 @@ export function mainModules(
   return modules.map((module, place) => {
     const options = moduleOptions[place];
     const shared = new SharedArrayBuffer(module.sharedBytes?.(options, topology, workers + 1) ?? 0);
-    const host = { thread: 0, topology, clock, log, shared, call };
+    const host = {
+      thread: 0,
+      topology,
+      clock,
+      log,
+      shared,
+      call,
+      roles: settings.moduleRoles?.[place],
+    };
     return { module, shared, behavior: behaviorOf("the module", module, options, host) };
   });
 }

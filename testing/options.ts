@@ -2,10 +2,12 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
+import type { Tree } from "../api/mesh/tree.ts";
 import { isKind } from "../api/named/kind.ts";
 import { checkOptions } from "../client/options.ts";
 import { POLICY_RULES } from "../network/web/access.ts";
 import { withNamedRows } from "../runtime/config/named-topology.ts";
+import { readTree, withTree } from "../runtime/config/tree-option.ts";
 import { isBehavior } from "../runtime/modules/behavior-modules.ts";
 import { FAULT_MIXES, type FaultMixName } from "./fault-mixes.ts";
 import { type ScriptedLlm, ScriptedModel } from "./scripted-model.ts";
@@ -37,6 +39,7 @@ const MESH_OPTIONS = [
 const OPTIONS: readonly string[] = [
   "kinds",
   "agent",
+  "tree",
   "startMs",
   "realWaitMs",
   "faults",
@@ -83,7 +86,8 @@ export interface TestSettings {
 
 /** Checks the options that only `testMesh` has. Throws InvalidOptionError. */
 export function readTestOptions(options: TestMeshOptions & Definitions): TestSettings {
-  const code = readCode(options);
+  const tree = options?.tree;
+  const code = readCode(options, tree !== undefined);
   const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
   if (unknown !== undefined)
     throw new InvalidOptionError("options", unknown, `one of ${OPTIONS.join(", ")}`);
@@ -109,24 +113,39 @@ export function readTestOptions(options: TestMeshOptions & Definitions): TestSet
   const given = MESH_OPTIONS.filter((name) => options[name] !== undefined);
   const { script, ...llm } = (options.llm ?? {}) as Partial<ScriptedLlm>;
   const model = script === undefined ? undefined : new ScriptedModel(script);
-  const mesh = withNamedRows({
-    llm: model === undefined ? (options.llm as MeshOptions["llm"]) : { ...SCRIPTED, ...llm },
-    seed,
-    log: "warn",
-    trust: "off",
-    workers: options.topology?.sectors === 1 ? 1 : WORKERS,
-    ...(code.kinds && { kinds: KINDS_URL, maxActive: MAX_ACTIVE }),
-    ...Object.fromEntries(given.map((name) => [name, options[name]])),
-    ...(code.agent && {
-      agent: AGENT_URL,
-      topology: { spawnCapacity: SPAWN_CAPACITY, ...(options.topology ?? TOPOLOGY) },
+  const mesh = withNamedRows(
+    withTree({
+      llm: model === undefined ? (options.llm as MeshOptions["llm"]) : { ...SCRIPTED, ...llm },
+      seed,
+      log: "warn",
+      trust: "off",
+      workers: options.topology?.sectors === 1 ? 1 : WORKERS,
+      ...(code.kinds && { kinds: KINDS_URL, maxActive: MAX_ACTIVE }),
+      ...Object.fromEntries(given.map((name) => [name, options[name]])),
+      ...(code.agent && {
+        agent: AGENT_URL,
+        topology: {
+          spawnCapacity: SPAWN_CAPACITY,
+          ...(options.topology ?? (tree ? {} : TOPOLOGY)),
+        },
+      }),
+      ...(tree !== undefined && { tree: withStandIns(tree) }),
     }),
-  });
+  );
   return { code, mesh, seed, startMs, realWaitMs, faults, strict, model, clients };
 }
 
+/** A test mesh loads no files and reaches no services, so a role's export stands in for its own `agent`. */
+function withStandIns(tree: Tree): Tree {
+  const groups = readTree(tree).map(({ name, roles }) => {
+    const agents = Object.fromEntries(roles.map(({ name: role, ...options }) => [role, options]));
+    return [name, { ...tree[name], agents }];
+  });
+  return Object.fromEntries(groups);
+}
+
 /** Checks `kinds` and `agent`. Throws InvalidOptionError. */
-export function readCode(definitions: Definitions): Code {
+export function readCode(definitions: Definitions, hasTree: boolean): Code {
   const { kinds, agent } = definitions ?? {};
   if (kinds === undefined && agent === undefined)
     throw new InvalidOptionError("options", definitions, "an object with `kinds` or `agent`");
@@ -136,7 +155,14 @@ export function readCode(definitions: Definitions): Code {
       kinds,
       'the definitions by name: { lamp }, or `import * as kinds from "./kinds.js"`',
     );
-  return { kinds, agent: agent === undefined ? undefined : moduleOf(agent) };
+  if (agent === undefined) return { kinds, agent };
+  return { kinds, agent: hasTree ? rolesOf(agent) : moduleOf(agent) };
+}
+
+function rolesOf(agent: unknown): AgentModule {
+  if (isObject(agent) && !isBehavior(agent) && !(agent instanceof URL)) return agent;
+  const expected = 'the roles by name: { pump }, or `import * as plant from "./plant.js"`';
+  throw new InvalidOptionError("agent", agent, expected);
 }
 
 function moduleOf(agent: Behavior | AgentModule): AgentModule {

@@ -4,6 +4,7 @@ import type { ActorRef } from "../api/actor/ref.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
 import type { LlmAgentOptions } from "../api/mesh/llm-api.ts";
 import type { Mesh, MeshOptions, MeshWithKinds } from "../api/mesh/mesh-api.ts";
+import type { WithTree } from "../api/mesh/tree.ts";
 import type { UntypedKinds } from "../api/named/handle.ts";
 import type { AgentOptions, Link } from "../client/api.ts";
 import type { ConnectOptions, MeshClient } from "../client/mesh/api.ts";
@@ -32,6 +33,7 @@ export interface TestMeshOptions
     MeshOptions,
     | "agentOptions"
     | "topology"
+    | "tree"
     | "remoteKinds"
     | "maxActive"
     | "workers"
@@ -188,6 +190,15 @@ export interface AgentTestMesh<Message = unknown, Answer = unknown>
   extends Mesh,
     TestControls,
     TestAgents<Message, Answer> {}
+
+/** The same for a mesh with a `tree`. `Roles` is the type of `agent`. */
+export type TreeTestMesh<Roles = object> = WithTree<Mesh, Roles> &
+  Omit<TestControls, "redeploy"> & {
+    /** Stops the mesh cleanly and starts it again on the same data, with new roles or with unchanged code. */
+    redeploy<Next extends object = Roles & object>(next?: {
+      readonly agent: Next;
+    }): Promise<TreeTestMesh<Next>>;
+  };
 
 /**
  * The default export of a module for `simulate --scenario`. It uses the mesh, and throws if the result is wrong. The

@@ -270,7 +270,8 @@ export class TestRun {
 
   async #redeploy(next: Definitions | undefined): Promise<TestMesh> {
     if (this.#isEnded) throw new MeshStoppedError();
-    const given = next === undefined ? this.#code : readCode(next);
+    const given =
+      next === undefined ? this.#code : readCode(next, this.machine.options.tree !== undefined);
     for (const name of ["kinds", "agent"] as const)
       if (given[name] !== undefined && this.#code[name] === undefined)
         throw new InvalidOptionError(

@@ -1,5 +1,6 @@
 import { withOpenCircuits } from "../actors/inspection/open-circuits.ts";
 import { resolve } from "../actors/resolve.ts";
+import { behaviorAt } from "../actors/role-behaviors.ts";
 import { coordinatorOfName } from "../actors/thread/addresses.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
@@ -141,7 +142,8 @@ export class VirtualProcess
         predictor: settings.predictor,
         isCopied: false,
         isInstant: !machine.slowDisk,
-        acts: (agent) => behaviors[moduleOf?.[agent] ?? 0].act !== undefined,
+        acts: (agent) =>
+          behaviorAt(behaviors[moduleOf?.[agent] ?? 0], settings.topology, agent).act !== undefined,
       },
       () => this.#host.isAlive,
     );
@@ -222,7 +224,17 @@ export class VirtualProcess
           namedCalls.open -= weight;
         });
       };
-      const host = { thread, topology, clock, log, shared, call, sleep, transport };
+      const host = {
+        thread,
+        topology,
+        clock,
+        log,
+        shared,
+        call,
+        sleep,
+        transport,
+        roles: settings.moduleRoles?.[place],
+      };
       return behaviorOf("the module", module, settings.moduleOptions[place], host);
     });
   }

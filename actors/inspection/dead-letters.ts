@@ -3,6 +3,7 @@ import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/mesh-api.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { refWithTag } from "../../coordination/registry/child-ref.ts";
+import { withTreeName } from "../../coordination/topology/address.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
 import { childStampAt } from "../messaging/child-stamp.ts";
@@ -231,7 +232,8 @@ export class DeadLetterStore implements DeadLetters {
       .filter(
         (letter) =>
           (reason === undefined || letter.reason === reason) &&
-          (target === undefined || isSelected(letter.target, target)),
+          (target === undefined ||
+            isSelected(letter.target, withTreeName(this.#host.topology, target))),
       )
       .slice(-limit)
       .reverse();

@@ -1,5 +1,7 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
+import { isAtOrBelow } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
 import { withDates } from "../../platform/dates.ts";
 
@@ -12,11 +14,15 @@ const LINES_PER_SECOND = 200;
 const INSPECTED = 20;
 
 /** Of a list that is newest first, the latest incidents of an address and of everything below it. */
-export function incidentsBelow(address: string, incidents: readonly Incident[]): Incident[] {
+export function incidentsBelow(
+  topology: Topology,
+  address: string,
+  incidents: readonly Incident[],
+): Incident[] {
   // A slash in a key is only text.
   const isName = address.includes(":");
   const isWithin = (actor: string): boolean =>
-    actor === address || (!isName && actor.startsWith(`${address}/`));
+    actor === address || (!isName && isAtOrBelow(topology, actor, address));
   const isMeant = ({ subject, parents }: Incident): boolean =>
     address === "orchestrator" || isWithin(subject) || parents?.some(isWithin) === true;
   return incidents.filter(isMeant).slice(0, INSPECTED);
@@ -27,6 +33,7 @@ export function incidentsBelow(address: string, incidents: readonly Incident[]):
  * the mesh clock, and are listed and emitted with a date.
  */
 export class Incidents {
+  readonly #topology: Topology;
   readonly #log: Log;
   readonly #clock: Clock;
   readonly #notify: (incident: Incident) => void;
@@ -36,8 +43,9 @@ export class Incidents {
   #secondMs = 0;
   #lines = 0;
 
-  constructor(log: Log, clock: Clock, tell: (incident: Incident) => void) {
+  constructor(topology: Topology, log: Log, clock: Clock, tell: (incident: Incident) => void) {
     this.#clock = clock;
+    this.#topology = topology;
     this.#log = log;
     this.#notify = tell;
   }
@@ -73,7 +81,7 @@ export class Incidents {
 
   /** The incidents of an address and of everything below it, newest first. */
   of(address: string): readonly Incident[] {
-    return incidentsBelow(address, this.list());
+    return incidentsBelow(this.#topology, address, this.list());
   }
 
   /** Rate-limited, so that a thousand simultaneous crashes do not cause a thousand blocking writes. */

@@ -4,14 +4,14 @@ import type { ListedAgent } from "../../api/mesh/mesh-api.ts";
 import type { Children, ChildSummary } from "../../api/mesh/supervision.ts";
 import { operationalState } from "../../coordination/registry/agent-state.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
-import { addressOf } from "../../coordination/topology/address.ts";
 import type { CellTable } from "../cell-table.ts";
+import { addressIn } from "../thread/addresses.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /** Children of one parent that are listed. */
 const MAX_LISTED_CHILDREN = 20;
 /** Encoded bytes of a listed child at most. */
-const CHILD_BYTES = 100;
+const CHILD_BYTES = 150;
 
 /** The restarts of an actor and of all its descendants, including those that have ended. */
 export function restartsOf(registry: Registry, row: number): number {
@@ -29,15 +29,16 @@ export function hasCrashed({
 
 /** The children of an actor of this thread, listing as many as fit into `maxBytes`; undefined if it has none. */
 export function childrenOf(
-  { registry, topology }: ThreadView,
+  view: ThreadView,
   cells: CellTable,
   parent: number,
   maxBytes: number,
 ): Children | undefined {
+  const { registry } = view;
   const rows = cells.children.youngestFirst(parent).reverse();
   if (rows.length === 0) return undefined;
   const summaryOf = (row: number): ChildSummary => ({
-    address: addressOf(topology, row),
+    address: addressIn(view, row),
     state: operationalState(registry.state[row]),
     restarts: restartsOf(registry, row),
     hasChildren: cells.children.has(row),

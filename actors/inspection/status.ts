@@ -431,7 +431,8 @@ export class StatusReader {
       isProcessingMeasured: (registry.flags[index] & FLAG_PROCESSING_MEASURED) !== 0,
     };
     const name = names?.nameOf(index);
-    if (name === undefined) return row;
+    if (name === undefined)
+      return index < topology.spawnBase ? row : { ...row, agentId: addressIn(this.#view, index) };
     const { probeStatus, closesAtOnce, containerState } = this.services?.healthOf(name) ?? {};
     return {
       ...row,

@@ -93,12 +93,12 @@ export class AskSender {
       cell !== undefined &&
       options?.detached !== true &&
       (cell.slot !== 0 || view.registry.state[asker] === STARTING);
-    if (mayWait && !hasEnded) {
+    if (mayWait && !hasEnded && !mayBeOfLater(cell)) {
       edge = view.waits.add(asker, target);
       cycle = view.waits.findCycle(asker, target);
       if (cycle !== undefined && edge === NO_EDGE)
         return Promise.reject(cycleError(view, [...cycle, asker]));
-      cell.more.hasAsked = true;
+      cell.more.hasWaitsOrEvents = true;
       view.registry.waitsOn[asker] = target;
     }
     const { nowMs } = this.#thread;
@@ -152,6 +152,11 @@ export class AskSender {
   #expireAt(expiresMs: number, id: number, target: number, sequence: number): void {
     this.#asks.expireAt(id, expiresMs, () => isAtMessage(this.#thread, target, sequence));
   }
+}
+
+/** While a turn is suspended, its asks cannot be told from those of a promise that an earlier turn gave to `later`. */
+function mayBeOfLater({ busy, extras }: AgentCell): boolean {
+  return busy && extras !== undefined && extras.openLaters > 0;
 }
 
 function cycleError(view: AddressView, agents: readonly number[]): AskCycleError {

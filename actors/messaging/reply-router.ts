@@ -26,6 +26,15 @@ export interface ReplyRouterParts {
   readonly outbox: Outbox;
 }
 
+/** The caller of an ask that `agent` has handled: its row, the id of its ask, and what the answer's frame repeats. */
+export interface Asker {
+  readonly agent: number;
+  readonly row: number;
+  readonly id: number;
+  readonly urgency: number;
+  readonly beganMs: number;
+}
+
 /** Routes the answers of finished turns to their askers, on this thread or another. */
 export class ReplyRouter implements AskEnd {
   /** This thread's asks that wait for an answer. */
@@ -146,6 +155,29 @@ export class ReplyRouter implements AskEnd {
     const asker = this.#receiverOf(at, id);
     const agent = Frame.target(words, at);
     this.#send(agent, asker, id, edge, urgency, trinary, flag, value, this.#spans.beganMs(slot));
+  }
+
+  /** Where the answer to the ASK in `slot` goes after its turn has ended. The asker no longer waits for that agent's turns. */
+  askerOf(slot: number): Asker {
+    const { custody, topology, waits } = this.#thread.view;
+    const { words, doubles } = custody;
+    const at = slot + SLOT_FRAME;
+    const id = Frame.operation(doubles, at);
+    const [agent, row] = [Frame.target(words, at), this.#receiverOf(at, id)];
+    if (row >= 0 && row !== topology.orchestrator)
+      waits.settle(row, agent, Frame.hash(words, at) - 1);
+    const urgency = Frame.priority(words, at) === 3 ? 3 : 0;
+    return { agent, row, id, urgency, beganMs: this.#spans.beganMs(slot) };
+  }
+
+  /** Like {@link relay}, for what {@link askerOf} gave. Throws if the value cannot be encoded. */
+  answerAsker(
+    { agent, row, id, urgency, beganMs }: Asker,
+    trinary: number,
+    flag: number,
+    value: unknown,
+  ): void {
+    this.#send(agent, row, id, -1, urgency, trinary, flag, value, beganMs);
   }
 
   /** The answer to another node's ask goes to main, which tracks it, even if the asker's sector has since moved here. */

@@ -17,6 +17,8 @@ const ROOTS: string[] = new Array(MAX_FRAME_KIND + 1).fill("message");
 ROOTS[FrameKind.ANSWER] = "answer";
 ROOTS[FrameKind.RESPONSE] = "answer";
 ROOTS[FrameKind.CONFLICT] = "conflict";
+ROOTS[FrameKind.EVENT] = "event";
+ROOTS[FrameKind.DELEGATION] = "delegation";
 
 /** A control request may be this much longer than a message, so that it can carry the largest snapshot, bytes. */
 const REQUEST_BYTES = 256;

@@ -215,9 +215,32 @@ export class Posts {
   /** Reports a CONFLICT turn to main. False if the backlog is full; throws as {@link respond} does. */
   conflict(agent: number, report: unknown): boolean {
     const main = this.#thread.view.topology.orchestrator;
-    const length = this.#prepare(FrameKind.CONFLICT, agent, main, report, 1, 0, 0);
+    return this.#postUnlessBehind(this.#prepare(FrameKind.CONFLICT, agent, main, report, 1, 0, 0));
+  }
+
+  /** Sends main an agent's event. False if the backlog is full; throws as {@link respond} does. */
+  event(agent: number, event: unknown): boolean {
+    const main = this.#thread.view.topology.orchestrator;
+    return this.#postUnlessBehind(this.#prepare(FrameKind.EVENT, agent, main, event, 1, 0, 0));
+  }
+
+  /** Sends main a task for the ask `id`. False if the backlog is full; throws as {@link respond} does. */
+  delegation(agent: number, id: number, request: unknown): boolean {
+    const main = this.#thread.view.topology.orchestrator;
+    return this.#postUnlessBehind(
+      this.#prepare(FrameKind.DELEGATION, agent, main, request, 1, id, 0),
+    );
+  }
+
+  /** Follows a {@link delegation} whose caller has given up. */
+  abortDelegation(agent: number, id: number): void {
+    const main = this.#thread.view.topology.orchestrator;
+    this.#post(this.#prepare(FrameKind.DELEGATION, agent, main, undefined, 1, id, 0));
+  }
+
+  #postUnlessBehind(length: number): boolean {
     if (this.#tryPost(length)) return true;
-    // A flood of conflicts must leave three quarters of the backlog to answers.
+    // A flood of these must leave three quarters of the backlog to answers.
     if (this.#backlog.isFull(this.#queue, length + 0.75 * MAX_ANSWER_BYTES)) return false;
     this.#postLater(length);
     return true;

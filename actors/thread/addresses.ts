@@ -4,6 +4,7 @@ import { UnknownActorError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import { isNamedRow, type Topology } from "../../coordination/topology/topology.ts";
+import type { ChildNames } from "./child-names.ts";
 import type { ThreadView } from "./memory.ts";
 import type { NameTable } from "./name-table.ts";
 import { sectorOfName } from "./names.ts";
@@ -12,6 +13,7 @@ import { sectorOfName } from "./names.ts";
 export interface AddressView {
   readonly topology: Topology;
   readonly names?: NameTable | undefined;
+  readonly childNames?: ChildNames | undefined;
 }
 
 /** Whether an address is `kind:key`. No other address contains a colon. */
@@ -20,11 +22,11 @@ export function isName({ names }: AddressView, address: unknown): address is `${
 }
 
 /**
- * The name of the agent in a row, or else the row's address. For display: rows are reused, so anything that must find
+ * The name of the agent in a row, or else the row's address, with a child's name after it. For display: rows are reused, so anything that must find
  * the same row again keeps `addressOf`.
  */
-export function addressIn({ topology, names }: AddressView, row: number): string {
-  return names?.nameOf(row) ?? addressOf(topology, row);
+export function addressIn({ topology, names, childNames }: AddressView, row: number): string {
+  return names?.nameOf(row) ?? addressOf(topology, row) + (childNames?.suffixOf(row) ?? "");
 }
 
 /** The row of an address or of an active named agent; −1 if there is none. */

@@ -65,6 +65,7 @@ import { ShapeTable, shapesBytes } from "../../mailbox/values/shapes.ts";
 import type { ValueMode } from "../../mailbox/values/value-modes.ts";
 import { scratchFile } from "../../platform/files/scratch-file.ts";
 import type { TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
+import { ChildNames, childNamesBytes } from "./child-names.ts";
 import { LastErrors, lastErrorsBytes } from "./last-errors.ts";
 import { NameTable } from "./name-table.ts";
 import { RoleTable, roleTableBytes } from "./role-table.ts";
@@ -106,6 +107,8 @@ export interface MeshPlan {
   readonly modules: readonly string[];
   /** Module of each agent: an index into `modules`; all 0 when absent. */
   readonly moduleOf?: Uint16Array;
+  /** By module: the roles that it exports, with their paths in the options. Only the module of a tree has any. */
+  readonly moduleRoles?: readonly (Readonly<Record<string, string>> | undefined)[];
   /** By module: its options, and the memory that its agents share across threads. */
   readonly moduleOptions: readonly unknown[];
   readonly moduleMemory: readonly SharedArrayBuffer[];
@@ -136,6 +139,8 @@ export interface MeshMemory {
   readonly registry: SharedArrayBuffer;
   readonly remoteSigns: SharedArrayBuffer;
   readonly lastErrors: SharedArrayBuffer;
+  /** See `child-names.ts`. */
+  readonly childNames: SharedArrayBuffer;
   /** By row: the time for which its agent has occupied its worker, ms (Float64). Unlike the registry, it is never stored. */
   readonly processorMs: SharedArrayBuffer;
   /** By row: its worker's time for it in an operation, ms; 0 until measured. See `coordination/planning/worker-speed.ts`. */
@@ -186,6 +191,11 @@ export function createMemory(
   const { agents, agentsPerSector, startingClusters, agentsPerCluster } = topology;
   for (let from = 0; from < agents; from += agentsPerSector)
     state.fill(VACANT_SLOT, from + startingClusters * agentsPerCluster, from + agentsPerSector);
+  const { tree } = topology;
+  for (const [cluster, group] of tree?.groupOf.entries() ?? []) {
+    const from = cluster * agentsPerCluster;
+    state.fill(VACANT_SLOT, from + (tree?.roles[group]?.length ?? 0), from + agentsPerCluster);
+  }
   const roleTable = new SharedArrayBuffer(roleTableBytes(topology));
   new RoleTable(roleTable, topology).begin((sector) => threadOf[topology.coordinatorBase + sector]);
   const agentsOf = Array.from({ length: threads }, (_, thread) => {
@@ -204,6 +214,7 @@ export function createMemory(
     registry,
     remoteSigns: new SharedArrayBuffer(remoteSignsBytes(topology.rows)),
     lastErrors: new SharedArrayBuffer(lastErrorsBytes(agents)),
+    childNames: new SharedArrayBuffer(childNamesBytes(topology)),
     processorMs: new SharedArrayBuffer(topology.rows * Float64Array.BYTES_PER_ELEMENT),
     workMs: new SharedArrayBuffer(topology.rows * Float32Array.BYTES_PER_ELEMENT),
     heapBytes: new SharedArrayBuffer(threads * Float64Array.BYTES_PER_ELEMENT),
@@ -252,6 +263,7 @@ export interface ThreadView {
   readonly registry: Registry;
   readonly remoteSigns: RemoteSigns;
   readonly lastErrors: LastErrors;
+  readonly childNames: ChildNames;
   readonly processorMs: Float64Array;
   readonly workMs: Float32Array;
   readonly heapBytes: Float64Array;
@@ -306,6 +318,7 @@ export function viewMemory(plan: MeshPlan, thread: number, epoch: number): Threa
     registry,
     remoteSigns: createRemoteSigns(memory.remoteSigns, topology.rows),
     lastErrors: new LastErrors(memory.lastErrors, topology.agents),
+    childNames: new ChildNames(memory.childNames, topology),
     processorMs: new Float64Array(memory.processorMs),
     workMs: new Float32Array(memory.workMs),
     heapBytes: new Float64Array(memory.heapBytes),

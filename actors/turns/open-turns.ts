@@ -55,7 +55,7 @@ export class OpenTurns {
       return;
     }
     if (isThenable(result)) {
-      this.#suspend(cell, result);
+      this.suspend(cell, result);
       return;
     }
     let snapshot = 0;
@@ -81,7 +81,7 @@ export class OpenTurns {
   }
 
   /** Suspends the turn until the promise settles. */
-  #suspend(cell: AgentCell, promise: PromiseLike<unknown>): void {
+  suspend(cell: AgentCell, promise: PromiseLike<unknown>): void {
     this.hold(cell);
     this.#suspensions.begin(cell, cell.slot, promise);
   }

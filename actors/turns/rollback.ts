@@ -1,3 +1,4 @@
+import { isLater } from "../../api/actor/later.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { asResult } from "../../api/actor/result.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
@@ -33,11 +34,12 @@ export class Rollback {
 
   /**
    * Drops what the open turn of an agent with `snapshot` has changed, without a restart: its state, and the timers,
-   * children, `become` and `stop` of that turn, and its durable sends that have not left. `endTurn` settles the turn's
+   * children, `become` and `stop` of that turn, its events, and its durable sends that have not left. `endTurn` settles the turn's
    * message.
    */
   rollBack(cell: AgentCell, endTurn: () => void): void {
     this.#parts.outbox.unsent.dropDurable(cell);
+    cell.dropEvents();
     const { more } = cell;
     const { effects, nextBehavior } = more;
     if (effects !== undefined) {
@@ -70,7 +72,7 @@ export class Rollback {
     if (cell.behavior.snapshot !== undefined && more.stash?.at(-1) !== slot) {
       const kind = view.custody.kindOf(slot);
       const isOperation = kind === FrameKind.OPERATION;
-      if (kind !== FrameKind.SIGNAL && !isRefusal(returned)) {
+      if (kind !== FrameKind.SIGNAL && !isRefusal(returned) && !isLater(returned)) {
         const result = asResult(returned);
         const isAnswered = isOperation
           ? operations.respondentOf(slot, cell.self, result) >= 0

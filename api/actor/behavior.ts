@@ -61,7 +61,7 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
   init(ctx: ActorContext<Message>): State | Promise<State>;
   /**
    * Handles one message; never called again before it has settled. Return {@link ready},
-   * {@link conflict} or {@link refuse}; throwing anything but a refusal is a failure and goes to the supervisor.
+   * {@link conflict}, {@link refuse} or `later`; throwing anything but a refusal is a failure and goes to the supervisor.
    */
   receive(
     state: State,
@@ -106,8 +106,8 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
    */
   snapshot?(state: State): unknown;
   /**
-   * The inverse of {@link snapshot}. It runs instead of `init`, so it also starts the agent's timers and children. If
-   * it throws, the agent is stopped and its snapshot is kept.
+   * The inverse of {@link snapshot}. It runs instead of `init`, so it also starts the agent's timers and children. It may
+   * be async. If it throws, the agent is stopped and its snapshot is kept.
    */
   restore?(snapshot: unknown, ctx: ActorContext<Message>): State;
   /**
@@ -226,7 +226,7 @@ export interface AgentDefinition<State, Message, Returned, Snapshot, Restored, I
   /** See {@link Behavior.snapshot}. */
   snapshot?(state: State): Snapshot;
   /** Gets what `snapshot` returned; see {@link Behavior.restore}. */
-  restore?(snapshot: Restored, ctx: ActorContext<InitMessage>): State;
+  restore?(snapshot: Restored, ctx: ActorContext<InitMessage>): State | Promise<State>;
 }
 
 /** The union of the values that a handler answers READY with; `unknown` when it has none. */

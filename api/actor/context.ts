@@ -1,9 +1,10 @@
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import type { Behavior } from "./behavior.ts";
+import type { DelegateOptions, DelegationResult } from "./delegation.ts";
 import type { MeshMessage, Verb } from "./message.ts";
 import type { AgentClock, Log, Random } from "./ports.ts";
 import type { Receipt } from "./receipt.ts";
-import type { ActorRef, Target } from "./ref.ts";
+import type { ActorRef, RoleRef, Takes, Target } from "./ref.ts";
 import type { RemoteSystem } from "./remote-system.ts";
 import type { Answer } from "./result.ts";
 
@@ -65,6 +66,22 @@ export interface AskOptions extends SendOptions {
    * as a socket's, which the mesh cannot tell from a turn that is awaiting something. Default false.
    */
   readonly detached?: boolean;
+}
+
+/** Options of `ctx.spawn`. */
+export interface SpawnOptions {
+  /**
+   * The child's `ctx.name`. Listings, incidents and the log show its beginning after the address: `spawned-3/sensor-7`. It
+   * need not be unique.
+   */
+  readonly name?: string;
+}
+
+/** Options of `ctx.delegate`. */
+export interface AgentDelegateOptions<State = unknown, Message = unknown, Value = unknown>
+  extends Omit<DelegateOptions, "to" | "token" | "detached"> {
+  /** A role's export, or any selection that `mesh.delegate` takes. Default best_available. */
+  readonly to?: Behavior<State, Message, Value> | string;
 }
 
 /** A request for a capability token. */
@@ -177,12 +194,14 @@ export interface OperationEnvelope {
  * them apart. Valid for the life of the incarnation.
  *
  * A callback that outlives its turn may use `state` and `tell`; its changes reach a snapshot when the next turn
- * completes. After the incarnation has ended, `tell`, `ask`, `spawn` and `stop` throw MESH_INCARNATION_ENDED.
+ * completes. After the incarnation has ended, `tell`, `ask`, `emit`, `delegate`, `spawn` and `stop` throw MESH_INCARNATION_ENDED.
  */
 export interface ActorContext<Message = unknown, State = unknown> {
   readonly self: ActorRef<Message>;
   /** This agent's address, such as `sector-7/cluster-4/agent-12`. */
   readonly address: string;
+  /** This agent's name in the tree, such as `line-7/pump-2`, or the one that its parent gave it. Otherwise its address. */
+  readonly name: string;
   /** This agent's impedance class. */
   readonly impedanceClass: ImpedanceClass;
   /** The message of the current turn. */
@@ -207,14 +226,47 @@ export interface ActorContext<Message = unknown, State = unknown> {
    * Sends without waiting for an answer. Await the receipt for backpressure. Throws PayloadTooLargeError
    * and UnknownActorError.
    */
-  tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt;
+  tell<M, Exact = unknown>(
+    target: Target<M> & Takes<Exact>,
+    message: M & NoInfer<Exact>,
+    options?: TellOptions,
+  ): Receipt;
   /**
    * Sends and waits for the answer. Resolves READY, CONFLICT or (deadline) TRANSIT; rejects when the
    * handler failed, on an ask cycle (AskCycleError names its path), and when `options.signal` aborts.
    */
-  ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
+  ask<M, A, Exact = unknown>(
+    target: Target<M, A> & Takes<Exact>,
+    message: M & NoInfer<Exact>,
+    options?: AskOptions,
+  ): Promise<Answer<A>>;
+  /**
+   * The ref of a role of the tree, given as its export or its name: the role's only agent in this agent's cluster, or else
+   * its only one in the mesh. Otherwise throws UnknownActorError with the candidates. The ref outlasts restarts.
+   */
+  find<S, M, A>(role: Behavior<S, M, A> | string): RoleRef<M, A>;
+  /** The ref of a name or an address, as `mesh.ref` gives it. Throws UnknownActorError. */
+  ref<M = unknown, A = unknown>(name: string): RoleRef<M, A>;
+  /**
+   * Gives a task to a free agent of a selection, as `mesh.delegate` does, but never to this agent. With a role as `to`, its
+   * agents are a pool. The task has no token, so agents with `guarded` cannot be selected.
+   *
+   * The wait is not checked for cycles. If this agent's worker dies, the task may still run.
+   */
+  delegate<S, M, A = unknown>(
+    task: NoInfer<M>,
+    options?: AgentDelegateOptions<S, M, A>,
+  ): Promise<DelegationResult<A>>;
+  /**
+   * Sends an event to `mesh.on("emit")` on this node. The value is copied like a message, and this throws as `tell` does.
+   *
+   * A turn's events leave when it has committed, in order, and are dropped if it fails or is rolled back. Outside a turn
+   * they leave at once, also from `stopped`. They are not durable. While the app does not take them, up to 16 MiB wait for
+   * each worker, and are lost if it dies. Further ones are dropped with a warning, as are those beyond 100,000 in one turn.
+   */
+  emit(name: string, value?: unknown): void;
   /** Creates a child on the same worker, supervised by this actor. Throws SpawnLimitError if the worker has no room. */
-  spawn<S, M, A>(behavior: Behavior<S, M, A>): ActorRef<M, A>;
+  spawn<S, M, A>(behavior: Behavior<S, M, A>, options?: SpawnOptions): ActorRef<M, A>;
   /**
    * Stops this actor after the current turn, or one of its children.
    *

@@ -11,5 +11,14 @@ interface ActorTypes<Message, Answer> {
   __types?(message: Message): Answer;
 }
 
-/** Identifies an actor: a ref, or an address such as `sector-7/cluster-4/agent-12`. */
+/** The ref of an agent of a tree. Unlike other refs, it takes no message of a wider type than its role's. */
+export type RoleRef<Message = unknown, Answer = unknown> = ActorRef<Message, Answer> &
+  Takes<Message>;
+
+/** Exists only for the type checker: the messages that a {@link RoleRef} takes. */
+export interface Takes<Message> {
+  readonly __takes?: [Message];
+}
+
+/** Identifies an actor: a ref, a name such as `line-7/pump-2`, or an address such as `sector-7/cluster-4/agent-12`. */
 export type Target<Message = unknown, Answer = unknown> = ActorRef<Message, Answer> | string;

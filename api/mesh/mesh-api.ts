@@ -81,6 +81,7 @@ import type {
   SupervisionPolicy,
 } from "./supervision.ts";
 import type { TaskCounts, Tasks } from "./task-api.ts";
+import type { Tree, WithTree } from "./tree.ts";
 
 /** The status of a mesh, as the `status` command shows it. Read from shared memory, without involving agents. */
 export interface MeshStatus extends BacklogStatus {
@@ -353,9 +354,25 @@ export interface ListedAgent extends AgentImpedance, AgentHealth {
   readonly silent?: readonly string[];
 }
 
+/** What an agent has given to `ctx.emit`. */
+export interface EmittedEvent {
+  /** The agent's name in the tree, or else its address. */
+  readonly agent: string;
+  readonly name: string;
+  readonly value: unknown;
+}
+
+/** A mesh with a `tree`. `Roles` is the type of its `agent` module. */
+export type MeshWithTree<Roles = object> = WithTree<Mesh, Roles>;
+
 /** Events of `mesh.on`. */
 export interface MeshEvents {
   incident: Incident;
+  /**
+   * A fixed agent on this node has called `ctx.emit`. The first listener also gets the earliest 1,000 events from before
+   * there was any, such as those of `init`.
+   */
+  emit: EmittedEvent;
   deadLetter: DeadLetter;
   workerLost: { readonly worker: string; readonly reason: string };
   workerBack: { readonly worker: string; readonly afterMs: number; readonly redelivered: number };
@@ -471,7 +488,7 @@ export interface Mesh extends AsyncDisposable {
   readonly threats: Threats;
   /** Sends a message to every selected agent, with one copy per sector between threads, and gathers their outcomes. */
   broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult>;
-  /** Refs of the agents that a selection matches: `sector-7`, `sector-7/cluster-4`, a class or a capability. */
+  /** Refs of the agents that a selection matches: `sector-7`, `sector-7/cluster-4`, a role, a group, a class or a capability. */
   select(selection: string): readonly ActorRef[];
   ref(address: string): ActorRef;
   address(ref: ActorRef): string;
@@ -681,6 +698,8 @@ export interface MeshOptions {
    * with only named agents takes no topology: set `maxActive` instead.
    */
   readonly topology?: TopologyOptions;
+  /** The fixed agents by name, instead of a `topology`, of which only `spawnCapacity` may then be given. */
+  readonly tree?: Tree | undefined;
   /**
    * A mesh snapshot to start from, such as one from `readCut`. Restores its states, messages and learned timings. The
    * topology must match; the number of workers may differ.

@@ -16,7 +16,7 @@ import type {
   SkipReason,
 } from "../operation/prediction.ts";
 
-export type * from "../operation/delegation.ts";
+export type * from "../actor/delegation.ts";
 export type * from "../operation/prediction.ts";
 
 /** One coordinated action of many agents. */

@@ -1,5 +1,5 @@
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
-import type { TaskRefusal } from "../operation/delegation.ts";
+import type { TaskRefusal } from "../actor/delegation.ts";
 
 /** A delegated task that an agent has. */
 export interface OpenTask {

@@ -1,7 +1,7 @@
 import type { ArrivalTime } from "../../coordination/planning/arrival-time.ts";
 import type { ActorContext, TellOptions } from "../actor/context.ts";
+import type { DelegateOptions, DelegationResult } from "../actor/delegation.ts";
 import type { Target } from "../actor/ref.ts";
-import type { DelegateOptions, DelegationResult } from "../operation/delegation.ts";
 import type { AllOptions, KindDelegateOptions } from "./all.ts";
 import type {
   AgentHandle,

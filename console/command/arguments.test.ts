@@ -43,7 +43,7 @@ describe("usage errors are reported", () => {
     [["status", "--jsn"], /status: unknown flag --jsn; did you mean "--json"\?/],
     [["status", "--constructor=x"], /status: unknown flag --constructor/],
     [["status", "-x"], /status: unknown flag -x/],
-    [["status", "now"], /status: target: expected sector-7, .* or lamp:porch, got "now"/],
+    [["status", "sector-x"], /status: target: expected sector-7, .* or lamp:porch, got "sector-x"/],
     [["status", "sector-1", "now"], /status: too many arguments: "now"/],
     [["status", "--json=1"], /status: --json takes no value/],
     [["inspect"], /inspect: <address> is missing/],

@@ -1,4 +1,5 @@
 /** Tab completion of commands, flags, fixed choices, and addresses level by level. */
+import type { TreeNames } from "../../coordination/topology/tree.ts";
 import { COMMON_FLAGS, flagsOf } from "./arguments.ts";
 import type { Command, Parameter } from "./command.ts";
 import type { Size } from "./mesh-connection.ts";
@@ -18,23 +19,41 @@ export function complete(
   const offered = candidates(words, fragment, commands, size);
   const fitting = offered.filter((word) => word.startsWith(fragment));
   // Add a space after a unique match, unless it is an address that has a deeper level.
-  if (fitting.length === 1 && !mayGoDeeper(fitting[0])) return [[`${fitting[0]} `], fragment];
+  if (fitting.length === 1 && !mayGoDeeper(fitting[0], size)) return [[`${fitting[0]} `], fragment];
   return [fitting, fragment];
 }
 
-function mayGoDeeper(word: string): boolean {
+function mayGoDeeper(word: string, { tree }: Size): boolean {
+  if (tree?.clusterNames.includes(word) === true) return true;
   return word.startsWith("sector-") && word.split("/").length < 3;
 }
 
 /** Completes an address, one level at a time. */
 export function addresses(fragment: string, size: Size): string[] {
   const [sector, cluster, ...deeper] = fragment.split("/");
+  if (size.tree !== undefined && !sector.startsWith("sector-"))
+    return treeNames(fragment, size.tree);
   if (deeper.length > 1) return [];
   if (deeper.length === 1) {
     return numbered(`${sector}/${cluster}/agent-`, size.agentsPerCluster);
   }
   if (cluster !== undefined) return numbered(`${sector}/cluster-`, size.clustersPerSector);
   return ["orchestrator", ...numbered("sector-", size.sectors)];
+}
+
+/** The agents of a cluster, or else groups and roles. A group's clusters follow once its name is typed. */
+function treeNames(
+  fragment: string,
+  { clusterNames, groupOf, agentNames, parts }: TreeNames,
+): string[] {
+  const [head, below] = fragment.split("/");
+  if (below !== undefined) {
+    const agents = agentNames[groupOf[clusterNames.indexOf(head)]] ?? [];
+    return agents.map((agent) => `${head}/${agent}`);
+  }
+  const begun = parts.filter((part) => part.startsWith(head));
+  const clusters = begun.length > 1 ? [] : clusterNames.filter((name) => name !== "");
+  return [...new Set([...parts, ...clusters, "orchestrator", "sector-1"])];
 }
 
 function candidates(

@@ -6,6 +6,8 @@
 import { randomUUID } from "node:crypto";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { didYouMean } from "../../coordination/nearest.ts";
+import { withTreeName } from "../../coordination/topology/address.ts";
+import { namesOfTree } from "../../coordination/topology/tree.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import { visibleTo } from "../operator/error-visibility.ts";
 import { operatorOf, RefusedError } from "../operator/role.ts";
@@ -101,7 +103,8 @@ function performOnMesh(
   const who = operatorOf(watch?.caller);
   const isFirst = watch?.authorizer.logins.isEnrolled === false;
   const takesBack = outer.name === "undo";
-  const run = async (command: MeshCommand, args: typeof outerArgs, isRecorded: boolean) => {
+  const run = async (command: MeshCommand, given: typeof outerArgs, isRecorded: boolean) => {
+    const args = withTreeNames(mesh, command, given);
     mesh.threats.act({ ...actOf(mesh, command, args, who, isFirst), order, takesBack });
     const act = (): Promise<unknown> => command.run({ ...request, perform }, args);
     const data = isRecorded ? followed(mesh, command, { args, order }, act, signal) : act();
@@ -116,6 +119,26 @@ function performOnMesh(
   };
   // A task of an A2A client is traffic of the mesh, not an operator's change.
   return run(outer, outerArgs, watch?.caller.face !== "a2a");
+}
+
+/** The arguments with the tree's names for numeric addresses, so that commands can compare them with what the mesh reports. */
+function withTreeNames(
+  { topology }: Mesh,
+  { parameters }: MeshCommand,
+  args: Record<string, unknown>,
+): Record<string, unknown> {
+  if (topology.tree === undefined) return args;
+  const named = (value: unknown): unknown =>
+    Array.isArray(value)
+      ? value.map(named)
+      : typeof value === "string"
+        ? withTreeName(topology, value)
+        : value;
+  const isAddress = (name: string): boolean =>
+    ["address", "worker"].includes(String(parameters[name]?.complete));
+  return Object.fromEntries(
+    Object.entries(args).map(([name, value]) => [name, isAddress(name) ? named(value) : value]),
+  );
 }
 
 /** The size of a running mesh. */
@@ -136,6 +159,7 @@ export function sizeOf(mesh: Mesh): Size {
     clustersPerSector,
     agentsPerCluster,
     workers,
+    ...(mesh.topology.tree && { tree: namesOfTree(mesh.topology.tree) }),
     ...(kinds && { kinds }),
     ...(remoteKinds.length > 0 && { remoteKinds }),
     ...(services.length > 0 && { services }),

@@ -1,9 +1,13 @@
+import type { TreeNames } from "../../coordination/topology/tree.ts";
+
 /** The size of a mesh, for completing addresses and worker names. */
 export interface Size {
   readonly sectors: number;
   readonly clustersPerSector: number;
   readonly agentsPerCluster: number;
   readonly workers: number;
+  /** Absent if it has no tree. */
+  readonly tree?: TreeNames | undefined;
   /** The names of its kinds; absent if it has none. */
   readonly kinds?: readonly string[];
   /** Those of the kinds whose agents are devices or services; absent if it has none. */

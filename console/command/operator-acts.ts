@@ -4,8 +4,13 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { ActKind, Operator, OperatorAct } from "../../api/services/threat-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { type OperatingMode, rankOf } from "../../coordination/safeguards/operating-mode.ts";
-import { indexOfAddress } from "../../coordination/topology/address.ts";
+import {
+  indexOfAddress,
+  isAtOrBelow,
+  withoutTreeName,
+} from "../../coordination/topology/address.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
+import { rowsOfPart } from "../../coordination/topology/tree.ts";
 import { textWithoutSecrets } from "../operator/audit-entry.ts";
 import { servingPart } from "../process/serving-part.ts";
 import { shortened } from "../terminal/format.ts";
@@ -182,7 +187,7 @@ function thawedBy(mesh: Mesh, selector: string): readonly string[] {
 function closedBy(mesh: Mesh, selector: string): readonly string[] {
   const open = mesh.circuits.list().map(({ target }) => target);
   if (selector === "all" || selector === "orchestrator") return open;
-  return open.filter((target) => `${target}/`.startsWith(`${selector}/`));
+  return open.filter((target) => isAtOrBelow(mesh.topology, target, selector));
 }
 
 function scaleOf(mesh: Mesh, args: Given): Sort {
@@ -205,7 +210,9 @@ function modeOf(mesh: Mesh, args: Given): Sort {
 /** Share of the mesh's agents that the arguments name. */
 function shareOf(mesh: Mesh, args: Given): number {
   const { agents, sectors, clustersPerSector } = mesh.topology;
-  const selector = targetOf(args);
+  const selector = withoutTreeName(mesh.topology, targetOf(args));
+  const ofTree = rowsOfPart(mesh.topology.tree, selector);
+  if (ofTree !== undefined) return ofTree.length / agents;
   // A command on a nonexistent address only returns an error.
   if (
     agents === 0 ||

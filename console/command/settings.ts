@@ -15,6 +15,7 @@ import {
   type SharedStoreKind,
 } from "../../api/mesh/node-api.ts";
 import type { RestartType, SupervisionOptions } from "../../api/mesh/supervision.ts";
+import type { Tree } from "../../api/mesh/tree.ts";
 import type { RemoteKindOptions } from "../../api/named/devices.ts";
 import type { AlertWebhook } from "../../api/services/alert-api.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../api/services/trust-api.ts";
@@ -57,6 +58,7 @@ export interface Settings {
   readonly agents: number;
   readonly classes: ClassShares | undefined;
   readonly growth: number | undefined;
+  readonly tree: Tree | undefined;
   readonly workers: number | undefined;
   /** Path or `file:` URL of the agent module, an agent kind, or agents by class. Undefined selects the trace agents. */
   readonly agent: string | AgentKind | AgentsByClass | undefined;
@@ -150,7 +152,7 @@ export interface Setting {
   /** The value may contain a secret, so errors do not quote it. */
   readonly isSecret?: true;
   /** The value is a path, relative to the working directory or to the config file that sets it. */
-  readonly path?: "file" | "directory" | "new" | "agent";
+  readonly path?: "file" | "directory" | "new" | "agent" | "tree";
 }
 
 const RESTARTS = ["permanent", "transient", "temporary"] as const;
@@ -184,6 +186,14 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "number of agents that can be added at run time, in whole clusters per sector (default: as stored in the " +
       "data directory, otherwise a thirtieth of the agents; 0 with --join)",
   ),
+  tree: {
+    ...setting(
+      'the agents by name, instead of the sizes; --agent exports the roles. As JSON: {"office":{"agents":{"reader":1}}}',
+      "groups",
+      optionsObject("groups by name, such as { office: { agents: { reader: 1 } } }"),
+    ),
+    path: "tree",
+  },
   workers: count(1, 254, "number of worker threads (default: one per core, if the memory allows)"),
   agent: {
     ...setting(
@@ -453,8 +463,9 @@ export function hasOnlyKinds({
   kinds,
   remoteKinds: remote,
   agent,
-}: Pick<Settings, "kinds" | "remoteKinds" | "agent">): boolean {
-  return (kinds ?? remote) !== undefined && agent === undefined;
+  tree,
+}: Pick<Settings, "kinds" | "remoteKinds" | "agent" | "tree">): boolean {
+  return (kinds ?? remote) !== undefined && (agent ?? tree) === undefined;
 }
 
 /** Settings that two meshes cannot share. With `--beside` they are not read from variables or the config file. */

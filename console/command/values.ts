@@ -255,11 +255,18 @@ export function group(): ValueType<string> {
   );
 }
 
-/** Like {@link group}, and also reads a kind (`lamp:*`) or a named agent (`lamp:porch`). */
+/** The form of a tree's group or cluster, such as `line` or `line-7`. Only the mesh knows whether it has one. */
+const TREE_NAME = /^(?!sector-|cluster-)[A-Za-z_][\w-]*$/i;
+
+/** Like {@link group}, and also reads a name of a tree (`line-7`), a kind (`lamp:*`) or a named agent (`lamp:porch`). */
 export function groupOrName(): ValueType<string> {
   const place = group();
-  return value("sector-7, sector-7/cluster-4, lamp:* or lamp:porch", { type: "string" }, (raw) =>
-    typeof raw === "string" && NAME.test(raw) ? raw : place.safeParse(raw).data,
+  return value(
+    "sector-7, sector-7/cluster-4, lamp:* or lamp:porch",
+    { type: "string" },
+    (raw) =>
+      place.safeParse(raw).data ??
+      (typeof raw === "string" && (NAME.test(raw) || TREE_NAME.test(raw)) ? raw : undefined),
   );
 }
 

@@ -1,5 +1,5 @@
 /** Parses the text of the search box into an address of the mesh. */
-import type { MeshSize } from "./layout.ts";
+import { type MeshSize, numericAddress } from "./layout.ts";
 
 /** An address, or why the text is not one. */
 export type SearchResult = { readonly address: string } | { readonly error: string };
@@ -9,7 +9,7 @@ const MAX_SUGGESTIONS = 12;
 /** `sector-7/cluster-4/agent-12`, `7/4/12`, `s7 c4 a12`, or the first one or two parts of these. */
 const TREE_ADDRESS =
   /^(?:s(?:ector)?[-_ ]?)?(\d+)(?:[/., ]+(?:c(?:luster)?[-_ ]?)?(\d+)(?:[/., ]+(?:a(?:gent)?[-_ ]?)?(\d+))?)?\/?$/;
-const OTHER_ADDRESS = /^(orchestrator|spawned-\d+)$/;
+const OTHER_ADDRESS = /^(orchestrator|spawned-\d+(\/[^/]+)?)$/;
 const NAME = /^[\p{L}_$][\p{L}\p{N}_$-]*:/u;
 
 /** Whether an address is that of a named agent, `kind:key`. */
@@ -18,8 +18,9 @@ export function isName(address: string): boolean {
 }
 
 /** Whether the subject of an event can be inspected; a worker or a node cannot. */
-export function isAddress(subject: string): boolean {
+export function isAddress(subject: string, size?: MeshSize): boolean {
   return (
+    (size !== undefined && numericAddress(size, subject) !== subject) ||
     isName(subject) ||
     /^sector-\d+(\/cluster-\d+(\/agent-\d+)?)?$/.test(subject) ||
     OTHER_ADDRESS.test(subject)
@@ -30,6 +31,7 @@ export function isAddress(subject: string): boolean {
 export function findAddress(typed: string, size: MeshSize): SearchResult {
   // Case and trailing spaces are part of a key.
   if (isName(typed.trimStart())) return { address: typed.trimStart() };
+  if (numericAddress(size, typed.trim()) !== typed.trim()) return { address: typed.trim() };
   const text = typed.trim().toLowerCase();
   if (OTHER_ADDRESS.test(text)) return { address: text };
   const numbers = numbersIn(text);
@@ -48,6 +50,8 @@ export function findAddress(typed: string, size: MeshSize): SearchResult {
 /** Completions for the text typed so far: its address, then the first addresses below it. */
 export function suggestAddresses(typed: string, size: MeshSize): string[] {
   if (isName(typed.trimStart())) return [];
+  const names = treeNamesAfter(typed.trim(), size);
+  if (names.length > 0) return names;
   // The name of a part that has no number yet, such as "sector-7/clu".
   const text = typed
     .trim()
@@ -65,9 +69,18 @@ export function suggestAddresses(typed: string, size: MeshSize): string[] {
 
 /** Index of an agent in the map, or of the first agent of a cluster or sector; −1 for any other address. */
 export function firstAgentOf(address: string, size: MeshSize): number {
-  const [sector, cluster = 1, agent = 1] = numbersIn(address);
+  const [sector, cluster = 1, agent = 1] = numbersIn(numericAddress(size, address));
   if (sector === undefined) return -1;
   return ((sector - 1) * size.clustersPerSector + cluster - 1) * size.agentsPerCluster + agent - 1;
+}
+
+/** The first clusters of the tree that begin with a text, or the agents of the cluster that it names. */
+function treeNamesAfter(text: string, { tree }: MeshSize): string[] {
+  if (tree === undefined || text === "") return [];
+  const [head] = text.split("/");
+  const agents = tree.agentNames[tree.groupOf[tree.clusterNames.indexOf(head)]] ?? [];
+  const names = [...agents.map((agent) => `${head}/${agent}`), ...tree.clusterNames];
+  return names.filter((name) => name.startsWith(text)).slice(0, MAX_SUGGESTIONS);
 }
 
 function numbersIn(text: string): number[] {

@@ -223,7 +223,9 @@ export class Field {
       if (px < -scale * agentsPerCluster || px > this.#canvas.width) continue;
       if (py < 0 || py > this.#canvas.height) continue;
       const cluster = (agent / agentsPerCluster) % clustersPerSector;
-      context.fillText(`cluster-${cluster + 1}`, px, py - 0.25 * scale);
+      const name =
+        this.layout.tree?.clusterNames[agent / agentsPerCluster] || `cluster-${cluster + 1}`;
+      context.fillText(name, px, py - 0.25 * scale);
     }
   }
 

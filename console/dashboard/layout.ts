@@ -4,6 +4,7 @@
  * separate sectors and leave space for their names.
  */
 
+import type { TreeNames } from "../../coordination/topology/tree.ts";
 import { type Extent, fittedScale } from "./viewport.ts";
 
 /** Size of a mesh. */
@@ -13,6 +14,7 @@ export interface MeshSize {
   /** The clusters per sector that the mesh started with; the rest are its growth reserve. Default: all. */
   readonly startingClusters?: number;
   readonly agentsPerCluster: number;
+  readonly tree?: TreeNames;
 }
 
 /** The map's layout, measured in cells. */
@@ -112,9 +114,23 @@ export function neighbourOf(layout: CellLayout, agent: number, dx: number, dy: n
 /** Address of an agent by its index. */
 export function addressOfAgent(size: MeshSize, agent: number): string {
   const cluster = Math.floor(agent / size.agentsPerCluster);
+  const { tree } = size;
+  const name = tree?.agentNames[tree.groupOf[cluster]]?.[agent % size.agentsPerCluster];
+  if (name !== undefined) return `${tree?.clusterNames[cluster]}/${name}`;
   const sector = Math.floor(cluster / size.clustersPerSector);
   const inSector = cluster % size.clustersPerSector;
   return `sector-${sector + 1}/cluster-${inSector + 1}/agent-${(agent % size.agentsPerCluster) + 1}`;
+}
+
+/** The numeric address of an agent or a cluster of the tree. Any other text stays as it is. */
+export function numericAddress({ tree, clustersPerSector }: MeshSize, address: string): string {
+  const [head, agent, deeper] = address.split("/");
+  const cluster = head === "" ? -1 : (tree?.clusterNames.indexOf(head) ?? -1);
+  if (tree === undefined || cluster < 0 || deeper !== undefined) return address;
+  const ofCluster = `sector-${Math.floor(cluster / clustersPerSector) + 1}/cluster-${(cluster % clustersPerSector) + 1}`;
+  if (agent === undefined) return ofCluster;
+  const place = tree.agentNames[tree.groupOf[cluster]].indexOf(agent);
+  return place < 0 ? address : `${ofCluster}/agent-${place + 1}`;
 }
 
 /** The first cluster and the number of clusters that an address covers; undefined for an unknown kind of address. */
@@ -125,7 +141,7 @@ export function clustersOf(
   if (address === "orchestrator") {
     return { first: 0, count: size.sectors * size.clustersPerSector };
   }
-  const match = /^sector-(\d+)(?:\/cluster-(\d+))?/.exec(address);
+  const match = /^sector-(\d+)(?:\/cluster-(\d+))?/.exec(numericAddress(size, address));
   if (match === null) return undefined;
   const first = (Number(match[1]) - 1) * size.clustersPerSector;
   if (match[2] === undefined) return { first, count: size.clustersPerSector };

@@ -7,7 +7,7 @@ import { openFeed } from "./connection.ts";
 import { byId, element, fill } from "./dom.ts";
 import { Field } from "./field.ts";
 import { openFieldInput } from "./field-input.ts";
-import { addressOfAgent } from "./layout.ts";
+import { addressOfAgent, numericAddress } from "./layout.ts";
 import { openAccount, showEntrance } from "./login.ts";
 import type { Operation, Status } from "./model.ts";
 import { type Palette, paletteOf, type View } from "./palette.ts";
@@ -108,6 +108,7 @@ function openDashboard(session: DashboardSession): void {
 
   function onHello(size: FeedHello): void {
     events.clear();
+    events.size = size;
     // Sent once per connection. After a reconnect the mesh still has the same size.
     if (field !== undefined) return;
     field = new Field(byId<HTMLCanvasElement>("cells"), size, palette, theme);
@@ -190,7 +191,7 @@ function openDashboard(session: DashboardSession): void {
   function find(address: string): void {
     if (field === undefined) return;
     const agent = firstAgentOf(address, field.layout);
-    field.markOpened(address.includes("/agent-") ? agent : -1);
+    field.markOpened(numericAddress(field.layout, address).includes("/agent-") ? agent : -1);
     if (agent >= 0) {
       field.cursor = agent;
       field.centre(agent);

@@ -12,6 +12,7 @@
  * pairs of a number of cells to skip (u16) and the next cell's new byte; a skip of 65,535 changes no cell. A page that
  * misses a frame requests the column again.
  */
+import type { TreeNames } from "../../coordination/topology/tree.ts";
 
 /** The WebSocket subprotocol. The token is offered as a second subprotocol, prefixed with `token.`. */
 export const FEED_PROTOCOL = "mesh30k.feed.1";
@@ -52,6 +53,8 @@ export interface FeedHello {
   readonly startingClusters: number;
   readonly agentsPerCluster: number;
   readonly agents: number;
+  /** Absent if the mesh has no tree. */
+  readonly tree?: TreeNames;
   readonly version: string;
   /** The current time, ms since 1970, on the clock that all of the feed's times use. */
   readonly nowMs: number;

@@ -4,6 +4,7 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
+import { namesOfTree } from "../../coordination/topology/tree.ts";
 import { packageVersion } from "../../platform/version.ts";
 import { WebSocket, WebSocketServer } from "../../platform/websocket.ts";
 import {
@@ -86,7 +87,8 @@ function helloOf({ topology, named }: Mesh, nowMs: number): FeedMessage {
     ...(remote && { remote }),
     ...(http && { http }),
   }));
-  return { hello: { ...size, version: packageVersion(), nowMs, ...(kinds && { kinds }) } };
+  const tree = topology.tree && { tree: namesOfTree(topology.tree) };
+  return { hello: { ...size, ...tree, version: packageVersion(), nowMs, ...(kinds && { kinds }) } };
 }
 
 /** What a viewer needs of its WebSocket. */

@@ -39,12 +39,13 @@ const KINDS: readonly { name: string; address: RegExp; help: string }[] = [
   { name: "sector", address: /^sector-\d+$/, help: "A sector, such as sector-7" },
   {
     name: "cluster",
-    address: /^sector-\d+\/cluster-\d+$/,
+    address: /^(sector-\d+\/cluster-\d+|(?!sector-|spawned-)[A-Za-z_][\w-]*)$/,
     help: "A cluster, such as sector-7/cluster-4",
   },
   {
     name: "agent",
-    address: /^(sector-\d+\/cluster-\d+\/agent-\d+|spawned-\d+|[^/:]+:.*)$/s,
+    address:
+      /^(sector-\d+\/cluster-\d+\/agent-\d+|spawned-\d+|(?!sector-)[\w-]+\/[^/]+|[^/:]+:.*)$/s,
     help: "An agent, such as sector-7/cluster-4/agent-12 or lamp:porch (percent-encoded): state, current message, queue, restarts",
   },
 ];

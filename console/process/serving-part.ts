@@ -1,5 +1,6 @@
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { clusterFails, isWidespread } from "../../coordination/safeguards/failing-parts.ts";
+import { isAtOrBelow } from "../../coordination/topology/address.ts";
 
 /**
  * The share (0 to 1) of agents still in service in a sector, a cluster or an agent's cluster. Isolating the rest takes
@@ -7,12 +8,14 @@ import { clusterFails, isWidespread } from "../../coordination/safeguards/failin
  */
 export function servingPart(mesh: Mesh, place: string): number {
   const sectors = mesh.sectors();
-  const sector = sectors.find(({ sectorId }) => `${place}/`.startsWith(`${sectorId}/`))?.sectorId;
+  const sector = sectors.find(({ sectorId }) =>
+    isAtOrBelow(mesh.topology, place, sectorId),
+  )?.sectorId;
   if (sector === undefined) return 1;
   // A cluster that has never reported is still starting.
   const all = mesh.clusters(sector).filter(({ lastUpdatedMs }) => lastUpdatedMs > 0);
   const named = all.filter(
-    ({ clusterId }) => place === sector || `${place}/`.startsWith(`${clusterId}/`),
+    ({ clusterId }) => place === sector || isAtOrBelow(mesh.topology, place, clusterId),
   );
   const total = named.reduce((sum, { agentCount }) => sum + agentCount, 0);
   if (total === 0) return 1;
@@ -20,7 +23,9 @@ export function servingPart(mesh: Mesh, place: string): number {
   // Use the newest report as the current time, so that a paused mesh does not look silent.
   const nowMs = Math.max(...sectors.map(({ lastUpdatedMs }) => lastUpdatedMs));
   // A frozen part is silent, but that does not mean that its sector is failing.
-  const isFrozen = mesh.status().frozen?.some(({ scope }) => `${scope}/`.startsWith(`${sector}/`));
+  const isFrozen = mesh
+    .status()
+    .frozen?.some(({ scope }) => isAtOrBelow(mesh.topology, scope, sector));
   const failing = isFrozen ? [] : all.filter((cluster) => clusterFails(cluster, nowMs));
   const isIsolated = place === sector && isWidespread(failing.length, all.length);
   if (opened.has(sector) || isIsolated) return 0;

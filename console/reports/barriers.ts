@@ -4,6 +4,7 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { CircuitStatus } from "../../api/services/circuit-api.ts";
 import type { Frozen } from "../../api/services/freeze-api.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
+import { isAtOrBelow, withoutTreeName, withTreeName } from "../../coordination/topology/address.ts";
 import { isNameIn } from "../command/named-call.ts";
 import { formatMoment } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
@@ -14,7 +15,7 @@ const MAX_CIRCUITS = 10;
 /** The frozen scopes inside or around an address. */
 export function frozenAt(mesh: Mesh, place: string): readonly Frozen[] {
   const { frozen = [] } = mesh.status();
-  return frozen.filter(({ scope }) => scope === "all" || isOneLine(scope, place));
+  return frozen.filter(({ scope }) => scope === "all" || isOneLine(mesh, scope, place));
 }
 
 /** An agent's address, and those of its sector and cluster if it is in memory. */
@@ -33,8 +34,9 @@ export function freezeFinder(mesh: Mesh): (agent: AgentPlace) => readonly Frozen
 export async function freezesOf(mesh: Mesh, address: string): Promise<readonly Frozen[]> {
   if (!mesh.status().frozen?.length) return [];
   const [row] = isNameIn(mesh, address) ? await mesh.listAgents({ within: address }) : [];
-  const [sectorId, cluster] = address.split("/");
-  const place = isNameIn(mesh, address) ? {} : { sectorId, clusterId: `${sectorId}/${cluster}` };
+  const [sectorId, cluster] = withoutTreeName(mesh.topology, address).split("/");
+  const clusterId = withTreeName(mesh.topology, `${sectorId}/${cluster}`);
+  const place = isNameIn(mesh, address) ? {} : { sectorId, clusterId };
   return freezeFinder(mesh)(row ?? { agentId: address, ...place });
 }
 
@@ -48,13 +50,13 @@ export function trippedCircuits(mesh: Mesh): readonly CircuitStatus[] {
 export function circuitsAt(mesh: Mesh, place: string): readonly CircuitStatus[] {
   return mesh.circuits
     .list()
-    .filter(({ level, target }) => level === "global" || isOneLine(target, place))
+    .filter(({ level, target }) => level === "global" || isOneLine(mesh, target, place))
     .slice(0, MAX_CIRCUITS);
 }
 
 /** Whether one of two addresses is within the other. */
-export function isOneLine(one: string, other: string): boolean {
-  return `${one}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${one}/`);
+export function isOneLine({ topology }: Mesh, one: string, other: string): boolean {
+  return isAtOrBelow(topology, one, other) || isAtOrBelow(topology, other, one);
 }
 
 /** `sector-7 is frozen since 12:00:00.000Z: it is paused until it is thawed` */

@@ -18,6 +18,7 @@ import {
   isWidespread,
   SILENT_MS,
 } from "../../coordination/safeguards/failing-parts.ts";
+import { isAtOrBelow } from "../../coordination/topology/address.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import type { Step } from "../operator/step-digest.ts";
@@ -287,7 +288,10 @@ function causesIn(mesh: Mesh, target: string): readonly string[] {
   const sinceMs = systemClock.dateMs() - HOUR_MS;
   const errors = mesh
     .incidents()
-    .filter(({ atMs, subject }) => atMs >= sinceMs && subject.startsWith(`${target}/`))
+    .filter(
+      ({ atMs, subject }) =>
+        atMs >= sinceMs && subject !== target && isAtOrBelow(mesh.topology, subject, target),
+    )
     .map(({ error }) => error.split("\n")[0]);
   return byFrequency(errors)
     .slice(0, MAX_CAUSES)

@@ -4,6 +4,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
 import type { ClusterSummary } from "../../coordination/registry/summary.ts";
+import { isAtOrBelow, withoutTreeName } from "../../coordination/topology/address.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
@@ -105,7 +106,7 @@ export function withConcerns(report: PlaceReport, concerns: readonly Concern[]):
 }
 
 function clustersOf(mesh: Mesh, target: string): readonly ClusterSummary[] {
-  const [sector] = target.split("/");
+  const [sector] = withoutTreeName(mesh.topology, target).split("/");
   const all = mesh.clusters(sector);
   const found = target === sector ? all : all.filter(({ clusterId }) => clusterId === target);
   // A sector of named agents has no clusters while none of them is active.
@@ -135,7 +136,8 @@ function barriersOf(mesh: Mesh, place: string): readonly Barrier[] {
 function overdueIn(mesh: Mesh, target: string): PlaceReport["overdue"] {
   const oldest = new Map<string, number>();
   for (const { agent, overdue, sinceMs } of mesh.tasks.list())
-    if (overdue && agent.startsWith(`${target}/`) && !oldest.has(agent)) oldest.set(agent, sinceMs);
+    if (overdue && isAtOrBelow(mesh.topology, agent, target) && !oldest.has(agent))
+      oldest.set(agent, sinceMs);
   return [...oldest]
     .map(([address, sinceMs]) => ({ address, sinceMs }))
     .sort((a, b) => b.sinceMs - a.sinceMs)
@@ -194,7 +196,7 @@ function shortOf(cluster: string): string {
 
 /** `sector-7` → `Sector 7`, `sector-7/cluster-4` → `Cluster 7-4`. */
 function titleOf(target: string): string {
-  return target.includes("/")
+  return target.includes("/") || !target.startsWith("sector-")
     ? `Cluster ${shortOf(target)}`
     : `Sector ${target.slice("sector-".length)}`;
 }

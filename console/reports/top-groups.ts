@@ -54,7 +54,9 @@ export function groupRows(
   const circuits = new Map(mesh.circuits.list().map(({ target, state }) => [target, state]));
   return mesh.live
     .loads(level)
-    .filter(({ address, agents }) => agents.total > 0 && isOneLine(address, within ?? address))
+    .filter(
+      ({ address, agents }) => agents.total > 0 && isOneLine(mesh, address, within ?? address),
+    )
     .map((load) => ({ ...load, circuit: circuits.get(load.address) ?? "CLOSED" }))
     .sort((one, other) => RANK[sort](other) - RANK[sort](one))
     .slice(0, limit);

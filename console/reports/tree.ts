@@ -3,6 +3,7 @@ import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { ChildSummary } from "../../api/mesh/supervision.ts";
 import { defined } from "../../coordination/primitives/values.ts";
+import { withoutTreeName } from "../../coordination/topology/address.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
 import { type Branch, outline } from "../terminal/outline.ts";
 import {
@@ -58,9 +59,18 @@ async function withChildren(mesh: Mesh, node: TreeNode, depth: number): Promise<
 async function restartsBelow(mesh: Mesh, within: string | undefined): Promise<Map<string, number>> {
   const filter = { ...defined({ within }), restarts: true, limit: mesh.topology.agents };
   const sums = new Map<string, number>();
-  for (const { agentId, clusterId, sectorId, restarts = 0 } of await mesh.listAgents(filter))
-    for (const address of [agentId, clusterId, sectorId, "orchestrator"])
+  const { tree } = mesh.topology;
+  for (const { agentId, clusterId, sectorId, restarts = 0 } of await mesh.listAgents(filter)) {
+    const group = tree?.layout[tree.groupOf[tree.clusterNamed.get(clusterId) ?? -1]]?.name;
+    for (const address of new Set([
+      agentId,
+      clusterId,
+      group ?? clusterId,
+      sectorId,
+      "orchestrator",
+    ]))
       sums.set(address, (sums.get(address) ?? 0) + restarts);
+  }
   return sums;
 }
 
@@ -74,9 +84,15 @@ function topologyOf(mesh: Mesh, address: string | undefined, depth: number): Tre
   if (address === undefined) {
     const { agents, meanImpedance } = mesh.status();
     const counts = { agents: agents.total, active: agents.active };
-    return { address: "orchestrator", ...counts, meanImpedance, below: sectorNodes(mesh, depth) };
+    const below = groupNodes(mesh, depth - 1) ?? sectorNodes(mesh, depth);
+    return { address: "orchestrator", ...counts, meanImpedance, below };
   }
-  const [sector, cluster] = address.split("/") as [string, string | undefined];
+  const [group] = groupNodes(mesh, depth, address) ?? [];
+  if (group !== undefined) return group;
+  const [sector, cluster] = withoutTreeName(mesh.topology, address).split("/") as [
+    string,
+    string | undefined,
+  ];
   // Throws the mesh's own error for a sector that does not exist.
   const clusters = clusterNodes(mesh, sector, cluster === undefined ? depth : 1);
   if (cluster === undefined) {
@@ -93,22 +109,44 @@ function topologyOf(mesh: Mesh, address: string | undefined, depth: number): Tre
 /** The agents of a kind (`lamp:*`) that are in memory, or the one with a name, below that selection. */
 export async function namedTreeOf(mesh: Mesh, address: string): Promise<TreeNode> {
   const rows = await mesh.listAgents({ within: address, limit: mesh.topology.agents });
-  const below = rows.map(agentNode);
-  const sum = (of: (node: TreeNode) => number): number =>
-    below.reduce((total, node) => total + of(node), 0);
-  const meanImpedance = sum((node) => node.meanImpedance) / Math.max(1, below.length);
-  return {
-    address,
-    agents: below.length,
-    active: sum(({ active }) => active),
-    meanImpedance,
-    below,
-  };
+  return totalOf(address, rows.map(agentNode));
 }
 
 /** The tree as an outline. */
 export function renderTree(tree: TreeNode, style: Style): string {
   return outline(branchOf(tree, "", style));
+}
+
+/** The groups of a tree, or the `only` one with that name; undefined without a tree. A group of one cluster is that cluster. */
+function groupNodes(mesh: Mesh, depth: number, only?: string): TreeNode[] | undefined {
+  const { tree } = mesh.topology;
+  if (tree === undefined) return undefined;
+  const all = mesh.sectors().flatMap(({ sectorId }) => clusterNodes(mesh, sectorId, 1));
+  const byName = new Map(all.map((node) => [node.address, node]));
+  const expanded = (node: TreeNode, levels: number): TreeNode =>
+    levels > 0 ? { ...node, below: agentNodes(mesh, node.address) } : node;
+  return tree.layout.flatMap(({ name }, group) => {
+    if (only !== undefined && name !== only) return [];
+    const clusters = tree.clustersOf[group].flatMap(
+      (each) => byName.get(tree.clusterNames[each]) ?? [],
+    );
+    if (clusters[0]?.address === name) return expanded(clusters[0], depth);
+    const below = depth > 0 ? clusters.map((node) => expanded(node, depth - 1)) : [];
+    return { ...totalOf(name, clusters), below };
+  });
+}
+
+/** The node above these. */
+function totalOf(address: string, below: readonly TreeNode[]): TreeNode {
+  const sum = (of: (node: TreeNode) => number): number =>
+    below.reduce((total, node) => total + of(node), 0);
+  return {
+    address,
+    agents: sum(({ agents }) => agents),
+    active: sum(({ active }) => active),
+    meanImpedance: sum((node) => node.meanImpedance) / Math.max(1, below.length),
+    below,
+  };
 }
 
 function sectorNodes(mesh: Mesh, depth: number): TreeNode[] {

@@ -1,22 +1,34 @@
 /**
  * Human-readable addresses: `sector-7/cluster-4/agent-12`, `sector-7/cluster-4` (the lead), `sector-7` (the
  * coordinator), `orchestrator`, `spawned-3`. Addresses count from 1; indices count from 0.
+ *
+ * In a mesh with a tree, the address of an agent or a cluster is its name: `line-7/pump-2`, `line-7`. Its numeric address
+ * is accepted too.
  */
 import type { IndexRange } from "./placement.ts";
 import { agentIndex, coordinatorOf, kindOf, leadOf, type Topology } from "./topology.ts";
+import { agentNameAt, rowOfAgentName, rowsOfPart } from "./tree.ts";
 
 const ADDRESS = /^sector-(\d+)(?:\/cluster-(\d+)(?:\/agent-(\d+))?)?$/;
-const SPAWNED = /^spawned-(\d+)$/;
+/** What follows the slash is the name that a child was given, for people to read. */
+const SPAWNED = /^spawned-(\d+)(?:\/[^/:]+)?$/;
 
 /** Address of an index; RangeError outside the index space. */
 export function addressOf(topology: Topology, index: number): string {
+  if (topology.tree !== undefined && kindOf(topology, index) === "lead")
+    return clusterAddress(topology, index - topology.leadBase);
+  return agentNameAt(topology.tree, index) ?? numericAddressOf(topology, index);
+}
+
+/** The address of an index without the names of a tree; RangeError outside the index space. */
+export function numericAddressOf(topology: Topology, index: number): string {
   switch (kindOf(topology, index)) {
     case "agent": {
       const cluster = Math.floor(index / topology.agentsPerCluster);
-      return `${clusterAddress(topology, cluster)}/agent-${1 + (index % topology.agentsPerCluster)}`;
+      return `${numericCluster(topology, cluster)}/agent-${1 + (index % topology.agentsPerCluster)}`;
     }
     case "lead":
-      return clusterAddress(topology, index - topology.leadBase);
+      return numericCluster(topology, index - topology.leadBase);
     case "coordinator":
       return sectorAddress(index - topology.coordinatorBase);
     case "orchestrator":
@@ -33,6 +45,10 @@ export function sectorAddress(sector: number): string {
 
 /** Address of a cluster, given its mesh-wide index from 0. */
 export function clusterAddress(topology: Topology, cluster: number): string {
+  return topology.tree?.clusterNames[cluster] || numericCluster(topology, cluster);
+}
+
+function numericCluster(topology: Topology, cluster: number): string {
   const sector = Math.floor(cluster / topology.clustersPerSector);
   return `${sectorAddress(sector)}/cluster-${1 + (cluster % topology.clustersPerSector)}`;
 }
@@ -41,7 +57,7 @@ export function clusterAddress(topology: Topology, cluster: number): string {
 export function indexOfAddress(topology: Topology, address: string): number {
   if (address === "orchestrator") return topology.orchestrator;
   const place = ADDRESS.exec(address);
-  if (!place) return indexOfSpawned(topology, address);
+  if (!place) return indexOfName(topology, address) ?? indexOfSpawned(topology, address);
   const sector = Number(place[1]) - 1;
   if (!within(sector, topology.sectors)) return -1;
   if (place[2] === undefined) return coordinatorOf(topology, sector);
@@ -53,6 +69,66 @@ export function indexOfAddress(topology: Topology, address: string): number {
   return within(agent, topology.agentsPerCluster)
     ? agentIndex(topology, sector, cluster, agent)
     : -1;
+}
+
+function indexOfName(topology: Topology, name: string): number | undefined {
+  const { tree } = topology;
+  if (tree === undefined || typeof name !== "string") return undefined;
+  const cluster = tree.clusterNamed.get(name);
+  const index = cluster === undefined ? rowOfAgentName(tree, name) : leadOf(topology, cluster);
+  return index < 0 ? undefined : index;
+}
+
+/** The name for a numeric address of a tree, which is how the mesh reports it. Any other text stays as it is. */
+export function withTreeName(topology: Topology, text: string): string {
+  const index = topology.tree === undefined ? -1 : indexOfAddress(topology, text);
+  return index < 0 || index >= topology.coordinatorBase ? text : addressOf(topology, index);
+}
+
+/** The numeric address for a name of a tree, which begins with its sector and cluster. Any other text stays as it is. */
+export function withoutTreeName(topology: Topology, text: string): string {
+  const index = indexOfName(topology, text);
+  return index === undefined ? text : numericAddressOf(topology, index);
+}
+
+/** Whether `address` is `place`, or an agent or cluster below it. */
+export function isAtOrBelow(topology: Topology, address: string, place: string): boolean {
+  return `${withoutTreeName(topology, address)}/`.startsWith(
+    `${withoutTreeName(topology, place)}/`,
+  );
+}
+
+/** What an error expects in place of a text that is no agent's address. */
+export function expectedAgent(topology: Topology, given: string): string {
+  const { tree } = topology;
+  if (tree === undefined)
+    return `sector-1/cluster-1/agent-1 to ${addressOf(topology, topology.agents - 1)}`;
+  const [head] = String(given).split("/");
+  const cluster = tree.clusterNamed.get(head);
+  const rows =
+    cluster === undefined
+      ? rowsOfPart(tree, head)
+      : tree.roles[tree.groupOf[cluster]].map(
+          (_, place) => cluster * tree.agentsPerCluster + place,
+        );
+  if (rows !== undefined) return `one agent: ${listAgents(topology, rows)}`;
+  const groups = tree.clustersOf.map((clusters) =>
+    [...new Set([clusters[0], clusters.at(-1) as number])]
+      .map((each) => tree.clusterNames[each])
+      .join(" to "),
+  );
+  const first = addressOf(topology, tree.clustersOf[0][0] * tree.agentsPerCluster);
+  return `a name such as ${first}, in one of the clusters ${groups.join(", ")}`;
+}
+
+/** Agents that an error lists. */
+const MAX_LISTED = 12;
+
+/** The addresses of the first few rows, for an error. */
+export function listAgents(topology: Topology, rows: readonly number[]): string {
+  const listed = rows.slice(0, MAX_LISTED).map((row) => addressOf(topology, row));
+  const more = rows.length - listed.length;
+  return more === 0 ? listed.join(", ") : `${listed.join(", ")} and ${more} more`;
 }
 
 function indexOfSpawned(topology: Topology, address: string): number {

@@ -1,4 +1,5 @@
 /** How many spawned children a mesh has rows for. Rows cost address space, and memory only once they are used. */
+import { isDeepStrictEqual } from "node:util";
 import { BASE_SPAWN_CAPACITY, type Topology, type TopologySize } from "./topology.ts";
 
 /** Live children that each worker can have by default. */
@@ -26,5 +27,7 @@ export function withSpawnCapacity(topology: Topology, spawnCapacity: number): To
  */
 export function isSameSize<Size extends TopologySize>(one: Size, other: Size): boolean {
   const fields = Object.keys({ ...one, ...other }) as (keyof Size)[];
-  return fields.every((field) => field === "spawnCapacity" || one[field] === other[field]);
+  return fields.every(
+    (field) => field === "spawnCapacity" || isDeepStrictEqual(one[field], other[field]),
+  );
 }

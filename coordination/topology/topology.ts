@@ -15,6 +15,7 @@ import { wholeNumber } from "../primitives/check.ts";
 import { assignClasses, type ClassShares, classCounts } from "./class-mix.ts";
 import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
 import { DEFAULT_SHAPE, MAX_AGENTS, MAX_SHAPE, type Shape, shapeFor } from "./shape.ts";
+import { type PlacedTree, placeTree, type RoleLayout, roleAt, type TreeLayout } from "./tree.ts";
 
 /** The kind of actor at an index. */
 export type NodeKind = "agent" | "lead" | "coordinator" | "orchestrator" | "spawned";
@@ -47,13 +48,15 @@ export interface TopologyOptions {
   readonly classes?: ClassShares;
   /** The class index of each slot in index order, instead of shares. Used to reproduce another mesh. */
   readonly classOf?: Uint8Array;
+  /** The names and roles of the agents. `createMesh` sets it, and the size, from its own option `tree`. */
+  readonly tree?: TreeLayout;
 }
 
 /** The options that reproduce a topology, apart from its classes. */
 export type TopologySize = Required<
-  Omit<TopologyOptions, "total" | "named" | "classes" | "classOf">
+  Omit<TopologyOptions, "total" | "named" | "classes" | "classOf" | "tree">
 > &
-  Pick<TopologyOptions, "named">;
+  Pick<TopologyOptions, "named" | "tree">;
 
 /** Size and index space of a mesh; frozen, the same on every thread. */
 export interface Topology {
@@ -84,6 +87,8 @@ export interface Topology {
   readonly rows: number;
   /** Class index by agent. Never write to it. */
   readonly classOf: Uint8Array;
+  /** The names and roles of the agents; only in a mesh that was given a `tree`. */
+  readonly tree?: PlacedTree | undefined;
 }
 
 export { MAX_AGENTS };
@@ -120,9 +125,12 @@ export function createTopology(options: TopologyOptions = {}): Topology {
   );
   const orchestrator = agents + clusters + sectors;
   const parts = [startingClusters, reserved, namedClusters] as const;
+  const tree =
+    options.tree && placeTree(options.tree, { sectors, clustersPerSector, agentsPerCluster });
   const classOf =
     options.classOf === undefined
-      ? classesOf(sectors, parts, agentsPerCluster, options.classes)
+      ? ((tree && classesOfTree(tree, agents)) ??
+        classesOf(sectors, parts, agentsPerCluster, options.classes))
       : givenClasses(options.classOf, agents);
   return Object.freeze({
     sectors,
@@ -141,6 +149,7 @@ export function createTopology(options: TopologyOptions = {}): Topology {
     spawnCapacity,
     rows: orchestrator + 1 + spawnCapacity,
     classOf,
+    ...(tree && { tree }),
   });
 }
 
@@ -153,6 +162,7 @@ export function topologySize(topology: Topology): TopologySize {
     agentsPerCluster,
     spawnCapacity,
     growth,
+    ...(topology.tree && { tree: topology.tree.layout }),
   };
   return named === 0 ? size : { ...size, named };
 }
@@ -166,8 +176,9 @@ export function sizeInWords(size: TopologySize): string {
   return `${agents}${reserve}${named}`;
 }
 
-/** Whether this slot has an agent when the mesh starts, that is, it is not in a reserved cluster. */
+/** Whether this slot has an agent when the mesh starts, that is, it is not reserved or left over by a tree. */
 export function isOccupiedAtStart(topology: Topology, agent: number): boolean {
+  if (topology.tree !== undefined) return roleAt(topology.tree, agent) !== undefined;
   const within = agent % topology.agentsPerSector;
   return within < topology.startingClusters * topology.agentsPerCluster;
 }
@@ -193,6 +204,22 @@ function givenClasses(classOf: Uint8Array, agents: number): Uint8Array {
   wholeNumber("classOf.length", classOf.length, agents, agents);
   const last = IMPEDANCE_CLASSES.length - 1;
   wholeNumber("classOf", classOf.find((index) => index > last) ?? 0, 0, last);
+  return classOf;
+}
+
+/** A role without a class runs in the process, and has class 0, the fastest. */
+function classesOfTree(tree: PlacedTree, agents: number): Uint8Array {
+  const classOf = new Uint8Array(agents);
+  const indexOf = (role: RoleLayout): number =>
+    Math.max(
+      0,
+      IMPEDANCE_CLASSES.findIndex(({ name }) => name === role.class),
+    );
+  for (const [group, roles] of tree.roles.entries()) {
+    const classes = roles.map(indexOf);
+    for (const cluster of tree.clustersOf[group])
+      classOf.set(classes, cluster * tree.agentsPerCluster);
+  }
   return classOf;
 }
 

@@ -9,12 +9,12 @@ import {
 } from "../../actors/operations/tasks/delegations.ts";
 import { outcomeOfAnswer, outcomeOfError } from "../../actors/operations/tasks/task-outcomes.ts";
 import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
+import type { DelegateOptions, DelegationResult } from "../../api/actor/delegation.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
 import type { KindDelegateOptions } from "../../api/named/all.ts";
 import { agentOf, type Call, isCall, resultOf, withTransit } from "../../api/named/call.ts";
 import { kindOfName } from "../../api/named/name.ts";
-import type { DelegateOptions, DelegationResult } from "../../api/operation/delegation.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";

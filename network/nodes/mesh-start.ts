@@ -4,7 +4,13 @@ import { isDeepStrictEqual } from "node:util";
 import { MeshError } from "../../api/actor/errors.ts";
 import { INITIAL_CONFIG, type MeshShape, type SharedConfig } from "../../api/mesh/node-api.ts";
 import { isSameSize } from "../../coordination/topology/spawn-capacity.ts";
-import { sizeInWords, type Topology, topologySize } from "../../coordination/topology/topology.ts";
+import {
+  createTopology,
+  sizeInWords,
+  type Topology,
+  topologySize,
+} from "../../coordination/topology/topology.ts";
+import { describeMovedAgent } from "../../coordination/topology/tree-changes.ts";
 import { type LeaseRecord, leaseKey, MARGIN } from "./leases/lease-records.ts";
 import type { NodeParts } from "./node-parts.ts";
 import {
@@ -71,7 +77,8 @@ async function replace(theirs: MeshShape, ports: MeshStartPorts): Promise<void> 
   const isStill = ({ size: stored }: SharedConfig): boolean => isDeepStrictEqual(stored, theirs);
   const isResize = !isFresh && hasSameAgents(theirs, size) && theirs.named !== size.named;
   const [expected, local] = [theirs, size].map(sizeInWords);
-  const got = local === expected ? "other classes of agents" : local;
+  const got =
+    describeDifference(theirs, size) ?? (local === expected ? "other classes of agents" : local);
   let hosts = await liveNodes(ports);
   const hasData = hosts.length === 0 && !isFresh && (await wouldLoseData(theirs, isResize, ports));
   if (!isStill(config.current)) return;
@@ -92,6 +99,14 @@ async function replace(theirs: MeshShape, ports: MeshStartPorts): Promise<void> 
     if (!isStill(stored)) return undefined;
     return isResize ? { size } : resetConfig(stored, size);
   });
+}
+
+/** Undefined unless the two have different trees. */
+function describeDifference(theirs: MeshShape, own: MeshShape): string | undefined {
+  if (isDeepStrictEqual(theirs.tree, own.tree)) return undefined;
+  const [stored, current] = [theirs, own].map(({ classes, ...size }) => createTopology(size));
+  const moved = describeMovedAgent(stored, current);
+  return moved === undefined ? "another tree" : `another tree, which lacks ${moved}`;
 }
 
 /** The nodes that renew their leases. Waits a full lease, because the node that wrote the shape may be about to start. */

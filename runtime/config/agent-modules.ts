@@ -12,9 +12,11 @@ import {
   impedanceClassName,
 } from "../../coordination/topology/impedance-class.ts";
 import { isNamedRow, namedRowsOf, type Topology } from "../../coordination/topology/topology.ts";
+import type { PlacedTree } from "../../coordination/topology/tree.ts";
 import type { ModelPlan } from "../../named/llm/thread-model.ts";
 import { codeUrl } from "../../platform/package-files.ts";
 import { hasKinds, readRemoteKinds, workerSettingsOf } from "./remote-kinds.ts";
+import { roleOptions } from "./tree-option.ts";
 
 /** Built-in agent kinds. */
 const KINDS: readonly string[] = ["a2a", "http", "human", "llm", "nats", "trace"];
@@ -36,7 +38,12 @@ export interface AgentModules {
   readonly moduleOptions: readonly unknown[];
   /** Module index by agent; undefined when there is only one module. */
   readonly moduleOf: Uint16Array | undefined;
+  /** By module, in a mesh with a tree: the roles that it has to export, each with its path in the options. */
+  readonly moduleRoles?: readonly (ExportedRoles | undefined)[] | undefined;
 }
+
+/** The path of each role in the options, by the role's name. */
+export type ExportedRoles = Readonly<Record<string, string>>;
 
 interface Module {
   readonly url: string;
@@ -70,7 +77,7 @@ export function readModules(
     placeOf.fill(fixed.modules.length, from, to);
   }
   const modules = [...fixed.modules, namedUrl()];
-  return { modules, moduleOptions: [...fixed.moduleOptions, named], moduleOf: placeOf };
+  return { ...fixed, modules, moduleOptions: [...fixed.moduleOptions, named], moduleOf: placeOf };
 }
 
 /** The model of `ctx.llm`: the `llm` option, or else the only one that agents use. */
@@ -92,6 +99,7 @@ function planModel(
 
 function readFixedModules(options: MeshOptions, topology: Topology): AgentModules {
   const { agent, agentOptions } = options;
+  if (topology.tree !== undefined) return readTreeModules(options, topology, topology.tree);
   if (isSource(agent)) {
     const { url, options: own } = moduleOf(agent, options);
     return { modules: [url], moduleOptions: [own], moduleOf: undefined };
@@ -128,6 +136,58 @@ function readFixedModules(options: MeshOptions, topology: Topology): AgentModule
   };
 }
 
+/** The roles without an `agent` of their own share the mesh's module. */
+function readTreeModules(
+  options: MeshOptions,
+  topology: Topology,
+  placed: PlacedTree,
+): AgentModules {
+  const { tree } = options;
+  if (tree === undefined)
+    throw new InvalidOptionError(
+      "tree",
+      tree,
+      "the tree of the mesh snapshot that this mesh is to start from",
+    );
+  const modules: (Module & { readonly roles: Record<string, string> | undefined })[] = [];
+  const placeOfRole = (group: string, role: string): number => {
+    const path = `tree.${group}.agents.${role}`;
+    const { agent } = roleOptions(tree, group, role);
+    const module =
+      agent === undefined ? rolesModule(options) : moduleOf(agent, options, `${path}.agent`);
+    const isSame = ({ roles, ...other }: (typeof modules)[number]): boolean =>
+      (roles === undefined) === (agent !== undefined) && isDeepStrictEqual(other, module);
+    if (!modules.some(isSame))
+      modules.push({ ...module, roles: agent === undefined ? {} : undefined });
+    const place = modules.findIndex(isSame);
+    const { roles } = modules[place];
+    if (roles !== undefined) roles[role] = path;
+    return place;
+  };
+  const placeOf = new Uint16Array(topology.agents);
+  for (const [group, { name, roles }] of placed.layout.entries()) {
+    const places = roles.flatMap((role) =>
+      new Array<number>(role.count).fill(placeOfRole(name, role.name)),
+    );
+    for (const cluster of placed.clustersOf[group])
+      placeOf.set(places, cluster * topology.agentsPerCluster);
+  }
+  return {
+    modules: modules.map(({ url }) => url),
+    moduleOptions: modules.map(({ options: own }) => own),
+    moduleOf: placeOf,
+    moduleRoles: modules.map(({ roles }) => roles),
+  };
+}
+
+function rolesModule(options: MeshOptions): Module {
+  const module = isSource(options.agent) ? moduleOf(options.agent, options) : undefined;
+  if (module !== undefined && !isReadyMade(module.url)) return module;
+  const expected =
+    "the module that exports the roles of the tree; an adapter or an isolated module is a role's own `agent`";
+  throw new InvalidOptionError("agent", options.agent, expected);
+}
+
 type SourceOf = (address: string, impedanceClass: ImpedanceClass) => AgentSource;
 
 /** Turns a map by class into a function. The map must cover every class in the mesh. */
@@ -161,10 +221,10 @@ function isSource(agent: MeshOptions["agent"]): agent is AgentSource {
   return "module" in agent || KINDS.some((kind) => kind in agent);
 }
 
-function moduleOf(source: AgentSource, meshOptions: MeshOptions): Module {
+function moduleOf(source: AgentSource, meshOptions: MeshOptions, field = "agent"): Module {
   if (typeof source === "string" || source instanceof URL)
-    return { url: moduleUrl(source), options: meshOptions.agentOptions };
-  if (!isSource(source)) throw new InvalidOptionError("agent", source, EXPECTED);
+    return { url: moduleUrl(source, field), options: meshOptions.agentOptions };
+  if (!isSource(source)) throw new InvalidOptionError(field, source, EXPECTED);
   if ("isolation" in source) {
     const { dataDir, maxPayloadBytes, values } = meshOptions;
     const mesh = { dataDir: dataDir && resolvePath(dataDir), maxPayloadBytes, values };
@@ -174,7 +234,7 @@ function moduleOf(source: AgentSource, meshOptions: MeshOptions): Module {
   const { options, ...named } = source as { options?: unknown } & Record<string, unknown>;
   const [kind, ...more] = Object.keys(named);
   if (more.length > 0 || (options !== undefined && kind !== "module"))
-    throw new InvalidOptionError("agent", Object.keys(source).join(", "), `one kind: ${EXPECTED}`);
+    throw new InvalidOptionError(field, Object.keys(source).join(", "), `one kind: ${EXPECTED}`);
   if (kind === "module") return { url: moduleUrl(named.module as string | URL), options };
   return { url: kindUrl(kind), options: named[kind] };
 }

@@ -63,7 +63,13 @@ export function planMesh(
     values: settings.values,
     hasNodes: options.nodes !== undefined,
     predictor,
-    ...defined({ moduleOf: settings.moduleOf, children, journal, trust }),
+    ...defined({
+      moduleOf: settings.moduleOf,
+      moduleRoles: settings.moduleRoles,
+      children,
+      journal,
+      trust,
+    }),
     memory: createMemory(topology, threads, lanes, custodyBytes, predictor, children, overflow),
   };
   const registry = createRegistry(plan.memory.registry, topology.rows);

@@ -28,7 +28,7 @@ import { defaultDataWaitMs } from "../../platform/deploys.ts";
 import type { TrustLevel } from "../../platform/trust/lanes/trust-plan.ts";
 import { spawnRowsNeeded } from "../../storage/freeze/cut-rows.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
-import { completeRegions } from "../../supervisors/policies.ts";
+import { completeRegions, groupPolicies } from "../../supervisors/policies.ts";
 import { completeSupervision, RESTART_TYPES } from "../../supervisors/restart.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
 import { readWebhooks, type Webhook } from "./alert-webhooks.ts";
@@ -84,7 +84,8 @@ export function readOptions(options: MeshOptions): Settings {
     checkWholeNumber(field, options[field] ?? usual, min, max);
   const wanted = whole("workers", defaultWorkers(shape.sectors), 1, 254);
   // The user chooses the sectors only of a fixed topology.
-  const most = shape.startingClusters === 0 ? shape.sectors : Number.POSITIVE_INFINITY;
+  const isChosen = shape.startingClusters > 0 && shape.tree === undefined;
+  const most = isChosen ? Number.POSITIVE_INFINITY : shape.sectors;
   const workers = Math.min(wanted, most);
   const topology = withSpawnCapacity(shape, spawnCapacityOf(options, workers));
   if (workers > topology.sectors) {
@@ -196,13 +197,15 @@ function readSupervision(
   options: MeshOptions,
   topology: Topology,
 ): Pick<Settings, "supervision" | "restart" | "regions"> {
-  return named("supervision", options.supervision, () => {
-    const supervision = completeSupervision(options.supervision);
-    const restart = oneOf("restart", options.restart ?? "transient", RESTART_TYPES);
-    const ofMesh = { ...supervision, restart };
-    const regions = completeRegions(options.supervision?.regions, ofMesh, topology);
-    return { supervision, restart, regions };
-  });
+  const { supervision: given, tree } = options;
+  const supervision = named("supervision", given, () => completeSupervision(given));
+  const restart = oneOf("restart", options.restart ?? "transient", RESTART_TYPES);
+  const ofMesh = { ...supervision, restart };
+  const groups = named("tree", tree, () => groupPolicies(tree, ofMesh));
+  const regions = named("supervision", given, () =>
+    completeRegions(given?.regions, ofMesh, topology, groups),
+  );
+  return { supervision, restart, regions };
 }
 
 function oneOf<T extends string | boolean>(field: string, value: T, allowed: readonly T[]): T {

@@ -2,6 +2,7 @@ import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
 import { PEOPLE } from "../../coordination/topology/impedance-class.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
+import { roleAt } from "../../coordination/topology/tree.ts";
 import { type AgentModules, canBePeople, isServiceAdapter } from "./agent-modules.ts";
 
 /**
@@ -15,7 +16,7 @@ export function markPrograms(
   agent: MeshOptions["agent"],
   given: TopologyOptions,
 ): void {
-  if (given.classes !== undefined || given.classOf !== undefined) return;
+  if ((given.classes ?? given.classOf ?? given.tree) !== undefined) return;
   const placeOf = (row: number): number => moduleOf?.[row] ?? 0;
   const ofMachines = new Set<string>();
   const byClass = choosesByClass(agent);
@@ -43,7 +44,8 @@ export function markUnclassified(
   const isService = modules.map(isServiceAdapter);
   if (given.classes !== undefined || given.classOf !== undefined || namesClasses(agent)) return;
   for (let row = 0; isService.includes(true) && row < topology.agents; row++)
-    if (isService[moduleOf?.[row] ?? 0]) registry.isUnclassified[row] = 1;
+    if (isService[moduleOf?.[row] ?? 0] && roleAt(topology.tree, row)?.class === undefined)
+      registry.isUnclassified[row] = 1;
 }
 
 function namesClasses(agent: MeshOptions["agent"]): boolean {

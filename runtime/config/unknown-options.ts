@@ -31,7 +31,10 @@ const NAMES: Names<MeshOptions> = {
     named: true,
     classes: true,
     classOf: true,
+    tree: true,
   },
+  // An unknown name in it is an error.
+  tree: true,
   from: true,
   workers: true,
   mailbox: { maxMessages: true, maxBytes: true, overflow: true },

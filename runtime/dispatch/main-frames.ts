@@ -45,6 +45,14 @@ export function tellMain(
       sink?.onConflict(agentInConflict(report, Frame.source(words, word)), report);
       return true;
     }
+    case FrameKind.EVENT:
+      sink?.onEvent?.(payloadReader.decodeAt(words, bytes, word));
+      return true;
+    case FrameKind.DELEGATION: {
+      const request = payloadReader.decodeAt(words, bytes, word);
+      sink?.onDelegation?.(Frame.source(words, word), Frame.operation(doubles, word), request);
+      return true;
+    }
     case FrameKind.DEAD_LETTER: {
       // A dead letter may be dead because it cannot be decoded.
       const message = attempt(() => payloadReader.decodeAt(words, bytes, word));

@@ -1,4 +1,5 @@
 import { type BehaviorCatalog, behaviorKey, type Origin } from "../../actors/resource-snapshots.ts";
+import { RoleBehaviors } from "../../actors/role-behaviors.ts";
 import { type Behavior, checkOnFailure } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
@@ -8,14 +9,20 @@ import { systemClock } from "../../platform/clock.ts";
 import { createLog } from "../../platform/logging/log.ts";
 import { loadErrorText } from "../../platform/modules/load-error.ts";
 import { importUserModule } from "../../platform/modules/user-module.ts";
-import type { AgentModules } from "../config/agent-modules.ts";
+import type { AgentModules, ExportedRoles } from "../config/agent-modules.ts";
+import type { TrialModule } from "./reload-preflight.ts";
+
+/** What a module gets of its thread, and for the module of a tree, the roles that it has to export. */
+export interface ModuleHost extends AgentHost {
+  readonly roles?: ExportedRoles | undefined;
+}
 
 /** Creates a thread's behaviors. Rejects with MeshError when a module cannot be imported or has no behavior. */
 export async function loadBehaviors(
   { modules, moduleOptions }: Omit<AgentModules, "moduleOf">,
-  hostOf: (place: number) => AgentHost,
+  hostOf: (place: number) => ModuleHost,
 ): Promise<readonly Behavior[]> {
-  const withOthers = (place: number): AgentHost & ModelPorts => ({ ...hostOf(place), hostOf });
+  const withOthers = (place: number): ModuleHost & ModelPorts => ({ ...hostOf(place), hostOf });
   return Promise.all(
     modules.map((url, place) => loadBehavior(url, moduleOptions[place], withOthers(place))),
   );
@@ -30,8 +37,7 @@ export interface MainModule {
 
 /** Loads a module for a thread that runs no agent: `configure` is not called. */
 export async function readBehavior(
-  url: string,
-  options: unknown,
+  { url, options, roles }: TrialModule,
   topology: Topology,
   threads: number,
 ): Promise<MainModule> {
@@ -41,7 +47,7 @@ export async function readBehavior(
     Promise.reject(new MeshError("MESH_NO_DESK", MAIN_CALL_MESSAGE));
   // Silent, because the agents log the same lines on their own threads.
   const log = createLog({ level: "silent", file: undefined, thread: "main" });
-  const host = { thread: 0, topology, clock: systemClock, log, shared, call };
+  const host = { thread: 0, topology, clock: systemClock, log, shared, call, roles };
   return { module, behavior: behaviorOf(url, module, options, host), shared };
 }
 
@@ -51,7 +57,7 @@ const MAIN_CALL_MESSAGE = "the main thread runs no agents and cannot call its ow
 export async function loadBehavior(
   url: string,
   options: unknown,
-  host: AgentHost,
+  host: ModuleHost,
 ): Promise<Behavior> {
   const module = await importModule(url);
   try {
@@ -102,8 +108,9 @@ export function behaviorOf(
   url: string,
   module: AgentModule,
   options: unknown,
-  host: AgentHost,
+  host: ModuleHost,
 ): Behavior {
+  if (host.roles !== undefined) return roleBehaviorsOf(url, module, host.roles);
   const behavior = module.createAgent?.(options, host) ?? module.default;
   if (!isBehavior(behavior)) {
     throw new MeshError(
@@ -114,6 +121,23 @@ export function behaviorOf(
   // A module need not use `defineAgent`.
   checkOnFailure(behavior);
   return behavior;
+}
+
+function roleBehaviorsOf(url: string, module: AgentModule, roles: ExportedRoles): RoleBehaviors {
+  const exported = new Map(Object.entries(module).filter(([, value]) => isBehavior(value)));
+  const behaviorOfRole = ([role, path]: [string, string]): [string, Behavior] => {
+    const behavior = exported.get(role);
+    if (behavior === undefined) {
+      const found = exported.size === 0 ? "no behavior" : [...exported.keys()].join(", ");
+      throw new MeshError(
+        "MESH_AGENT_MODULE",
+        `${path}: expected ${url} to have \`export const ${role} = defineAgent({ init, receive })\`, but it exports ${found}`,
+      );
+    }
+    checkOnFailure(behavior);
+    return [role, behavior];
+  };
+  return new RoleBehaviors(new Map(Object.entries(roles).map(behaviorOfRole)));
 }
 
 /** Whether a value has the hooks that every behavior needs. */

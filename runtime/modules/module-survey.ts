@@ -6,6 +6,7 @@
 
 import { realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { RoleBehaviors } from "../../actors/role-behaviors.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
@@ -22,12 +23,16 @@ const PROGRAM_MS = 2_000;
 
 /** The modules by index. Rejects with MeshError when one cannot be loaded or has no behavior. */
 export async function surveyModules(
-  { modules, moduleOptions, topology, workers }: Settings,
+  { modules, moduleOptions, moduleRoles, topology, workers }: Settings,
   shape: TopologyOptions,
   signal?: AbortSignal,
 ): Promise<readonly MainModule[]> {
   const threads = workers + 1;
-  const all = modules.map((url, place) => ({ url, options: moduleOptions[place] }));
+  const all = modules.map((url, place) => ({
+    url,
+    options: moduleOptions[place],
+    roles: moduleRoles?.[place],
+  }));
   const users = all.filter(({ url }) => !isReadyMade(url));
   const outlines =
     users.length === 0
@@ -39,13 +44,13 @@ export async function surveyModules(
       const { url, options } = module;
       if (url === namedUrl()) return namedModule(options as NamedModuleOptions, topology, threads);
       const outline = outlineOf.get(module);
-      if (outline === undefined) return readBehavior(url, options, topology, threads);
+      if (outline === undefined) return readBehavior(module, topology, threads);
       const hook = outline.attends ? "attend" : outline.hooks.find((name) => name === "weigh");
       const isProgram = isProgramFile(url);
       // An OpenTelemetry SDK belongs to its thread, so main has to import a module that registers one.
       if (hook === undefined && (isProgram || !outline.registersTelemetry))
         return placeholderModule(outline);
-      const read = readBehavior(url, options, topology, threads);
+      const read = readBehavior(module, topology, threads);
       return isProgram ? unlessAwaiting(read, url, hook) : read;
     }),
   );
@@ -61,8 +66,23 @@ async function namedModule(
   return { module: {}, behavior: MAIN_BEHAVIOR, shared };
 }
 
+function placeholderModule(outline: ModuleOutline): MainModule {
+  const roles = outline.roles?.map(
+    ([role, members]) => [role, placeholderBehavior(members)] as const,
+  );
+  return {
+    module: {},
+    behavior:
+      roles === undefined ? placeholderBehavior(outline) : new RoleBehaviors(new Map(roles)),
+    shared: new SharedArrayBuffer(outline.sharedBytes),
+  };
+}
+
 /** A stub with the outline's settings. Its hooks are present but throw, because they run on workers only. */
-function placeholderModule({ settings, hooks, sharedBytes }: ModuleOutline): MainModule {
+function placeholderBehavior({
+  settings,
+  hooks,
+}: Pick<ModuleOutline, "settings" | "hooks">): Behavior {
   const elsewhere = (name: string) => (): never => {
     throw new Error(`the hook ${name} of an agent cannot run on the main thread`);
   };
@@ -70,11 +90,7 @@ function placeholderModule({ settings, hooks, sharedBytes }: ModuleOutline): Mai
     ...settings,
     ...Object.fromEntries(hooks.map((name) => [name, elsewhere(name)])),
   };
-  return {
-    module: {},
-    behavior: behavior as unknown as Behavior,
-    shared: new SharedArrayBuffer(sharedBytes),
-  };
+  return behavior as unknown as Behavior;
 }
 
 function isProgramFile(url: string): boolean {

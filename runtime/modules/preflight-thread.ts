@@ -1,5 +1,6 @@
 /** The thread on which a module is loaded first, so that its side effects reach no other thread. */
 import { parentPort, workerData } from "node:worker_threads";
+import { RoleBehaviors } from "../../actors/role-behaviors.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { describeError } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
@@ -15,13 +16,13 @@ async function load({ modules, topology: shape, threads }: Trial): Promise<Trial
     const topology = createTopology(shape);
     const hadTelemetry = (await openTelemetry()) !== undefined;
     const loaded = await Promise.all(
-      modules.map(({ url, options }) => readBehavior(url, options, topology, threads)),
+      modules.map((module) => readBehavior(module, topology, threads)),
     );
     // Let an unhandled rejection in the module end the thread.
     await turnOfEventLoop();
     const registersTelemetry = !hadTelemetry && (await openTelemetry()) !== undefined;
     const outlines = loaded.map(({ module, behavior, shared }) => ({
-      ...membersOf(behavior),
+      ...(behavior instanceof RoleBehaviors ? membersOfRoles(behavior) : membersOf(behavior)),
       sharedBytes: shared.byteLength,
       attends: module.attend !== undefined,
       registersTelemetry,
@@ -32,6 +33,14 @@ async function load({ modules, topology: shape, threads }: Trial): Promise<Trial
     const message = thrown instanceof MeshError ? thrown.message : undefined;
     return { error: describeError(thrown), message, field };
   }
+}
+
+function membersOfRoles({
+  byRole,
+  capabilities,
+}: RoleBehaviors): Pick<ModuleOutline, "settings" | "hooks" | "roles"> {
+  const roles = Array.from(byRole, ([role, behavior]) => [role, membersOf(behavior)] as const);
+  return { settings: { capabilities }, hooks: roles.flatMap(([, { hooks }]) => hooks), roles };
 }
 
 /** A behavior's settings and hooks, including those inherited from its class. */

@@ -6,11 +6,14 @@ import { loadErrorText } from "../../platform/modules/load-error.ts";
 import { codeUrl } from "../../platform/package-files.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import { agentThreadFlags } from "../../platform/worker-flags.ts";
+import type { ExportedRoles } from "../config/agent-modules.ts";
 
 /** An agent module, or a version of one, with its options. */
 export interface TrialModule {
   readonly url: string;
   readonly options: unknown;
+  /** Only for the module of a tree. */
+  readonly roles?: ExportedRoles | undefined;
 }
 
 /** Modules to load as a mesh would load them. */
@@ -24,6 +27,8 @@ export interface ModuleOutline {
   readonly settings: Readonly<Record<string, unknown>>;
   /** The names of the behavior's functions. */
   readonly hooks: readonly string[];
+  /** For the module of a tree: the same two of each role. Its own `hooks` are those of all roles. */
+  readonly roles?: readonly (readonly [role: string, Pick<ModuleOutline, "settings" | "hooks">])[];
   readonly sharedBytes: number;
   /** The module exports `attend`. */
   readonly attends: boolean;
@@ -93,12 +98,15 @@ function errorOf(sent: Error, message: string | undefined, field: string | undef
 
 /** Tries a new version of a module for at most `timeoutMs`. */
 export async function tryVersion(
-  { url, options, ...mesh }: TrialModule & Omit<Trial, "modules">,
+  { url, options, roles, ...mesh }: TrialModule & Omit<Trial, "modules">,
   timeoutMs: number,
 ): Promise<TrialEnd> {
   const timeout = AbortSignal.timeout(timeoutMs);
   try {
-    const [{ settings }] = await tryModules({ ...mesh, modules: [{ url, options }] }, timeout);
+    const [{ settings }] = await tryModules(
+      { ...mesh, modules: [{ url, options, roles }] },
+      timeout,
+    );
     return { capabilities: (settings.capabilities as readonly string[] | undefined) ?? [] };
   } catch (error) {
     if (error === timeout.reason) return { why: `it was not loaded within ${timeoutMs} ms` };

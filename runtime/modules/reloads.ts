@@ -216,8 +216,14 @@ export class Reloads {
 
   /** The reason why the version cannot be loaded or is not allowed in this mesh; undefined if it is fine. */
   async #validateVersion(place: number, url: string): Promise<string | undefined> {
-    const { topology, threads, moduleOptions, capabilities } = this.#ports.plan;
-    const trial = { url, options: moduleOptions[place], topology, threads };
+    const { topology, threads, moduleOptions, moduleRoles, capabilities } = this.#ports.plan;
+    const trial = {
+      url,
+      options: moduleOptions[place],
+      roles: moduleRoles?.[place],
+      topology,
+      threads,
+    };
     const end = await tryVersion(trial, LOAD_MS);
     if ("why" in end) return end.why;
     const unknown = end.capabilities.find((name) => !capabilities.includes(name));

@@ -21,7 +21,12 @@ import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
 import { NOT_STARTED } from "../../coordination/registry/agent-state.ts";
 import { applyPriors } from "../../coordination/registry/profile.ts";
 import { REGISTRY_COLUMNS, type Registry, useRows } from "../../coordination/registry/registry.ts";
-import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
+import {
+  createTopology,
+  type Topology,
+  topologySize,
+} from "../../coordination/topology/topology.ts";
+import { describeMovedAgent } from "../../coordination/topology/tree-changes.ts";
 import { type ActorResource, keepResource } from "../../mailbox/actor-resource.ts";
 import { type Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
@@ -140,6 +145,8 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
 function checkTopology(plan: MeshPlan, cut: Cut): void {
   const current = createTopology(plan.topology);
   const stored = createTopology(cut.topology);
+  // The cut of a journal has no registry. Its tree was checked when it was opened, and may differ where nothing is stored.
+  if (cut.registry.columns.state !== undefined) checkTree(stored, current);
   for (const field of ["sectors", "clustersPerSector", "agentsPerCluster", "growth"] as const) {
     const [got, wanted] = [topologySize(current)[field], topologySize(stored)[field]];
     if (got !== wanted)
@@ -156,12 +163,23 @@ function checkTopology(plan: MeshPlan, cut: Cut): void {
       current.spawnCapacity,
       `at least ${needed}, for the children of the stored mesh`,
     );
-  if (!isDeepStrictEqual(current.classOf, stored.classOf))
+  if (current.tree === undefined && !isDeepStrictEqual(current.classOf, stored.classOf))
     throw new InvalidOptionError(
       "topology.classes",
       plan.topology.classes,
       "the classes of the mesh snapshot that this mesh is to start from",
     );
+}
+
+function checkTree(stored: Topology, current: Topology): void {
+  if (isDeepStrictEqual(stored.tree?.layout, current.tree?.layout)) return;
+  const moved = describeMovedAgent(stored, current);
+  const expected = "the tree of the mesh snapshot that this mesh is to start from";
+  throw new InvalidOptionError(
+    "tree",
+    "another tree",
+    moved === undefined ? expected : `${expected}, which has ${moved}`,
+  );
 }
 
 /** Copies the rows that were in use. The spawn range of this mesh may be larger or smaller than the cut's. */

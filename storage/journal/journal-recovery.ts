@@ -10,6 +10,7 @@ import {
   sizeInWords,
   topologySize,
 } from "../../coordination/topology/topology.ts";
+import { describeMovedAgent } from "../../coordination/topology/tree-changes.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
@@ -258,15 +259,37 @@ function sendsOf({ sends, messages }: LiveEntries<Kept>): SentResource[] {
 }
 
 /** Throws MESH_JOURNAL_MISMATCH, describing both meshes, when a non-empty journal belongs to a different mesh. */
-export function checkJournalMesh(folder: string, written: JournalMesh, mine: JournalMesh): void {
+export function checkJournalMesh(
+  folder: string,
+  { mesh, live }: RecoveredJournal,
+  mine: JournalMesh,
+): void {
+  const written = mesh as JournalMesh;
   const theirs = createTopology(written.topology);
   const own = createTopology(mine.topology);
+  const hasTree = (theirs.tree ?? own.tree) !== undefined;
+  const moved = hasTree ? describeMovedAgent(theirs, own, rowsWithData(live)) : undefined;
+  if (moved !== undefined)
+    throw new MeshError(
+      "MESH_JOURNAL_MISMATCH",
+      `tree: ${folder} holds a state or message of ${moved}; start with the earlier tree, ` +
+        "or set the journal aside and start empty (start --fresh, or fresh: true)",
+    );
   const [size, ownSize] = [theirs, own].map((topology) => sizeInWords(topologySize(topology)));
   if (size !== ownSize) throw mismatch(folder, `a mesh of ${size}`, `one of ${ownSize}`);
+  // An agent of a tree is known by its name, whichever class and file it has.
+  if (theirs.tree !== undefined && own.tree !== undefined) return;
   if (!isDeepStrictEqual(theirs.classOf, own.classOf))
     throw mismatch(folder, "a mesh with other classes of agents", "this one");
   if (!isDeepStrictEqual(written.modules, mine.modules) || written.moduleOf !== mine.moduleOf)
     throw mismatch(folder, `agents of ${written.modules.join(", ")}`, `${mine.modules.join(", ")}`);
+}
+
+/** The rows that have a state, a message or a dead letter. Undefined for all: an unfinished operation may address any. */
+function rowsWithData(live: LiveEntries<Kept>): number[] | undefined {
+  if (live.operations.size > 0) return undefined;
+  const targets = [...messagesOf(live), ...deadLettersOf(live)].map(({ target }) => target);
+  return [...live.states.keys(), ...targets];
 }
 
 function mismatch(folder: string, theirs: string, mine: string): MeshError {

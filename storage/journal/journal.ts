@@ -2,6 +2,7 @@ import { createHash, randomInt } from "node:crypto";
 import { closeSync, existsSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import { Worker } from "node:worker_threads";
+import { behaviorAt } from "../../actors/role-behaviors.ts";
 import { DiskTimes } from "../../actors/thread/disk-times.ts";
 import { diskError, unsavedError } from "../../actors/thread/journal-error.ts";
 import {
@@ -161,7 +162,8 @@ export class MeshJournal implements Journal {
     options: MeshOptions,
     behaviors: readonly Behavior[],
   ) {
-    this.#behaviorOf = (agent) => behaviors[settings.moduleOf?.[agent] ?? 0];
+    this.#behaviorOf = (agent) =>
+      behaviorAt(behaviors[settings.moduleOf?.[agent] ?? 0], settings.topology, agent);
     this.#dataDir = dataDir;
     this.#directory = join(dataDir, JOURNAL_DIRECTORY);
     this.#lock = lockFolder(join(dataDir, JOURNAL_LOCK));
@@ -182,7 +184,8 @@ export class MeshJournal implements Journal {
       this.progress = recovered.progress;
       this.#recoveredCommits = recovered.progress.storeCommits;
       this.#mesh = meshOf(settings, options, recovered);
-      if (mesh !== undefined && !live.isEmpty) checkJournalMesh(this.#directory, mesh, this.#mesh);
+      if (mesh !== undefined && !live.isEmpty)
+        checkJournalMesh(this.#directory, recovered, this.#mesh);
       if (!live.isEmpty && options.from !== undefined) throw notEmpty(this.#directory);
       const dateMs = toDateMs(systemClock, nowMs);
       this.cut = live.isEmpty ? undefined : cutOfJournal(recovered, settings.predictor, dateMs);

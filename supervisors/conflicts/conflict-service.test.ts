@@ -43,7 +43,12 @@ async function serviceOver(memory: MemoryLog, strategy: () => Promise<Finding> =
     state.strategies++;
     return strategy();
   };
-  const incidents = new Incidents(lines, { nowMs: () => 0 }, () => {});
+  const incidents = new Incidents(
+    createTopology({ total: 1 }),
+    lines,
+    { nowMs: () => 0 },
+    () => {},
+  );
   const service = new ConflictService({
     ...ports,
     recorder,

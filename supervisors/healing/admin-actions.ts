@@ -12,8 +12,8 @@ import type { CoordinatorReport, LeadReport, Roles } from "../../api/services/ro
 import { defined } from "../../coordination/primitives/values.ts";
 import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import type { CapabilityTable } from "../../coordination/registry/capability.ts";
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
-import { clusterOf, sectorOf } from "../../coordination/topology/topology.ts";
+import { addressOf, expectedAgent, indexOfAddress } from "../../coordination/topology/address.ts";
+import { clusterOf, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
 import { SerialTasks } from "../../platform/promises.ts";
 import { meshRoles } from "../mesh-roles.ts";
 import type { RestartReply } from "../operator-restarts.ts";
@@ -46,6 +46,10 @@ export class AdminActions {
     this.roles = meshRoles(ports.thread, ports.requests);
   }
 
+  get topology(): Topology {
+    return this.#ports.thread.view.topology;
+  }
+
   async heal(target: string, options: HealOptions | undefined): Promise<HealResult> {
     if (options?.dryRun !== true) this.#ports.assertNotFrozen("heal");
     return this.#heals.run(() => heal(this.#ports, target, options));
@@ -56,7 +60,12 @@ export class AdminActions {
     const { thread, status, capabilities } = this.#ports;
     const index = indexOfAddress(thread.view.topology, address);
     if (index < 0)
-      throw new UnknownActorError(address, "an address such as sector-1/cluster-1/agent-1");
+      throw new UnknownActorError(
+        address,
+        this.topology.tree
+          ? expectedAgent(this.topology, address)
+          : "an address such as sector-1/cluster-1/agent-1",
+      );
     const { topology, routes } = thread.view;
     const policy = policyOf(thread.plan, topology, routes.homeOf(index));
     return { ...status.inspect(index, capabilities, incidents), policy };

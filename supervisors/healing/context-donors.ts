@@ -4,6 +4,7 @@ import type { SharedContext } from "../../actors/thread/control-requests.ts";
 import { ACTIVE } from "../../coordination/registry/agent-state.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import { clusterOf, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
+import { roleAt } from "../../coordination/topology/tree.ts";
 import type { NoContext } from "./repair-handler.ts";
 
 /** Donors to ask before giving up. */
@@ -26,10 +27,15 @@ export type ContextDonors = (agent: number) => Promise<Loan | undefined>;
 export function contextDonors(thread: ThreadContext, requests: ControlSender): ContextDonors {
   const found = new Map<string, Loan | undefined>();
   return async (agent) => {
-    const key = `${sectorOf(thread.view.topology, agent)}/${thread.plan.moduleOf?.[agent] ?? 0}`;
+    const key = `${sectorOf(thread.view.topology, agent)}/${codeOf(thread, agent)}`;
     if (!found.has(key)) found.set(key, await borrow(thread, requests, agent));
     return found.get(key);
   };
+}
+
+/** Equal for agents that run the same code: their module, and in a tree their role. */
+function codeOf({ plan, view }: ThreadContext, agent: number): string {
+  return `${plan.moduleOf?.[agent] ?? 0} ${roleAt(view.topology.tree, agent)?.name ?? ""}`;
 }
 
 async function borrow(
@@ -65,16 +71,12 @@ function surroundings(topology: Topology, agent: number): [from: number, count: 
 }
 
 /** An active agent of the same module, and of the same class if possible; −1 if there is none. */
-function donorAmong(
-  { view, plan }: ThreadContext,
-  agent: number,
-  from: number,
-  count: number,
-): number {
+function donorAmong(thread: ThreadContext, agent: number, from: number, count: number): number {
+  const { view } = thread;
   const { classOf } = view.topology;
   let other = -1;
   for (let donor = from; donor < from + count; donor++) {
-    const isAlike = (plan.moduleOf?.[donor] ?? 0) === (plan.moduleOf?.[agent] ?? 0);
+    const isAlike = codeOf(thread, donor) === codeOf(thread, agent);
     if (view.registry.state[donor] !== ACTIVE || !isAlike) continue;
     if (classOf[donor] === classOf[agent]) return donor;
     if (other < 0) other = donor;

@@ -15,8 +15,15 @@ import {
   STOPPED,
   VACANT_SLOT,
 } from "../../coordination/registry/agent-state.ts";
-import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import {
+  addressOf,
+  clusterAddress,
+  isAtOrBelow,
+  sectorAddress,
+  withoutTreeName,
+} from "../../coordination/topology/address.ts";
 import { splitAtClusters } from "../../coordination/topology/growth-plan.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology/topology.ts";
 import type { MeshCircuits } from "../safeguards/circuits.ts";
 
@@ -139,14 +146,14 @@ export function diagnose(ports: ExaminationPorts, scope: HealScope): Diagnosis {
     if (found.some(({ problem }) => problem !== "unreachable")) sick.push(part);
     findings.push(...found);
   }
-  const { circuits, left } = examineBreakers(ports.circuits(), scope);
+  const { circuits, left } = examineBreakers(view.topology, ports.circuits(), scope);
   for (const subject of circuits)
     findings.push({ subject, problem: "circuit-open", remedy: "reset-circuit" });
   for (const subject of left)
     findings.push({ subject, problem: "circuit-open", remedy: "leave-open" });
   const held = ports.deadLetters.list({ reason: "poison", limit: 1000 });
   for (const subject of new Set(held.map(({ target }) => target))) {
-    if (!subject.startsWith("sector-")) continue;
+    if (!withoutTreeName(view.topology, subject).startsWith("sector-")) continue;
     const [{ from }] = selectRange(view.topology, subject);
     if (scope.ranges.some((range) => from >= range.from && from < range.to))
       findings.push({ subject, problem: "poison-held", remedy: "none" });
@@ -189,23 +196,25 @@ function examineCluster(
 }
 
 function examineBreakers(
+  topology: Topology,
   breakers: MeshCircuits,
   { places }: HealScope,
 ): Pick<Diagnosis, "circuits" | "left"> {
   const circuits: string[] = [];
   const left: string[] = [];
   for (const { target } of breakers.list()) {
-    const isInside = places.some((place) => isWithin(place, target));
+    const isInside = places.some((place) => isWithin(topology, place, target));
     if (isInside && breakers.heldFor(target) === undefined) circuits.push(target);
-    else if (isInside || places.some((place) => isWithin(target, place))) left.push(target);
+    else if (isInside || places.some((place) => isWithin(topology, target, place)))
+      left.push(target);
   }
   return { circuits, left };
 }
 
 /** Whether the address is the place or below it. */
-export function isWithin(place: string, address: string): boolean {
+export function isWithin(topology: Topology, place: string, address: string): boolean {
   if (place === "mesh" || place === "orchestrator") return true;
-  return address === place || address.startsWith(`${place}/`);
+  return isAtOrBelow(topology, address, place);
 }
 
 function findingOf(subject: string, state: number): HealFinding {

@@ -2,8 +2,9 @@ import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-s
 import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
-import { clusterAddress } from "../../coordination/topology/address.ts";
+import { clusterAddress, withoutTreeName } from "../../coordination/topology/address.ts";
 import { clusterOf } from "../../coordination/topology/topology.ts";
+import { roleAt } from "../../coordination/topology/tree.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
 import { realPause } from "../../platform/scheduler.ts";
@@ -139,8 +140,12 @@ export async function heal(
   /** Heals the agents of one cluster, module by module. */
   async function healRange({ from, to }: AgentRange): Promise<void> {
     const { moduleOf = [] } = thread.plan;
-    for (let first = from; first < to; first += AT_ONCE) {
-      const range = { from: first, to: Math.min(to, first + AT_ONCE) };
+    const { tree } = thread.view.topology;
+    for (let first = from, end = from; first < to; first = end) {
+      // The roles of a tree share a module, but not a context.
+      while (end < Math.min(to, first + AT_ONCE) && roleAt(tree, end) === roleAt(tree, first))
+        end++;
+      const range = { from: first, to: end };
       const modules = Array.from({ length: range.to - first }, (_, i) => moduleOf[first + i] ?? 0);
       for (const module of new Set(modules)) {
         const loan = await donors(first + modules.indexOf(module));
@@ -221,7 +226,7 @@ export async function heal(
 
   /** Whether a failed subject is at or below a breaker, or is the worker that runs the breaker's agents. */
   function concerns(circuit: string, subject: string): boolean {
-    if (isWithin(circuit, subject)) return true;
+    if (isWithin(thread.view.topology, circuit, subject)) return true;
     if (!subject.startsWith("worker-")) return false;
     return subject === `worker-${placement[selectRange(topology, circuit)[0].from]}`;
   }
@@ -241,7 +246,8 @@ export async function heal(
   const isOwnRepair = diagnosis.findings.some(
     ({ problem, remedy }) => problem !== "unreachable" && remedy !== "none",
   );
-  if (isOwnRepair && healthy) recovered(clock.nowMs(), elapsedMs, scopeKind(target));
+  if (isOwnRepair && healthy)
+    recovered(clock.nowMs(), elapsedMs, scopeKind(withoutTreeName(thread.view.topology, target)));
   return {
     target,
     dryRun: options.dryRun === true,

@@ -43,7 +43,9 @@ export class Population {
     this.#ports = ports;
     const { view, file, isOfCut } = ports;
     const { topology, registry } = view;
-    const runs = isOfCut ? undefined : file?.read(topologySize(topology));
+    // The agents of a tree never change.
+    const runs =
+      isOfCut || topology.tree !== undefined ? undefined : file?.read(topologySize(topology));
     if (runs !== undefined) {
       registry.state.fill(VACANT_SLOT, 0, topology.agents);
       for (const { from, to } of runs) registry.state.fill(NOT_STARTED, from, to);
@@ -69,8 +71,8 @@ export class Population {
   }
 
   get vacant(): number {
-    const { agents, named } = this.#ports.view.topology;
-    return agents - named - this.agents;
+    const { agents, named, tree } = this.#ports.view.topology;
+    return tree === undefined ? agents - named - this.agents : 0;
   }
 
   /** The agents added since the start, newest first. */

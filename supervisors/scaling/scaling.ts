@@ -109,6 +109,7 @@ export class Scaling implements Scale {
 
   /** The slots that {@link add} would fill. Throws MESH_NO_ROOM when too few are free. */
   joiners(count: number, within: string | undefined): readonly ClusterPlaces[] {
+    this.#assertNoTree();
     checkWholeNumber("count", count, 1, MAX_AGENTS);
     const plan = planGrowth(this.#places, count, this.#rangeOf(within));
     const free = plan.reduce((sum, { agents }) => sum + agents.length, 0);
@@ -124,9 +125,17 @@ export class Scaling implements Scale {
     );
   }
 
+  #assertNoTree(): void {
+    if (this.#ports.thread.view.topology.tree === undefined) return;
+    const text =
+      "scale: a tree has the agents that it declares; for a population that changes, use children or named agents";
+    throw new MeshError("MESH_NO_ROOM", text);
+  }
+
   /** The agents that {@link remove} would remove. Throws MESH_NO_ROOM when there are too few, or none would be left. */
   selectForRemoval(count: number, within: string | undefined): readonly ClusterPlaces[] {
     const { population } = this.#ports;
+    this.#assertNoTree();
     checkWholeNumber("count", count, 1, MAX_AGENTS);
     const plan = planShrink(this.#places, count, this.#rangeOf(within), population.latest);
     const found = plan.reduce((sum, { agents }) => sum + agents.length, 0);

@@ -22,6 +22,7 @@ import {
 } from "../../../coordination/registry/registry.ts";
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
+import { behaviorAt } from "../../role-behaviors.ts";
 import { diskTimesOf } from "../../thread/disk-times.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import { contentionOf, workerTimeMs } from "../../thread/worker-time.ts";
@@ -92,7 +93,8 @@ export class Forecasts {
     this.#deviceConnections = deviceConnections;
     this.#plan = plan;
     this.#view = view;
-    this.#behaviorOf = (agent) => behaviors[plan.moduleOf?.[agent] ?? 0];
+    this.#behaviorOf = (agent) =>
+      behaviorAt(behaviors[plan.moduleOf?.[agent] ?? 0], view.topology, agent);
   }
 
   /**

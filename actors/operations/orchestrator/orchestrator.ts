@@ -578,6 +578,7 @@ export class Orchestrator {
       priority: attempt.plan.priority,
       scatters: true,
       signal: options.signal,
+      timeoutMs: options.timeoutMs,
     };
     return spans.run({ name: "mesh resume" }, () => admit(request, spans.bound(again)));
   }

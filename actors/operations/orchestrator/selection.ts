@@ -19,6 +19,7 @@ import {
   sectorOf,
   type Topology,
 } from "../../../coordination/topology/topology.ts";
+import { roleNamesOf, rowsOfPart } from "../../../coordination/topology/tree.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import { type DeviceLists, PlaceDevices } from "./place-devices.ts";
 import { countSkips, unroutable } from "./skips.ts";
@@ -292,6 +293,8 @@ export function selectAgents(
     const ranges = rangeOf(topology, index);
     return range(ranges[0].from, ranges[ranges.length - 1].to);
   }
+  const ofTree = rowsOfPart(topology.tree, selection);
+  if (ofTree !== undefined) return ofTree;
   const classIndex = IMPEDANCE_CLASSES.findIndex((profile) => profile.name === selection);
   // A device gives its row the class of its kind.
   const classOf = (agent: number): number =>
@@ -300,10 +303,14 @@ export function selectAgents(
   const bit = capabilities.bitOf(selection);
   if (bit >= 0) return range(0, topology.agents, (agent) => hasCapability(registry, agent, bit));
   const kinds = names?.outline.map(({ name }) => `${name}:*`).join(", ");
+  const { layout } = topology.tree ?? {};
+  const parts =
+    layout &&
+    `a role (${roleNamesOf(layout).join(", ")}), a group (${layout.map(({ name }) => name).join(", ")}), `;
   throw new InvalidOptionError(
     "selection",
     selection,
-    `${kinds ? `a kind (${kinds}), ` : ""}\`all\`, an address (sector-1, sector-1/cluster-1, …/agent-1), an impedance class or a capability`,
+    `${parts ?? ""}${kinds ? `a kind (${kinds}), ` : ""}\`all\`, an address (sector-1, sector-1/cluster-1, …/agent-1), an impedance class or a capability`,
   );
 }
 
@@ -316,10 +323,11 @@ function withRows(agents: Int32Array, rows: readonly number[]): Int32Array {
   return all.sort();
 }
 
-/** Whether a selection is an address or an impedance class. */
+/** Whether a selection is an address, a role, a group or an impedance class. */
 function isPlace(topology: Topology, selection: string): boolean {
   return (
     indexOfAddress(topology, selection) >= 0 ||
+    rowsOfPart(topology.tree, selection) !== undefined ||
     IMPEDANCE_CLASSES.some(({ name }) => name === selection)
   );
 }

@@ -1,9 +1,9 @@
+import type { TaskRefusal } from "../../../api/actor/delegation.ts";
 import { MeshError, MeshStoppedError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import type { Answer } from "../../../api/actor/result.ts";
 import type { DelegateOptions, DelegationResult } from "../../../api/mesh/operation-api.ts";
 import { agentOf, isCall } from "../../../api/named/call.ts";
 import { kindOfName } from "../../../api/named/name.ts";
-import type { TaskRefusal } from "../../../api/operation/delegation.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { countCapable, NoCapableAgentError } from "../../../coordination/routing/routing.ts";

@@ -1,3 +1,4 @@
+import type { TaskRefusal } from "../../../api/actor/delegation.ts";
 import { checkWholeNumber, MeshError, UnknownActorError } from "../../../api/actor/errors.ts";
 import type { Peers } from "../../../api/mesh/peers.ts";
 import type {
@@ -10,7 +11,6 @@ import type {
   ToldTasks,
 } from "../../../api/mesh/task-api.ts";
 import { kindOfName } from "../../../api/named/name.ts";
-import type { TaskRefusal } from "../../../api/operation/delegation.ts";
 import { ACTIVE } from "../../../coordination/registry/agent-state.ts";
 import { hasCapability } from "../../../coordination/registry/capability.ts";
 import { reportedState } from "../../../coordination/registry/presence.ts";

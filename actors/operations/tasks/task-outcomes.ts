@@ -1,10 +1,11 @@
 /** Tells from an agent's answer or error how its attempt has ended. */
+
+import type { FailedTask } from "../../../api/actor/delegation.ts";
 import { thrownMessage } from "../../../api/actor/error-details.ts";
 import { isRefusal } from "../../../api/actor/refusal.ts";
 import type { Answer } from "../../../api/actor/result.ts";
 import { type ErrorReply, errorIn } from "../../../api/named/call.ts";
 import { ConflictError } from "../../../api/named/conflict-error.ts";
-import type { FailedTask } from "../../../api/operation/delegation.ts";
 import { notBegunIn } from "../../../api/operation/not-begun.ts";
 import { POISON_REASON } from "../../sending/dead-letter-code.ts";
 import type { Outcome, OutcomeKind } from "./task.ts";

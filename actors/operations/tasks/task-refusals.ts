@@ -1,5 +1,5 @@
 /** Remembers which agents have handed tasks back, so that reports and errors can say why tasks wait. */
-import type { TaskRefusal } from "../../../api/operation/delegation.ts";
+import type { TaskRefusal } from "../../../api/actor/delegation.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import type { AgentFacts, Attempt, Outcome, Pool } from "./task.ts";
 import type { AgentRecord } from "./task-history.ts";

@@ -1,6 +1,9 @@
 /** `logs`: the newest lines of the mesh's log. */
 
+import { UnknownActorError } from "../../../api/actor/errors.ts";
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { LogEntry, LogEntryLevel } from "../../../api/services/log-api.ts";
+import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { RECENT_LINES } from "../../../platform/logging/recent-log.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
@@ -21,6 +24,7 @@ const LEVELS: readonly LogEntryLevel[] = ["debug", "info", "warn", "error"];
 const COLOURS = { debug: "dim", info: "green", warn: "yellow", error: "red" } as const;
 const DEFAULT_LIMIT = 50;
 const ADDRESS = /^(?:sector|worker|spawned)-\d[\w/-]*$/;
+const TREE_NAME = /^[A-Za-z_][\w/-]*$/;
 
 /** `logs [address] [--level L] [--since D] [--grep TEXT] [--limit N]`. */
 export const logsCommand: MeshCommand = meshCommand({
@@ -49,6 +53,7 @@ export const logsCommand: MeshCommand = meshCommand({
   leastRole: "operate",
   check: ({ about }, refuse) => {
     if (about === undefined || ADDRESS.test(about) || NAME.test(about)) return;
+    if (TREE_NAME.test(about)) return;
     refuse(
       `about: expected an address or a worker, got ${JSON.stringify(about)}; --grep searches for text`,
       "about",
@@ -56,6 +61,8 @@ export const logsCommand: MeshCommand = meshCommand({
   },
   run: ({ mesh }, { about, level = "debug", since, grep, limit }): readonly LogEntry[] => {
     const fromMs = since === undefined ? 0 : systemClock.dateMs() - since;
+    if (about !== undefined && !ADDRESS.test(about) && !NAME.test(about))
+      checkTreeName(mesh, about);
     const named = about === undefined ? undefined : patternOf(about);
     const matches = (entry: LogEntry): boolean => {
       if (entry.timeMs < fromMs || LEVELS.indexOf(entry.level) < LEVELS.indexOf(level))
@@ -73,6 +80,12 @@ export const logsCommand: MeshCommand = meshCommand({
       ? "no log lines match"
       : entries.map((entry) => renderEntry(entry, style)).join("\n"),
 });
+
+/** A word that is no name of the mesh's tree was probably meant as a text to search for. */
+function checkTreeName({ topology }: Mesh, about: string): void {
+  if (indexOfAddress(topology, about) >= 0 || topology.tree?.parts.includes(about) === true) return;
+  throw new UnknownActorError(about, "an address or a worker; --grep searches for text");
+}
 
 /** Matches an address, a name or a kind (`lamp:*`) in a line: sector-1 is not sector-12, nor lamp:a lamp:ab. */
 function patternOf(about: string): RegExp {

@@ -62,7 +62,7 @@ export const treeCommand: MeshCommand = meshCommand({
   name: "tree",
   help: "Show the tree of the mesh, or of one sector or cluster.",
   details:
-    "Without an address, shows the sectors. For a sector it shows the clusters, and for a cluster the agents, whose " +
+    "Without an address, shows the sectors, or the groups of a tree with names. For a sector or group it shows the clusters, and for a cluster the agents, whose " +
     "spawned children are one level deeper. Each line counts the restarts at or below it.",
   parameters: {
     address: addressArgument(

@@ -1,12 +1,13 @@
 /** `why`: shows what agents are processing and what is blocking them. */
 
+import type { TaskRefusal } from "../../../api/actor/delegation.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
 import type { ClassRecord, Misassignment, OpenTask } from "../../../api/mesh/task-api.ts";
-import type { TaskRefusal } from "../../../api/operation/delegation.ts";
 import type { Frozen } from "../../../api/services/freeze-api.ts";
 import type { Why } from "../../../api/services/why-api.ts";
 import type { AgentHealth } from "../../../coordination/registry/agent-health.ts";
+import { withoutTreeName } from "../../../coordination/topology/address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";
@@ -29,6 +30,8 @@ const MAX_AGENTS = 20;
 interface AgentWhy extends Why {
   /** The freezes that pause the agent; absent if there are none. */
   readonly frozen?: readonly Frozen[];
+  /** Only for an agent of a tree, whose name does not tell its sector. */
+  readonly numericAddress?: string;
 }
 
 /** `why` as JSON prints it. */
@@ -92,15 +95,23 @@ export const whyCommand: MeshCommand = meshCommand({
 });
 
 async function whyOf(mesh: Mesh, address: string): Promise<AgentWhy> {
-  const why = await mesh.why(address);
+  const found = await mesh.why(address);
+  const numericAddress = withoutTreeName(mesh.topology, found.address);
+  const why = numericAddress === found.address ? found : { ...found, numericAddress };
   const frozen = await freezesOf(mesh, why.address);
   return frozen.length === 0 ? why : { ...why, frozen };
 }
 
-function covers({ target }: AvoidedRoute, { address, agentClass, isUnclassified }: Why): boolean {
+function covers(
+  { target }: AvoidedRoute,
+  { address, numericAddress = address, agentClass, isUnclassified }: AgentWhy,
+): boolean {
   if (target.endsWith(":*")) return address.startsWith(target.slice(0, -1));
   if (target === address || (target === agentClass && !isUnclassified)) return true;
-  return !address.includes(":") && address.startsWith(`${target}/`);
+  return (
+    !address.includes(":") &&
+    [address, numericAddress].some((each) => each.startsWith(`${target}/`))
+  );
 }
 
 function routeLine({ target, capability, sinceMs, reason }: AvoidedRoute): string {

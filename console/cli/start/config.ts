@@ -6,10 +6,13 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import type { Tree } from "../../../api/mesh/tree.ts";
 import { didYouMean } from "../../../coordination/nearest.ts";
 import { isRecord } from "../../../coordination/primitives/values.ts";
 import { MAX_AGENTS, shapeFor } from "../../../coordination/topology/shape.ts";
+import { shapeOfTree } from "../../../coordination/topology/tree.ts";
 import { namedTopology } from "../../../runtime/config/named-topology.ts";
+import { readTree } from "../../../runtime/config/tree-option.ts";
 import { TRACE_PATTERNS, traceFilesAmong } from "../../../testing/demo/trace-names.ts";
 import { briefly, rejectedValue } from "../../command/command.ts";
 import {
@@ -88,6 +91,7 @@ export function readConfig(from: ConfigSources): Config {
   const draft = { settings, sources, problems };
   applyDocker(draft);
   applyKinds(draft);
+  applyTree(draft);
   if (from.beside === true)
     settings.remoteKinds &&= withoutRestarts(settings.remoteKinds as object);
   applyModel(draft, from.env);
@@ -157,6 +161,7 @@ function check(key: keyof Settings, written: Written, problems: string[]): unkno
   }
   if (path === undefined) return read.data;
   if (path === "agent") return checkAgent(read.data, written, problems);
+  if (path === "tree") return withRolePaths(read.data, written, problems);
   return checkPath(key, path, String(read.data), written, problems);
 }
 
@@ -173,9 +178,30 @@ function checkAgent(source: unknown, written: Written, problems: string[]): unkn
   return Object.fromEntries(entries);
 }
 
+/** Checks and resolves the paths in each role's `agent`: that key of a group's agents' options. */
+function withRolePaths(tree: unknown, written: Written, problems: string[]): unknown {
+  const each = (named: unknown, change: (options: Record<string, unknown>) => unknown): unknown =>
+    isRecord(named)
+      ? Object.fromEntries(
+          Object.entries(named).map(([name, options]) => [
+            name,
+            isRecord(options) ? change(options) : options,
+          ]),
+        )
+      : named;
+  return each(tree, (group) => ({
+    ...group,
+    agents: each(group.agents, (role) =>
+      role.agent === undefined
+        ? role
+        : { ...role, agent: checkAgent(role.agent, written, problems) },
+    ),
+  }));
+}
+
 function checkPath(
   key: keyof Settings,
-  kind: Exclude<NonNullable<Setting["path"]>, "agent">,
+  kind: Exclude<NonNullable<Setting["path"]>, "agent" | "tree">,
   path: string,
   written: Written,
   problems: string[],
@@ -224,13 +250,36 @@ function applyKinds({ settings, sources, problems }: Draft): void {
   const hasKinds = isGiven("kinds") || isGiven("remoteKinds");
   if (isGiven("maxActive") && !hasKinds)
     problems.push(`max-active: requires --kinds, got none (${sources.maxActive})`);
-  if (!hasKinds || isGiven("agent")) return;
+  if (!hasKinds || isGiven("agent") || isGiven("tree")) return;
   for (const key of OF_TOPOLOGY.filter(isGiven))
     problems.push(
       `${key}: requires --agent; the size of a mesh of kinds is set by --max-active (${sources[key]})`,
     );
   const { sectors, agentsPerCluster } = namedTopology(settings.maxActive as number | undefined);
   Object.assign(settings, { total: undefined, sectors, clusters: 0, agents: agentsPerCluster });
+}
+
+/** A tree decides the size. */
+function applyTree({ settings, sources, problems }: Draft): void {
+  if (settings.tree === undefined) return;
+  for (const key of OF_TOPOLOGY.filter((each) => sources[each] !== "default"))
+    problems.push(
+      `${key}: has no effect with a tree, which decides the size and the classes (${sources[key]})`,
+    );
+  try {
+    const { sectors, clustersPerSector, agentsPerCluster } = shapeOfTree(
+      readTree(settings.tree as Tree),
+    );
+    Object.assign(settings, {
+      total: undefined,
+      sectors,
+      clusters: clustersPerSector,
+      agents: agentsPerCluster,
+      growth: 0,
+    });
+  } catch (error) {
+    problems.push(`${errorMessageOf(error)} (${sources.tree})`);
+  }
 }
 
 /** The other mesh restarts the services, and two would both do so. */
@@ -288,7 +337,7 @@ function checkSize({ settings, sources, problems }: Draft): void {
     );
   }
   // Sectors are never split, so extra workers would be idle.
-  if (Number(workers) > Number(sectors)) {
+  if (settings.tree === undefined && Number(workers) > Number(sectors)) {
     problems.push(
       `workers: expected at most ${sectors} (one per sector), got ${workers} (${sources.workers})`,
     );

@@ -12,6 +12,6 @@ const DEMO = [
 
 /** Introduces the demo agents if the mesh runs them, and says how to get help and how to leave. */
 export function firstScreen(settings: Settings): readonly string[] {
-  const isDemo = settings.agent === undefined && !hasOnlyKinds(settings);
+  const isDemo = (settings.agent ?? settings.tree) === undefined && !hasOnlyKinds(settings);
   return [...(isDemo ? DEMO : []), "help lists commands; .exit or Ctrl-D stops this mesh"];
 }

@@ -71,7 +71,9 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
 }
 
 function fixedAgents(settings: Settings, boot: Boot): MeshOptions {
-  const { sectors, clusters, agents, traces } = settings;
+  const { sectors, clusters, agents, traces, tree } = settings;
+  if (tree !== undefined)
+    return { tree, ...(settings.agent !== undefined && { agent: agentOption(settings.agent) }) };
   return {
     agent: agentOption(settings.agent),
     ...(traces !== undefined && { agentOptions: { traces } }),

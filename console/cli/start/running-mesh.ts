@@ -134,7 +134,9 @@ export async function runMesh(
       formatNumber,
     );
     const parts = present([
-      !hasOnlyKinds(settings) && `${s} sectors × ${c} clusters × ${a} agents = ${total} agents`,
+      settings.tree !== undefined
+        ? `the tree of ${Object.keys(settings.tree).join(", ")}`
+        : !hasOnlyKinds(settings) && `${s} sectors × ${c} clusters × ${a} agents = ${total} agents`,
       kinds && `the kinds of ${escapeControls(basename(kinds))}`,
       ...Object.keys(remoteKinds ?? {}).map((kind) => `the remote kind ${escapeControls(kind)}`),
     ]);

@@ -41,7 +41,7 @@ export function showActions(
   restart.onclick = () => askRestart();
   route.hidden =
     !session.mayRun("route") ||
-    !(isName(address) ? !address.endsWith(":*") : address.startsWith("sector-"));
+    !(isName(address) ? !address.endsWith(":*") : !/^(orchestrator$|spawned-)/.test(address));
   route.textContent = isAvoided ? "Restore routing…" : "Route around…";
   route.onclick = () => (isAvoided ? askAllow(address) : askAvoid(address));
   byId("agent-actions").hidden = address === "orchestrator" || (restart.hidden && route.hidden);

@@ -41,6 +41,7 @@ interface Inspection {
   };
   readonly impedance: {
     readonly agentClass: string;
+    readonly sectorId: string;
     readonly isUnclassified?: true;
     readonly isMeasured?: boolean;
     readonly isProcessingMeasured?: boolean;
@@ -143,6 +144,7 @@ function routingNotes(
 ): HTMLElement[] {
   const covers = ({ target }: AvoidedRoute): boolean =>
     (target.includes(":") ? address === target : `${address}/`.startsWith(`${target}/`)) ||
+    target === impedance.sectorId ||
     (kind === "agent" && target === impedance.agentClass);
   return routes.filter(covers).map(({ target, capability, reason }) => {
     const scope = target === address ? "" : ` with all of ${target}`;

@@ -1,6 +1,7 @@
 /** The event stream: newest first, with a filter. */
 import { isAddress } from "../address-search.ts";
 import { byId, element, note } from "../dom.ts";
+import type { MeshSize } from "../layout.ts";
 import { type FeedEvent, KEPT_PER_KIND } from "../wire.ts";
 import { clockTime, count } from "../words.ts";
 
@@ -9,6 +10,8 @@ const SIGNS = { failure: "✕", warning: "▲", info: "●" } as const;
 
 /** Shows events. Rows are added and updated in place, so focus and scroll position survive. */
 export class EventsPanel {
+  /** Once it is known: which subjects are names of its tree. */
+  size: MeshSize | undefined;
   readonly #list = byId("events");
   readonly #filter = byId<HTMLSelectElement>("events-filter");
   /** By id, oldest first. */
@@ -72,7 +75,7 @@ export class EventsPanel {
 
   #subject(subject: string | undefined): HTMLElement | undefined {
     if (subject === undefined) return undefined;
-    if (!isAddress(subject)) return element("span", { class: "mono" }, subject);
+    if (!isAddress(subject, this.size)) return element("span", { class: "mono" }, subject);
     const link = element("a", { href: "#agent-panel", class: "mono" }, subject);
     link.addEventListener("click", (event) => {
       event.preventDefault();

@@ -243,6 +243,7 @@ function contextOf(order: TurnOrder): ActorContext {
   const context = {
     self: who.self,
     address: who.address,
+    name: who.name,
     impedanceClass: who.impedanceClass,
     envelope: "envelope" in order ? order.envelope : undefined,
     signal: openTurns.get(number)?.signal,
@@ -285,6 +286,19 @@ function contextOf(order: TurnOrder): ActorContext {
       "remote.",
     ),
   };
-  const others = ["spawn", "stop", "watch", "unwatch", "stash", "unstashAll", "become", "passOn"];
+  const others = [
+    "spawn",
+    "stop",
+    "watch",
+    "unwatch",
+    "stash",
+    "unstashAll",
+    "become",
+    "passOn",
+    "find",
+    "ref",
+    "delegate",
+    "emit",
+  ];
   return { ...allMissing(others), ...context } as unknown as ActorContext;
 }

@@ -51,6 +51,7 @@ export interface Setup {
 export interface Who {
   readonly self: number;
   readonly address: string;
+  readonly name: string;
   readonly impedanceClass: string;
   /** Seeds `ctx.random` for this turn. */
   readonly seed: number;

@@ -19,7 +19,12 @@ interface Node {
 }
 
 function open(name: string): Node {
-  const incidents = new Incidents(silent, { nowMs: () => 0 }, () => {});
+  const incidents = new Incidents(
+    createTopology({ total: 1 }),
+    silent,
+    { nowMs: () => 0 },
+    () => {},
+  );
   const letters = new DeadLetterStore({
     topology: createTopology({ sectors: 1 }),
     nowMs: () => 0,

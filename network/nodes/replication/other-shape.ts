@@ -1,4 +1,5 @@
 /** Carries calls and dead letters from a journal to a node with another `maxActive` or `workers`, whose rows differ. */
+import { isDeepStrictEqual } from "node:util";
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
 import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { agentOf, isCall } from "../../../api/named/call.ts";
@@ -14,8 +15,8 @@ import {
 export function hasSameAgents(one: TopologySize, other: TopologySize): boolean {
   if (!one.named || !other.named) return false;
   if (one.clustersPerSector === 0) return other.clustersPerSector === 0;
-  const fields = ["sectors", "clustersPerSector", "agentsPerCluster", "growth"] as const;
-  return fields.every((field) => one[field] === other[field]);
+  const fields = ["sectors", "clustersPerSector", "agentsPerCluster", "growth", "tree"] as const;
+  return fields.every((field) => isDeepStrictEqual(one[field], other[field]));
 }
 
 /** The message with the rows that its target and sender have in `to`. `value` is its decoded payload. */

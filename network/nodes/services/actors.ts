@@ -19,7 +19,7 @@ const GRACE_MS = 1_000;
 const INSPECT_MS = 3_000;
 
 /** The addresses of a child and of a worker, as seen from another node. */
-const REMOTE_CHILD = /^([^/:]+)\/(spawned-\d+)$/;
+const REMOTE_CHILD = /^([^/:]+)\/(spawned-\d+(?:\/[^/:]+)?)$/;
 const REMOTE_WORKER = /^([^/:]+)\/(worker-\d+)$/;
 
 /** The message with which a node of 0.6.0 or earlier refuses that option. */
@@ -154,7 +154,7 @@ export function distributedActors(
       }
       const host = nodes.remoteHostOf(address);
       if (host === undefined && address !== "orchestrator") return actors.inspect(address);
-      const incidents = incidentsBelow(address, gossip.incidents());
+      const incidents = incidentsBelow(admin.topology, address, gossip.incidents());
       if (host === undefined) return { ...(await actors.inspect(address)), incidents };
       // Use the local rows, which include the latency to that node and use this node's clock.
       const local = admin.rowsOf(address, incidents);

@@ -58,7 +58,7 @@ export interface LocalServices extends MeshServices {
   readonly freezer: Freezer;
   readonly reloads: LocalReloads;
   readonly events: MeshListeners;
-  readonly admin: Pick<AdminActions, "rowsOf" | "inspect">;
+  readonly admin: Pick<AdminActions, "rowsOf" | "inspect" | "topology">;
   readonly agentRows: AgentRows;
   /** Resolves when {@link agentRows} has the services of the sectors that run here. */
   ensureServiceRows(): Promise<void>;

@@ -1,8 +1,7 @@
 /** Options and results of `mesh.delegate` and `ctx.delegate`. */
 
-import type { AskOptions } from "../actor/context.ts";
-import type { Answer, Conflict } from "../actor/result.ts";
-import type { LeftOut } from "./prediction.ts";
+import type { AskOptions } from "./context.ts";
+import type { Answer, Conflict } from "./result.ts";
 
 /**
  * Options of `mesh.delegate`.
@@ -10,10 +9,10 @@ import type { LeftOut } from "./prediction.ts";
  * A task waits in a queue until an agent is free for it. It returns to the queue if its agent has not begun it: there was
  * no connection, or the status was 429 or 503. Up to three agents are tried if they cannot take it, answer
  * CAPABILITY_MISMATCH, or are fixed agents that throw; an `idempotent` task tries further agents until its timeout.
- * A refusal, a conflict or an action's error ends the task.
+ * A refusal, a conflict or an action's error ends the task. So does killing its worker `maxDeliveries` times.
  */
 export interface DelegateOptions extends Omit<AskOptions, "timeoutMs"> {
-  /** `best_available`, an impedance class, a capability, an address, `kind:*` or `kind:key`. Default best_available. */
+  /** `best_available`, a role, a group, an impedance class, a capability, an address, `kind:*` or `kind:key`. Default best_available. */
   readonly to?: string;
   /** Timeout, including the time in the queue, ms. Default 300,000. */
   readonly timeoutMs?: number;
@@ -40,8 +39,8 @@ export interface DelegationResult<Value = unknown> {
   /** All agents that were tried, in order. */
   readonly tried: readonly string[];
   readonly hedged: boolean;
-  /** The capable devices that the selection left out; absent if there are none. */
-  readonly leftOut?: LeftOut;
+  /** By remote kind: the capable devices that the selection left out; absent if there are none. */
+  readonly leftOut?: Readonly<Record<string, number>>;
   /** If the task has timed out in the queue: the agents of its selection that have lately refused such tasks, if any. */
   readonly refusals?: readonly TaskRefusal[];
   /** Set if the task has timed out in the queue while all agents that can do it were down or routed around. */

@@ -1,0 +1,64 @@
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
+import type { AgentCell } from "../cell.ts";
+import type { Posts } from "../sending/posts.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { ReplyRouter } from "./reply-router.ts";
+
+/** Events that one turn may hold back until its end. */
+const MAX_EVENTS_A_TURN = 100_000;
+/** Least time between two warnings of dropped events, ms. */
+const WARNING_MS = 60_000;
+
+/** Sends the events of `ctx.emit` to main. They are posted in the cycle that ends their turn, and so commit with it. */
+export class AgentEvents {
+  readonly #thread: ThreadContext;
+  readonly #posts: Posts;
+  readonly #replyRouter: ReplyRouter;
+  #dropped = 0;
+  #warnedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(thread: ThreadContext, posts: Posts, replyRouter: ReplyRouter) {
+    this.#thread = thread;
+    this.#posts = posts;
+    this.#replyRouter = replyRouter;
+  }
+
+  /** See `ActorContext.emit`. */
+  emit(cell: AgentCell, name: string, value: unknown): void {
+    if (typeof name !== "string" || name === "")
+      throw new InvalidOptionError("name", name, "the name of an event, before its value");
+    const event: EmittedEvent = { agent: cell.label, name, value };
+    if (cell.slot === 0) {
+      this.#post(cell, event);
+      this.#thread.nudge();
+      return;
+    }
+    const copy = this.#replyRouter.copyOf(event, "event") as EmittedEvent;
+    const { more } = cell;
+    more.hasWaitsOrEvents = true;
+    more.events ??= [];
+    if (more.events.length < MAX_EVENTS_A_TURN) more.events.push(copy);
+    else this.#drop(cell);
+  }
+
+  /** Sends the events of a turn that has ended. */
+  send(cell: AgentCell, events: readonly EmittedEvent[]): void {
+    for (const event of events) this.#post(cell, event);
+  }
+
+  #post(cell: AgentCell, event: EmittedEvent): void {
+    if (!this.#posts.event(cell.self, event)) this.#drop(cell);
+  }
+
+  #drop(cell: AgentCell): void {
+    const { nowMs } = this.#thread;
+    this.#dropped++;
+    if (nowMs - this.#warnedMs < WARNING_MS) return;
+    this.#warnedMs = nowMs;
+    cell.log.warn(
+      { dropped: this.#dropped },
+      "events of ctx.emit are dropped, because they come faster than the app takes them",
+    );
+  }
+}

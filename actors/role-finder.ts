@@ -1,0 +1,76 @@
+import type { Behavior } from "../api/actor/behavior.ts";
+import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
+import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
+import { listAgents } from "../coordination/topology/address.ts";
+import { clusterOf, type Topology } from "../coordination/topology/topology.ts";
+import { roleNamesOf, rowsOfPart, rowsOfRoleIn } from "../coordination/topology/tree.ts";
+
+/** Finds the agents of a tree by their role, for `ctx.find` and `ctx.delegate`. */
+export class RoleFinder {
+  readonly #topology: Topology;
+  /** The roles of each behavior. Those of a version before a reload stay, because its children may still run. */
+  readonly #rolesOf = new WeakMap<Behavior, Set<string>>();
+  /** By role: its rows in the whole mesh. Thousands of agents may look for the same one as they start. */
+  readonly #rows = new Map<string, readonly number[] | undefined>();
+
+  constructor(topology: Topology) {
+    this.#topology = topology;
+  }
+
+  /** Notes the behaviors that the roles have now. */
+  learn(behaviorOf: (row: number) => Behavior): void {
+    const { tree } = this.#topology;
+    for (const [group, roles] of tree?.roles.entries() ?? []) {
+      const first = (tree?.clustersOf[group][0] ?? 0) * this.#topology.agentsPerCluster;
+      for (const [place, { name }] of roles.entries()) {
+        const behavior = behaviorOf(first + place);
+        this.#rolesOf.set(behavior, (this.#rolesOf.get(behavior) ?? new Set<string>()).add(name));
+      }
+    }
+  }
+
+  /** The name of the role that runs a behavior. Throws InvalidOptionError unless there is exactly one. */
+  nameOf(behavior: Behavior, field: string): string {
+    const names = [...(this.#rolesOf.get(behavior) ?? [])];
+    if (names.length === 1) return names[0];
+    if (names.length > 1)
+      throw new InvalidOptionError(
+        field,
+        "a behavior of several roles",
+        `the name of one of ${names.join(", ")}`,
+      );
+    throw new InvalidOptionError(
+      field,
+      typeof behavior === "object" ? "another behavior" : behavior,
+      this.#expected,
+    );
+  }
+
+  /** The only agent of a role in the cluster of `from`, or else in the mesh. Throws with the candidates. */
+  find(from: number, role: Behavior | string): number {
+    const topology = this.#topology;
+    const { tree } = topology;
+    const name = typeof role === "string" ? role : this.nameOf(role, "role");
+    const near = tree === undefined ? [] : rowsOfRoleIn(tree, clusterOf(topology, from), name);
+    const rows = near.length > 0 ? near : this.#rowsOf(name);
+    if (rows === undefined) throw new UnknownActorError(name, this.#expected);
+    if (rows.length === 1) return rows[0];
+    const candidates = listAgents(topology, rows);
+    throw new UnknownActorError(
+      name,
+      `a role with one agent, but it has ${candidates}; name one with ctx.ref`,
+    );
+  }
+
+  #rowsOf(role: string): readonly number[] | undefined {
+    const { tree } = this.#topology;
+    if (!this.#rows.has(role) && !roleNamesOf(tree?.layout ?? []).includes(role)) return undefined;
+    return getOrCreate(this.#rows, role, () => rowsOfPart(tree, role));
+  }
+
+  get #expected(): string {
+    const { tree } = this.#topology;
+    if (tree === undefined) return "a role, but this mesh has no tree";
+    return `a role of the tree: ${roleNamesOf(tree.layout).join(", ")}`;
+  }
+}

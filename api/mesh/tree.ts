@@ -1,0 +1,86 @@
+/** The option `tree`, and the types that it gives to a mesh. */
+import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
+import type { Behavior } from "../actor/behavior.ts";
+import type { AskOptions, TellOptions } from "../actor/context.ts";
+import type { Receipt } from "../actor/receipt.ts";
+import type { ActorRef, RoleRef } from "../actor/ref.ts";
+import type { Answer } from "../actor/result.ts";
+import type { AgentSource } from "./agent-api.ts";
+import type { AskGroups, AskSelection } from "./operation-api.ts";
+import type { RegionSupervisionOptions } from "./supervision.ts";
+
+/**
+ * A supervision tree with names: its groups, by name. An agent is called `line-7/pump-2`, without a number where there is
+ * only one: `office/reader`. A name has letters, digits, `_` and `-`, and no part of it begins with a digit.
+ *
+ * Stored states and messages belong to places in the tree. A start is refused if a change would give one to another agent.
+ */
+export type Tree = Readonly<Record<string, TreeGroup>>;
+
+/** Clusters that have the same agents and the same supervision policy. Omitted fields of the policy are the mesh's. */
+export interface TreeGroup extends RegionSupervisionOptions {
+  /** Its clusters are spread evenly over the workers, and each runs on one. Default 1. */
+  readonly clusters?: number;
+  /** The agents of each cluster, by role: at most 1,000 in all. `rest-for-one` follows their order. */
+  readonly agents: Readonly<Record<string, number | TreeRole>>;
+}
+
+/** The agents of one role in a cluster. A number stands for `{ count }`. */
+export interface TreeRole {
+  /** Default 1. */
+  readonly count?: number;
+  /** Their impedance class, which predicts their delay until it is measured. Default `CLASS_A_EDGE`, except for people. */
+  readonly class?: ImpedanceClass;
+  /** An adapter, or another module. Default: the export of the mesh's `agent` module that has the role's name. */
+  readonly agent?: AgentSource;
+}
+
+/** The role in an agent's name, among those of `Roles`; `never` if the name is not known to have one. */
+type RoleIn<Roles, Name> = Name extends `${string}/${infer Agent}`
+  ? {
+      [Role in keyof Roles & string]: Agent extends Role | `${Role}-${number}` ? Role : never;
+    }[keyof Roles & string]
+  : never;
+
+/** The message and answer types of a behavior. */
+type TypesOfBehavior<Role> = [Role] extends [Behavior<infer _State, infer Message, infer Answer>]
+  ? [Message, Answer]
+  : [unknown, unknown];
+
+/** The message and answer types of a ref, of an agent's name or of a role's name; `unknown` for any other target. */
+type TypesOf<Roles, Target> = [Target] extends [ActorRef<infer Message, infer Answer>]
+  ? [Message, Answer]
+  : [RoleIn<Roles, Target> | Extract<Target, keyof Roles>] extends [never]
+    ? [unknown, unknown]
+    : TypesOfBehavior<Roles[RoleIn<Roles, Target> | Extract<Target, keyof Roles>]>;
+
+/** The methods of a mesh whose types follow from its tree. `Roles` is the type of the `agent` module. */
+export interface TreeAccess<Roles> {
+  /** As `Mesh.tell`. The message is checked against the role in the target's name. */
+  tell<Target extends string | ActorRef>(
+    target: Target,
+    message: TypesOf<Roles, Target>[0],
+    options?: TellOptions,
+  ): Receipt;
+  /** Asks a sample of a selection, as `Mesh.ask` does. */
+  ask<Value = unknown>(
+    selection: AskSelection,
+    message: unknown,
+    options?: AskOptions,
+  ): Promise<AskGroups<Value>>;
+  /** As `Mesh.ask`. The message and the answer have the types of the role in the target's name. */
+  ask<Target extends string | ActorRef>(
+    target: Target,
+    message: TypesOf<Roles, Target>[0],
+    options?: AskOptions,
+  ): Promise<Answer<TypesOf<Roles, Target>[1]>>;
+  /** The ref of an agent, with the types of its role. Throws UnknownActorError. */
+  ref<Name extends string>(name: Name): RoleRef<TypesOf<Roles, Name>[0], TypesOf<Roles, Name>[1]>;
+  /** The refs of a role, with its types, or of any other selection. */
+  select<Name extends string>(
+    selection: Name,
+  ): readonly RoleRef<TypesOf<Roles, Name>[0], TypesOf<Roles, Name>[1]>[];
+}
+
+/** A mesh of the type `Base`, whose messages are checked against the roles of its tree. */
+export type WithTree<Base, Roles> = Omit<Base, keyof TreeAccess<Roles>> & TreeAccess<Roles>;

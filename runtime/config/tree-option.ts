@@ -1,0 +1,185 @@
+/** Checks the option `tree`, and resolves it into a topology. */
+import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { Tree, TreeGroup, TreeRole } from "../../api/mesh/tree.ts";
+import { nearest } from "../../coordination/nearest.ts";
+import { defined, isRecord } from "../../coordination/primitives/values.ts";
+import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
+import { MAX_AGENTS, MAX_SHAPE } from "../../coordination/topology/shape.ts";
+import {
+  clusterSizeOf,
+  type GroupLayout,
+  type RoleLayout,
+  shapeOfTree,
+  type TreeLayout,
+} from "../../coordination/topology/tree.ts";
+
+/** No part begins with a digit, so that the number in `pump-2` cannot belong to the name. */
+const NAME = /^[A-Za-z_]\w*(?:-[A-Za-z_]\w*)*$/;
+/** Words that already select something. */
+const RESERVED = /^(?:all|auto|best_available|orchestrator|outside|CLASS_.*)$/;
+/** With a number, these are addresses already. */
+const RESERVED_FOR_GROUPS: readonly string[] = ["sector", "spawned", "worker"];
+
+const MAX_GROUPS = 10_000;
+const MAX_CLUSTERS = 1_000_000;
+const GROUP_FIELDS = [
+  "agents",
+  "clusters",
+  "strategy",
+  "restart",
+  "intensity",
+  "backoff",
+  "whenExceeded",
+];
+const ROLE_FIELDS = ["count", "class", "agent"];
+
+/**
+ * The options with the topology of their `tree`; unchanged without one, or if they have it already. Throws
+ * InvalidOptionError with the path of a mistake.
+ */
+export function withTree(options: MeshOptions): MeshOptions {
+  if (options?.tree === undefined || options.topology?.tree !== undefined) return options;
+  const { spawnCapacity, ...others } = options.topology ?? {};
+  const [other] = Object.keys(defined(others));
+  if (other !== undefined) {
+    const expected = "only spawnCapacity, because the tree decides the size and the classes";
+    throw new InvalidOptionError("topology", other, expected);
+  }
+  const layout = readTree(options.tree);
+  const roles = layout.flatMap((group) =>
+    group.roles.map(({ name }) => ({
+      group,
+      name,
+      ...roleOptions(options.tree as Tree, group.name, name),
+    })),
+  );
+  const exported = roles.find(({ agent }) => agent === undefined);
+  if (exported !== undefined && options.agent === undefined) {
+    const expected = `a module that exports ${exported.name}, for tree.${exported.group.name}.agents.${exported.name}`;
+    throw new InvalidOptionError("agent", undefined, expected);
+  }
+  return {
+    ...options,
+    // Without it the mesh would count as one of named agents alone.
+    agent: options.agent ?? roles[0].agent,
+    topology: { ...shapeOfTree(layout), ...defined({ spawnCapacity }), tree: layout },
+  };
+}
+
+/** The options of a role, also if it was given as a number. */
+export function roleOptions(tree: Tree, group: string, role: string): TreeRole {
+  const given = tree[group].agents[role];
+  return typeof given === "object" ? given : { count: given };
+}
+
+/** The layout of a tree. Throws InvalidOptionError. Policies and modules are checked with the mesh's own. */
+export function readTree(tree: Tree): TreeLayout {
+  checkEntries("tree", tree, "groups by name, such as { office: { agents: { reader: 1 } } }");
+  checkWholeNumber("tree: the number of groups", Object.keys(tree).length, 1, MAX_GROUPS);
+  const layout = Object.entries(tree).map(([name, group]) => readGroup(name, group));
+  for (const group of layout) checkUnambiguous(group, layout);
+  const { sectors, clustersPerSector, agentsPerCluster } = shapeOfTree(layout);
+  const places = sectors * clustersPerSector * agentsPerCluster;
+  if (places > MAX_AGENTS) {
+    const expected = `at most ${MAX_AGENTS} places; every cluster takes as many as the largest, which has ${agentsPerCluster}`;
+    throw new InvalidOptionError("tree", places, expected);
+  }
+  return layout;
+}
+
+function readGroup(name: string, group: TreeGroup): GroupLayout {
+  const path = `tree.${name}`;
+  checkName("tree", name, RESERVED_FOR_GROUPS);
+  checkFields(path, group, GROUP_FIELDS, "a group, such as { agents: { reader: 1 } }");
+  checkEntries(`${path}.agents`, group.agents, "counts by role, such as { gateway: 1, pump: 9 }");
+  const layout = {
+    name,
+    clusters: checkWholeNumber(`${path}.clusters`, group.clusters ?? 1, 1, MAX_CLUSTERS),
+    roles: Object.entries(group.agents).map(([role, given]) =>
+      readRole(`${path}.agents`, role, given),
+    ),
+  };
+  if (clusterSizeOf(layout) > MAX_SHAPE.agentsPerCluster)
+    throw tooLarge(`${path}.agents`, clusterSizeOf(layout));
+  return layout;
+}
+
+function readRole(parent: string, name: string, given: number | TreeRole): RoleLayout {
+  const path = `${parent}.${name}`;
+  checkName(parent, name, []);
+  if (typeof given !== "number")
+    checkFields(path, given, ROLE_FIELDS, "a count, or an object with any of count, class, agent");
+  const {
+    count = 1,
+    class: declared,
+    agent,
+  }: TreeRole = typeof given === "number" ? { count: given } : given;
+  if (count > MAX_SHAPE.agentsPerCluster) throw tooLarge(path, count);
+  checkWholeNumber(
+    typeof given === "number" ? path : `${path}.count`,
+    count,
+    1,
+    MAX_SHAPE.agentsPerCluster,
+  );
+  const classes = IMPEDANCE_CLASSES.map((each) => each.name);
+  if (declared !== undefined && !classes.includes(declared))
+    throw new InvalidOptionError(`${path}.class`, declared, `one of ${classes.join(", ")}`);
+  const usual = isRecord(agent) && "human" in agent ? "CLASS_F_HUMAN" : undefined;
+  return { name, count, ...defined({ class: declared ?? usual }) };
+}
+
+function tooLarge(path: string, count: number): InvalidOptionError {
+  const expected = `at most ${MAX_SHAPE.agentsPerCluster} agents in a cluster; for more, raise the group's clusters`;
+  return new InvalidOptionError(path, count, expected);
+}
+
+function checkName(path: string, name: string, reserved: readonly string[]): void {
+  if (!NAME.test(name)) {
+    const expected = "names of letters, digits, _ and -, in which no part begins with a digit";
+    throw new InvalidOptionError(path, name, expected);
+  }
+  if (RESERVED.test(name) || reserved.includes(name))
+    throw new InvalidOptionError(path, name, "another name, because the mesh uses this one itself");
+}
+
+/** A selection names a group or a role, so the two may share a name only if they are the same agents. */
+function checkUnambiguous(group: GroupLayout, layout: TreeLayout): void {
+  const other = layout.find(
+    (each) =>
+      each.roles.some(({ name }) => name === group.name) &&
+      (each !== group || each.roles.length > 1),
+  );
+  if (other === undefined) return;
+  const expected = `a name that differs from the role tree.${other.name}.agents.${group.name}`;
+  throw new InvalidOptionError("tree", group.name, expected);
+}
+
+function checkEntries(path: string, value: unknown, expected: string): void {
+  if (!isRecord(value)) throw new InvalidOptionError(path, value, expected);
+  if (Object.keys(value).length === 0) throw new InvalidOptionError(path, "{}", expected);
+}
+
+function checkFields(
+  path: string,
+  value: unknown,
+  known: readonly string[],
+  expected: string,
+): void {
+  if (!isRecord(value)) throw new InvalidOptionError(path, value, expected);
+  // A behavior would otherwise be reported by its first hook.
+  if (typeof value.receive === "function")
+    throw new InvalidOptionError(
+      path,
+      "a behavior",
+      `${expected}; export the behavior from the agent module`,
+    );
+  const unknown = Object.keys(value).find((field) => !known.includes(field));
+  if (unknown === undefined) return;
+  const meant = nearest(unknown, known);
+  throw new InvalidOptionError(
+    path,
+    unknown,
+    meant === undefined ? `only ${known.join(", ")}` : `the field ${meant}`,
+  );
+}
