@@ -1,0 +1,67 @@
+// What a mesh with a tree has stored opens with that tree, and never reaches an agent of another name.
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { expect, test } from "vitest";
+import { readCut } from "../../storage/freeze/cut-file.ts";
+import { copyOfData, fixturePath } from "../support/fixtures.ts";
+import { agentModule, call, createMesh } from "../support/mesh.ts";
+import { temporaryDirectory } from "../support/named.ts";
+
+const line = { clusters: 3, agents: { meter: 2, crunch: 1 } };
+const office = { agents: { reader: 1 } };
+const start = (tree, options) =>
+  createMesh({ agent: agentModule("tree"), tree, workers: 1, log: "silent", ...options });
+const sumOf = async (mesh, agent) => (await call(mesh, agent, {})).sum;
+
+async function frozen() {
+  const file = join(temporaryDirectory(), "frozen");
+  writeFileSync(file, gunzipSync(readFileSync(fixturePath("tree/frozen.gz"))));
+  return readCut(file);
+}
+
+test.each([
+  ["the same tree", { line, office }],
+  ["another policy", { line: { ...line, strategy: "one-for-all" }, office }],
+  ["another role where nothing is stored", { line, office: { agents: { reader: 1, crunch: 2 } } }],
+])("the journal opens with %s", async (_, tree) => {
+  await using mesh = await start(tree, { dataDir: copyOfData("tree"), workers: 2 });
+  expect([await sumOf(mesh, "line-2/meter-2"), await sumOf(mesh, "line-3/meter-1")]).toEqual([
+    7, 5,
+  ]);
+});
+
+test.each([
+  [
+    "reordered roles",
+    { line: { ...line, agents: { crunch: 1, meter: 2 } }, office },
+    /line-\d\/meter-\d, whose place would go to line-\d\//,
+  ],
+  ["a renamed group", { row: line, office }, /line-\d\/meter-\d, whose place would go to row-/],
+  ["fewer clusters", { line: { ...line, clusters: 2 }, office }, /line-\d\/meter-\d, whose place/],
+])("the journal is refused with %s, and stays whole", async (_, tree, message) => {
+  const dataDir = copyOfData("tree");
+  await expect(start(tree, { dataDir })).rejects.toMatchObject({
+    code: "MESH_JOURNAL_MISMATCH",
+    message: expect.stringMatching(message),
+  });
+  await using mesh = await start({ line, office }, { dataDir });
+  expect(await sumOf(mesh, "line-2/meter-2")).toBe(7);
+});
+
+test("the journal is refused by a mesh of the same size without a tree", async () => {
+  const topology = { sectors: 3, clustersPerSector: 2, agentsPerCluster: 3 };
+  const options = { dataDir: copyOfData("tree"), agent: agentModule("bank"), topology };
+  await expect(start(undefined, options)).rejects.toThrow("whose place would go to sector-");
+});
+
+test("the frozen file opens with its named child, and only with its tree", async () => {
+  const swapped = { line: { ...line, agents: { crunch: 1, meter: 2 } }, office };
+  await expect(start(swapped, { from: await frozen() })).rejects.toThrow(
+    "line-1/meter-1, whose place would go to line-1/crunch",
+  );
+  await using mesh = await start({ line, office }, { from: await frozen() });
+  expect(await sumOf(mesh, "line-2/meter-2")).toBe(7);
+  const child = mesh.agents({ children: true }).find(({ agentId }) => agentId.endsWith("/boiler"));
+  expect(await call(mesh, child.agentId, {})).toMatchObject({ name: "boiler", sum: 3 });
+});
