@@ -48,6 +48,43 @@ const ABSENT: FaultProfile = { ...profile("crashes"), workerOutagesAnHour: 1200 
 
 const MUTANTS: readonly Mutant[] = [
   {
+    name: "an event that leaves before its turn has committed",
+    found: ["emitted"],
+    sabotage: {
+      thread: ({ hooks, outbox }) => {
+        hooks.cellHost.emit = (cell, name, value) =>
+          void outbox.posts.event(cell.self, { agent: cell.label, name, value });
+      },
+    },
+    faults: { ...profile("none"), workerDeathsAnHour: 1800 },
+    options: { load: { ...DENSE_LOAD, relayEveryMs: 10 } },
+  },
+  {
+    name: "an event that is lost",
+    found: ["emitted"],
+    sabotage: {
+      thread: ({ outbox: { posts } }) => {
+        const [event, isLost] = [posts.event.bind(posts), every(20)];
+        posts.event = (agent, value) => isLost() || event(agent, value);
+      },
+    },
+    faults: profile("none"),
+  },
+  {
+    name: "a later answer that goes to the asker after its own",
+    found: ["later"],
+    sabotage: {
+      thread: ({ replyRouter }) => {
+        const [askerOf, answerAsker] = [replyRouter.askerOf, replyRouter.answerAsker];
+        const askers = [];
+        replyRouter.askerOf = (slot) => askers[askers.push(askerOf.call(replyRouter, slot)) - 1];
+        replyRouter.answerAsker = (asker, ...answer) =>
+          answerAsker.call(replyRouter, askers[askers.indexOf(asker) + 1] ?? asker, ...answer);
+      },
+    },
+    options: { load: { ...DENSE_LOAD, relayEveryMs: 5 } },
+  },
+  {
     name: "a terminated that overtakes the last messages of its actor",
     found: ["terminated"],
     sabotage: {

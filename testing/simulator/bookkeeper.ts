@@ -4,6 +4,7 @@ import type { ActorRef } from "../../api/actor/ref.ts";
 import { type Ready, ready } from "../../api/actor/result.ts";
 import type { AgentFaults } from "./agent-faults.ts";
 import type { Oracle } from "./oracle.ts";
+import { handleRelay, isRelay, type RelayCount } from "./relays.ts";
 import { handleJob, isJobMessage, type Jobs, noteTerminated } from "./watched-jobs.ts";
 
 /** A numbered message in a stream. A stream has one sender, one target and one priority. */
@@ -17,7 +18,7 @@ export interface Entry {
 }
 
 /** A bookkeeper's state: what it has handled and sent. */
-export interface Books extends Jobs {
+export interface Books extends Jobs, RelayCount {
   /** By stream: the last number and the message count. */
   readonly handled: Map<string, { last: number; count: number }>;
   /** By target: the number of messages sent. */
@@ -38,19 +39,20 @@ type Snapshot = readonly [
   acted: readonly string[],
   watched: readonly ActorRef[],
   ended: readonly ActorRef[],
+  relays: number,
 ];
 
-function snapshot({ handled, sent, prepared, acted, watched, ended }: Books): Snapshot {
+function snapshot({ handled, sent, prepared, acted, watched, ended, relays }: Books): Snapshot {
   const lines: (string | number)[] = [];
   for (const [stream, { last, count }] of handled) lines.push(stream, last, count);
   const targets: number[] = [];
   for (const [to, count] of sent) targets.push(to, count);
-  return [lines, targets, prepared, acted, watched, ended];
+  return [lines, targets, prepared, acted, watched, ended, relays];
 }
 
 /** The books that a bookkeeper's decoded snapshot stands for. */
 export function restoreBooks(saved: unknown): Books {
-  const [lines, targets, prepared, acted, watched, ended] = saved as Snapshot;
+  const [lines, targets, prepared, acted, watched, ended, relays] = saved as Snapshot;
   const handled: Books["handled"] = new Map();
   const sent: Books["sent"] = new Map();
   for (let i = 0; i < lines.length; i += 3) {
@@ -65,6 +67,7 @@ export function restoreBooks(saved: unknown): Books {
     acted: [...acted],
     watched: [...watched],
     ended: [...ended],
+    relays,
   };
 }
 
@@ -81,7 +84,7 @@ export function bookkeeper(oracle: Oracle, agentFaults: AgentFaults): Behavior<B
   return defineAgent<Books, unknown, unknown>({
     capabilities: ["books"],
 
-    init: (): Books => restoreBooks([[], [], [], [], [], []]),
+    init: (): Books => restoreBooks([[], [], [], [], [], [], 0]),
     snapshot,
     restore(saved, ctx) {
       const books = restoreBooks(saved);
@@ -98,6 +101,7 @@ export function bookkeeper(oracle: Oracle, agentFaults: AgentFaults): Behavior<B
       if (envelope.operation !== undefined)
         return prepare(books, envelope.operation, ctx, oracle, agentFaults);
       if (isJobMessage(message)) return handleJob(books, message, ctx, oracle);
+      if (isRelay(message)) return handleRelay(books, message, ctx);
       if (!isEntry(message)) return ready(books.acted.length);
       const { takesMs, n } = message;
       const booked = (): Ready<number> => {

@@ -10,6 +10,8 @@ export const INVARIANTS = {
   once: "nothing acts twice",
   order: "messages of one sender, target and priority are handled in their order",
   terminated: "terminated comes once for a watch, after the messages of the actor that has ended",
+  emitted: "the events of a committed turn arrive once and in order, and no others do",
+  later: "a later answer reaches its own asker, and closes no cycle",
   deadline: "no work begins after its deadline",
   accounted: "every agent of an operation is accounted for exactly once",
   healing: "the tree is whole, or healing",

@@ -2,7 +2,7 @@ import { STARTING } from "../../coordination/registry/agent-state.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 
 /**
- * Adds to `found` a key for each turn or `init` of the worker that awaits something other than the mesh, such as a
+ * Adds to `found` a key for each turn, `later` or `init` of the worker that awaits something other than the mesh, such as a
  * socket or a mock. Virtual time cannot end such a wait. A key stays the same while its turn lasts. `mainCalls` counts
  * the worker's open calls of `ctx.all` and `ctx.delegate`, whose turns have said what they wait for.
  */
@@ -16,15 +16,15 @@ export function findOutsideWaits(
   let unmatched = mainCalls;
   let askers: Set<number> | undefined;
   for (let row = 0; row < topology.rows; row++) {
-    if ((currentSinceMs[row] === 0 && state[row] !== STARTING) || placement[row] !== thread)
-      continue;
-    const cell = cells.cellOf(row);
+    const cell = placement[row] === thread ? cells.cellOf(row) : undefined;
     if (cell === undefined || !cell.alive) continue;
+    const owed = cell.extras?.owedAnswers?.size ?? 0;
+    if (currentSinceMs[row] === 0 && state[row] !== STARTING && owed === 0) continue;
     if (cell.sendsWaiting > 0 || cell.extras?.timers?.isSleeping === true) continue;
     // Simulated devices answer in virtual time.
     if (sectorCoordinator.devices?.has(row) === true) continue;
     if (cell.extras?.waitsFor !== undefined && unmatched-- > 0) continue;
     askers ??= asks.askers();
-    if (!askers.has(row)) found.push(`${row} ${generation[row]} ${currentMessage[row]}`);
+    if (!askers.has(row)) found.push(`${row} ${generation[row]} ${currentMessage[row]} ${owed}`);
   }
 }

@@ -3,6 +3,7 @@ import type { MainServices } from "../../runtime/main-services.ts";
 import type { Accounts } from "./accounts.ts";
 import { Event } from "./event-trace.ts";
 import { checkOperation } from "./operation-check.ts";
+import { eventCheck, type Relay } from "./relays.ts";
 import type { Threads, ThreadsPorts } from "./threads.ts";
 
 /** The load on a simulated mesh. Intervals are in ms; 0 means never. */
@@ -16,6 +17,8 @@ export interface Load {
   readonly tellEveryMs: number;
   /** Jobs for a bookkeeper's child, which another bookkeeper watches. Default never. */
   readonly jobEveryMs?: number;
+  /** Questions that bookkeepers pass on with `later`, each of which emits an event. Default never. */
+  readonly relayEveryMs?: number;
 }
 
 /** The load of an ordinary hour. */
@@ -26,6 +29,7 @@ export const HOURLY_LOAD: Load = Object.freeze({
   delegateEveryMs: 5000,
   tellEveryMs: 100,
   jobEveryMs: 2000,
+  relayEveryMs: 2000,
 });
 
 /** A load dense enough that a short run of a small mesh exercises everything. */
@@ -36,12 +40,14 @@ export const DENSE_LOAD: Load = Object.freeze({
   delegateEveryMs: 400,
   tellEveryMs: 15,
   jobEveryMs: 120,
+  relayEveryMs: 100,
 });
 
 /** An operation that is overdue by this much counts as lost, ms. */
 const SLACK_MS = 5000;
 const OPERATION_MS = 5000;
 const WINDOW_MS = 500;
+const RELAY_MS = 2000;
 /** Maximum hops of a forwarded message. */
 const MAX_HOPS = 3;
 
@@ -80,6 +86,12 @@ export function startWorkload(ports: WorkloadPorts): Workload {
   repeatEvery(load.delegateEveryMs, delegate);
   repeatEvery(load.tellEveryMs, tell);
   if (topology.spawnCapacity > 0) repeatEvery(load.jobEveryMs ?? 0, startJob);
+  repeatEvery(load.relayEveryMs ?? 0, relay);
+  mainServices.listeners.on(
+    "emit",
+    eventCheck(oracle, () => threads.stalledMsOf(0)),
+  );
+  let questions = 0;
 
   function repeatEvery(everyMs: number, act: () => void): void {
     if (everyMs <= 0) return;
@@ -238,6 +250,27 @@ export function startWorkload(ports: WorkloadPorts): Workload {
   function startJob(): void {
     if (bookkeepers.length === 0) return;
     mainServices.tell(chance.pick(bookkeepers), { watcher: chance.pick(bookkeepers) }, undefined);
+  }
+
+  /** Its hops may repeat a bookkeeper, which would be a deadlock without `later`. */
+  function relay(): void {
+    if (bookkeepers.length === 0) return;
+    const question = ++questions;
+    const message: Relay = {
+      question,
+      via: pickHops(),
+      takesMs: chance.happens(0.2) ? 30 : undefined,
+    };
+    const answer = mainServices.operations.asks.ask(chance.pick(bookkeepers), message, {
+      timeoutMs: RELAY_MS,
+    });
+    answer.catch((error: Error) => {
+      if (error.message.includes("each waits for the next")) oracle.accuse("later", error.message);
+    });
+    expect("a question", RELAY_MS, answer, (result) => {
+      if (result.state === 1 && result.value !== question)
+        oracle.accuse("later", `question ${question} gets the answer ${result.value}`);
+    });
   }
 
   function pickHops(): number[] {
