@@ -2,44 +2,31 @@
 // Run it from a clone after `npm ci`: node examples/supervision/main.ts (Node before 22.18 needs tsx for TypeScript).
 import { setTimeout as sleep } from "node:timers/promises";
 import { createMesh } from "mesh-30k";
-import type { Message } from "./heartbeats.ts";
+import type * as plant from "./plant.ts";
 
-const AGENTS = 30_000;
-const AGENTS_PER_CLUSTER = 30;
-const moduleOf = (type: string): URL => new URL(`./${type}.ts`, import.meta.url);
+const LINES = 1_000;
+const SENDERS = LINES * (9 + 20);
 
-/** Each cluster has a gateway, 9 pumps and 20 meters. The classes A, B and C have the indices 0, 1 and 2. */
-const classAt = (place: number): number => (place === 0 ? 1 : place < 10 ? 2 : 0);
-
-// An agent's class selects its module.
-const mesh = await createMesh({
-  agent: {
-    CLASS_A_EDGE: moduleOf("meter"),
-    CLASS_B_SERVERLESS: moduleOf("gateway"),
-    CLASS_C_PERSISTENT: moduleOf("pump"),
-  },
-  topology: {
-    sectors: 100,
-    clustersPerSector: 10,
-    agentsPerCluster: AGENTS_PER_CLUSTER,
-    classOf: Uint8Array.from({ length: AGENTS }, (_, agent) => classAt(agent % AGENTS_PER_CLUSTER)),
+const mesh = await createMesh<typeof plant>({
+  agent: new URL("./plant.ts", import.meta.url),
+  tree: {
+    // A line's pumps and meters restart with its gateway, which comes first.
+    line: { clusters: LINES, strategy: "rest-for-one", agents: { gateway: 1, pump: 9, meter: 20 } },
+    office: { agents: { inspector: 1 } },
   },
   workers: 2,
   values: "exact",
   log: "silent",
 });
 
-/** Resolves once the gateways have heard from every agent. */
+/** Resolves once the gateways have heard from every pump and meter. */
 async function allAreHeard(): Promise<void> {
-  const gateways = mesh.agents({ capability: "gateway", limit: AGENTS });
-  for (let heard = 0; heard < AGENTS; ) {
+  for (let heard = 0; heard < SENDERS; ) {
     await sleep(1_000);
-    const answers = await Promise.all(
-      gateways.map(({ agentId }) => mesh.ask<Message, number>(agentId, { type: "roll-call" })),
-    );
-    heard = answers.reduce((sum, answer) => sum + (answer.state === 1 ? answer.value : 0), 0);
+    const answer = await mesh.ask("office/inspector", { lines: LINES });
+    heard = answer.state === 1 ? answer.value : 0;
   }
-  console.log(`${gateways.length} gateways have heard the heartbeats of ${AGENTS} agents`);
+  console.log(`${LINES} gateways have heard the heartbeats of ${SENDERS} pumps and meters`);
 }
 
 await allAreHeard();
@@ -47,15 +34,14 @@ await allAreHeard();
 const back = new Promise<{ afterMs: number }>((resolve) => mesh.on("workerBack", resolve));
 await mesh.kill("worker-1");
 console.log(`worker-1 was killed, and replaced after ${Math.round((await back).afterMs)} ms`);
-const meter = await mesh.ask<Message, number>("sector-1/cluster-1/agent-30", { type: "roll-call" });
+const meter = await mesh.ask("line-1/meter-20", { type: "readings" });
 if (meter.state === 1) console.log(`readings that one of its meters has kept: ${meter.value}`);
 await allAreHeard();
 
-const payload: Message = { type: "save-power" };
 // On a busy machine some agents are late. Within the window they still act, and count.
 const result = await mesh.cascade(
-  { payload, at: "in 5s" },
-  { strategy: "parallel", windowMs: 10_000 },
+  { payload: { type: "save-power" }, at: "in 5s" },
+  { select: "line", strategy: "parallel", windowMs: 10_000 },
 );
 console.log(
   `${result.quorum.decision}: ${result.acting.count} of ${result.addressed} agents acted at T`,
