@@ -90,7 +90,10 @@ test("supervision: 30,000 agents send heartbeats, survive a killed worker and ac
   const { typed } = consoleOf("docs/supervision.md", "node examples/supervision/main.ts");
   const loader = process.features.typescript ? [] : ["--import", "tsx"];
   const story = run("supervision", {}, [...loader, typed[0].split(" ")[1]]);
-  assert.lengthOf(story.match(/1000 gateways have heard the heartbeats of 29000 pumps and meters/g), 2);
+  assert.lengthOf(
+    story.match(/1000 gateways have heard the heartbeats of 29000 pumps and meters/g),
+    2,
+  );
   assert.match(story, /worker-1 was killed.*\n.*has kept: [1-9]/);
   assert.match(story, /PROCEED: \d+ of \d+ agents acted at T\n.*\nmessages lost: 0/);
 });
