@@ -56,7 +56,7 @@ export class CellRemote implements RemoteSystem {
 
   exchanged(sentMs: number, receivedMs: number, answeredMs: number, heardMs: number): boolean {
     const { alive, self } = this.#cell;
-    return alive && this.#remotes.clocks.observe(self, sentMs, receivedMs, answeredMs, heardMs);
+    return alive && this.#remotes.observeClock(self, sentMs, receivedMs, answeredMs, heardMs);
   }
 
   toMeshMs(remoteMs: number): number {

@@ -52,6 +52,8 @@ export const OperationFlag = {
   EARLIEST: 512,
   /** So many agents hold that they are sent to early, and their sectors report before T. */
   LARGE: 1024,
+  /** Resumed from the journal. Its devices were found by name, and may have acted while the mesh was down. */
+  RECOVERED: 2048,
 } as const;
 
 /*

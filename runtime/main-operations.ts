@@ -106,7 +106,10 @@ export class MainOperations {
     this.asks = new OutsideAsks(ports);
     this.delegations = new Delegations(ports);
     const journal =
-      outside.journal && new OperationJournal(thread, hooks, outside.journal, gathers);
+      outside.journal &&
+      new OperationJournal(thread, hooks, outside.journal, gathers, () =>
+        outside.named?.selections(),
+      );
     this.orchestrator = new Orchestrator({
       ...ports,
       journal,

@@ -14,7 +14,7 @@ const MAX_QUEUE_DEPTH = 0xffff;
 
 /** What a thread knows of the remote systems behind its agents, by row. */
 export class RemoteSystems {
-  /** In the heap, so a replacement worker measures them again. */
+  /** In the heap, so a replacement worker has only their latest errors until it has measured them again. */
   readonly clocks: RemoteClocks = new RemoteClocks();
   readonly #registry: Registry;
   readonly #signs: RemoteSigns;
@@ -34,16 +34,28 @@ export class RemoteSystems {
     this.#registry = registry;
   }
 
-  /** Converts a time of the mesh clock to a row's remote clock, which counts as a wall clock until it is measured. */
+  /** See {@link RemoteClocks.observe}. */
+  observeClock(row: number, t0Ms: number, t1Ms: number, t2Ms: number, t3Ms: number): boolean {
+    if (!this.clocks.observe(row, t0Ms, t1Ms, t2Ms, t3Ms)) return false;
+    this.#signs.clockErrorMs[row] = this.clocks.offsetAt(row, t3Ms) - wallOffsetMs(this.#clock);
+    return true;
+  }
+
+  /** The offset of a clock that this thread has not measured: that of the wall clock, plus any error found earlier. */
+  #assumedOffsetMs(row: number): number {
+    return wallOffsetMs(this.#clock) + this.#signs.clockErrorMs[row];
+  }
+
+  /** Converts a time of the mesh clock to a row's remote clock. */
   toRemote(row: number, meshMs: number): number {
     const { clocks } = this;
-    return clocks.has(row) ? clocks.toRemote(row, meshMs) : meshMs + wallOffsetMs(this.#clock);
+    return clocks.has(row) ? clocks.toRemote(row, meshMs) : meshMs + this.#assumedOffsetMs(row);
   }
 
   /** The inverse of {@link toRemote}. */
   toMesh(row: number, remoteMs: number): number {
     const { clocks } = this;
-    return clocks.has(row) ? clocks.toMesh(row, remoteMs) : remoteMs - wallOffsetMs(this.#clock);
+    return clocks.has(row) ? clocks.toMesh(row, remoteMs) : remoteMs - this.#assumedOffsetMs(row);
   }
 
   /** Makes the next reported latency and processing time replace the row's. */
@@ -71,6 +83,7 @@ export class RemoteSystems {
     this.clocks.reset(row);
     this.#registry.presence[row] = PRESENT;
     this.#signs.hasRemote[row] = 0;
+    this.#signs.clockErrorMs[row] = 0;
     this.setQueueDepth(row, 0);
     this.setSharedConnections(row, 0);
   }

@@ -1,9 +1,14 @@
-/** What the breakers know of the remote systems behind agents. Only an agent's own thread writes its row. */
+/**
+ * What other threads know of the remote systems behind agents. Only an agent's own thread writes its row, except that
+ * main restores its clock after a crash.
+ */
 import { type Columns, columnViews, tableBytes } from "../primitives/columns.ts";
 
 const LAYOUT = {
   /** When a probe of the agent was last answered, ms of the mesh clock; 0 if none was. */
   probedMs: "f64",
+  /** How far its clock is ahead of the wall clock, ms; 0 until that is measured. It outlasts the agent's worker. */
+  clockErrorMs: "f64",
   /** 1 if the agent reports the presence of a remote system. */
   hasRemote: "u8",
 } as const;

@@ -234,6 +234,16 @@ export class KindSelections implements NamedSelections {
     return { roster, offline };
   }
 
+  async rowsOfDevices(names: readonly string[]): Promise<number[]> {
+    const wanted = new Set(names.filter((name) => this.isRemote(kindOfName(name))));
+    await this.#load([...wanted]);
+    const kinds = new Set(Array.from(wanted, kindOfName));
+    const rosters = await Promise.all(Array.from(kinds, (kind) => this.roster(kind)));
+    return rosters.flatMap((roster) =>
+      [...roster.names()].flatMap(([row, name]) => (wanted.has(name) ? row : [])),
+    );
+  }
+
   async #load(all: readonly string[]): Promise<void> {
     const { view, plan } = this.#main.thread;
     const bySector = this.#sectors().map((): string[] => []);

@@ -101,7 +101,7 @@ function contentOf(
 
 /**
  * Whether an operation was meant for an earlier agent in this row, because the current one got the row after the
- * operation listed its agents.
+ * operation listed its agents. After a crash, its devices are found by name instead.
  */
 export function isForEarlierAgent(
   { boundMs }: Activation,
@@ -109,5 +109,6 @@ export function isForEarlierAgent(
   part: SectorOperation,
 ): boolean {
   const [, verb, listedMs] = call;
+  if (part.has(OperationFlag.RECOVERED)) return false;
   return verb === Verb.LISTED && Array.isArray(listedMs) && boundMs > listedMs[part.sector];
 }

@@ -95,8 +95,9 @@ export class OperationDeliveries implements DeviceOperations {
   }
 
   mayHaveCalled(part: SectorOperation, row: number): boolean {
-    const isService = this.#deviceAt(row)?.kind?.remote?.members !== undefined;
-    return isService && part.has(OperationFlag.CARRIED);
+    const remote = this.#deviceAt(row)?.kind?.remote;
+    if (remote !== undefined && part.has(OperationFlag.RECOVERED)) return this.isInherited(part);
+    return remote?.members !== undefined && part.has(OperationFlag.CARRIED);
   }
 
   /** Whether another worker, node or process may have sent the operation. */

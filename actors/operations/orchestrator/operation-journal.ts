@@ -7,6 +7,13 @@ import type { Hooks, JournalHooks } from "../../hooks.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { OperationPlan } from "./operation-plan.ts";
 import { laterClasses } from "./operation-times.ts";
+import {
+  type OutsideRecord,
+  outsideRecordOf,
+  restoreClocks,
+  withPresentRows,
+} from "./outside-record.ts";
+import type { DeviceLists } from "./place-devices.ts";
 import type { GatherRelay, UnconfirmedEnd } from "./scatter-gather.ts";
 
 /** The journal record of an operation: what is needed to resume it after a crash of the process. */
@@ -30,6 +37,7 @@ export interface JournaledOperation extends Pick<CutGather, "windowMs" | "next">
 export interface UnfinishedOperation extends JournaledOperation {
   /** Agents that were READY and whose state was restored, so they only have to act. */
   readonly ready: readonly number[];
+  readonly outside?: OutsideRecord;
 }
 
 /** What {@link OperationJournal} needs from the mesh's journal. */
@@ -54,7 +62,10 @@ interface RecoveredOperation {
 }
 
 /** The stored form, with the agents as a bitmap. Its times are dates, because the next process has another mesh clock. */
-type Encoded = Omit<JournaledOperation, "agents"> & { readonly map: Uint8Array };
+type Encoded = Omit<JournaledOperation, "agents"> & {
+  readonly map: Uint8Array;
+  readonly outside?: OutsideRecord;
+};
 
 /**
  * Journals operations with side effects. An operation is recorded before any agent receives it, closed when all its
@@ -66,6 +77,7 @@ export class OperationJournal {
   readonly #mesh: OperationRecovery;
   readonly #codec = PayloadCodec.forwarding();
   readonly #relay: Pick<GatherRelay, "unconfirmedEndOf">;
+  readonly #devices: () => Pick<DeviceLists, "rowsOfDevices"> | undefined;
   /** The ended operations whose outcomes are still in the journal. */
   readonly #retained = new Map<number, UnconfirmedEnd>();
 
@@ -74,7 +86,9 @@ export class OperationJournal {
     hooks: Pick<Hooks, "journal">,
     mesh: OperationRecovery,
     relay: Pick<GatherRelay, "unconfirmedEndOf">,
+    devices: () => Pick<DeviceLists, "rowsOfDevices"> | undefined,
   ) {
+    this.#devices = devices;
     this.#relay = relay;
     this.#thread = thread;
     this.#hooks = hooks;
@@ -97,7 +111,14 @@ export class OperationJournal {
     const { codec } = this.#thread;
     const payload = codec.decodeOwn(codec.encodeKeyed(rest.plan.payload, "payload"));
     const plan = { ...rest.plan, payload };
-    const length = this.#codec.encode({ ...rest, plan, map } satisfies Encoded);
+    const roomBytes = (): number => this.#thread.plan.maxPayloadBytes - this.#codec.encode(payload);
+    const outside = outsideRecordOf(this.#thread.view, agents, roomBytes);
+    const length = this.#codec.encode({
+      ...rest,
+      plan,
+      map,
+      ...(outside && { outside }),
+    } satisfies Encoded);
     if (this.#journal.opened(operation.operation, this.#codec.bytes.subarray(0, length)))
       return true;
     // An oversized payload may never fit, so fail instead of letting the caller retry.
@@ -152,10 +173,28 @@ export class OperationJournal {
     for (const operation of unfinished) {
       const { messageId, agents, kind } = operation;
       log.info({ operation: messageId, kind, agents: agents.length }, "operation resumed");
-      run(operation).catch((error) =>
+      if (operation.outside !== undefined) restoreClocks(this.#thread.view, operation.outside);
+      const resumed = operation.outside?.deviceMap
+        ? this.#withDevices(operation).then(run)
+        : run(operation);
+      resumed.catch((error) =>
         log.warn({ operation: messageId, error: String(error) }, "operation could not be resumed"),
       );
     }
+  }
+
+  async #withDevices(operation: UnfinishedOperation): Promise<UnfinishedOperation> {
+    const { messageId, plan, outside = {} } = operation;
+    const rowsOf = async (names: readonly string[]) =>
+      (await this.#devices()?.rowsOfDevices(names)) ?? [];
+    const { agents, lost } = await withPresentRows(operation.agents, outside, rowsOf);
+    if (lost > 0) {
+      const text =
+        "a resumed operation does not count these devices; those that had been told T still act";
+      this.#thread.ports.log.warn({ operation: messageId, devices: lost }, text);
+    }
+    if (agents.length === 0 && operation.next === undefined) this.forget(operation.operation);
+    return { ...operation, agents, plan: { ...plan, isRecovered: true } };
   }
 
   #unfinished(nowMs: number): readonly UnfinishedOperation[] {

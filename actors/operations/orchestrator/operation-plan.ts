@@ -32,6 +32,8 @@ export interface OperationPlan
   readonly weight: number;
   readonly correlationId: string | undefined;
   readonly causationId: string | undefined;
+  /** See `OperationFlag.RECOVERED`. */
+  readonly isRecovered?: true;
 }
 
 /** The options of a scatter-gather that the runtime starts itself. */
@@ -159,6 +161,7 @@ export function flagsOf(
     (plan.hold ? OperationFlag.HOLD : 0) |
     (plan.hold && agents >= LARGE_AGENTS ? OperationFlag.LARGE : 0) |
     (plan.at.kind === "earliest-quorum" ? OperationFlag.EARLIEST : 0) |
+    (plan.isRecovered ? OperationFlag.RECOVERED : 0) |
     (isWave ? OperationFlag.WAVE : 0) |
     (settings.answers ? OperationFlag.ANSWERS : 0) |
     (plan.idempotent ? OperationFlag.HEDGE : 0) |

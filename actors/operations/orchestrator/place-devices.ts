@@ -15,6 +15,8 @@ export interface DeviceLists {
   refresh(selection: string): Promise<void> | undefined;
   /** Asks the other nodes for a kind's active devices, unless it just has. Waits only briefly, and never rejects. */
   recount(kind: string): Promise<void> | undefined;
+  /** Gives these devices or services rows, even if they are offline. One for which there is no room is left out. */
+  rowsOfDevices(names: readonly string[]): Promise<number[]>;
 }
 
 /**

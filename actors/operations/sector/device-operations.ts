@@ -12,7 +12,7 @@ export interface DeviceOperations {
   announce(part: SectorOperation, agent: number, sendAtMs: number): void;
   /** Whether the device may have got the operation, and so may act although it is offline. */
   mayKnow(part: SectorOperation, agent: number): boolean;
-  /** Whether the agent is a service that the part's previous node or process may have called. */
+  /** Whether the part's previous node or process may have called the service, or before a crash the device. */
   mayHaveCalled(part: SectorOperation, agent: number): boolean;
   /** The agent is skipped, perhaps after an announcement. */
   onSkipped(part: SectorOperation, agent: number): void;
