@@ -1,4 +1,4 @@
-// What a mesh has stored after its wall clock was set: see `test/fixtures/README.md`.
+// What a mesh has stored after its wall clock was set.
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { latestBackup, verifyBackup } from "../../runtime/backups/backup-files.ts";
