@@ -31,7 +31,7 @@ import { CONTROL_EPOCH } from "../mailbox/layout.ts";
 import type { NodeEndpoint } from "../network/nodes/node-layer.ts";
 import { seededRandom, wallNowMs, wallOffsetMs } from "../platform/clock.ts";
 import { warnOfConversion } from "../platform/conversion-warning.ts";
-import { retentionDateMs, withDates } from "../platform/dates.ts";
+import { retentionDateMs, toDateMs, withDates } from "../platform/dates.ts";
 import { restoreCut } from "../storage/freeze/cut-restorer.ts";
 import { Freezer } from "../storage/freeze/freezer.ts";
 import { isolatedIn } from "../storage/freeze/isolated-parts.ts";
@@ -333,6 +333,7 @@ export class MainServices {
       store,
       openLog,
       nowMs: () => wallNowMs(clock),
+      toDateMs: (meshMs) => toDateMs(clock, meshMs),
       retentionDateMs: (withinMs) => retentionDateMs(clock, withinMs),
       incidents: {
         raise: (dateMs, ...rest) => common.incidents.raise(dateMs - wallOffsetMs(clock), ...rest),

@@ -202,11 +202,12 @@ export function startWorkload(ports: WorkloadPorts): Workload {
   /** Checks that T is no later than forecast, and that the operation ended within the window after T. */
   function checkTiming(
     what: string,
-    arrivalMs: number | undefined,
+    dateMs: number | undefined,
     latestT: number,
     stalledMs: number,
   ): void {
-    if (arrivalMs === undefined) return;
+    if (dateMs === undefined) return;
+    const arrivalMs = dateMs - time.wallOffsetMs();
     const late = (ms: number): string => (ms / 1000).toFixed(3);
     if (arrivalMs > latestT)
       oracle.accuse("settles", `${what} was planned ${late(arrivalMs - latestT)} s too late`);
