@@ -371,6 +371,17 @@ test("offers the nearest commands, with the scope that was named", () => {
   assert.include(nearest, "restart sector-7 --keep-state");
 });
 
+test.each([
+  ["Why did worker 7 crash?", { about: "worker-7" }],
+  ["what made worker-5 die last night", { about: "worker-5" }],
+  ["has a worker crashed lately?", {}],
+  ["why do workers crash", {}],
+])("a question about a worker's crash reads the log: %s", (sentence, args) => {
+  const meaning = understand(sentence, COMMANDS);
+  assert.equal(meaning.command, "logs");
+  assert.include(meaning.arguments, args);
+});
+
 test("every sentence is parsed in bounded time, whatever it contains", () => {
   // Patterns with optional parts are the worst case for the parser.
   for (const word of [
