@@ -43,6 +43,8 @@ export interface DialoguePorts {
   readonly kinds?: readonly string[];
   /** The names of its services, which a sentence may mention by their keys alone. */
   readonly services?: readonly string[];
+  /** The groups and roles of the mesh's tree. */
+  readonly treeParts?: readonly string[];
   readonly style: Style;
   readonly print: (text: string) => void;
   /**
@@ -88,7 +90,7 @@ export class Dialogue {
     // Leave out commands that are not available in a REPL, such as `start`.
     const commands = ports.commands.filter(isForRepl);
     this.#ports = { ...ports, commands };
-    this.#standIns = new StandIns(ports.kinds ?? [], ports.services);
+    this.#standIns = new StandIns(ports.kinds ?? [], ports.services, ports.treeParts);
   }
 
   /** True while an offer awaits confirmation. */
@@ -113,7 +115,7 @@ export class Dialogue {
     );
     if (isPointing) return this.#interpretations(line).length > 0;
     const text = Object.entries(command.parameters).find(([, { place }]) => place === "rest")?.[0];
-    if (text === undefined || command.needs !== "mesh" || AS_TYPED.test(line)) return false;
+    if (text === undefined || command.needs !== "mesh" || this.#isAsTyped(line)) return false;
     if (!/\s/.test(String(invocation.args[text]))) return false;
     const said = this.#understood(line);
     if (said === undefined) return false;
@@ -125,8 +127,12 @@ export class Dialogue {
   saysElse(line: string): boolean {
     if (/^find\s.*[<=>]/.test(line)) return false;
     return (
-      !AS_TYPED.test(line) && !NAMED_ARGUMENT.test(line) && this.#interpretations(line).length > 0
+      !this.#isAsTyped(line) && !NAMED_ARGUMENT.test(line) && this.#interpretations(line).length > 0
     );
+  }
+
+  #isAsTyped(line: string): boolean {
+    return AS_TYPED.test(line) || this.#standIns.hasTreeName(line);
   }
 
   /** Remembers a typed command's result, so that "they" can refer to it next. Makes no offer. */
@@ -377,7 +383,9 @@ export class Dialogue {
     const isAgents = affected.every((name) => /\/(?!cluster-)/.test(name) || /:(?!\*$)/.test(name));
     if (isAgents) this.#agents = affected;
     if (isAgents && affected.length === 1) this.#place = undefined;
-    if (isAgents || !/^sector-|:\*$/.test(affected[0] ?? "") || affected[0] === this.#place) return;
+    const [first = ""] = affected;
+    const isPlace = /^sector-|:\*$/.test(first) || this.#standIns.hasTreeName(first);
+    if (isAgents || !isPlace || first === this.#place) return;
     [this.#place] = affected;
     this.#agents = [];
   }

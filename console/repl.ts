@@ -77,6 +77,7 @@ export class Repl {
       commands: frontEnd.commands,
       kinds: line.size.kinds ?? [],
       services: line.size.services ?? [],
+      treeParts: line.size.tree?.parts ?? [],
       style: styleOf(frontEnd),
       print: (text) => print(frontEnd, text),
       perform: (call, order) => this.#performCall(call, order),

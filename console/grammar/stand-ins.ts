@@ -1,14 +1,14 @@
 /**
- * Lets the grammar read sentences about named agents. It knows only fixed addresses, and would read a key as words. So
- * each name is replaced with the address of an agent that no mesh has, each kind with that of a sector, and the names
- * are put back into the result.
+ * Lets the grammar read sentences about named agents and the places of a tree. It knows only numeric addresses, and
+ * would read a key as words. So each name is replaced with the address of an agent or cluster that no mesh has, each kind
+ * with that of a sector, and the names are put back into the result.
  */
 import { keyOfName } from "../../api/named/name.ts";
 import type { Understanding } from "./understand.ts";
 
 /** The number of the first sector that stands for something. No mesh has so many sectors. */
 const FIRST_SECTOR = 900_001;
-const STAND_IN = /sector-9\d{5}(?:\/cluster-1\/agent-1)?/g;
+const STAND_IN = /sector-9\d{5}(?:\/cluster-1(?:\/agent-1)?)?/g;
 /** The commands for which a kind's plain word, as in "the services", may mean that kind. They carry no free text. */
 const TAKES_KIND: ReadonlySet<string | null> = new Set(["status", "agents", "top", "heal"]);
 
@@ -24,11 +24,19 @@ export class StandIns {
   readonly #services: readonly string[];
   /** Matches a name in a sentence, without the punctuation after it. */
   readonly #namePattern: RegExp;
+  /** Matches `line-7` or `office/reader`, whether or not the tree has it. A group's bare name may be an ordinary word. */
+  readonly #treePattern: RegExp;
   /** The names that have a stand-in, in the order of their sectors. */
   #names: string[] = [];
 
-  /** `kinds` are the names of the mesh's kinds, and `services` those of its services. */
-  constructor(kinds: readonly string[], services: readonly string[] = []) {
+  /** `kinds` are the names of the mesh's kinds, `services` those of its services, and `parts` those in its tree. */
+  constructor(
+    kinds: readonly string[],
+    services: readonly string[] = [],
+    parts: readonly string[] = [],
+  ) {
+    const part = String.raw`(?<![\w/:"'-])(?:${parts.join("|") || "(?!)"})`;
+    this.#treePattern = new RegExp(String.raw`${part}(?:(?:-\d+)?/[\w-]+|-\d+\b)`, "g");
     this.#services = services;
     this.#kinds = kinds;
     const anyKind = kinds.map(escaped).join("|") || "(?!)";
@@ -38,10 +46,17 @@ export class StandIns {
 
   /** The stand-in of a name, valid until {@link clear}. Any other address is returned as it is. */
   of(address: string): string {
-    if (!address.includes(":")) return address;
+    const isNamed = address.includes(":");
+    if (!isNamed && !this.hasTreeName(address)) return address;
     if (!this.#names.includes(address)) this.#names.push(address);
     const sector = `sector-${FIRST_SECTOR + this.#names.indexOf(address)}`;
-    return address.endsWith(":*") ? sector : `${sector}/cluster-1/agent-1`;
+    if (address.endsWith(":*")) return sector;
+    return isNamed || address.includes("/") ? `${sector}/cluster-1/agent-1` : `${sector}/cluster-1`;
+  }
+
+  /** Whether a text has the name of a tree's cluster or agent. */
+  hasTreeName(text: string): boolean {
+    return text.search(this.#treePattern) >= 0;
   }
 
   /** Forgets all stand-ins. Call it between sentences. */
@@ -54,7 +69,9 @@ export class StandIns {
     let said = sentence;
     for (const place of KEY_PLACES)
       said = said.replace(place, (key) => this.#serviceOf(key) ?? key);
-    return said.replaceAll(this.#namePattern, (name) => this.of(name));
+    return said
+      .replaceAll(this.#namePattern, (name) => this.of(name))
+      .replaceAll(this.#treePattern, (name) => this.of(name));
   }
 
   /** The name of the only service that has this key. */

@@ -5,8 +5,11 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { complete } from "../../console/command/completion.ts";
+import { localLine } from "../../console/command/line.ts";
+import { Repl } from "../../console/repl.ts";
 import { agentModule, call, createMesh, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
+import { Person } from "../support/person.ts";
 import { Program } from "../support/program.ts";
 
 const tree = {
@@ -76,6 +79,22 @@ test("the prompt completes names", async () => {
     "line-2/meter-1",
     "line-2/meter-2",
   ]);
+});
+
+test("the prompt reads names in sentences, and does not guess at a mistyped one", async () => {
+  await using mesh = await start();
+  const typed = async (line) => {
+    const person = new Person({ cwd: temporaryDirectory() });
+    person.stdin.end(`${line}\n`);
+    await new Repl(person.face, localLine(mesh, person.face.commands)).run();
+    return person.out + person.talk;
+  };
+  expect(await typed("How is line-2 doing?")).toContain("status line-2");
+  expect(await typed("Show me the details of office/reader")).toContain("inspect office/reader");
+  expect(await typed("Please restart line-3/meter-1.")).toMatch(
+    /restart line-3\/meter-1.*Shall I/s,
+  );
+  expect(await typed("ask line-2/metre-1 1")).toContain('no actor "line-2/metre-1"');
 });
 
 test("mesh.yaml takes a tree, and commands take and show its names", async () => {
