@@ -19,7 +19,7 @@ export const STRAYS_PER_WINDOW = 50;
  * Matches a stack frame of a `ctx` method. Such an error is the agent's, even if a timer called the method directly.
  */
 const CONTEXT_CALL =
-  /\n\s+at (?:\w+\.)?(?:tell|ask|spawn|stop|(?:un)?watch|stash|unstashAll|become|once|every|sleep) /;
+  /\n\s+at (?:\w+\.)?(?:tell|ask|emit|delegate|find|ref|spawn|stop|(?:un)?watch|stash|unstashAll|become|once|every|sleep) /;
 
 /** Errors that the runtime has handed to an agent's code. */
 const handedOver = new WeakSet<object>();
