@@ -38,7 +38,7 @@ const SMALL: Readonly<Record<string, string>> = {
   MESH_HEARTBEAT: "500ms",
   MESH_LOG: "silent",
 };
-/** A mesh of only named agents refuses a topology. */
+/** A mesh of only named agents refuses a topology, and so does one with a tree. */
 const TOPOLOGY = { MESH_SECTORS: "3", MESH_CLUSTERS: "2", MESH_AGENTS: "5" };
 /**
  * Commands that run as separate processes. All others are typed into the mesh that the page started, or that was
@@ -56,7 +56,9 @@ function start(
   args: readonly string[],
   cwd: string,
 ): ChildProcessWithoutNullStreams {
-  const topology = args.includes("--kinds") ? {} : TOPOLOGY;
+  const config = args.includes("--config") ? args[args.indexOf("--config") + 1] : undefined;
+  const hasTree = config !== undefined && /^tree:/m.test(readFileSync(join(cwd, config), "utf8"));
+  const topology = args.includes("--kinds") || hasTree ? {} : TOPOLOGY;
   const env = { ...process.env, ...SMALL, ...topology, NO_COLOR: "1", MESH_SOURCE: "0" };
   return spawn(command, args, { cwd, env });
 }
