@@ -36,7 +36,7 @@ export interface RemoteSystem {
   setSharedConnections(connections: number): void;
   /**
    * Marks the time in which the turn waits for one of the mesh's own connections. That time is not learned as the agent's
-   * delay, and a turn that waits for the report of an act gets that much longer.
+   * delay, and a turn that waits for the report of an act gets that much longer, plus its usual round trip.
    */
   setQueued(isQueued: boolean): void;
   /**

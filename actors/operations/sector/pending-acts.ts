@@ -101,8 +101,8 @@ export class PendingActs {
   }
 
   /**
-   * The time until which reports of acts are awaited because their requests have queued for the mesh's own connections,
-   * ms of the mesh clock; 0 if none has. It grows while a request still queues.
+   * The time until which reports of acts are awaited because their requests have queued and travelled, ms of the mesh
+   * clock; 0 if none is open. It grows while a request still queues.
    */
   queuedReportsDueMs(part: SectorOperation): number {
     let dueMs = 0;
@@ -112,7 +112,7 @@ export class PendingActs {
       bit = part.nextBit(bit + 1)
     ) {
       const cell = this.#cells.cellOf(part.firstAgent + bit);
-      if (cell?.slot === part.slot && cell.reportQueuedMs > 0)
+      if (cell?.slot === part.slot && cell.reportExtraMs > 0)
         dueMs = Math.max(dueMs, cell.deadlineMs);
     }
     return dueMs;
