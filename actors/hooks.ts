@@ -186,8 +186,9 @@ export interface OperationTurns {
   noteReady(slot: number, agent: number): void;
   /**
    * The message left a mailbox without a turn, or its turn gave up: it expired, or the agent ended or moved (`goesOn`).
+   * The turn had waited `queuedMs` for the mesh's own connections.
    */
-  skip(slot: number, agent: number, goesOn?: boolean): void;
+  skip(slot: number, agent: number, goesOn?: boolean, queuedMs?: number): void;
   /** The message could not be delivered to the agent, because its payload is corrupted or gone. */
   refuse(slot: number, agent: number, error: unknown): void;
   /** At shutdown: leaves journaled parts to the next start, which resumes them as after a crash. */

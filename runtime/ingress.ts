@@ -20,9 +20,9 @@ import { USUAL_TIMEOUT_MS as USUAL_MS } from "../supervisors/safeguards/modes.ts
 import type { Safeguards } from "../supervisors/safeguards/safeguards.ts";
 import type { MainOperations } from "./main-operations.ts";
 
-/** A request for admission, with the selection that it is for. */
+/** A request for admission, with the selection that it is for; null if it has none of its own. */
 interface Request extends OperationRequest {
-  readonly select: Selection;
+  readonly select: Selection | null;
 }
 
 /** Entry point for work from outside the mesh. */
@@ -190,6 +190,7 @@ export function openIngress(
       const request = {
         ...requestOf("pipeline", options, undefined, []),
         agents: () => stages.length,
+        select: null,
       };
       return runAdmitted("mesh pipeline", request, (leftMs) =>
         runPipeline(

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { GatherResult, HttpAgentOptions } from "../../index.ts";
-import { createMesh } from "../support/mesh.ts";
+import { createMesh, until } from "../support/mesh.ts";
 import { say, startOtherSide } from "../support/other-side.ts";
 
 function start(http: HttpAgentOptions, agentsPerCluster: number) {
@@ -106,6 +106,29 @@ test("the wait for a connection is planned for the operation, and is no agent's 
   expect(Math.max(...leadsOf(together))).toBeGreaterThan((agents - 1) * workMs);
 });
 
+test("an agent whose request expired in the queue for a connection is not learned to be slow", async () => {
+  let isHanging = false;
+  await using other = await startOtherSide(({ path }, response) => {
+    if (!isHanging || path !== "/1") say(response, 200, { state: 1 });
+  });
+  await using mesh = await start(
+    { url: `${other.url}/{agent}`, connections: 1, timeoutMs: 3_600_000 },
+    2,
+  );
+  const [first, second] = mesh.agents().map(({ agentId }) => agentId);
+  for (let i = 0; i < 5; i++) await mesh.ask(second, "warm");
+  isHanging = true;
+  const abort = new AbortController();
+  const hung = mesh.ask(first, "hang", { timeoutMs: 60_000, signal: abort.signal }).catch(() => {});
+  await until("it has the connection", () => other.heard.at(-1)?.path === "/1");
+  const options = { select: second, windowMs: SLOW_MS };
+  for (let i = 0; i < 3; i++)
+    expect((await mesh.scatterGather({ payload: "go" }, options)).transit).toBe(1);
+  expect((await mesh.forecast({ payload: "go" }, options)).availableMs).toBeLessThan(SLOW_MS);
+  abort.abort();
+  await hung;
+});
+
 /** Twelve agents on one connection, whose reports take longer together than the window and main's grace. */
 async function queuedReports(options: { timeoutMs?: number }, silent?: string) {
   await using other = await startOtherSide(async ({ json: { agent, actOf } }, response) => {
@@ -121,6 +144,26 @@ async function queuedReports(options: { timeoutMs?: number }, silent?: string) {
 test("a reported act counts, however long the request for it has queued", async () => {
   const { ready, transit, acting } = await queuedReports({}, "sector-1/cluster-1/agent-12");
   expect([ready, transit, acting.count, acting.addressed]).toEqual([11, 1, 11, 12]);
+});
+
+test("a reported act counts although the link's round trip is longer than the window", async () => {
+  await using other = await startOtherSide(async ({ json: { actOf, operation } }, response) => {
+    const wayMs = SLOW_MS / 2;
+    await sleep(wayMs);
+    const receivedMs = Date.now();
+    await sleep(wayMs);
+    say(response, 200, {
+      state: 1,
+      receivedMs,
+      reportsAct: !!operation,
+      actedMs: actOf && receivedMs,
+    });
+  });
+  await using mesh = await start({ url: other.url }, 1);
+  for (let i = 0; i < 4; i++)
+    await mesh.ask("sector-1/cluster-1/agent-1", "measure the link", { timeoutMs: 30_000 });
+  const { ready, acting } = await mesh.cascade({ payload: "go", at: "in 4s" }, { windowMs: 1000 });
+  expect([ready, acting.count]).toEqual([1, 1]);
 });
 
 test("the caller's timeout still ends the wait for queued reports", async () => {
