@@ -204,7 +204,8 @@ export class LeadTimes {
       const provenMs = estimates === this.general ? 0 : Math.min(ownMs, latestMs);
       return this.#provenBacklogMs(agent, nowMs) + provenMs > allowedMs;
     }
-    // An awaited call may have waited for a busy worker, which is no reason to skip. The agent's queue and the payload's weight count as they do in the lead.
+    // An awaited call may have waited for a busy worker, which is no reason to skip. The agent's queue and the payload's
+    // weight count as they do in the lead.
     const usualMs = estimates.predictor.predict(index, q, UNLADEN);
     const ownMs = Math.min(latestMs, this.#longestOwnMs(agent, isRemote));
     return (ownMs < usualMs ? (leadMs * ownMs) / usualMs : leadMs) > allowedMs;
