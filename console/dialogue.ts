@@ -126,6 +126,8 @@ export class Dialogue {
   /** Whether a command line with an unknown address makes sense as a sentence: `freeze it`, `restart everything`. */
   saysElse(line: string): boolean {
     if (/^find\s.*[<=>]/.test(line)) return false;
+    // As a sentence, `restart pump` would lose its only argument.
+    if (this.#ports.treeParts?.includes(line.split(/\s+/)[1]) === true) return false;
     return (
       !this.#isAsTyped(line) && !NAMED_ARGUMENT.test(line) && this.#interpretations(line).length > 0
     );

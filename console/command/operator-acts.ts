@@ -212,7 +212,9 @@ function shareOf(mesh: Mesh, args: Given): number {
   const { agents, sectors, clustersPerSector } = mesh.topology;
   const selector = withoutTreeName(mesh.topology, targetOf(args));
   const ofTree = rowsOfPart(mesh.topology.tree, selector);
-  if (ofTree !== undefined) return ofTree.length / agents;
+  // Only a selection takes a role or a group. As an address it returns an error.
+  if (ofTree !== undefined)
+    return [args.select, args.to].includes(selector) ? ofTree.length / agents : 0;
   // A command on a nonexistent address only returns an error.
   if (
     agents === 0 ||

@@ -94,6 +94,12 @@ test("the prompt reads names in sentences, and does not guess at a mistyped one"
   expect(await typed("Please restart line-3/meter-1.")).toMatch(
     /restart line-3\/meter-1.*Shall I/s,
   );
+  expect(await typed("restart pool")).toContain(
+    "a cluster, or one agent: pool-1/crunch, pool-2/crunch",
+  );
+  for (const line of ["status line", "inspect line", "freeze line", "freeze meter"])
+    expect(await typed(line)).toMatch(/^error: .*line-1/);
+  expect(mesh.status().threats).toBeUndefined();
   expect(await typed("ask line-2/metre-1 1")).toContain('no actor "line-2/metre-1"');
 });
 

@@ -9,7 +9,7 @@ import {
   hasCapability,
 } from "../../../coordination/registry/capability.ts";
 import { CapableAgents } from "../../../coordination/registry/capable-agents.ts";
-import { indexOfAddress } from "../../../coordination/topology/address.ts";
+import { expectedAgent, indexOfAddress } from "../../../coordination/topology/address.ts";
 import { IMPEDANCE_CLASSES } from "../../../coordination/topology/impedance-class.ts";
 import type { IndexRange } from "../../../coordination/topology/placement.ts";
 import {
@@ -338,7 +338,9 @@ export function selectRange(topology: Topology, address: string): readonly Agent
   if (index < 0)
     throw new UnknownActorError(
       address,
-      "an address of an agent, a cluster, a sector or the orchestrator",
+      topology.tree === undefined
+        ? "an address of an agent, a cluster, a sector or the orchestrator"
+        : `a cluster, or ${expectedAgent(topology, address)}`,
     );
   return rangeOf(topology, index);
 }
