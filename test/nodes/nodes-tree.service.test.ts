@@ -1,0 +1,44 @@
+// A tree with names on two nodes.
+import { expect, onTestFinished } from "vitest";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
+import { agentModule, call, createMesh, until } from "../support/mesh.ts";
+import { testWith } from "../support/programs.ts";
+
+const test = testWith("nats-server");
+const tree = {
+  line: { clusters: 4, agents: { meter: 2, crunch: 1 } },
+  office: { agents: { reader: 1 } },
+};
+
+test("names, tasks and later answers cross nodes, and a node with another tree is refused", async () => {
+  const server = await NatsServer.start();
+  onTestFinished(() => server.stop());
+  const start = async (name, ownTree = tree) => {
+    const nodes = {
+      join: server.url,
+      name,
+      expected: 2,
+      secret: "what the nodes of this test share",
+    };
+    const options = { agent: agentModule("tree"), workers: 1, log: "silent" };
+    const mesh = await createMesh({ ...options, tree: ownTree, nodes });
+    onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
+    return mesh;
+  };
+  const meshes = await Promise.all([start("a"), start("b")]);
+  const meters = [1, 2, 3, 4].map((line) => `line-${line}/meter-2`);
+  const far = await until("a meter on another node than the reader", () =>
+    meters.find((each) => meshes[0].nodes.hostOf(each) !== meshes[0].nodes.hostOf("office/reader")),
+  );
+  const [near, other] = meshes[0].nodes.hostOf(far) === "b" ? meshes : meshes.toReversed();
+  const emitted = new Promise((resolve) => other.on("emit", resolve));
+  expect(await call(near, "office/reader", { forward: far })).toMatchObject({ name: far, sum: 1 });
+  expect(await emitted).toEqual({ agent: far, name: "sum", value: 1 });
+  expect(new Set(await call(other, "office/reader", { tasks: 40 })).size).toBe(2);
+  expect((await near.inspect(far)).address).toBe(far);
+
+  const swapped = { ...tree, line: { clusters: 4, agents: { crunch: 1, meter: 2 } } };
+  await expect(start("c", swapped)).rejects.toThrow("tree");
+  await other.stop();
+  await until("the takeover", async () => (await call(near, far, {}).catch(() => {}))?.sum === 1);
+}, 120_000);
