@@ -30,7 +30,7 @@ export interface Later {
  * - An operation, such as a cascade, needs each agent's outcome. There the turn lasts until the promise has settled.
  *
  * @example
- * export default defineAgent({
+ * const relay = defineAgent({
  *   init: () => ({}),
  *   receive: (_, { to }: { to: string }, ctx) => later(ctx.ask(to, "status")),
  * });

@@ -42,7 +42,7 @@ export const worker = defineKind({
 
 /** The imports that examples leave out, by module. */
 const IMPORTS = {
-  "mesh-30k": `actionTool askLlm attachMesh createMesh defineAgent defineKind defineTool event isReady meshMetrics
+  "mesh-30k": `actionTool askLlm attachMesh createMesh defineAgent defineKind defineTool event isReady later meshMetrics
     ready refuse serveMesh signal table`,
   "mesh-30k/ai": "defineChat durable",
   "mesh-30k/ai/react": "chatHooks",
