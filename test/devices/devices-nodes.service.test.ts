@@ -9,7 +9,7 @@ import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { natsTransport } from "../../client/nats.ts";
 import { joinMesh } from "../../client/node.ts";
 import { connectNats } from "../../platform/nats-transport.ts";
-import { until } from "../support/mesh.ts";
+import { pause, until } from "../support/mesh.ts";
 import { startMosquitto, TASMOTA, tasmotaPlug } from "../support/mosquitto.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
@@ -262,3 +262,39 @@ testWith("nats-server", "postgresql", "mosquitto")(
   },
   240_000,
 );
+
+test("a cascade to all reaches the lamps of both nodes, and a freeze holds them all back", async () => {
+  await using server = await NatsServer.start();
+  const nats = await connect(server);
+  onTestFinished(() => nats.close());
+  const beacons = { remoteKinds: { beacon: { joinToken: JOIN_TOKEN } } };
+  const a = await startNode(server, "a2", 0, "yard", beacons);
+  const b = await startNode(server, "b2", 0, "yard", beacons);
+  await until("b has sectors", () => b.ask("sectors"), PATIENCE_MS);
+  const steps = { prepared: 0, acted: 0 };
+  const transport = natsTransport(nats, { mesh: "yard", inbox: "lamps" });
+  const common = { transport, keyStore: new Map(), connectTimeoutMs: PATIENCE_MS, onStatus() {} };
+  const flash = { prepare: () => void steps.prepared++, act: () => void steps.acted++ };
+  const links = await Promise.all(
+    Array.from({ length: LAMPS }, (_, key) =>
+      joinMesh({
+        ...common,
+        kind: "beacon",
+        key: String(key),
+        joinToken: JOIN_TOKEN,
+        actions: { flash },
+      }),
+    ),
+  );
+  onTestFinished(() => Promise.all(links.map((link) => link.close())));
+  await until("all are active", async () => (await a.ask("active")) === LAMPS, PATIENCE_MS);
+  const atMs = Date.now() + 8000;
+  const result = a.ask("cascade", ["beacon", "flash"], 8000);
+  await until("all have prepared", () => steps.prepared === LAMPS, PATIENCE_MS);
+  expect(await b.ask("freeze")).toBe(0);
+  await pause(atMs + CLOSE_MS - Date.now());
+  expect(steps.acted).toBe(0);
+  await b.ask("thaw");
+  expect(await result).toEqual({ selected: LAMPS, ready: LAMPS });
+  expect(steps).toEqual({ prepared: LAMPS, acted: LAMPS });
+}, 180_000);

@@ -99,6 +99,18 @@ test("a task without `to` goes to a device in a mesh without fixed agents", asyn
   expect((await mesh.delegate("work", PATIENT)).agent).toMatch(/^lamp:/);
 });
 
+test("priority-first runs devices with their kind's class, and names it when they miss", async () => {
+  const { mesh } = await start(FIXED, { all: true, impedanceClass: "CLASS_D_GPU" });
+  const receive = () => Promise.reject(new Error("out of memory"));
+  await new FakeDevice("broken", { receive }).connect(mesh);
+  const { phases, quorum } = await cascade(mesh, { strategy: "priority-first" });
+  expect(phases.map((phase) => [phase.class, phase.result.selected])).toEqual([
+    ["CLASS_D_GPU", 4],
+    ["CLASS_A_EDGE", 4],
+  ]);
+  expect(quorum.reason).toMatch(/^CLASS_D_GPU/);
+});
+
 test("services stay out of all, and refuse the option", async () => {
   const http = { members: { auth: "http://127.0.0.1:1" } };
   const { mesh } = await start({ remoteKinds: { lamp: {}, service: { http } } });

@@ -37,6 +37,15 @@ const actions = {
     const { unreached, isComplete } = await report;
     return { unreached, isComplete };
   },
+  async cascade(payload, inMs) {
+    const { selected, ready } = await mesh.cascade(
+      { payload, at: `in ${inMs}ms` },
+      { strategy: "parallel", windowMs: 60_000 },
+    );
+    return { selected, ready };
+  },
+  freeze: async () => (await mesh.freeze("all", { file: false })).unstopped ?? 0,
+  thaw: () => mesh.thaw(),
   call: (...call) => mesh.named.call(...call),
   revoke: (address) => mesh.devices.keys.revoke(address),
   stop: () => mesh.stop(),

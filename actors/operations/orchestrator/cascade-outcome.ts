@@ -85,8 +85,11 @@ function quorumOf(ended: readonly Ended[], counts: QuorumDecision): QuorumDecisi
 }
 
 /** The class of a phase: that of any of its agents, even if it was sent to none. */
-function classNameOf({ shares }: Gather, { topology, leftOut }: OutcomeFacts): string {
-  const { classOf, agentsPerSector } = topology;
+function classNameOf(
+  { shares }: Gather,
+  { topology, leftOut, classOf = topology.classOf }: OutcomeFacts,
+): string {
+  const { agentsPerSector } = topology;
   for (const share of shares.values())
     for (const bit of share.bits())
       return IMPEDANCE_CLASSES[classOf[share.sector * agentsPerSector + bit]].name;

@@ -30,6 +30,8 @@ import { type Skip, skipPlan } from "./skips.ts";
 
 /** What a result needs in addition to the sectors' reports. */
 export interface OutcomeFacts extends AddressView, Pick<GatherResult, "elapsedMs" | "quorumMs"> {
+  /** The class of each row, in which a device has that of its kind. Default: that of the topology. */
+  readonly classOf?: ArrayLike<number>;
   readonly windowMs: number;
   readonly thresholds: QuorumThresholds;
   /** Selected, and in no share of the operation. */

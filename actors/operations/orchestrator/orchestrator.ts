@@ -392,6 +392,7 @@ export class Orchestrator {
         const facts: OutcomeFacts = {
           topology: view.topology,
           names: view.names,
+          classOf: view.registry.class,
           windowMs: settings.windowMs,
           thresholds: settings.thresholds,
           leftOut,
