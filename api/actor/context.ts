@@ -4,7 +4,7 @@ import type { DelegateOptions, DelegationResult } from "./delegation.ts";
 import type { MeshMessage, Verb } from "./message.ts";
 import type { AgentClock, Log, Random } from "./ports.ts";
 import type { Receipt } from "./receipt.ts";
-import type { ActorRef, RoleRef, Takes, Target } from "./ref.ts";
+import type { ActorRef, RoleRef, Takes, Target, Uninferred } from "./ref.ts";
 import type { RemoteSystem } from "./remote-system.ts";
 import type { Answer } from "./result.ts";
 
@@ -228,7 +228,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
    */
   tell<M, Exact = unknown>(
     target: Target<M> & Takes<Exact>,
-    message: M & NoInfer<Exact>,
+    message: M & Uninferred<Exact>,
     options?: TellOptions,
   ): Receipt;
   /**
@@ -237,7 +237,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
    */
   ask<M, A, Exact = unknown>(
     target: Target<M, A> & Takes<Exact>,
-    message: M & NoInfer<Exact>,
+    message: M & Uninferred<Exact>,
     options?: AskOptions,
   ): Promise<Answer<A>>;
   /**

@@ -22,3 +22,6 @@ export interface Takes<Message> {
 
 /** Identifies an actor: a ref, a name such as `line-7/pump-2`, or an address such as `sector-7/cluster-4/agent-12`. */
 export type Target<Message = unknown, Answer = unknown> = ActorRef<Message, Answer> | string;
+
+/** Like `NoInfer`, which stays opaque in an intersection, so that a valid member of a union would be refused there. */
+export type Uninferred<Type> = [Type][Type extends unknown ? 0 : never];
