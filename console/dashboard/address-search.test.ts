@@ -40,3 +40,18 @@ test("every agent is found at its own position on the map", () => {
     expect(firstAgentOf(addressOfAgent(SIZE, agent), SIZE)).toBe(agent);
   }
 });
+
+test("the agents of a tree are found, suggested and shown by name", () => {
+  const tree = {
+    clusterNames: ["line-1", "office", "line-2", ""],
+    groupOf: [0, 1, 0, -1],
+    agentNames: [["gateway", "pump-1", "pump-2"], ["reader"]],
+    parts: ["line", "gateway", "pump", "office", "reader"],
+  };
+  const size = { ...SIZE, sectors: 2, tree };
+  expect(findAddress("line-2/pump-1", size)).toEqual({ address: "line-2/pump-1" });
+  expect(firstAgentOf("line-2/pump-1", size)).toBe(7);
+  expect(addressOfAgent(size, 7)).toBe("line-2/pump-1");
+  expect(suggestAddresses("li", size)).toEqual(["line-1", "line-2"]);
+  expect(suggestAddresses("office/", size)).toEqual(["office/reader"]);
+});
