@@ -73,9 +73,15 @@ function describeNext(inMs: number): string {
     : `the next is due in ${formatDuration(inMs)}`;
 }
 
+function describeAge(ageMs: number): string {
+  return ageMs < 0
+    ? `dated ${formatDuration(-ageMs)} ahead of the clock`
+    : `${formatDuration(ageMs)} old`;
+}
+
 function describeCopies({ backups, frozen, logBytes }: KeptCopies, nowMs: number): string {
   const age = (copied: { readonly newestMs: number | undefined }): string =>
-    copied.newestMs === undefined ? "none" : `${formatDuration(nowMs - copied.newestMs)} old`;
+    copied.newestMs === undefined ? "none" : describeAge(nowMs - copied.newestMs);
   return (
     `newest of ${formatNumber(backups.count)} backups: ${age(backups)}; ` +
     `newest of ${formatNumber(frozen.count)} frozen files: ${age(frozen)}; ` +

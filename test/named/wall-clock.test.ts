@@ -1,6 +1,6 @@
 // Named agents on a machine whose wall clock is set while the mesh runs, in virtual time.
 import { expect, test } from "vitest";
-import { defineKind } from "../../dist/index.js";
+import { defineAgent, defineKind } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 
 const HOUR_MS = 3_600_000;
@@ -73,4 +73,21 @@ test("a step forward does not make a question overdue", async () => {
   expect((await mesh.inbox.show(itemId)).overdue).toBe(false);
   await mesh.advance(HOUR_MS);
   expect((await mesh.inbox.show(itemId)).overdue).toBe(true);
+});
+
+test("a cascade that is resumed with a stale date acts at the date of its T", async () => {
+  let acts = 0;
+  const agent = defineAgent({ init: () => ({}), receive() {}, act: () => void acts++ });
+  const topology = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 3 };
+  const mesh = await testMesh({ agent, topology, log: "silent" });
+  mesh.cascade({ payload: "go", at: "in 15m" }).catch(() => {});
+  await mesh.advance(1000);
+  mesh.stepWallClock(-30 * DAY_MS);
+  await mesh.crash();
+  await mesh.advance(60_000);
+  mesh.stepWallClock(30 * DAY_MS);
+  await mesh.advance(10 * 60_000);
+  expect(acts).toBe(0);
+  await mesh.advance(5 * 60_000);
+  expect(acts).toBe(3);
 });

@@ -297,7 +297,7 @@ describe("a mesh whose process dies", () => {
     for (const agent of first) expect(await timesOf(agent)).toEqual([]);
   });
 
-  test("does not run an expired operation", async () => {
+  test("does not run an expired operation, and warns of it", async () => {
     runAndDie(`
       const operation = { payload: { do: "operation" }, verb: "act", at: "now" };
       mesh.scatterGather(operation, { timeoutMs: 300 }).catch(() => {});
@@ -305,9 +305,11 @@ describe("a mesh whose process dies", () => {
       await mesh.journal.flushed();
     `);
     await new Promise((resolve) => setTimeout(resolve, 250));
-    await using mesh = await start();
+    await using mesh = await start({ log: "warn" });
     expect(mesh.journal?.status().restored.operations).toBe(0);
     expect((await booksOf(mesh, 0)).operations).toEqual({});
+    const warning = mesh.logs().find(({ message }) => message.includes("its window has passed"));
+    expect(warning?.fields.unfinished).toBeGreaterThan(0);
   });
 });
 

@@ -46,15 +46,14 @@ export function attemptOf(
   wallOffsetMs: number,
 ): Attempt {
   const { operation, messageId, kind, agents, plan, arrivalMs, deadlineMs, windowMs } = journaled;
-  const { next, isDate, ready } = journaled;
+  const { next, ready } = journaled;
   const leftMs = Math.max(0, deadlineMs - nowMs);
+  // T was stored as a date, so it follows the wall clock, which may still be wrong this soon after a boot.
   // If T has passed, agents still run until the deadline, and act immediately.
   const at: OperationPlan["at"] =
-    arrivalMs > nowMs
-      ? { kind: "time", atMs: arrivalMs, ...(isDate && { wallOffsetMs }) }
-      : { kind: "now" };
-  // The deadline of a date moves with it, unless it came from a limit.
-  const movesWithT = isDate && at.kind === "time" && deadlineMs >= arrivalMs + windowMs;
+    arrivalMs > nowMs ? { kind: "time", atMs: arrivalMs, wallOffsetMs } : { kind: "now" };
+  // The deadline moves with T, unless it came from a limit.
+  const movesWithT = at.kind === "time" && deadlineMs >= arrivalMs + windowMs;
   return {
     plan: { ...plan, at, ttlMs: movesWithT ? Number.POSITIVE_INFINITY : leftMs },
     settings: planGather({ windowMs }, 0.95, leftMs),
@@ -72,7 +71,7 @@ export function attemptOf(
 export function journaledOf(
   { agents, kind, plan: { at: _, ...plan }, settings, next }: Attempt,
   operation: number,
-  { facts, arrivalMs, deadlineMs, dated }: GatherPlan,
+  { facts, arrivalMs, deadlineMs }: GatherPlan,
 ): JournaledOperation {
   const { windowMs } = settings;
   return {
@@ -83,7 +82,6 @@ export function journaledOf(
     windowMs,
     arrivalMs,
     deadlineMs,
-    ...(dated !== undefined && { isDate: true }),
     agents,
     ...(next !== undefined && { next }),
   };

@@ -16,6 +16,9 @@ import {
 import type { DeviceLists } from "./place-devices.ts";
 import type { GatherRelay, UnconfirmedEnd } from "./scatter-gather.ts";
 
+const EXPIRED =
+  "an operation was cut off by the end of the process, and its window has passed, so its unfinished agents do not act";
+
 /** The journal record of an operation: what is needed to resume it after a crash of the process. */
 export interface JournaledOperation extends Pick<CutGather, "windowMs" | "next"> {
   /** Number of its first attempt. */
@@ -27,8 +30,6 @@ export interface JournaledOperation extends Pick<CutGather, "windowMs" | "next">
   readonly arrivalMs: number;
   /** No turn begins after it, ms of the mesh clock. */
   readonly deadlineMs: number;
-  /** T follows the wall clock. */
-  readonly isDate?: true;
   /** The target agents. */
   readonly agents: Int32Array;
 }
@@ -205,13 +206,20 @@ export class OperationJournal {
       const { map, ...rest } = shifted(stored, -wallOffsetMs(this.#thread.ports.clock));
       const agents: number[] = [];
       const ready: number[] = [];
-      const end = rest.deadlineMs > nowMs ? map.length * 8 : 0;
-      for (let agent = 0; agent < end; agent++) {
+      let addressed = 0;
+      for (let agent = 0; agent < map.length * 8; agent++) {
         if ((map[agent >>> 3] & (1 << (agent & 7))) === 0) continue;
+        addressed++;
         const outcome = outcomes.get(agent);
         const isHeld = outcome === HELD && this.#mesh.acts(agent);
         if (outcome === undefined || isHeld) agents.push(agent);
         if (isHeld && states.has(agent)) ready.push(agent);
+      }
+      if (rest.deadlineMs <= nowMs && agents.length > 0) {
+        const { messageId, kind } = rest;
+        const fields = { operation: messageId, kind, addressed, unfinished: agents.length };
+        this.#thread.ports.log.warn(fields, EXPIRED);
+        agents.length = ready.length = 0;
       }
       if (agents.length > 0 || rest.next !== undefined)
         left.push({ ...rest, agents: Int32Array.from(agents), ready });

@@ -10,6 +10,8 @@ import type { Gather } from "./gather.ts";
 
 /** A worker that had a backlog for this share of the time in which agents were overdue has held them up. */
 const STALLED_SHARE = 0.8;
+/** Fewer agents than this share do not show the disk's rate. */
+const MIN_DONE_SHARE = 0.1;
 
 const CAUSES = {
   workers: "the workers were too slow or too busy",
@@ -35,7 +37,9 @@ export function withShortfall(
   const hadMs = Math.min(deadlineMs, thread.nowMs) - createdMs;
   const cause = causeOf(gather, thread);
   // The disk is not forecast, and would take the remaining states at the same rate.
-  const needMs = cause === "disk" ? (hadMs * addressed) / (addressed - silent) : forecastMs();
+  const doneShare = 1 - silent / addressed;
+  const diskMs = doneShare < MIN_DONE_SHARE ? Number.NaN : hadMs / doneShare;
+  const needMs = cause === "disk" ? diskMs : forecastMs();
   // An agent or a worker that never answered has not shown how long it needs.
   const isKnown =
     Number.isFinite(needMs) && needMs > (arrivalMs > 0 ? arrivalMs - createdMs : hadMs);
