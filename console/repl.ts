@@ -29,6 +29,9 @@ import { HISTORY_LINES, History, historyPath } from "./terminal/history.ts";
 import { styleFor } from "./terminal/style.ts";
 import { escapeControls, escapePage } from "./terminal/text-width.ts";
 
+/** Commands of which only the mesh can tell whether their argument is a name of its tree, or a stray word. */
+const TAKE_TREE_NAMES: readonly string[] = ["status", "tree", "logs"];
+
 /** Summary of a REPL session. */
 export interface ReplOutcome {
   readonly interactive: boolean;
@@ -290,6 +293,7 @@ export class Repl {
       // The address or kind is unknown, so nothing ran. The line may be a sentence instead.
       const isUnknown =
         codeOf(error) === "MESH_UNKNOWN_ACTOR" ||
+        (codeOf(error) === "CONSOLE_USAGE" && TAKE_TREE_NAMES.includes(command.name)) ||
         (codeOf(error) === "MESH_UNKNOWN_KIND" && !namesAction(this.#frontEnd.commands, line));
       if (!isUnknown || form !== "page" || !this.#dialogue.saysElse(line)) throw error;
       return this.#dialogue.take(line);

@@ -258,11 +258,19 @@ export function group(): ValueType<string> {
 /** The form of a tree's group or cluster, such as `line` or `line-7`. Only the mesh knows whether it has one. */
 const TREE_NAME = /^(?!sector-|cluster-)[A-Za-z_][\w-]*$/i;
 
+/** What {@link groupOrName} expects, for errors. */
+export const GROUP_OR_NAME = "sector-7, sector-7/cluster-4, lamp:* or lamp:porch";
+
+/** Whether {@link groupOrName} reads this text only because it may be a name of a tree. */
+export function needsTree(text: string): boolean {
+  return TREE_NAME.test(text) && !group().safeParse(text).success;
+}
+
 /** Like {@link group}, and also reads a name of a tree (`line-7`), a kind (`lamp:*`) or a named agent (`lamp:porch`). */
 export function groupOrName(): ValueType<string> {
   const place = group();
   return value(
-    "sector-7, sector-7/cluster-4, lamp:* or lamp:porch",
+    GROUP_OR_NAME,
     { type: "string" },
     (raw) =>
       place.safeParse(raw).data ??

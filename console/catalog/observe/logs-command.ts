@@ -1,6 +1,5 @@
 /** `logs`: the newest lines of the mesh's log. */
 
-import { UnknownActorError } from "../../../api/actor/errors.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { LogEntry, LogEntryLevel } from "../../../api/services/log-api.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
@@ -15,6 +14,7 @@ import {
   textOption,
 } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
+import { usageError } from "../../terminal/exit.ts";
 import { DAY_MS, formatNumber } from "../../terminal/format.ts";
 import { NAME } from "../../terminal/names.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -54,10 +54,7 @@ export const logsCommand: MeshCommand = meshCommand({
   check: ({ about }, refuse) => {
     if (about === undefined || ADDRESS.test(about) || NAME.test(about)) return;
     if (TREE_NAME.test(about)) return;
-    refuse(
-      `about: expected an address or a worker, got ${JSON.stringify(about)}; --grep searches for text`,
-      "about",
-    );
+    refuse(noAddress(about), "about");
   },
   run: ({ mesh }, { about, level = "debug", since, grep, limit }): readonly LogEntry[] => {
     const fromMs = since === undefined ? 0 : systemClock.dateMs() - since;
@@ -83,8 +80,14 @@ export const logsCommand: MeshCommand = meshCommand({
 
 /** A word that is no name of the mesh's tree was probably meant as a text to search for. */
 function checkTreeName({ topology }: Mesh, about: string): void {
-  if (indexOfAddress(topology, about) >= 0 || topology.tree?.parts.includes(about) === true) return;
-  throw new UnknownActorError(about, "an address or a worker; --grep searches for text");
+  const { tree } = topology;
+  if (tree !== undefined && (indexOfAddress(topology, about) >= 0 || tree.parts.includes(about)))
+    return;
+  throw usageError("logs", noAddress(about), "about");
+}
+
+function noAddress(about: string): string {
+  return `about: expected an address or a worker, got ${JSON.stringify(about)}; --grep searches for text`;
 }
 
 /** Matches an address, a name or a kind (`lamp:*`) in a line: sector-1 is not sector-12, nor lamp:a lamp:ab. */

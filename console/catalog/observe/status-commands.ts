@@ -1,5 +1,6 @@
 /** Commands that show the whole mesh: status, tree, top. They read only shared memory. */
 
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import {
   addressArgument,
@@ -7,7 +8,7 @@ import {
   choiceOption,
   countOption,
 } from "../../command/parameters.ts";
-import { groupOrName } from "../../command/values.ts";
+import { GROUP_OR_NAME, groupOrName, needsTree } from "../../command/values.ts";
 import { concernsOf } from "../../reports/concerns.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
 import { type NameReport, nameReport, renderNameReport } from "../../reports/name-report.ts";
@@ -30,6 +31,13 @@ import {
   topFrame,
 } from "../../reports/top-frame.ts";
 import { namedTreeOf, renderTree, type TreeNode, treeOf } from "../../reports/tree.ts";
+import { usageError } from "../../terminal/exit.ts";
+
+/** Without a tree, a plain word is wrong usage. The parser cannot tell, because it does not know the mesh. */
+function checkPlace({ topology }: Mesh, command: string, field: string, place?: string): void {
+  if (topology.tree === undefined && place !== undefined && needsTree(place))
+    throw usageError(command, `${field}: expected ${GROUP_OR_NAME}, got "${place}"`, field);
+}
 
 /** `status [target]`: the status box of the mesh, or a report on one sector or cluster. */
 export const statusCommand: MeshCommand = meshCommand({
@@ -44,6 +52,7 @@ export const statusCommand: MeshCommand = meshCommand({
   examples: ["status", "status --json", "status sector-7", "status 'service:*'"],
   changes: false,
   run: async ({ mesh }, { target }): Promise<StatusDocument | PlaceReport | NameReport> => {
+    checkPlace(mesh, "status", "target", target);
     if (target === undefined || target === "orchestrator") {
       const [kinds, concerns] = await Promise.all([kindsOf(mesh), concernsOf(mesh)]);
       return statusDocument(mesh.status(), kinds, concerns);
@@ -73,10 +82,12 @@ export const treeCommand: MeshCommand = meshCommand({
   },
   examples: ["tree", "tree sector-7 --depth 2", "tree sector-7/cluster-4"],
   changes: false,
-  run: ({ mesh }, { address, depth }): TreeNode | Promise<TreeNode> =>
-    address?.includes(":")
+  run: ({ mesh }, { address, depth }): TreeNode | Promise<TreeNode> => {
+    checkPlace(mesh, "tree", "address", address);
+    return address?.includes(":")
       ? namedTreeOf(mesh, address)
-      : treeOf(mesh, address === "orchestrator" ? undefined : address, depth ?? 1),
+      : treeOf(mesh, address === "orchestrator" ? undefined : address, depth ?? 1);
+  },
   render: renderTree,
 });
 
