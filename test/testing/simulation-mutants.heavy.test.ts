@@ -13,6 +13,8 @@ import { failingCluster, profile, simulateSmall } from "../support/simulated.ts"
 
 /** Seeds that are tried until one finds the bug. */
 const SEEDS = 30;
+/** A relay's count is in the snapshot too, so a lost snapshot would break `emitted` before the invariant under test. */
+const WITHOUT_RELAYS = { load: { ...DENSE_LOAD, relayEveryMs: 0 } };
 
 interface Mutant {
   readonly name: string;
@@ -115,6 +117,7 @@ const MUTANTS: readonly Mutant[] = [
       },
     },
     faults: { ...profile("none"), crashes: 0.2 },
+    options: WITHOUT_RELAYS,
   },
   {
     name: "a link that forgets what it has taken",
@@ -256,6 +259,7 @@ const MUTANTS: readonly Mutant[] = [
         };
       },
     },
+    options: WITHOUT_RELAYS,
   },
   {
     name: "a report that counts an agent that has not answered",
