@@ -182,7 +182,6 @@ test("the manual's service for SD cards keeps its data through a restart and a r
     );
     const [stopper, ...stop] = wordsOf("ExecStop");
     execFileSync(stopper, stop, options);
-    service.kill("SIGTERM");
     expect((await exited)[0]).toBe(0);
     return answer;
   }
