@@ -625,6 +625,7 @@ test("the commands of the guide page do what it says", async () => {
 test.each([
   ["commas", 'email,name,credit\nada@a.test,"Löve; Ada, Lady",12.50\n\n'],
   ["a BOM and semicolons", '\ufeffemail;name;credit\r\nada@a.test;"Löve; Ada, Lady";12,50\r\n'],
+  ["mixed line ends", 'email;name;credit\r\nAda@A.test;"Löve; Ada, Lady";12,50\n;;\r'],
   ["capitals and spaces", 'Email;Name ; Credit\n ada@a.test ;"Löve; Ada, Lady"; 12,50\n'],
   [
     "a title above the header",
@@ -651,13 +652,16 @@ test.each([
       key: "ada@a.test",
       state: { name: "Löve; Ada, Lady", creditCents: 1250 },
     });
+    expect(await shell(": > empty.jsonl; npx mesh-30k import empty.jsonl")).toContain(
+      "Warning: the file has no agents",
+    );
     await expect(shell("npx mesh-30k import members.csv")).rejects.toThrow(/looks like CSV/);
     expect(await shell("npx mesh-30k import short.jsonl --dry-run")).toMatch(
       /MESH_FIELD_MISSING: member has creditCents/,
     );
     writeFileSync(join(directory, "members.csv"), csv.replace("\ufeff", ""), "latin1");
-    await expect(shell("node convert.js")).rejects.toThrow(/ERR_ENCODING_INVALID_ENCODED_DATA/);
-    writeFileSync(join(directory, "members.csv"), csv.replace("ada@a.test", ""));
+    await expect(shell("node convert.js")).rejects.toThrow(/it is not UTF-8; save it again/);
+    writeFileSync(join(directory, "members.csv"), csv.replace(/ada@a.test/i, ""));
     await expect(shell("node convert.js")).rejects.toThrow(
       /row \d: Löve; Ada, Lady, .* has no email/,
     );
@@ -671,6 +675,12 @@ test.each([
   ["email;name;credit\na@a.test;A;1\n\nTotal;;1\n", 'row 4: "Total" is no email address'],
   ["email;name;credit\na@a.test;A;1\n;Total;1\n", "row 3: Total, 1 has no email"],
   ["Members\nemail;credit\na@a.test;1\n", "row 2: the column name is missing"],
+  [
+    "a@x.de,Ada,1\nb@x.de,Bob,2\nEmail,Name,Credit\nz@x.de,Zed,5\n",
+    "row 1: it is above the header in row 3",
+  ],
+  ["email,name,credit,Credit\na@x.de,A,1,2\n", "row 1: the column credit is there twice"],
+  ["email,name,credit\na@x.de,A,1\nA@x.de,B,2\n", "row 3: A@x.de is also in row 2"],
   ["mail;name;credit\na@a.test;A;1\n", "no row has the column email"],
   ["email,name,credit\na@a.test,A,12,50\n", "row 2: it has 4 cells instead of 3"],
   ["email;name;credit\na@a.test;A;1.200,00\n", 'row 2: a@a.test has the credit "1.200,00"'],
@@ -681,6 +691,6 @@ test.each([
     "members.csv": csv,
   });
   symlinkSync(join(ROOT, "node_modules/papaparse"), join(directory, "node_modules/papaparse"));
-  const stderr = expect.stringContaining(`Error: ${error}`);
+  const stderr = expect.stringMatching(`^members.csv: ${error}.*\n$`);
   expect(await node("convert.js")).toEqual({ code: 1, stdout: "", stderr });
 });
