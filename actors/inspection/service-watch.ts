@@ -7,6 +7,7 @@ export interface ProbedHealth
     | "probeStatus"
     | "closesAtOnce"
     | "containerState"
+    | "exitCode"
     | "lastRestart"
     | "isSuspect"
     | "isGivenUp"
@@ -26,7 +27,7 @@ export interface ServiceWatch {
   notDown(): Iterable<string>;
   /** Whether the service is down, has a restart command, and is not under maintenance. */
   isRestartable(name: string): boolean;
-  /** Runs the command, and waits for the service. Never rejects. */
+  /** Runs the command if the service is restartable, and waits for the service. Never rejects. */
   restart(name: string): Promise<ServiceRepair>;
 }
 

@@ -29,6 +29,8 @@ export class MockContainer {
   restartPolicy = "no";
   /** `stop_grace_period`, in seconds. */
   stopTimeout: number | undefined;
+  /** `stop_signal`, which only its inspection shows. */
+  stopSignal: string | undefined;
   /** A job of `docker compose run`. */
   isOneOff = false;
   exitCode = 0;
@@ -204,6 +206,7 @@ export class MockContainer {
       Config: {
         Env: [`PASSWORD=${CONTAINER_SECRET}`],
         Labels: this.labels(),
+        StopSignal: this.stopSignal,
         StopTimeout: this.stopTimeout,
       },
       HostConfig: { RestartPolicy: { Name: this.restartPolicy } },

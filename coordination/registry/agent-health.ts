@@ -49,6 +49,8 @@ export interface AgentHealth {
   readonly closesAtOnce?: true;
   /** Its container is neither up nor down: its health check has not passed yet, or it was stopped on purpose. */
   readonly containerState?: "starting" | "stopped";
+  /** The code with which its stopped container has ended. */
+  readonly exitCode?: number;
   /** Its service is still up, but has failed its latest probe. */
   readonly isSuspect?: true;
   /** The latest run of its service's restart command. */

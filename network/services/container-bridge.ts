@@ -9,7 +9,6 @@ import { defined } from "../../coordination/primitives/values.ts";
 import type { Enrolment } from "../../named/groups/kind-selections.ts";
 import type { MemberSettings } from "../../named/remote/protocol.ts";
 import { withinMs } from "../../platform/promises.ts";
-import type { CommandEnd } from "../../platform/run-command.ts";
 import type { LocalDevices } from "../devices/hub/hub.ts";
 import { DEFAULT_MAX_DEVICES } from "../devices/limits.ts";
 import { type ServiceBridgePorts, START_MS, STOP_MS, TICK_MS } from "./bridge.ts";
@@ -19,7 +18,7 @@ import { type DockerSettings, exceptedNames } from "./docker-options.ts";
 import { KindSupervisor } from "./kind-supervisor.ts";
 import type { MemberSource } from "./member-source.ts";
 import { MAX_COMMAND_MS } from "./restart-policy.ts";
-import { type Findings, SupervisedService } from "./supervised-service.ts";
+import { type Findings, type RestartEnd, SupervisedService } from "./supervised-service.ts";
 
 /** After an event, the next poll waits this long for the others of the same cause, ms. */
 const GATHER_MS = 500;
@@ -134,9 +133,11 @@ export class ContainerBridge implements MemberSource {
     };
   }
 
-  remarksOn(name: string): { containerState?: "starting" | "stopped" } {
-    const is = this.#agents.get(name)?.verdict.is;
-    return is === "starting" || is === "stopped" ? { containerState: is } : {};
+  remarksOn(name: string): ReturnType<MemberSource["remarksOn"]> {
+    const { verdict, id = "" } = this.#agents.get(name) ?? {};
+    if (verdict?.is === "starting") return { containerState: "starting" };
+    if (verdict?.is !== "stopped") return {};
+    return { containerState: "stopped", ...defined({ exitCode: this.#lives.get(id)?.exitCode }) };
   }
 
   isInUse(name: string): boolean {
@@ -319,7 +320,7 @@ export class ContainerBridge implements MemberSource {
   }
 
   /** Looks again first, because a restart would also start a container that its owner has just stopped. */
-  async #restart(agent: ContainerAgent, isManual: boolean): Promise<CommandEnd> {
+  async #restart(agent: ContainerAgent, isManual: boolean): Promise<RestartEnd> {
     const { id } = agent;
     agent.isCurrent = false;
     if (!isManual) {
@@ -334,6 +335,7 @@ export class ContainerBridge implements MemberSource {
     life?.noteRestart();
     const stopMs = Math.min(life?.stopTimeoutMs ?? 0, MAX_STOP_MS);
     const end = await this.#engine.restart(id, stopMs + MAX_COMMAND_MS);
+    if (end.isRefused) life?.noteRefusedRestart();
     agent.isRestarting = agent.isCurrent = false;
     return end;
   }

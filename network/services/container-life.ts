@@ -6,12 +6,13 @@ import type { Remedy } from "./supervised-service.ts";
 
 /** Docker restarts a container "again and again" after this many early or failed ends within {@link STABLE_MS}. */
 const LOOP_ENDS = 3;
-/** SIGHUP, SIGUSR1 and SIGUSR2, which ask a server to reload. Any other signal may be an image's signal to stop. */
-const RELOAD_SIGNALS = [1, 10, 12];
+const [SIGKILL, SIGTERM] = [9, 15];
+/** A container has died of a signal only if it has ended this soon after it, ms. */
+const SIGNAL_MS = 5000;
 /** A process that a signal has killed has this exit code, plus the signal's number. */
 const KILLED = 128;
 /** The exit codes of SIGKILL and SIGTERM. */
-const STOP_CODES = [KILLED + 9, KILLED + 15];
+const STOP_CODES = [KILLED + SIGKILL, KILLED + SIGTERM];
 /** A container that has stopped is inspected at every so many lists, because a failed start shows in no event and no list. */
 const LISTS_PER_RECHECK = 12;
 
@@ -42,10 +43,13 @@ export class ContainerLife {
   #listsSinceDetails = 0;
   /** When it was last asked to stop, since its start. */
   #askedMs: number | undefined;
-  #lastSignal = Number.NaN;
+  /** When each signal was last sent to it, since its start. */
+  readonly #signals = new Map<number, number>();
   #isOutOfMemory = false;
   /** The mesh has asked for its restart, and it has not started since. */
   #isRestarting = false;
+  /** The engine has answered that request with an error. */
+  #isRestartRefused = false;
   /** Its end has been seen as an event. */
   #hasDied = false;
   /** Its latest unasked ends that were early or failed, oldest first. */
@@ -72,9 +76,20 @@ export class ContainerLife {
     return this.#details?.stopTimeoutMs;
   }
 
+  /** Undefined unless it has ended. */
+  get exitCode(): number | undefined {
+    const { state, exitCode } = this.#details ?? this.#listed ?? {};
+    return state === "exited" ? exitCode : undefined;
+  }
+
   /** The mesh restarts it, so the request to stop that follows is not its owner's. */
   noteRestart(): void {
     this.#isRestarting = true;
+  }
+
+  /** The restart has failed, which may have left it stopped. */
+  noteRefusedRestart(): void {
+    this.#isRestartRefused = this.#hasNews = true;
   }
 
   noteEvent({ action, signal, exitCode }: ContainerEvent, nowMs: number): void {
@@ -83,8 +98,8 @@ export class ContainerLife {
       this.startedMs = nowMs;
       this.#noteStart();
     } else if (action === "oom") this.#isOutOfMemory = true;
-    else if (action === "kill" && RELOAD_SIGNALS.includes(signal)) this.#lastSignal = signal;
-    else if (action === "kill" || action === "stop") this.#noteAsked(nowMs);
+    else if (action === "kill") this.#noteSignal(signal, nowMs);
+    else if (action === "stop") this.#noteAsked(nowMs);
     else if (action === "die") this.#noteDeath(exitCode, nowMs);
   }
 
@@ -132,7 +147,10 @@ export class ContainerLife {
       const how = state === "restarting" ? endOf(details) : "exited";
       this.#ends = Array(LOOP_ENDS).fill({ atMs: nowMs, how });
     }
+    const isFirst = this.#details === undefined;
     this.#details = details;
+    // Only now is its signal to stop known.
+    if (isFirst) for (const [signal, atMs] of this.#signals) this.#noteSignal(signal, atMs);
     this.#listsSinceDetails = 0;
   }
 
@@ -142,9 +160,9 @@ export class ContainerLife {
    */
   noteFailedInspection(listed: ListedContainer, nowMs: number): void {
     const { state, error = "", restartCount = 0, health } = this.#details ?? {};
-    const { isPermanent, stopTimeoutMs } = this.#details ?? {};
+    const { isPermanent, stopTimeoutMs, stopSignal } = this.#details ?? {};
     const kept = {
-      ...defined({ isPermanent, stopTimeoutMs }),
+      ...defined({ isPermanent, stopTimeoutMs, stopSignal }),
       health: listed.health ?? (state === listed.state ? health : undefined),
       error: state === listed.state ? error : "",
       restartCount: listed.state === "restarting" ? Math.max(1, restartCount) : restartCount,
@@ -160,6 +178,12 @@ export class ContainerLife {
     if (details === undefined || state === "paused") return STOPPED;
     if (details.error && (details.isPermanent || this.#hasRun || openReason !== undefined))
       return { is: "down", failure: `could not start: ${details.error}`, remedy: "heal" };
+    if (this.isAskedToStop && this.#isRestartRefused)
+      return {
+        is: "down",
+        failure: "was stopped for a restart, and did not start",
+        remedy: "heal",
+      };
     if (this.isAskedToStop) return STOPPED;
     const isOutOfMemory = details.isOutOfMemory === true || this.#isOutOfMemory;
     const failure = endOf({ ...details, isOutOfMemory });
@@ -175,6 +199,8 @@ export class ContainerLife {
   #whileRunning(nowMs: number): Verdict {
     // It has ignored the signal.
     if (nowMs - (this.#askedMs ?? nowMs) > STABLE_MS) this.#askedMs = undefined;
+    if (this.#isRestartRefused && !this.isAskedToStop)
+      this.#isRestarting = this.#isRestartRefused = false;
     const loop = this.#loop(nowMs);
     if (loop !== undefined) {
       this.#crash = undefined;
@@ -223,9 +249,16 @@ export class ContainerLife {
 
   #noteStart(): void {
     this.#askedMs = undefined;
-    this.#lastSignal = Number.NaN;
+    this.#signals.clear();
     this.#hasRun = true;
-    this.#hasDied = this.#isOutOfMemory = this.#isRestarting = false;
+    this.#hasDied = this.#isOutOfMemory = this.#isRestarting = this.#isRestartRefused = false;
+  }
+
+  /** Other signals ask it to reload or to dump its threads. An event that names none counts as a request to stop. */
+  #noteSignal(signal: number, atMs: number): void {
+    this.#signals.set(signal, atMs);
+    const stopSignal = this.#details && (this.#details.stopSignal ?? SIGTERM);
+    if (Number.isNaN(signal) || signal === SIGKILL || signal === stopSignal) this.#noteAsked(atMs);
   }
 
   #noteAsked(nowMs: number): void {
@@ -236,7 +269,8 @@ export class ContainerLife {
 
   #noteDeath(exitCode: number, nowMs: number): void {
     this.#hasDied = this.#hasRun = true;
-    if (exitCode === KILLED + this.#lastSignal) this.#noteAsked(nowMs);
+    const signalMs = this.#signals.get(exitCode - KILLED) ?? Number.NEGATIVE_INFINITY;
+    if (nowMs - signalMs <= SIGNAL_MS) this.#noteAsked(nowMs);
     const isEarly = nowMs - (this.startedMs ?? Number.NEGATIVE_INFINITY) < this.#bootMs;
     const hasFailed = exitCode !== 0 || this.#isOutOfMemory;
     if (this.isAskedToStop || !(hasFailed || isEarly)) return;

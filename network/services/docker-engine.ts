@@ -8,10 +8,12 @@
 import { Agent, type IncomingMessage, request } from "node:http";
 import { createInterface } from "node:readline";
 import { text as textOf } from "node:stream/consumers";
+import { stripVTControlCharacters } from "node:util";
 import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
 import { connectionProblem } from "../../platform/http/http-retry.ts";
-import type { CommandEnd } from "../../platform/run-command.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
+import { signalNumber } from "./signals.ts";
+import type { RestartEnd } from "./supervised-service.ts";
 
 /** Leaves out the three events that each run of a health check causes. */
 const EVENT_FILTER = {
@@ -29,8 +31,8 @@ const EVENT_FILTER = {
     "health_status",
   ],
 };
-/** Characters that are kept of a check's output, or of an error. */
-const MAX_TEXT = 200;
+/** Characters that are kept of a check's output, and of an error, whose end must fit into an agent's last error. */
+const [MAX_OUTPUT, MAX_ERROR] = [200, 140];
 const [FORBIDDEN, NOT_FOUND] = [403, 404];
 const PING = "/_ping";
 /** The restart policies of a container that is meant to run all the time. */
@@ -40,6 +42,9 @@ const NOT_RUN_CODES = [-1, 126, 127];
 const TIMED_OUT = /^(Health check exceeded timeout|timed out starting health check)/;
 /** What a shell prints for a missing program. After `|| exit 1`, only this shows it. */
 const SHELL_NOT_FOUND = /^(\S*\/)?(ba)?sh: .*: (command )?not found$/m;
+/** What crun, runc and Podman print for a program that is missing or not executable. Podman records the exit code 1 for it. */
+const RUNTIME_NOT_FOUND =
+  /executable file (`.*` )?not found|OCI runtime attempted to invoke a command|OCI (runtime )?permission denied/;
 /** The heading and the rows of the progress meter that `curl` prints without `-s`. */
 const CURL_METER = /^ *% Total .*\n *Dload .*$|\r[ \d.:kMGTdh-]{70,80}/gm;
 const FIXES: Readonly<Record<string, string>> = {
@@ -81,6 +86,8 @@ export interface ContainerDetails extends Pick<ListedContainer, "state" | "healt
   readonly isPermanent?: boolean;
   /** How long the engine lets it stop, ms; Infinity without a limit, and absent for the engine's default. */
   readonly stopTimeoutMs?: number;
+  /** The number of the signal that asks it to stop; undefined for the default, SIGTERM. */
+  readonly stopSignal?: number | undefined;
 }
 
 /** Something that has happened to a container. */
@@ -159,13 +166,15 @@ export class DockerEngine {
       health: health || undefined,
       exitCode: Number(state.ExitCode),
       isOutOfMemory: state.OOMKilled === true,
-      error: oneLine(state.Error).slice(0, MAX_TEXT).toWellFormed(),
+      error: endOfText(state.Error, MAX_ERROR),
       restartCount,
       failingStreak,
-      checkOutput: endOfOutput(String(output)),
+      checkOutput: endOfText(String(output).replace(CURL_METER, " "), MAX_OUTPUT),
       isCheckBroken:
         (NOT_RUN_CODES.includes(checkCode) && !TIMED_OUT.test(output)) ||
-        SHELL_NOT_FOUND.test(output),
+        SHELL_NOT_FOUND.test(output) ||
+        RUNTIME_NOT_FOUND.test(output),
+      stopSignal: signalNumber(config?.StopSignal),
       isPermanent: PERMANENT_POLICIES.includes(host?.RestartPolicy?.Name),
       ...(typeof stopS === "number" && {
         stopTimeoutMs: stopS < 0 ? Number.POSITIVE_INFINITY : stopS * 1000,
@@ -174,10 +183,10 @@ export class DockerEngine {
   }
 
   /** Restarts a container, or starts one that does not run. Success counts as exit code 0. Never rejects. */
-  restart(id: string, timeoutMs: number): Promise<CommandEnd> {
+  restart(id: string, timeoutMs: number): Promise<RestartEnd> {
     return this.#ask("POST", `/containers/${id}/restart`, timeoutMs).then(
       () => ({ exitCode: 0, output: "" }),
-      (error: Error) => ({ error: error.message, output: "" }),
+      ({ message, status }) => ({ error: message, output: "", isRefused: status !== undefined }),
     );
   }
 
@@ -245,7 +254,7 @@ export class DockerEngine {
       const statusCode = body.statusCode as number;
       if (statusCode < 300) return await read(body);
       status = statusCode;
-      const said = oneLine(Object(parseJson(await textOf(body))).message).slice(0, MAX_TEXT);
+      const said = endOfText(Object(parseJson(await textOf(body))).message, MAX_ERROR);
       const why =
         status === FORBIDDEN ? this.#refusal(method, sent, said) : `it answered ${status} ${said}`;
       throw new Error(why.trim().toWellFormed());
@@ -260,14 +269,10 @@ export class DockerEngine {
   }
 }
 
-function oneLine(text: unknown): string {
-  return String(text ?? "")
+/** The end of a text, where programs and Docker put the cause, as one line without colours. */
+function endOfText(text: unknown, maxLength: number): string {
+  const line = stripVTControlCharacters(String(text ?? ""))
     .replace(/\s+/g, " ")
     .trim();
-}
-
-/** The end of a check's output, where programs print their error. */
-function endOfOutput(output: string): string {
-  const line = oneLine(output.replace(CURL_METER, " "));
-  return (line.length > MAX_TEXT ? `…${line.slice(1 - MAX_TEXT)}` : line).toWellFormed();
+  return (line.length > maxLength ? `…${line.slice(1 - maxLength)}` : line).toWellFormed();
 }

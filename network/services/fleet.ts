@@ -235,9 +235,14 @@ export class ServiceFleet implements ServiceWatch {
     const { clock, later } = this.#ports;
     const bridge = this.bridges.get(kindOfName(name));
     const service = bridge?.supervisor.services.get(name);
-    const end = service && (await bridge?.supervisor.restartNow(service));
-    if (bridge === undefined || service === undefined || end === undefined)
-      return { hasRun: false };
+    if (bridge === undefined || service === undefined) return { hasRun: false };
+    if (service.member.restart && service.health.remedy === "none" && !service.restarting)
+      return {
+        hasRun: false,
+        problem: "is unreachable, and was not restarted, because that would not help now",
+      };
+    const end = service.isRestartable ? await bridge.supervisor.restartNow(service) : undefined;
+    if (end === undefined) return { hasRun: false };
     if (end.exitCode !== 0)
       return {
         hasRun: false,

@@ -10,7 +10,9 @@ export interface MemberSource {
   /** Resolves when each member has a row, and those that answer promptly are up. */
   open(): Promise<void>;
   /** What listings add to a member's state. */
-  remarksOn(name: string): Pick<ProbedHealth, "probeStatus" | "closesAtOnce" | "containerState">;
+  remarksOn(
+    name: string,
+  ): Pick<ProbedHealth, "probeStatus" | "closesAtOnce" | "containerState" | "exitCode">;
   /** Whether a member is up, and its agent is online. */
   isInUse(name: string): boolean;
   /** After the stop: resolves when its records are up to date, or the store takes too long. */

@@ -53,10 +53,13 @@ export interface Findings {
   readonly isStopped?: boolean;
 }
 
+/** How a restart has ended. `isRefused`: the engine has answered with an error, which is an alert of its own. */
+export type RestartEnd = CommandEnd & { readonly isRefused?: boolean };
+
 /** How one member is restarted. */
 export interface RestartSettings {
   /** Undefined if it never is. Never rejects. */
-  readonly restart: ((isManual: boolean) => Promise<CommandEnd>) | undefined;
+  readonly restart: ((isManual: boolean) => Promise<RestartEnd>) | undefined;
   readonly startupMs: number;
 }
 
@@ -149,18 +152,22 @@ export class SupervisedService {
     const { log, wallMs } = this.#ports;
     const run = this.member.restart as NonNullable<RestartSettings["restart"]>;
     const { startMs } = this.log.open ?? this.#beginOutage(false);
+    const before = this.log.open?.restarts.at(-1);
     const begun: ServiceRestart = { atMs: Math.round(wallMs()), ...(isManual && { isManual }) };
     // Before the command, so that a crash of the mesh does not reset the count.
     this.log.update(startMs, ({ restarts }) => ({ restarts: withRestart(restarts, begun) }));
     log.warn({ service: this.name }, "restarting a service");
     const end = await run(isManual);
-    const { output, ...outcome } = end;
+    const { output, isRefused, ...outcome } = end;
     const level = end.exitCode === 0 ? "info" : "warn";
     log[level]({ service: this.name, ...end }, "the restart command of a service has ended");
     this.postpone();
     this.log.update(startMs, ({ restarts }) => ({
       restarts: restarts.map((each) => (each === begun ? { ...begun, ...outcome } : each)),
     }));
+    const alarm = this.#isReleased || this.isUnderMaintenance ? undefined : this.#alarm;
+    if (alarm !== undefined && isRefused && end.error !== before?.error)
+      this.#raise(alarm, `is still down, and Docker did not restart it: ${end.error}`);
     return end;
   }
 
@@ -220,8 +227,10 @@ export class SupervisedService {
     }
     const { level, sinceMs } = this.#alarm as ServiceAlarm;
     if (!isGivenUp && !givesUp) return void this.#keepListed(`is down: ${failure}`);
-    const last = describeRestartEnd(this.lastRestart);
-    const text = `is given up after ${MAX_RESTARTS} restarts (the last: ${last}): ${failure}`;
+    const { lastRestart } = this;
+    const last =
+      lastRestart?.exitCode === 0 ? "" : ` (the last: ${describeRestartEnd(lastRestart)})`;
+    const text = `is given up after ${MAX_RESTARTS} restarts${last}: ${failure}`;
     if (level === "down") this.#raise({ level: "given up", sinceMs }, text);
     else this.#keepListed(text);
   }

@@ -78,9 +78,7 @@ export async function heal(
   }
 
   async function restartServices({ findings }: Diagnosis): Promise<void> {
-    const down = findings.filter(
-      ({ problem, remedy }) => problem === "unreachable" && remedy === "restart",
-    );
+    const down = findings.filter(({ problem }) => problem === "unreachable");
     await Promise.all(
       down.map(async ({ subject }) => {
         const { hasRun, problem } = (await ports.status.services?.restart(subject)) ?? {};

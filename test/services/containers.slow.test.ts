@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CONTAINER_SECRET, MockDocker } from "../../bench/harness/mock-docker.ts";
 import { readConfig } from "../../console/cli/start/config.ts";
+import { outagesCommand } from "../../dist/console/catalog/observe/outages-command.js";
 import { healthOf } from "../../dist/console/reports/health.js";
 import { readRemoteKinds } from "../../runtime/config/remote-kinds.ts";
 import { createMesh, until } from "../support/mesh.ts";
@@ -14,6 +15,8 @@ import { temporaryDirectory } from "../support/named.ts";
 import { ROOT } from "../support/project.ts";
 import { consoleOf, fileOf } from "../support/snippets.ts";
 import { Terminal } from "../support/terminal.ts";
+
+const PLAIN = { red: String, bold: String, dim: String };
 
 async function mockEngine() {
   const engine = await new MockDocker(join(temporaryDirectory(), "docker.sock")).start();
@@ -110,6 +113,9 @@ test("three restarts are the last, and one that fails is no stop", async () => {
     return fleet.alerts.some((text) => text.includes("db is given up"));
   });
   await fleet.shows({ db: "unreachable", web: "unreachable" });
+  expect(fleet.alerts).toContain(
+    "firing container:db is given up after 3 restarts: its health check fails: no",
+  );
   expect(fleet.restarted().sort()).toEqual(["db", "db", "db", "web"]);
   expect((await fleet.mesh.why("container:web")).health.lastError.message).toMatch(
     /could not start: port/,
@@ -255,8 +261,12 @@ test("a check that cannot be run only alerts, and one that times out restarts", 
     ],
     shell: [127, "/bin/sh: 1: curl: not found\n"],
     masked: [1, "/bin/sh: curl: not found\n"],
+    crun: [1, "crun: executable file `curl` not found in $PATH: No such file or directory"],
+    runc: [1, 'runc: exec failed: exec: "curl": executable file not found in $PATH'],
     hung: [-1, "Health check exceeded timeout (30s)"],
   };
+  // With more than half of them down, none would be restarted.
+  for (const name of Object.keys(checks)) engine.create(`beside-${name}`).start();
   const containers = Object.keys(checks).map((name) => withCheck(engine, name).check());
   const fleet = await watch(engine);
   for (const each of containers) {
@@ -266,7 +276,7 @@ test("a check that cannot be run only alerts, and one that times out restarts", 
   await until("a restart", () => fleet.restarted().length > 0);
   await fleet.polls(8);
   expect(fleet.restarted()).toEqual(["hung"]);
-  expect(fleet.alerts.filter((text) => text.includes("check cannot be run"))).toHaveLength(3);
+  expect(fleet.alerts.filter((text) => text.includes("check cannot be run"))).toHaveLength(5);
 });
 
 test("a restart waits for the container's time to stop, and the alert lasts even beyond it", async () => {
@@ -319,7 +329,7 @@ test("an alert has the end of a check's output, without curl's progress meter", 
     "                                 Dload  Upload   Total   Spent    Left  Speed\n" +
     "\r  0     0    0     0    0     0      0      0 --:--:-- --:--:-- --:--:--     0";
   web.check(`${meter}curl: (7) Failed to connect\n`);
-  talker.check(`${"checking\n".repeat(100)}disk is full\n`);
+  talker.check(`${"checking\n".repeat(100)}\x1b[31mdisk is full\x1b[0m\n`);
   await fleet.hasAlerts(2);
   expect(fleet.alerts.toSorted()).toEqual([
     expect.stringMatching(/fails: ….* checking disk is full$/),
@@ -338,6 +348,15 @@ test("a proxy that admits only versioned paths works, and a refused request is n
   await expect
     .poll(async () => (await fleet.outages("db"))[0]?.restarts[0]?.error)
     .toMatch(/403 to POST \/v1\.45\/containers\/ID\/restart/);
+  await until("it is given up", () => fleet.alerts.at(-1).includes("given up"));
+  expect(fleet.alerts).toHaveLength(3);
+  expect(fleet.alerts[1]).toMatch(/^firing .* Docker did not restart it: it answered 403/);
+  const outages = await fleet.outages("db");
+  expect(outagesCommand.render({ outages, total: 1, nowMs: Date.now() }, PLAIN)).toMatch(
+    /3, failed, given up +its health check fails: no; the last restart: it answered 403/,
+  );
+  db.stop();
+  await fleet.shows({ db: "stopped" });
 });
 
 test("with Podman, whose list has no health, a check counts without an event", async () => {
@@ -554,6 +573,71 @@ test("start and health point out a name in except that no container has", async 
   const said = await startAndRun({ socket: engine.socket, except }, "health");
   expect(said).toContain('restarts none; except lists "postgress", but no container');
   expect(said).toContain('health check; except lists "postgress", but no container');
+});
+
+test.each([
+  ["heal container:old", /container:old is stopped, and heal starts only/],
+  ["heal container:* --dry-run", /container:old is stopped/],
+  ["heal container:bare", /container:bare is unreachable, and was not restarted, .*cannot be run/],
+  ["why container:old", /Its container exited with code 3/],
+])("%s says what is true of a container that gets no restart", async (line, expected) => {
+  const engine = await mockEngine();
+  engine.create("old").start().exit(3);
+  withCheck(engine, "bare").check("sh: curl: not found");
+  const said = await startAndRun({ socket: engine.socket, restart: true }, line).catch(
+    ({ stdout, stderr }) => stdout + stderr,
+  );
+  expect(said).toMatch(expected);
+  expect(said).not.toContain("nothing to heal");
+});
+
+test("only its signal to stop, or one that it dies of, is a request to stop", async () => {
+  const engine = await mockEngine();
+  const [java, sick, nginx, init, interrupted] = [
+    "java",
+    "sick",
+    "nginx",
+    "init",
+    "interrupted",
+  ].map((name) => withCheck(engine, name).check());
+  nginx.stopSignal = "SIGQUIT";
+  init.stopSignal = "SIGRTMIN+3";
+  // So it is first inspected after its end.
+  nginx.age = "2 hours";
+  const fleet = await watch(engine, { restart: false });
+  java.kill(3).exit(139);
+  sick.kill(28).check("no");
+  nginx.kill(3).exit(1);
+  init.kill(37).exit(1);
+  interrupted.kill(2).exit(130);
+  await fleet.shows({
+    java: "unreachable",
+    sick: "unreachable",
+    nginx: "stopped",
+    init: "stopped",
+    interrupted: "stopped",
+  });
+  expect(fleet.alerts).toHaveLength(2);
+});
+
+test("a restart that leaves a container dead alerts at once, with the end of Docker's error", async () => {
+  const engine = await mockEngine();
+  const [web, mute] = ["web", "mute"].map((name) => withCheck(engine, name).check());
+  const fleet = await watch(engine);
+  web.startError = `driver failed programming external connectivity on endpoint web (${web.id}): Error starting userland proxy: listen tcp4 0.0.0.0:8080: bind: address already in use`;
+  web.check("no");
+  // Its failure shows only in the answer.
+  mute.start = () => ({ error: "failed" });
+  mute.check("no");
+  await fleet.hasAlerts(4);
+  await fleet.polls();
+  await fleet.shows({ web: "unreachable", mute: "unreachable" });
+  expect(fleet.alerts).toContainEqual(
+    expect.stringMatching(/web is still down, .* 500 .*address already in use$/),
+  );
+  expect((await fleet.mesh.why("container:web")).health.lastError.message).toMatch(
+    /^could not start: .*address already in use$/,
+  );
 });
 
 test("say in --run interprets a sentence for the mesh that has been started", async () => {

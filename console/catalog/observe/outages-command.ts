@@ -87,18 +87,25 @@ function renderOutages({ outages, total, nowMs }: OutagesReport, style: Style): 
         ? style.red(`${formatDuration(Math.max(0, nowMs - startMs))} so far`)
         : formatDuration(endMs - startMs),
     RESTARTS: restartsOf,
-    REASON: ({ reason, isMaintenance }) =>
-      escapeControls(isMaintenance ? `(maintenance) ${reason}` : reason),
+    REASON: reasonOf,
   });
   const left = total - outages.length;
   return present([table, left > 0 && `and ${formatNumber(left)} older ones (--limit)`]).join("\n");
+}
+
+/** Has a restart's error too, because a long text would widen any column but the last. */
+function reasonOf({ reason, isMaintenance, restarts }: ServiceOutage): string {
+  const error = restarts.at(-1)?.error;
+  return escapeControls(
+    `${isMaintenance ? "(maintenance) " : ""}${reason}${error ? `; the last restart: ${error}` : ""}`,
+  );
 }
 
 function restartsOf({ restarts, isGivenUp }: ServiceOutage): string {
   const last = restarts.at(-1);
   return present([
     `${restarts.length}`,
-    last && last.exitCode !== 0 && escapeControls(describeRestartEnd(last)),
+    last && last.exitCode !== 0 && (last.error ? "failed" : describeRestartEnd(last)),
     isGivenUp && "given up",
   ]).join(", ");
 }

@@ -153,6 +153,7 @@ function healthLines(health: AgentHealth): string[] {
     health;
   return present([
     downReason && `- Down: ${downReason} since ${formatMoment(stateSinceMs)}`,
+    health.exitCode !== undefined && `- Its container exited with code ${health.exitCode}`,
     isFailing && "- Failing: most of its recent answers were errors",
     lastError &&
       `- Last error, at ${formatMoment(lastError.atMs)}: ${escapeControls(lastError.message)}`,

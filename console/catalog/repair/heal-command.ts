@@ -1,5 +1,6 @@
 /** `heal`: finds problems, reports its plan, repairs them, and checks the result. */
 
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { HealFinding, HealRemedy, HealResult } from "../../../api/services/heal-api.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
@@ -10,7 +11,20 @@ import type { Style } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
 /** What was done. With `--dry-run`, the plan and the operations it would affect. */
-type Healing = HealResult & Partial<OperationsMet>;
+type Healing = HealResult &
+  Partial<OperationsMet> & { readonly leftAlone?: readonly IdleContainer[] };
+
+/** A container that is neither up nor down, so it is no finding, and not healthy either. */
+interface IdleContainer {
+  readonly subject: string;
+  readonly state: keyof typeof IDLE_STATES;
+}
+
+const IDLE_STATES = {
+  starting: "is starting: its health check has not passed yet",
+  stopped:
+    "is stopped, and heal starts only a container that it has seen fail: use docker start, or docker unpause",
+};
 
 /** Maximum findings and failures shown in the text report. */
 const SHOWN = 20;
@@ -52,10 +66,12 @@ export const healCommand: MeshCommand = meshCommand({
   examples: ["heal auto --dry-run", "heal sector-12", "heal sector-7/cluster-4", "heal worker-1"],
   changes: true,
   run: async ({ mesh, tell }, { target, dryRun }): Promise<Healing> => {
-    const result = await mesh.heal(target ?? "auto", {
+    const healed = await mesh.heal(target ?? "auto", {
       ...(dryRun === true && { dryRun }),
       ...(tell && { onPlan: (plan) => tell(`plan: ${planLine(plan, plan.length)}`) }),
     });
+    const leftAlone = await idleContainers(mesh, healed.target);
+    const result = { ...healed, ...(leftAlone.length > 0 && { leftAlone }) };
     if (dryRun !== true) return result;
     const treated = result.plan.filter(({ remedy }) => !LEFT.has(remedy));
     const subjects = treated.map(({ subject }) => subject);
@@ -67,11 +83,27 @@ export const healCommand: MeshCommand = meshCommand({
     restarted + replaced + workers.length + broughtHome.length + circuits.length > 0,
 });
 
+/** Those that the target names. For the whole mesh they are in no count. */
+async function idleContainers(mesh: Mesh, target: string): Promise<IdleContainer[]> {
+  const engines = target.includes(":") ? mesh.devices?.services?.engines?.() : undefined;
+  if (!engines?.some(({ kind }) => target.startsWith(`${kind}:`))) return [];
+  const rows = await mesh.listAgents({ within: target });
+  return rows.flatMap(({ agentId: subject, containerState: state }) =>
+    state ? { subject, state } : [],
+  );
+}
+
 /** Renders the result, with one line for each kind of repair that was made. */
 export function renderHealing(result: Healing, style: Style): string {
   const name = headline(result.target);
-  if (result.found === 0) return `${name} is ${style.green("HEALTHY")}: nothing to heal`;
-  if (result.dryRun) return renderPlan(name, result, style);
+  const { leftAlone = [] } = result;
+  const idle = leftAlone
+    .slice(0, SHOWN)
+    .map(({ subject, state }) => `${subject} ${IDLE_STATES[state]}`);
+  if (leftAlone.length > SHOWN) idle.push(more(leftAlone.length));
+  if (result.found === 0)
+    return idle.join("\n") || `${name} is ${style.green("HEALTHY")}: nothing to heal`;
+  if (result.dryRun) return [renderPlan(name, result, style), ...idle].join("\n");
   const lines = [`Healing ${name}:`, ...doneLines(result).map((line) => `- ${line}`)];
   if (result.healthy) lines.push(`${name} restored to ${style.green("HEALTHY")}`);
   else {
@@ -80,7 +112,7 @@ export function renderHealing(result: Healing, style: Style): string {
       lines.push(`- ${subject} ${escapeControls(why)}`);
     if (result.failed.length > SHOWN) lines.push(`- ${more(result.failed.length)}`);
   }
-  return lines.join("\n");
+  return [...lines, ...idle].join("\n");
 }
 
 function doneLines(result: HealResult): string[] {
