@@ -136,5 +136,5 @@ test("a strict test fails on a repeated POST, but not on one in a step, a GET, o
 test("ctx.now() in a read names the clock", async () => {
   const item = defineKind({ actions: { today: { read: (ctx) => ctx.now() } } });
   await using mesh = await testMesh({ kinds: { item }, log: "silent" });
-  await expect(mesh.get("item", "a").today()).rejects.toThrow("ctx.clock.nowMs()");
+  await expect(mesh.get("item", "a").today()).rejects.toThrow("ctx.clock.dateMs()");
 });
