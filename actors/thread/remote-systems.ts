@@ -75,7 +75,7 @@ export class RemoteSystems {
 
   /** Records the number of connections on which the row's requests take turns. NaN and negative values count as 0. */
   setSharedConnections(row: number, connections: number): void {
-    this.#registry.sharedConnections[row] = connections > 0 ? connections : 0;
+    this.#signs.sharedConnections[row] = connections > 0 ? connections : 0;
   }
 
   /** Forgets all about a row's remote system. */

@@ -3,6 +3,12 @@
  * requests take turns. That wait is no agent's own delay, so it is planned here instead of being learned.
  */
 import type { Registry } from "../registry/registry.ts";
+import type { RemoteSigns } from "../registry/remote-signs.ts";
+
+interface Tables {
+  readonly registry: Registry;
+  readonly remoteSigns: RemoteSigns;
+}
 
 /** Covers the requests that are slower than the median, and the probes that use the same connections. */
 const MARGIN = 1.5;
@@ -10,8 +16,8 @@ const MARGIN = 1.5;
 const FIRST_MESSAGE_MARGIN = 3;
 
 /** How much an agent's request delays the requests that are queued behind it, ms; 0 if its server has enough connections. */
-export function connectionTurnMs(registry: Registry, agent: number): number {
-  const connections = registry.sharedConnections[agent];
+export function connectionTurnMs({ registry, remoteSigns }: Tables, agent: number): number {
+  const connections = remoteSigns.sharedConnections[agent];
   if (connections === 0) return 0;
   const requestMs = 2 * registry.latencyMs[agent] + registry.processingMs[agent];
   const margin = registry.handled[agent] === 0 ? FIRST_MESSAGE_MARGIN : MARGIN;
@@ -20,12 +26,13 @@ export function connectionTurnMs(registry: Registry, agent: number): number {
 
 /** The time in which all requests to `agents` get a connection, ms. Each worker has its own connections. */
 export function connectionWaitMs(
-  { registry, placement }: { readonly registry: Registry; readonly placement: ArrayLike<number> },
+  view: Tables & { readonly placement: ArrayLike<number> },
   agents: Int32Array,
 ): number {
+  const { placement } = view;
   const byWorker = new Map<number, number>();
   for (const agent of agents) {
-    const turnMs = connectionTurnMs(registry, agent);
+    const turnMs = connectionTurnMs(view, agent);
     if (turnMs > 0) byWorker.set(placement[agent], (byWorker.get(placement[agent]) ?? 0) + turnMs);
   }
   return Math.max(0, ...byWorker.values());
@@ -37,8 +44,8 @@ export class ConnectionTurns {
   #takenMs = 0;
 
   /** How much earlier than its lead time to send to the agent, ms. Call it once for each agent of the operation. */
-  earlierMs(operation: number, registry: Registry, agent: number): number {
-    const turnMs = connectionTurnMs(registry, agent);
+  earlierMs(operation: number, view: Tables, agent: number): number {
+    const turnMs = connectionTurnMs(view, agent);
     if (turnMs === 0) return 0;
     this.#takenMs = (operation === this.#operation ? this.#takenMs : 0) + turnMs;
     this.#operation = operation;

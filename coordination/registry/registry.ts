@@ -67,8 +67,6 @@ export const REGISTRY_LAYOUT = {
   capabilitiesHigh: "u32",
   /** Messages waiting at the agent's remote system, as it last reported. */
   remoteQueueDepth: "i32",
-  /** The connections on which its requests take turns with those of other agents; 0 if there are enough for all. */
-  sharedConnections: "i32",
   /** {@link AgentStateCode}. */
   state: "u8",
   /** Whether its remote system can be reached: see `presence.ts`. */

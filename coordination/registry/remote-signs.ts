@@ -9,6 +9,8 @@ const LAYOUT = {
   probedMs: "f64",
   /** How far its clock is ahead of the wall clock, ms; 0 until that is measured. It outlasts the agent's worker. */
   clockErrorMs: "f64",
+  /** The connections on which its requests take turns with those of other agents; 0 if there are enough for all. */
+  sharedConnections: "i32",
   /** 1 if the agent reports the presence of a remote system. */
   hasRemote: "u8",
 } as const;

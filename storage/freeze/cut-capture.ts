@@ -61,7 +61,6 @@ const PASSING: ReadonlySet<string> = new Set([
   "queueDepth",
   "queueBytes",
   "remoteQueueDepth",
-  "sharedConnections",
   "presence",
   "waitsOn",
   "isQueued",

@@ -167,7 +167,7 @@ export class ArrivalPlanner implements TurnTimings {
     }
     const isEarly = action !== undefined && !leads.knowsAction(agent, action);
     const earlyMs = Math.max(nowMs, part.arrivalMs - Math.max(leadMs, EARLY_MS));
-    const turnsMs = this.#connectionTurns.earlierMs(part.operation, view.registry, agent);
+    const turnsMs = this.#connectionTurns.earlierMs(part.operation, view, agent);
     const dueMs =
       part.arrivalMs - Math.max(leadMs, Math.min(leadMs + turnsMs, part.arrivalMs - nowMs));
     const sendAtMs = isEarly ? earlyMs : this.#reserve(part, agent, dueMs);
