@@ -82,6 +82,28 @@ test.each([0, 1])(
   },
 );
 
+test("a warm-up gives way to every T of a series, but not for ever to a steady tick", async () => {
+  const doubles = controlDoublesOf(plan.memory.control, 1);
+  vi.useFakeTimers({ toFake: ["setTimeout", "Date"] });
+  onTestFinished(() => {
+    vi.useRealTimers();
+    doubles.fill(0);
+  });
+  const between = yieldToWorkers(plan, { nowMs: Date.now }, Number.POSITIVE_INFINITY);
+  const pausedMs = async (untilTMs) => {
+    const fromMs = Date.now();
+    doubles[CONTROL_ARRIVAL_F64] = fromMs + untilTMs;
+    await Promise.all([between(), vi.runAllTimersAsync()]);
+    return Date.now() - fromMs;
+  };
+  for (let operation = 0; operation < 5; operation++) {
+    expect(await pausedMs(4000)).toBe(4100);
+    for (let slice = 0; slice < 250; slice++) await between();
+  }
+  expect(await pausedMs(60_000)).toBe(10_000);
+  expect(await pausedMs(60_000)).toBe(0);
+});
+
 test.each(["the work ends", "a T is set"])("a warm-up waits until %s", async (reason) => {
   const control = controlOf(plan.memory.control, 1);
   const work = setInterval(() => (control[CONTROL_TURNS] += 1e7), 10);

@@ -31,7 +31,10 @@ const [CALM_TURNS_PER_MS, CALM_MS, CALM_PERIODS] = [0.5, 200, 3];
 const MAX_CALM_UTILIZATION = 0.25;
 /** A warm-up pauses this long before a T, ms: the compiler's threads take a while to finish their jobs. */
 const BEFORE_T_MS = 400;
-/** The most that it pauses for all operations together, ms, so that a steady tick does not keep it cold. */
+/**
+ * The most that it pauses for operations, ms, so that a steady tick does not keep it cold. Each slice between operations
+ * gives one pause back.
+ */
 const MAX_FOR_OPERATIONS_MS = 10_000;
 
 /**
@@ -97,9 +100,12 @@ export function yieldToWorkers(
   let leftMs = MAX_FOR_OPERATIONS_MS;
   return async () => {
     for (let pauses = 0; pauses < MAX_PAUSES && isBusy(); pauses++) await pause();
-    for (; leftMs > 0 && isNearT(plan, clock.nowMs(), beforeMs); leftMs -= BUSY_PAUSE_MS) {
+    let isNear = isNearT(plan, clock.nowMs(), beforeMs);
+    if (!isNear) leftMs = Math.min(MAX_FOR_OPERATIONS_MS, leftMs + BUSY_PAUSE_MS);
+    for (; isNear && leftMs > 0; leftMs -= BUSY_PAUSE_MS) {
       await pause();
       isBusy();
+      isNear = isNearT(plan, clock.nowMs(), beforeMs);
     }
     await turnOfEventLoop();
   };
