@@ -14,6 +14,9 @@ const INTEGRATION = [
 /** Several nodes under a steady load, which they cannot keep up with on less than two cores. */
 const DEPLOYS = ["test/nodes/{nodes-deploys,hosting}.service.test.ts"];
 
+/** The tests of the starters in `examples/` are for `node --test`. */
+const NOT_FOR_VITEST = ["examples/**", "test/fixtures/**", "**/node_modules/**", "dist/**"];
+
 const EACH: TestProjectInlineConfiguration["test"] = {
   // Processes, not threads: a test that starts worker threads then owns its process.
   pool: "forks",
@@ -51,12 +54,10 @@ const config: ViteUserConfig = {
           include: ["**/*.test.ts"],
           exclude: [
             ...INTEGRATION,
+            ...NOT_FOR_VITEST,
+            "**/*.slow.test.ts",
             "test/**",
-            // The tests of the starters are for `node --test`.
-            "examples/**",
             "testing/simulator/**",
-            "**/node_modules/**",
-            "dist/**",
           ],
           // These tests share only modules, and reloading those for each file takes longer than the tests.
           isolate: false,
@@ -74,8 +75,8 @@ const config: ViteUserConfig = {
         test: {
           ...EACH,
           name: "scenarios",
-          include: ["test/*/*.slow.test.ts", "testing/simulator/*.test.ts"],
-          exclude: INTEGRATION,
+          include: ["**/*.slow.test.ts", "testing/simulator/*.test.ts"],
+          exclude: [...INTEGRATION, ...NOT_FOR_VITEST],
         },
       },
       {

@@ -1,6 +1,6 @@
 // The scripts of .ci/: a shard loses no test, and a failing step hides no other.
 import { spawnSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -50,9 +50,16 @@ test.each(["--shard 11/10", "--shard=0/10", "--shard", "--node 20", "--shards 1/
 const read = (path) => readFileSync(join(ROOT, path), "utf8");
 const { scripts } = JSON.parse(read("package.json"));
 const namesIn = (script) => scripts[script].split(" ").filter((word) => word.includes("/"));
+const core = read(".ci/core-tests.txt").match(/^[^#\n].*/gm);
 
 // The runner ignores a name that matches nothing, so a renamed test would leave the gate silently.
-test.each(["test:core", "test:libsql"])("each name in %s matches a test file", (script) => {
+test("each file of test:core exists", () => {
+  expect(core.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+});
+
+const LISTS = ["test:libsql", "test:storage", "test:docs", "test:examples", "test:node-apis"];
+
+test.each(LISTS)("each name in %s matches a test file", (script) => {
   const all = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" });
   const files = all.filter((path) => path.endsWith(".test.ts"));
   expect(namesIn(script).filter((name) => !files.some((path) => path.includes(name)))).toEqual([]);
@@ -66,7 +73,7 @@ test("each file of test:old-databases has a test with the title that it selects"
 
 test("the gate runs each slow test that opens a stored format", () => {
   const slow = read("test/fixtures/README.md").match(/test\/\S+\.(slow|heavy|service)\.test\.ts/g);
-  const names = [...namesIn("test:core"), ...namesIn("test:old-databases")];
+  const names = [...core, ...namesIn("test:old-databases")];
   const missing = slow.filter((path) => !names.some((name) => path.includes(name)));
-  expect(missing, "add these to test:core in package.json").toEqual([]);
+  expect(missing, "add these to .ci/core-tests.txt").toEqual([]);
 });

@@ -1,4 +1,4 @@
-// attachMesh and connectMesh over real sockets. clients-virtual.test.ts has outages and timing.
+// attachMesh and connectMesh over real sockets. clients-virtual.slow.test.ts has outages and timing.
 import { once } from "node:events";
 import { request } from "node:http";
 import { text } from "node:stream/consumers";

@@ -535,7 +535,11 @@ describe("an error", () => {
         await expect(client.get("shop", "a")[action]()).rejects.toThrow(message);
       await mesh.advance(10_000);
       await errorOf(client.get("shop", "a")[action]());
-      const entry = { actor: "shop:a", action, stack: expect.stringContaining("access.test.ts") };
+      const entry = {
+        actor: "shop:a",
+        action,
+        stack: expect.stringContaining("access.slow.test.ts"),
+      };
       expect(warn.mock.calls.map(([fields]) => fields)).toMatchObject([
         entry,
         { ...entry, omitted: 5 },
