@@ -7,9 +7,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createMesh, type MeshOptions } from "../../index.ts";
+import { NatsServer } from "../../test/support/nats-server.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../../test/support/postgres-server.ts";
 import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
-import { NatsServer } from "../harness/nats-server.ts";
 import { moduleUrl } from "../harness/threads.ts";
 
 const AGENTS = parameter("nodes agents", { smoke: 20, full: 1_000 });

@@ -1,5 +1,5 @@
 import type { Mesh } from "../../index.ts";
-import { NatsServer } from "../harness/nats-server.ts";
+import { NatsServer } from "../../test/support/nats-server.ts";
 import { type LinkNode, linkMesh } from "./link-mesh.ts";
 import { otherNode } from "./link-other.ts";
 

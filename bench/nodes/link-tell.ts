@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
 import type { ActorRef } from "../../api/actor/ref.ts";
+import { NatsServer } from "../../test/support/nats-server.ts";
 import type { TellFigures, TellOrder } from "../agents/agent-tell.ts";
 import { type Bench, type Measured, type Metric, parameter } from "../harness/harness.ts";
-import { NatsServer } from "../harness/nats-server.ts";
 import { nowMs } from "../harness/threads.ts";
 import { perSecond } from "../messages/exchange.ts";
 import { FIRST_TASK_NUMBER, taskMessage } from "../messages/payload.ts";

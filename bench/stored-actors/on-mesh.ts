@@ -1,7 +1,7 @@
 /** The mesh as a contestant, by each of its two ways in. */
 import { fileURLToPath } from "node:url";
 import { connectMesh } from "../../client/node.ts";
-import { freePort } from "../harness/nats-server.ts";
+import { freePort } from "../../test/support/nats-server.ts";
 import { moduleUrl } from "../harness/threads.ts";
 import { type Client, postClient, type System, whenStarted } from "./contestant.ts";
 import type { Servers } from "./servers.ts";

@@ -3,7 +3,7 @@ import { mkdirSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { freePort } from "../harness/nats-server.ts";
+import { freePort } from "../../test/support/nats-server.ts";
 import {
   type Client,
   JsonClient,

@@ -1,10 +1,10 @@
 // LLM agents on several nodes: budgets and rate-limit waits apply mesh-wide.
 import { assert } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Answer } from "../../index.ts";
 import { type ChatServer, startChatServer } from "../support/chat-server.ts";
 import { until } from "../support/mesh.ts";
 import { NodeProcess } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, assert, beforeEach, test, vi } from "vitest";
-import { freePort } from "../../bench/harness/nats-server.ts";
+import { freePort } from "../support/nats-server.ts";
 import { type Ended, Program } from "../support/program.ts";
 import { testWith } from "../support/programs.ts";
 import { blocksOf, consoleOf, fileName } from "../support/snippets.ts";

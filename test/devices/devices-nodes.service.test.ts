@@ -5,13 +5,13 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { natsTransport } from "../../client/nats.ts";
 import { joinMesh } from "../../client/node.ts";
 import { connectNats } from "../../platform/nats-transport.ts";
 import { pause, until } from "../support/mesh.ts";
 import { startMosquitto, TASMOTA, tasmotaPlug } from "../support/mosquitto.ts";
 import { temporaryDirectory } from "../support/named.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 

@@ -1,9 +1,9 @@
 // NATS agents that are separate devices, each with its own link, clock and presence.
 import { connect, type Msg } from "@nats-io/transport-node";
 import { afterAll, beforeAll, expect } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { NatsAgentOptions } from "../../index.ts";
 import { createMesh, pause, until } from "../support/mesh.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

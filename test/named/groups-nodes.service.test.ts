@@ -3,10 +3,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { answer, MockService } from "../support/mock-service.ts";
 import { temporaryDirectory } from "../support/named.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 

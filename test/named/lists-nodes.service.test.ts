@@ -1,9 +1,9 @@
 // Watched queries and large arguments across two nodes, with a real NATS server and a real PostgreSQL.
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh } from "../support/mesh.ts";
 import { kindsModule, temporaryDirectory } from "../support/named.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 

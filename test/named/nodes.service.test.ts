@@ -2,7 +2,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh, readCut } from "../../dist/index.js";
 import { AGENTS_SCHEMA } from "../../named/stores/postgres-schema.ts";
 import { PostgresStore } from "../../named/stores/postgres-store.ts";
@@ -12,6 +11,7 @@ import { Bank } from "../support/bank.ts";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 import { recordsOf, storeContract, stored } from "../support/store-contract.ts";

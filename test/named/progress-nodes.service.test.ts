@@ -1,7 +1,7 @@
 // ctx.progress, watched and inspected from another node.
 import { expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { newDirectory, openMesh } from "../support/embedded.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 

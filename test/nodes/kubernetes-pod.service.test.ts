@@ -15,10 +15,10 @@ import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
-import { freePort } from "../../bench/harness/nats-server.ts";
 import { selfSigned } from "../support/certificate.ts";
 import { until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
+import { freePort } from "../support/nats-server.ts";
 
 const pathOf = (name) => fileURLToPath(new URL(`../../${name}`, import.meta.url));
 const documents = parseAllDocuments(readFileSync(pathOf("deploy/kubernetes.yaml"), "utf8"));

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { openJetStream } from "../../network/nodes/jetstream/jetstream-store.ts";
 import { openBus } from "../../network/nodes/open-bus.ts";
 import { openMessaging } from "../../network/nodes/transport/nats-messaging.ts";
 import type { NodeBus } from "../../network/nodes/transport/node-bus.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe } from "vitest";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { openBus } from "../../network/nodes/open-bus.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { makeOperator } from "../support/nats-operator.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { Person } from "../support/person.ts";
 import { testWith } from "../support/programs.ts";
 

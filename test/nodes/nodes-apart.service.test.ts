@@ -3,11 +3,11 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Forecast, MeshStatus, NodeStatus } from "../../index.ts";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";
 import { count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, assert, beforeAll, describe } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type {
   DelegationResult,
   FreezeResult,
@@ -20,6 +19,7 @@ import type {
 } from "../../index.ts";
 import { until } from "../support/mesh.ts";
 import { type Counted, count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

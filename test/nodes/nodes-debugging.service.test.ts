@@ -1,6 +1,6 @@
 import { expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { call, startMesh, until } from "../support/mesh.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { afterEach, assert, beforeEach, describe } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { GrowResult, MeshStatus, ShrinkResult } from "../../index.ts";
 import { until } from "../support/mesh.ts";
 import { count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

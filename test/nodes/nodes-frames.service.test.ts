@@ -2,7 +2,6 @@
 import { Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, beforeAll, describe, expect } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh, type MeshStatus } from "../../index.ts";
 import { openBus } from "../../network/nodes/open-bus.ts";
 import { streamedSubject } from "../../network/nodes/transport/frame-stream.ts";
@@ -10,6 +9,7 @@ import { SILENT } from "../../testing/simulator/simulation.ts";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";
 import { count, NodeProcess } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

@@ -1,8 +1,8 @@
 // Messages that are larger between nodes than between threads, bursts, and messages from spawned children.
 import { afterAll, beforeAll, describe, expect } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Answer, MeshStatus } from "../../index.ts";
 import { type Counted, count, NodeProcess } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import type { Conflict as RecordedConflict } from "../../api/services/conflict-log.ts";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { AgentImpedance } from "../../coordination/index.ts";
 import type { CircuitStatus, HealResult, Inspection, MeshStatus, Why } from "../../index.ts";
 import { until } from "../support/mesh.ts";
 import { count, NodeProcess } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

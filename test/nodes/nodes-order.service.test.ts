@@ -3,10 +3,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh, type Mesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
 import { temporaryDirectory } from "../support/named.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { assert } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Answer, ReloadResult } from "../../index.ts";
 import { until } from "../support/mesh.ts";
 import { NodeProcess } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

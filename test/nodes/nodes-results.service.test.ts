@@ -1,8 +1,8 @@
 // Results and KPIs add up over several nodes.
 import { expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { until } from "../support/mesh.ts";
 import { NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Mesh } from "../../index.ts";
 import { startMesh, until } from "../support/mesh.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 

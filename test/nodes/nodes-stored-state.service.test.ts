@@ -3,9 +3,9 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Mesh } from "../../index.ts";
 import { call, startMesh } from "../support/mesh.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

@@ -3,7 +3,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type {
   Answer,
   BroadcastResult,
@@ -16,6 +15,7 @@ import type {
 } from "../../index.ts";
 import { pause, until } from "../support/mesh.ts";
 import { type Counted, count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { say, startOtherSide } from "../support/other-side.ts";
 import { testWith } from "../support/programs.ts";
 

@@ -1,7 +1,7 @@
 // A tree with names on two nodes.
 import { expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { agentModule, call, createMesh, until } from "../support/mesh.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

@@ -2,7 +2,6 @@
 import { Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, assert, beforeAll, describe } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Answer, Incident, MeshStatus } from "../../index.ts";
 import { ephemeralConductor } from "../../platform/trust/authority/session-issuer.ts";
 import { verifyEvidence } from "../../platform/trust/crypto/evidence.ts";
@@ -10,6 +9,7 @@ import { signWord } from "../../platform/trust/crypto/signed-message.ts";
 import { RevokedNodes } from "../proofs/revoked-nodes.ts";
 import { until } from "../support/mesh.ts";
 import { NodeProcess } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

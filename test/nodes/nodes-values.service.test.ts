@@ -1,8 +1,8 @@
 import { deepStrictEqual } from "node:assert";
 import { onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { exactValues } from "../support/exact-values.ts";
 import { agentModule, call, createMesh, SMALL, until } from "../support/mesh.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

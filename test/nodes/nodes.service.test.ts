@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, assert, beforeAll, describe } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type {
   BroadcastResult,
   CascadeResult,
@@ -26,6 +25,7 @@ import type {
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";
 import { type Count, type Counted, count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

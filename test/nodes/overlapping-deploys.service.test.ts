@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../bench/harness/nats-server.ts";
 import { temporaryDirectory } from "../support/named.ts";
+import { freePort } from "../support/nats-server.ts";
 
 const pathOf = (relative) => fileURLToPath(new URL(relative, import.meta.url));
 const KINDS = pathOf("../agents/bank-kinds.mjs");

@@ -2,11 +2,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { checkPostgres } from "../../console/cli/start/server-checks.ts";
 import { createMesh } from "../../dist/index.js";
 import { readStore } from "../../platform/databases/store-plan.ts";
 import { temporaryDirectory } from "../support/named.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 

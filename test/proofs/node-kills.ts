@@ -2,10 +2,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { FrameTransport } from "../../index.ts";
 import { type Kept, LoadedFleet } from "../support/loaded-fleet.ts";
 import { pause } from "../support/mesh.ts";
+import { NatsServer } from "../support/nats-server.ts";
 
 export interface NodeKills extends Kept {
   readonly kills: number;

@@ -1,9 +1,9 @@
 // The proofs that `npm run prove` runs, each as rows of fault, count and outcome.
 
 import { DEFAULT_LEASE_MS } from "../../api/mesh/node-api.ts";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { journalStorm } from "../support/journal-storm.ts";
 import { randomOf } from "../support/mesh.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { nodeStorm } from "../support/node-storm.ts";
 import { FAULTS, partitionBank } from "../support/partitioned-bank.ts";
 import { containers } from "./container-proof.ts";

@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { Bank } from "../support/bank.ts";
 import { until } from "../support/mesh.ts";
+import { NatsServer } from "../support/nats-server.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { count, type Proof } from "./proof.ts";
 

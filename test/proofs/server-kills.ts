@@ -6,11 +6,11 @@ import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { DEFAULT_LEASE_MS } from "../../api/mesh/node-api.ts";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { FrameTransport, Incident, MeshStatus } from "../../index.ts";
 import { type Kept, LoadedFleet } from "../support/loaded-fleet.ts";
 import { pause, until } from "../support/mesh.ts";
 import { sectorsOf } from "../support/mesh-node.ts";
+import { NatsServer } from "../support/nats-server.ts";
 
 const NODES = ["a", "b"];
 /** Keeps an agent's backlog below its capacity for half a minute; otherwise `tell` would block too. */

@@ -3,7 +3,7 @@ import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { freePort } from "../../bench/harness/nats-server.ts";
+import { freePort } from "../support/nats-server.ts";
 import { pause, until } from "../support/waiting.ts";
 
 /** The proof's own limit for a boot, a command or a recovery, ms. The product keeps its default timeouts. */

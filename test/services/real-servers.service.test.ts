@@ -1,9 +1,9 @@
 // Unchanged real servers as services. Time is counted in heartbeats: the probes of a further service.
 import { expect, onTestFinished } from "vitest";
-import { freePort } from "../../bench/harness/nats-server.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { MockService } from "../support/mock-service.ts";
 import { temporaryDirectory } from "../support/named.ts";
+import { freePort } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 import { express, nginx } from "../support/real-servers.ts";
 

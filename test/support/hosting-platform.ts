@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { freePort } from "../../bench/harness/nats-server.ts";
+import { freePort } from "./nats-server.ts";
 import { OWNER_PASSWORD, type PostgresServer } from "./postgres-server.ts";
 import { until } from "./waiting.ts";
 

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../bench/harness/nats-server.ts";
 import { until } from "./mesh.ts";
+import { freePort } from "./nats-server.ts";
 import { OWNER, OWNER_PASSWORD, otherUser, type PostgresServer } from "./postgres-server.ts";
 
 /** The program on the PATH or in Debian's location. The error names what to install. */

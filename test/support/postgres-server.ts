@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../bench/harness/nats-server.ts";
+import { freePort } from "./nats-server.ts";
 import { pause, until } from "./waiting.ts";
 
 /** The server's user, and that user's password. */

@@ -2,8 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { type TestAPI, test } from "vitest";
 import { findChromium } from "../../bench/harness/browser.ts";
-import { natsProgram } from "../../bench/harness/nats-server.ts";
 import { MOSQUITTO } from "./mosquitto.ts";
+import { natsProgram } from "./nats-server.ts";
 import { pgbouncerProgram } from "./pgbouncer.ts";
 import { postgresDirectory } from "./postgres-server.ts";
 import { NGINX } from "./real-servers.ts";

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort, NatsServer } from "../../bench/harness/nats-server.ts";
 import { connectMesh } from "../../dist/client/node.js";
 import { Bank } from "./bank.ts";
 import { balance } from "./bank-clients.ts";
 import { Cable } from "./cable.ts";
 import { pause, until } from "./mesh.ts";
+import { freePort, NatsServer } from "./nats-server.ts";
 import { OWNER, OWNER_PASSWORD, PostgresServer } from "./postgres-server.ts";
 
 const PROGRAM = new URL("./shop-process.mjs", import.meta.url);

@@ -4,8 +4,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
-import { natsProgram } from "../../bench/harness/nats-server.ts";
 import { until } from "./mesh.ts";
+import { natsProgram } from "./nats-server.ts";
 
 export interface TlsServer extends AsyncDisposable {
   readonly port: number;
