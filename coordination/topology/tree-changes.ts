@@ -1,7 +1,50 @@
-/** Finds the agents whose stored data a changed tree would give to others. */
+/** Describes a changed tree, and finds the agents whose stored data it would give to others. */
 import { addressOf, numericAddressOf } from "./address.ts";
 import { isNamedRow, isOccupiedAtStart, type Topology } from "./topology.ts";
-import { roleAt } from "./tree.ts";
+import { type GroupLayout, roleAt, type TreeLayout } from "./tree.ts";
+
+/** Changes that an error lists. */
+const MAX_CHANGES = 5;
+
+/** What was changed, by its path in the option, such as `tree.pool.clusters was 4 and is 8`. Empty if nothing was. */
+export function describeTreeChanges(stored: TreeLayout = [], current: TreeLayout = []): string {
+  const changes = changesAmong("tree", stored, current, changesOfGroup);
+  const more = changes.length > MAX_CHANGES ? `, and ${changes.length - MAX_CHANGES} more` : "";
+  return changes.slice(0, MAX_CHANGES).join(", ") + more;
+}
+
+function changesOfGroup(path: string, stored: GroupLayout, current: GroupLayout): string[] {
+  return [
+    ...changeOf(`${path}.clusters`, stored.clusters, current.clusters),
+    ...changesAmong(`${path}.agents`, stored.roles, current.roles, (rolePath, was, is) => [
+      ...changeOf(rolePath, was.count, is.count),
+      ...changeOf(`${rolePath}.class`, was.class ?? "not set", is.class ?? "not set"),
+    ]),
+  ];
+}
+
+function changeOf(path: string, was: number | string, is: number | string): string[] {
+  return was === is ? [] : [`${path} was ${was} and is ${is}`];
+}
+
+/** Compares two lists of groups or of roles. `changesOf` compares an entry that both have. */
+function changesAmong<Entry extends { readonly name: string }>(
+  path: string,
+  stored: readonly Entry[],
+  current: readonly Entry[],
+  changesOf: (path: string, stored: Entry, current: Entry) => string[],
+): string[] {
+  const removed = new Map(stored.map((entry) => [entry.name, entry]));
+  const changes = current.flatMap((entry) => {
+    const was = removed.get(entry.name);
+    removed.delete(entry.name);
+    const own = `${path}.${entry.name}`;
+    return was === undefined ? [`${own} is new`] : changesOf(own, was, entry);
+  });
+  for (const name of removed.keys()) changes.push(`${path}.${name} is gone`);
+  const isReordered = stored.some(({ name }, place) => name !== current[place]?.name);
+  return changes.length === 0 && isReordered ? [`${path} has another order`] : changes;
+}
 
 /**
  * Describes the first of these rows that is not the same agent in both topologies; undefined if all are, or neither has a

@@ -10,7 +10,10 @@ import {
   type Topology,
   topologySize,
 } from "../../coordination/topology/topology.ts";
-import { describeMovedAgent } from "../../coordination/topology/tree-changes.ts";
+import {
+  describeMovedAgent,
+  describeTreeChanges,
+} from "../../coordination/topology/tree-changes.ts";
 import { type LeaseRecord, leaseKey, MARGIN } from "./leases/lease-records.ts";
 import type { NodeParts } from "./node-parts.ts";
 import {
@@ -106,7 +109,8 @@ function describeDifference(theirs: MeshShape, own: MeshShape): string | undefin
   if (isDeepStrictEqual(theirs.tree, own.tree)) return undefined;
   const [stored, current] = [theirs, own].map(({ classes, ...size }) => createTopology(size));
   const moved = describeMovedAgent(stored, current);
-  return moved === undefined ? "another tree" : `another tree, which lacks ${moved}`;
+  const other = `another tree (${describeTreeChanges(theirs.tree, own.tree)})`;
+  return moved === undefined ? other : `${other}, which lacks ${moved}`;
 }
 
 /** The nodes that renew their leases. Waits a full lease, because the node that wrote the shape may be about to start. */

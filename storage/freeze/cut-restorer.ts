@@ -26,7 +26,10 @@ import {
   type Topology,
   topologySize,
 } from "../../coordination/topology/topology.ts";
-import { describeMovedAgent } from "../../coordination/topology/tree-changes.ts";
+import {
+  describeMovedAgent,
+  describeTreeChanges,
+} from "../../coordination/topology/tree-changes.ts";
 import { type ActorResource, keepResource } from "../../mailbox/actor-resource.ts";
 import { type Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
@@ -174,7 +177,8 @@ function checkTopology(plan: MeshPlan, cut: Cut): void {
 function checkTree(stored: Topology, current: Topology): void {
   if (isDeepStrictEqual(stored.tree?.layout, current.tree?.layout)) return;
   const moved = describeMovedAgent(stored, current);
-  const expected = "the tree of the mesh snapshot that this mesh is to start from";
+  const changes = describeTreeChanges(stored.tree?.layout, current.tree?.layout);
+  const expected = `the tree of the mesh snapshot that this mesh is to start from (${changes})`;
   throw new InvalidOptionError(
     "tree",
     "another tree",

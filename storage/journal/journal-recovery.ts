@@ -10,7 +10,10 @@ import {
   sizeInWords,
   topologySize,
 } from "../../coordination/topology/topology.ts";
-import { describeMovedAgent } from "../../coordination/topology/tree-changes.ts";
+import {
+  describeMovedAgent,
+  describeTreeChanges,
+} from "../../coordination/topology/tree-changes.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
@@ -269,13 +272,15 @@ export function checkJournalMesh(
   const own = createTopology(mine.topology);
   const hasTree = (theirs.tree ?? own.tree) !== undefined;
   const moved = hasTree ? describeMovedAgent(theirs, own, rowsWithData(live)) : undefined;
+  const changes = describeTreeChanges(theirs.tree?.layout, own.tree?.layout);
   if (moved !== undefined)
-    throw new MeshError(
-      "MESH_JOURNAL_MISMATCH",
-      `tree: ${folder} holds a state or message of ${moved}; start with the earlier tree, ` +
-        "or set the journal aside and start empty (start --fresh, or fresh: true)",
-    );
+    throw treeMismatch(changes, `${folder} holds a state or message of ${moved}`);
   const [size, ownSize] = [theirs, own].map((topology) => sizeInWords(topologySize(topology)));
+  if (size !== ownSize && changes !== "")
+    throw treeMismatch(
+      changes,
+      `that renumbers the places and refs of the agents whose data ${folder} holds`,
+    );
   if (size !== ownSize) throw mismatch(folder, `a mesh of ${size}`, `one of ${ownSize}`);
   // An agent of a tree is known by its name, whichever class and file it has.
   if (theirs.tree !== undefined && own.tree !== undefined) return;
@@ -290,6 +295,14 @@ function rowsWithData(live: LiveEntries<Kept>): number[] | undefined {
   if (live.operations.size > 0) return undefined;
   const targets = [...messagesOf(live), ...deadLettersOf(live)].map(({ target }) => target);
   return [...live.states.keys(), ...targets];
+}
+
+function treeMismatch(changes: string, harm: string): MeshError {
+  return new MeshError(
+    "MESH_JOURNAL_MISMATCH",
+    `${changes || "tree"}: ${harm}; start with the earlier tree, ` +
+      "or set the journal aside and start empty (start --fresh, or fresh: true)",
+  );
 }
 
 function mismatch(folder: string, theirs: string, mine: string): MeshError {

@@ -37,6 +37,16 @@ test.each([
     { line: { ...line, agents: { crunch: 1, meter: 2 } }, office },
     /line-\d\/meter-\d, whose place would go to line-\d\//,
   ],
+  [
+    "a further role that makes the largest cluster larger",
+    { line, office: { agents: { ...office.agents, crunch: 9 } } },
+    /^tree.office.agents.crunch is new: .*; start with the earlier tree/,
+  ],
+  [
+    "more clusters",
+    { line: { ...line, clusters: 4 }, office },
+    /^tree.line.clusters was 3 and is 4: .*; start with the earlier tree/,
+  ],
   ["a renamed group", { row: line, office }, /line-\d\/meter-\d, whose place would go to row-/],
   ["fewer clusters", { line: { ...line, clusters: 2 }, office }, /line-\d\/meter-\d, whose place/],
 ])("the journal is refused with %s, and stays whole", async (_, tree, message) => {
