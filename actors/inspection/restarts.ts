@@ -2,6 +2,7 @@
 
 import type { ListedAgent } from "../../api/mesh/mesh-api.ts";
 import type { Children, ChildSummary } from "../../api/mesh/supervision.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { operationalState } from "../../coordination/registry/agent-state.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
 import type { CellTable } from "../cell-table.ts";
@@ -11,7 +12,7 @@ import type { ThreadView } from "../thread/memory.ts";
 /** Children of one parent that are listed. */
 const MAX_LISTED_CHILDREN = 20;
 /** Encoded bytes of a listed child at most. */
-const CHILD_BYTES = 150;
+const CHILD_BYTES = 170;
 
 /** The restarts of an actor and of all its descendants, including those that have ended. */
 export function restartsOf(registry: Registry, row: number): number {
@@ -41,6 +42,7 @@ export function childrenOf(
     address: addressIn(view, row),
     state: operationalState(registry.state[row]),
     restarts: restartsOf(registry, row),
+    ...defined({ childRestarts: registry.childRestarts[row] || undefined }),
     hasChildren: cells.children.has(row),
   });
   const listed = rows

@@ -337,7 +337,10 @@ export class StatusReader {
     return this.#find(filter, capabilities, candidates).map((row) => ({
       ...this.#row(row, capabilities),
       ...this.healthOf(row),
-      ...defined({ restarts: restartsOf(registry, row) || undefined }),
+      ...defined({
+        restarts: restartsOf(registry, row) || undefined,
+        childRestarts: registry.childRestarts[row] || undefined,
+      }),
       isAvoided: routes.isAvoided(row, SKIP_MARKS | FROZEN_MARKS),
     }));
   }

@@ -346,6 +346,8 @@ export interface ListedAgent extends AgentImpedance, AgentHealth {
   readonly isAvoided: boolean;
   /** Its restarts, and those of its spawned descendants; absent if there are none. */
   readonly restarts?: number;
+  /** The descendants' part of `restarts`; absent if there are none. */
+  readonly childRestarts?: number;
   /** False while its times are only those that its class assumes. */
   readonly isMeasured: boolean;
   /** False until it has handled a message; a probe or heartbeat measures only the latency. */
@@ -603,15 +605,15 @@ export interface Mesh extends AsyncDisposable {
   backup(options?: BackupOptions): Promise<BackupResult>;
   on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void;
   /**
-   * Stops the mesh. It first lets agents finish their messages for up to `deadlineMs` (default 10,000), and then stops
-   * them in reverse order of start.
+   * Stops the mesh. It first lets agents finish their messages and `later` promises for up to `deadlineMs` (default 10,000),
+   * and then stops them in reverse order of start.
    *
    * Rejects, after it has stopped, if the latest changes (MESH_JOURNAL_DISK) or entries of the conflict log
    * (MESH_CONFLICT_LOG) could not be written, or if a node could not hand its sectors or its journal to the others
    * (MESH_HANDOVER).
    *
-   * From the call on, outside tells are `rejected` and asks reject with MeshStoppedError. `stopped` hooks get 2 s. At
-   * the deadline, running turns are cut off and sends that wait for space are `dropped`. A journaled operation that is
+   * From the call on, outside tells are `rejected` and asks reject with MeshStoppedError. The hooks `stopped` and
+   * `cleanup` get 2 s together. At the deadline, running turns are cut off and sends that wait for space are `dropped`. A journaled operation that is
    * cut off rejects with MESH_STOPPED and continues at the next start.
    *
    * @example

@@ -56,6 +56,8 @@ export interface ChildSummary {
   readonly state: "active" | "degraded" | "offline" | "quarantined";
   /** Its restarts, and those of its descendants. */
   readonly restarts: number;
+  /** The descendants' part of `restarts`; absent if there are none. */
+  readonly childRestarts?: number;
   readonly hasChildren: boolean;
 }
 

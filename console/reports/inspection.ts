@@ -20,6 +20,7 @@ import { type Style, styleState } from "../terminal/style.ts";
 import { type Fact, facts } from "../terminal/table.ts";
 import { escapeControls, escapeLines } from "../terminal/text-width.ts";
 import { frozenLine } from "./barriers.ts";
+import { restartsInWords } from "./restart-counts.ts";
 
 /** `inspect` as JSON prints it. */
 export interface InspectionReport extends Inspection {
@@ -136,8 +137,7 @@ function policyOf({
 
 function childLines({ count, listed }: Children, style: Style): string {
   const lines = listed.map(
-    ({ address, state, restarts }) =>
-      `${address} ${styleState(state, style)}, ${formatCount(restarts, "restart")}`,
+    (child) => `${child.address} ${styleState(child.state, style)}, ${restartsInWords(child)}`,
   );
   if (count > listed.length) lines.push(`and ${formatNumber(count - listed.length)} more`);
   return lines.join("\n");

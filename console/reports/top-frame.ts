@@ -1,7 +1,7 @@
 /** One frame of `top`: mesh and worker activity, and the top rows by a column. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ListedAgent, Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import type { RankedAgent } from "../../api/named/named-agents.ts";
 import { SHORTEST_RATE_MS } from "../../coordination/primitives/count-rates.ts";
 import { defined } from "../../coordination/primitives/values.ts";
@@ -11,6 +11,7 @@ import { shownAddress } from "../terminal/names.ts";
 import { type AgentRow, agentColumns, delayOf } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { type Columns, tableOf } from "../terminal/table.ts";
+import { ownRestarts, type RestartCounts } from "./restart-counts.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
 import { GROUP_SORTS, type GroupRow, groupColumns, groupRows } from "./top-groups.ts";
 
@@ -65,7 +66,7 @@ export interface TopFrame {
   readonly sort: TopSort;
   readonly within: string | undefined;
   /** Only one of `agents` and `groups` is filled, depending on `per`. */
-  readonly agents: readonly (AgentRow & Pick<ListedAgent, "restarts">)[];
+  readonly agents: readonly (AgentRow & RestartCounts)[];
   readonly groups: readonly GroupRow[];
   /** In place of `agents`, if the sort is by calls or size. */
   readonly named?: readonly RankedAgent[];
@@ -193,12 +194,17 @@ function columnsFor(sort: TopSort, style: Style): Columns<TopFrame["agents"][num
   return { AGENT, CPU: { right: ({ processorMs = 0 }) => formatDuration(processorMs) }, ...others };
 }
 
-/** The columns with RESTARTS after the agent's address, where a narrow terminal still shows it. */
+/** The columns with the restarts of an agent and of its children after its address, where a narrow terminal still shows them. */
 export function withRestartsColumn<Row extends AgentRow>({
   AGENT,
   ...others
-}: Columns<Row>): Columns<Row & Pick<ListedAgent, "restarts">> {
-  return { AGENT, RESTARTS: { right: ({ restarts = 0 }) => formatNumber(restarts) }, ...others };
+}: Columns<Row>): Columns<Row & RestartCounts> {
+  return {
+    AGENT,
+    RESTARTS: { right: (row) => formatNumber(ownRestarts(row)) },
+    "OF CHILDREN": { right: ({ childRestarts = 0 }) => formatNumber(childRestarts) },
+    ...others,
+  };
 }
 
 function namedColumns(sort: TopSort): Columns<RankedAgent> {

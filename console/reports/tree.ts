@@ -1,10 +1,11 @@
 /** The tree of the mesh as summaries: what each sector, cluster and agent is doing. */
+
 import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { ChildSummary } from "../../api/mesh/supervision.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { withoutTreeName } from "../../coordination/topology/address.ts";
-import { formatCount, formatNumber } from "../terminal/format.ts";
+import { formatNumber } from "../terminal/format.ts";
 import { type Branch, outline } from "../terminal/outline.ts";
 import {
   type AgentRow,
@@ -15,6 +16,7 @@ import {
   stateOf,
 } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
+import { restartsInWords } from "./restart-counts.ts";
 
 /** A node of the tree, with the health of its subtree. */
 export interface TreeNode {
@@ -25,6 +27,8 @@ export interface TreeNode {
   readonly meanImpedance: number;
   /** Restarts of the agents and children at or below it; absent if there are none. */
   readonly restarts?: number;
+  /** Only for an agent or a child: its descendants' part of `restarts`; absent if there are none. */
+  readonly childRestarts?: number;
   /** Only for an agent. */
   readonly agent?: AgentRow;
   /** Only for a spawned child. */
@@ -55,12 +59,20 @@ async function withChildren(mesh: Mesh, node: TreeNode, depth: number): Promise<
   return { ...node, below, ...(moreChildren > 0 && { moreChildren }) };
 }
 
-/** By address of an agent, a cluster or a sector: the restarts at or below it. */
-async function restartsBelow(mesh: Mesh, within: string | undefined): Promise<Map<string, number>> {
+/** The counts of restarts, by address. */
+interface Restarts {
+  /** Those at or below an agent, a cluster or a sector. */
+  readonly sums: ReadonlyMap<string, number>;
+  /** Those of an agent's descendants. */
+  readonly ofChildren: ReadonlyMap<string, number | undefined>;
+}
+
+async function restartsBelow(mesh: Mesh, within: string | undefined): Promise<Restarts> {
   const filter = { ...defined({ within }), restarts: true, limit: mesh.topology.agents };
   const sums = new Map<string, number>();
   const { tree } = mesh.topology;
-  for (const { agentId, clusterId, sectorId, restarts = 0 } of await mesh.listAgents(filter)) {
+  const rows = await mesh.listAgents(filter);
+  for (const { agentId, clusterId, sectorId, restarts = 0 } of rows) {
     const group = tree?.layout[tree.groupOf[tree.clusterNamed.get(clusterId) ?? -1]]?.name;
     for (const address of new Set([
       agentId,
@@ -71,13 +83,14 @@ async function restartsBelow(mesh: Mesh, within: string | undefined): Promise<Ma
     ]))
       sums.set(address, (sums.get(address) ?? 0) + restarts);
   }
-  return sums;
+  return { sums, ofChildren: new Map(rows.map((row) => [row.agentId, row.childRestarts])) };
 }
 
-function withRestarts(node: TreeNode, sums: ReadonlyMap<string, number>): TreeNode {
-  const restarts = node.child?.restarts ?? sums.get(node.address) ?? 0;
-  const below = node.below.map((each) => withRestarts(each, sums));
-  return { ...node, ...(restarts > 0 && { restarts }), below };
+function withRestarts(node: TreeNode, counts: Restarts): TreeNode {
+  const restarts = node.child?.restarts ?? counts.sums.get(node.address) ?? 0;
+  const childRestarts = node.child?.childRestarts ?? counts.ofChildren.get(node.address);
+  const below = node.below.map((each) => withRestarts(each, counts));
+  return { ...node, ...(restarts > 0 && { restarts }), ...defined({ childRestarts }), below };
 }
 
 function topologyOf(mesh: Mesh, address: string | undefined, depth: number): TreeNode {
@@ -193,8 +206,7 @@ function branchOf(node: TreeNode, parent: string, style: Style): Branch {
   // Below its parent a node needs only the last part of its address.
   const inside = parent !== "" && node.address.startsWith(`${parent}/`);
   const name = inside ? node.address.slice(parent.length + 1) : node.address;
-  const restarts =
-    node.restarts === undefined ? "" : `, ${style.yellow(formatCount(node.restarts, "restart"))}`;
+  const restarts = node.restarts === undefined ? "" : `, ${style.yellow(restartsInWords(node))}`;
   const below = node.below.map((child) => branchOf(child, node.address, style));
   if (node.moreChildren !== undefined)
     below.push({ text: style.dim(`and ${formatNumber(node.moreChildren)} more`), below: [] });

@@ -51,7 +51,7 @@ test("tree counts the restarts in each subtree, down to a child's child", async 
   expect(await typed("tree sector-3")).toMatch(/cluster-1 [^\n]*\d\n.*cluster-2 .* 2 restarts/);
   expect(await typed(`tree ${CLUSTER} --depth 3`)).toMatch(
     new RegExp(
-      `agent-4 .* 2 restarts\n.*${child} +active, 2 restarts\n.*${grandchild} +active, 2 restarts`,
+      `agent-4 .*queue 0, 2 restarts of children\n.*${child} +active, 2 restarts of children\n.*${grandchild} +active, 2 restarts\n`,
     ),
   );
 });
@@ -76,7 +76,7 @@ test("inspect shows the policy, the children and the stash", async () => {
     /policy +one-for-one, temporary, at most 5 restarts/,
   );
   expect(await typed(`inspect ${PARENT}`)).toMatch(
-    new RegExp(`children +${child} active, 2 restarts`),
+    new RegExp(`children +${child} active, 2 restarts of children`),
   );
   for (let i = 0; i < 3; i++) mesh.tell(STASHER, [["stashUntilReady"]]);
   await run(STASHER, ["note", "after them"]);
@@ -94,7 +94,8 @@ test.each(["agents --restarts", "top --sort restarts", "What crashed?"])(
   "%s lists the agents that have crashed, most restarts first",
   async (line) => {
     const page = await typed(line);
-    expect(page).toContain("RESTARTS");
+    expect(page).toMatch(/RESTARTS▼? +OF CHILDREN/);
+    expect(page).toMatch(new RegExp(`^${PARENT} +0 +2 .*\n${CRASHER} +1 +0 `, "m"));
     expect(agentsIn(page)).toEqual([PARENT, CRASHER, TEMPORARY]);
   },
 );
