@@ -67,8 +67,8 @@ export function createMesh<Kinds = UntypedKinds>(
  * await mesh.ask("line-7/pump-2", { type: "speed" });
  */
 export function createMesh<Roles = object>(
-  options: MeshOptions & {
-    readonly tree: Tree;
+  options: Omit<MeshOptions, "tree"> & {
+    readonly tree: Tree<NoInfer<Roles>>;
     readonly kinds?: undefined;
     readonly remoteKinds?: undefined;
   },
@@ -87,7 +87,10 @@ export function createMesh<Kinds = UntypedKinds>(
 ): Promise<MeshWithKinds<Kinds>>;
 /** Starts a mesh with both named agents and a tree. Give it the types of both modules. */
 export function createMesh<Kinds, Roles>(
-  options: MeshOptions & { readonly kinds: string | URL; readonly tree: Tree },
+  options: Omit<MeshOptions, "tree"> & {
+    readonly kinds: string | URL;
+    readonly tree: Tree<NoInfer<Roles>>;
+  },
 ): Promise<WithTree<MeshWithKinds<Kinds>, Roles>>;
 /** Starts a mesh from options whose type does not tell whether it has named agents or devices. */
 export function createMesh(options: MeshOptions): Promise<Mesh>;

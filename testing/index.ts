@@ -52,14 +52,18 @@ export function testMesh<State, Message, Answer>(
 ): Promise<AgentTestMesh<Message, Answer>>;
 /** With a `tree`, `agent` has its roles: an imported module, or `{ gateway, pump }`. One stands in for a role's own `agent` too. */
 export function testMesh<Roles extends object>(
-  options: TestMeshOptions & {
+  options: Omit<TestMeshOptions, "tree"> & {
     readonly agent: Roles;
-    readonly tree: Tree;
+    readonly tree: Tree<NoInfer<Roles>>;
     readonly kinds?: undefined;
   },
 ): Promise<TreeTestMesh<Roles>>;
 export function testMesh<Kinds extends object, Roles extends object>(
-  options: TestMeshOptions & { readonly kinds: Kinds; readonly agent: Roles; readonly tree: Tree },
+  options: Omit<TestMeshOptions, "tree"> & {
+    readonly kinds: Kinds;
+    readonly agent: Roles;
+    readonly tree: Tree<NoInfer<Roles>>;
+  },
 ): Promise<WithTree<TestMesh<Kinds>, Roles>>;
 export function testMesh<Kinds extends object, State, Message, Answer>(
   options: TestMeshOptions & {

@@ -14,15 +14,20 @@ import type { RegionSupervisionOptions } from "./supervision.ts";
  * only one: `office/reader`. A name has letters, digits, `_` and `-`, and no part of it begins with a digit.
  *
  * Stored states and messages belong to places in the tree. A start is refused if a change would give one to another agent.
+ *
+ * With the type of the `agent` module as `Roles`, only its exports are roles. Add any role that has its own `agent`, as in
+ * `typeof plant & { edge: unknown }`.
  */
-export type Tree = Readonly<Record<string, TreeGroup>>;
+export type Tree<Roles = object> = Readonly<Record<string, TreeGroup<Roles>>>;
 
 /** Clusters that have the same agents and the same supervision policy. Omitted fields of the policy are the mesh's. */
-export interface TreeGroup extends RegionSupervisionOptions {
+export interface TreeGroup<Roles = object> extends RegionSupervisionOptions {
   /** Its clusters are spread evenly over the workers, and each runs on one. Default 1. */
   readonly clusters?: number;
   /** The agents of each cluster, by role: at most 1,000 in all. `rest-for-one` follows their order. */
-  readonly agents: Readonly<Record<string, number | TreeRole>>;
+  readonly agents: [keyof Roles] extends [never]
+    ? Readonly<Record<string, number | TreeRole>>
+    : { readonly [Role in keyof Roles]?: number | TreeRole };
 }
 
 /** The agents of one role in a cluster. A number stands for `{ count }`. */
@@ -42,6 +47,27 @@ type RoleIn<Roles, Name> = Name extends `${string}/${infer Agent}`
     }[keyof Roles & string]
   : never;
 
+/** Whether a text's type has no single value, as `string` and `pump-${string}` have none. */
+type IsPattern<Text extends string> =
+  Record<never, never> extends Record<Text, true> ? true : false;
+
+/** Addresses that have no role: numeric ones, those of children, and the names of named agents. */
+type OtherAddress =
+  | `${"sector" | "spawned"}-${number}/${string}`
+  | `${string}/${string}/${string}`
+  | `${string}:${string}`;
+
+/** `Target` itself, unless it is an agent's name without a role of `Roles`. Then the names that were expected. */
+type Checked<Roles, Target> = Target extends OtherAddress
+  ? Target
+  : Target extends `${string}/${infer Agent}`
+    ? [keyof Roles, IsPattern<Agent>] extends [never, boolean] | [unknown, true]
+      ? Target
+      : [RoleIn<Roles, Target>] extends [never]
+        ? `${string}/${keyof Roles & string}${"" | `-${number}`}`
+        : Target
+    : Target;
+
 /** The message and answer types of a behavior. */
 type TypesOfBehavior<Role> = [Role] extends [Behavior<infer _State, infer Message, infer Answer>]
   ? [Message, Answer]
@@ -58,7 +84,7 @@ type TypesOf<Roles, Target> = [Target] extends [ActorRef<infer Message, infer An
 export interface TreeAccess<Roles> {
   /** As `Mesh.tell`. The message is checked against the role in the target's name. */
   tell<Target extends string | ActorRef>(
-    target: Target,
+    target: Checked<Roles, Target>,
     message: TypesOf<Roles, Target>[0],
     options?: TellOptions,
   ): Receipt;
@@ -70,12 +96,14 @@ export interface TreeAccess<Roles> {
   ): Promise<AskGroups<Value>>;
   /** As `Mesh.ask`. The message and the answer have the types of the role in the target's name. */
   ask<Target extends string | ActorRef>(
-    target: Target,
+    target: Checked<Roles, Target>,
     message: TypesOf<Roles, Target>[0],
     options?: AskOptions,
   ): Promise<Answer<TypesOf<Roles, Target>[1]>>;
   /** The ref of an agent, with the types of its role. Throws UnknownActorError. */
-  ref<Name extends string>(name: Name): RoleRef<TypesOf<Roles, Name>[0], TypesOf<Roles, Name>[1]>;
+  ref<Name extends string>(
+    name: Checked<Roles, Name>,
+  ): RoleRef<TypesOf<Roles, Name>[0], TypesOf<Roles, Name>[1]>;
   /** The refs of a role, with its types, or of any other selection. */
   select<Name extends string>(
     selection: Name,
