@@ -62,6 +62,7 @@ export interface Settings {
   readonly workers: number | undefined;
   /** Path or `file:` URL of the agent module, an agent kind, or agents by class. Undefined selects the trace agents. */
   readonly agent: string | AgentKind | AgentsByClass | undefined;
+  readonly agentOptions: object | undefined;
   /** Path of the module of named agents' kinds. */
   readonly kinds: string | undefined;
   readonly remoteKinds: Readonly<Record<string, RemoteKindOptions>> | undefined;
@@ -202,6 +203,14 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
       agentSource(),
     ),
     path: "agent",
+  },
+  agentOptions: {
+    ...setting(
+      "what the export `configure` of --agent and of --kinds gets, as JSON",
+      "options",
+      optionsObject("an object, such as { port: 7000 }"),
+    ),
+    isSecret: true,
   },
   kinds: moduleFile(
     "module whose exports are kinds of named agents; without --agent, the mesh has no other agents",

@@ -65,6 +65,8 @@ interface Draft {
 }
 
 const KEYS = Object.keys(SETTINGS) as (keyof Settings)[];
+/** Their values are those of `createMesh`'s options, so a file may use those names too. */
+const ALSO_IN_CAMEL_CASE = ["agentOptions", "remoteKinds"];
 const OF_TOPOLOGY = ["total", "sectors", "clusters", "agents", "classes", "growth", "traces"];
 
 /** Reads and checks all settings; ConfigError lists everything that is wrong. */
@@ -353,8 +355,7 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
   const entries = new Map<string, Written>();
   const known = KEYS.flatMap(namesOf).map(flagOf);
   for (const { key: name, value, typed, place } of readConfigFile(full, path, problems)) {
-    // Its value is that of createMesh's option, so it may have that name too.
-    const key = name === "remoteKinds" ? flagOf(name) : name;
+    const key = ALSO_IN_CAMEL_CASE.includes(name) ? flagOf(name) : name;
     if (!known.includes(key)) {
       const all = `expected one of ${known.join(", ")}`;
       const hint = didYouMean(key, known) || `; ${all}`;

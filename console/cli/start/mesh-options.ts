@@ -26,6 +26,7 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
   const mailbox = defined({ maxMessages, maxBytes, overflow: settings.mailboxOverflow });
   const storeNode = settings.storeNode ?? settings.node;
   return {
+    ...defined({ agentOptions: settings.agentOptions }),
     ...(!hasOnlyKinds(settings) && fixedAgents(settings, boot)),
     ...(settings.kinds !== undefined && { kinds: pathToFileURL(settings.kinds) }),
     mailbox: mailbox as NonNullable<MeshOptions["mailbox"]>,
@@ -76,7 +77,7 @@ function fixedAgents(settings: Settings, boot: Boot): MeshOptions {
     return { tree, ...(settings.agent !== undefined && { agent: agentOption(settings.agent) }) };
   return {
     agent: agentOption(settings.agent),
-    ...(traces !== undefined && { agentOptions: { traces } }),
+    ...(traces !== undefined && { agentOptions: { ...settings.agentOptions, traces } }),
     topology: {
       ...boot.from?.topology,
       sectors,
