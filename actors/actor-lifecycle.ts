@@ -44,7 +44,7 @@ export type { EndReason };
 
 type ActorLifecycleHooks = Pick<
   Hooks,
-  "cellHost" | "cycle" | "freezeGate" | "operations" | "roles" | "supervisor" | "turns"
+  "cellHost" | "cycle" | "freezeGate" | "journal" | "operations" | "roles" | "supervisor" | "turns"
 >;
 
 /** The collaborators of {@link ActorLifecycle}. */
@@ -95,6 +95,7 @@ export class ActorLifecycle implements LifecycleHooks {
     const { view } = this.#thread;
     this.#behaviors = [...behaviors];
     this.roleFinder.learn((agent) => this.#behaviorOf(agent));
+    for (const behavior of behaviors) this.roleFinder.learnUnused(behavior);
     this.#cells.open(range, { from: view.topology.spawnBase, to: view.topology.rows });
     const pending: Promise<void>[] = [];
     for (let agent = range.from; agent < range.to; agent++) {
@@ -186,6 +187,7 @@ export class ActorLifecycle implements LifecycleHooks {
         ? behaviorAt(behavior, view.topology, agent)
         : this.#behaviorOf(agent),
     );
+    this.roleFinder.learnUnused(behavior);
     const changed = swap(this.#agentsOf(module));
     this.#behaviors[module] = behavior;
     // The new version may be able to restore snapshots that the old one could not.
@@ -531,6 +533,7 @@ export class ActorLifecycle implements LifecycleHooks {
     const cell = this.#cells.cellOf(agent);
     if (cell?.alive !== true) return;
     this.willEnd(cell, { reason: "moved" });
+    this.#parts.stopHooks.noteEnd(cell, true);
     this.#parts.stopHooks.callStopped(cell);
     this.#hooks.turns.cutOff(cell, false);
     this.suspend([agent]);
@@ -596,8 +599,7 @@ export class ActorLifecycle implements LifecycleHooks {
     const isElsewhere = view.placement[cell.self] !== view.thread;
     view.registry.state[cell.self] = state;
     // At shutdown the journal keeps the snapshot, so that the agent continues from it at the next start.
-    if (this.#terminator.isMeshStopping) this.#parts.checkpoints.leave(cell.self);
-    else if (!this.#keepsSnapshot(cell.self, cell.behavior))
+    if (!this.#terminator.isMeshStopping && !this.#keepsSnapshot(cell.self, cell.behavior))
       this.#parts.checkpoints.forget(cell.self);
     for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self)) {
       if (operations.has(slot)) operations.skip(slot, cell.self, isElsewhere);
@@ -675,8 +677,21 @@ export class ActorLifecycle implements LifecycleHooks {
   async stopAll(): Promise<void> {
     this.#terminator.isMeshStopping = true;
     this.#hooks.operations.leaveToJournal();
-    for (const cell of this.#cells.reversed()) this.stop(cell, "stopped");
+    const { stopHooks, checkpoints } = this.#parts;
+    const cells = [...this.#cells.reversed()];
+    for (const cell of cells) this.stop(cell, "stopped");
     this.#hooks.cycle.commitCycle();
-    await this.#parts.stopHooks.through();
+    // Twice, because a hook that hangs must not keep the other agents' states from the disk.
+    await this.#journalStoppedStates();
+    await stopHooks.through();
+    await this.#journalStoppedStates();
+    for (const { self } of cells) checkpoints.leave(self);
+  }
+
+  /** The states that `stopped` hooks have saved may be more than the journal's ring takes at once. */
+  async #journalStoppedStates(): Promise<void> {
+    const { journal } = this.#hooks;
+    if (this.#parts.stopHooks.states.count > 0 && journal?.hasChangedStates === true)
+      await journal.flushAll();
   }
 }

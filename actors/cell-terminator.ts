@@ -4,6 +4,7 @@ import type { AgentCell } from "./cell.ts";
 import type { CellTable } from "./cell-table.ts";
 import type { DeathWatch } from "./death-watch.ts";
 import type { Hooks } from "./hooks.ts";
+import { abandonLaters } from "./open-laters.ts";
 import { unstashAll } from "./stashes.ts";
 import type { StopHooks } from "./stop-hooks.ts";
 import type { ThreadContext } from "./thread/context.ts";
@@ -105,6 +106,7 @@ export class CellTerminator {
   #interrupt(cell: AgentCell, reason: Ending): AbortController | undefined {
     const { turns } = this.#parts.hooks;
     const { extras } = cell;
+    this.#parts.stopHooks.noteEnd(cell, reason === "stopped");
     if (this.isMeshStopping) turns.cutOff(cell, true);
     else this.#parts.deathWatch.unwatchAll(cell);
     // Read it first: ending the turn clears it.
@@ -187,6 +189,7 @@ export class CellTerminator {
       for (const answer of extras?.owedAnswers ?? []) answer.abandon(error);
       extras?.timers?.rejectSleeps(error);
     }
+    abandonLaters(cell, reason === "failed" ? "ended by a failure" : reason);
     extras?.timers?.cancelAll();
     unstashAll(cell);
     if (cell.behavior.cleanup === undefined) return;

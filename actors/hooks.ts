@@ -352,6 +352,10 @@ export interface JournalHooks {
    * checkpoint, or with `now` in this cycle if it fits.
    */
   saved(agent: number, slot: number, isChanged: boolean, now: boolean): void;
+  /** True while saved states wait for a checkpoint. */
+  readonly hasChangedStates: boolean;
+  /** At shutdown: writes all changed states, and waits for pending callbacks. */
+  flushAll(): Promise<void>;
   /** Sends this thread's states and outcomes to the disk after the open cycle, instead of with the next checkpoint. */
   writeNow(): void;
   /** Records that an agent's state was deleted. */

@@ -4,16 +4,18 @@ import { UnknownActorError } from "../api/actor/errors.ts";
 import { refOf, rowOfRef } from "../coordination/registry/child-ref.ts";
 import { expectedAgent, indexOfAddress } from "../coordination/topology/address.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
+import { rowOfChildPath } from "./child-paths.ts";
 import type { ThreadContext } from "./thread/context.ts";
 
 /** Index of a ref or an address; UnknownActorError when the mesh has no such agent. */
 export function resolve(thread: ThreadContext, target: number | string): number {
   const { topology } = thread.view;
   const isAgent = typeof target === "number" && target >>> 0 === target && target < topology.agents;
-  return isAgent ? target : resolveOther(topology, target);
+  return isAgent ? target : resolveOther(thread, target);
 }
 
-function resolveOther(topology: Topology, target: number | string): number {
+function resolveOther({ view }: ThreadContext, target: number | string): number {
+  const { topology } = view;
   if (typeof target === "number") {
     const row = rowOfRef(topology, target);
     if (Number.isInteger(row) && row >= 0 && row < topology.rows && takesMessages(topology, row))
@@ -25,6 +27,8 @@ function resolveOther(topology: Topology, target: number | string): number {
   }
   const index = indexOfAddress(topology, target);
   if (index >= 0 && takesMessages(topology, index)) return index;
+  const child = rowOfChildPath(view, target);
+  if (child >= 0) return child;
   throw new UnknownActorError(target, expectedAgent(topology, target));
 }
 

@@ -8,14 +8,20 @@ import { roleAt } from "../coordination/topology/tree.ts";
  */
 export class RoleBehaviors implements Behavior {
   readonly byRole: ReadonlyMap<string, Behavior>;
+  /** The exported behaviors that the tree leaves out, by name. */
+  readonly unused: ReadonlyMap<string, Behavior>;
   /** Those of all roles. */
   readonly capabilities: readonly string[];
   /** Whether any role is durable. */
   readonly durable: boolean;
 
-  constructor(byRole: ReadonlyMap<string, Behavior>) {
+  constructor(
+    byRole: ReadonlyMap<string, Behavior>,
+    exported: ReadonlyMap<string, Behavior> = byRole,
+  ) {
     const behaviors = [...byRole.values()];
     this.byRole = byRole;
+    this.unused = new Map([...exported].filter(([name]) => !byRole.has(name)));
     this.capabilities = [...new Set(behaviors.flatMap(({ capabilities = [] }) => capabilities))];
     this.durable = behaviors.some(({ durable }) => durable === true);
   }

@@ -4,6 +4,7 @@ import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
 import { listAgents } from "../coordination/topology/address.ts";
 import { clusterOf, type Topology } from "../coordination/topology/topology.ts";
 import { roleNamesOf, rowsOfPart, rowsOfRoleIn } from "../coordination/topology/tree.ts";
+import { RoleBehaviors } from "./role-behaviors.ts";
 
 /** Finds the agents of a tree by their role, for `ctx.find` and `ctx.delegate`. */
 export class RoleFinder {
@@ -12,6 +13,8 @@ export class RoleFinder {
   readonly #rolesOf = new WeakMap<Behavior, Set<string>>();
   /** By role: its rows in the whole mesh. Thousands of agents may look for the same one as they start. */
   readonly #rows = new Map<string, readonly number[] | undefined>();
+  /** The exported behaviors that the tree leaves out, by name. Only for errors. */
+  readonly #unused = new Map<string, Behavior>();
 
   constructor(topology: Topology) {
     this.#topology = topology;
@@ -29,6 +32,12 @@ export class RoleFinder {
     }
   }
 
+  /** Notes the exports of a module's behavior that no agent runs. */
+  learnUnused(ofModule: Behavior): void {
+    if (!(ofModule instanceof RoleBehaviors)) return;
+    for (const [name, behavior] of ofModule.unused) this.#unused.set(name, behavior);
+  }
+
   /** The name of the role that runs a behavior. Throws InvalidOptionError unless there is exactly one. */
   nameOf(behavior: Behavior, field: string): string {
     const names = [...(this.#rolesOf.get(behavior) ?? [])];
@@ -39,10 +48,11 @@ export class RoleFinder {
         "a behavior of several roles",
         `the name of one of ${names.join(", ")}`,
       );
+    const [unused] = [...this.#unused].find(([, each]) => each === behavior) ?? [];
     throw new InvalidOptionError(
       field,
-      typeof behavior === "object" ? "another behavior" : behavior,
-      this.#expected,
+      unused ?? (typeof behavior === "object" ? "another behavior" : behavior),
+      this.#expected(unused),
     );
   }
 
@@ -53,7 +63,7 @@ export class RoleFinder {
     const name = typeof role === "string" ? role : this.nameOf(role, "role");
     const near = tree === undefined ? [] : rowsOfRoleIn(tree, clusterOf(topology, from), name);
     const rows = near.length > 0 ? near : this.#rowsOf(name);
-    if (rows === undefined) throw new UnknownActorError(name, this.#expected);
+    if (rows === undefined) throw new UnknownActorError(name, this.#expected(name));
     if (rows.length === 1) return rows[0];
     const candidates = listAgents(topology, rows);
     throw new UnknownActorError(
@@ -68,9 +78,11 @@ export class RoleFinder {
     return getOrCreate(this.#rows, role, () => rowsOfPart(tree, role));
   }
 
-  get #expected(): string {
+  #expected(given: string = ""): string {
     const { tree } = this.#topology;
     if (tree === undefined) return "a role, but this mesh has no tree";
-    return `a role of the tree: ${roleNamesOf(tree.layout).join(", ")}`;
+    const roles = `a role of the tree: ${roleNamesOf(tree.layout).join(", ")}`;
+    if (!this.#unused.has(given)) return roles;
+    return `${roles} (the module exports ${given}, but no group has it: add ${given}: 1 to the agents of a group)`;
   }
 }

@@ -1,6 +1,7 @@
 import type { Behavior, CleanupReason } from "../api/actor/behavior.ts";
 import { describeError, summaryOf } from "../api/actor/error-details.ts";
 import type { AgentCell } from "./cell.ts";
+import type { StoppedStates } from "./stopped-states.ts";
 import type { ThreadContext } from "./thread/context.ts";
 import { isThenable } from "./turns/awaiting-turns.ts";
 
@@ -9,6 +10,7 @@ const HOOK_MS = 5_000;
 
 /** Calls the hooks of agents that end, `stopped` and `cleanup`. What they throw is logged, and is not a failure. */
 export class StopHooks {
+  readonly states: StoppedStates;
   readonly #thread: ThreadContext;
   /** Asynchronous hooks that are still running. */
   readonly #open = new Set<Promise<void>>();
@@ -17,7 +19,8 @@ export class StopHooks {
   /** By parent: the hooks of its children that have stopped. */
   readonly #ofChildren = new WeakMap<AgentCell, Promise<void>>();
 
-  constructor(thread: ThreadContext) {
+  constructor(thread: ThreadContext, states: StoppedStates) {
+    this.states = states;
     this.#thread = thread;
   }
 
@@ -39,13 +42,29 @@ export class StopHooks {
     this.#keep(parent, both(this.#ofChildren.get(parent), pending), this.#ofChildren);
   }
 
-  /** Calls `stopped`: at once, or when `after` resolves. Until it first awaits, the hook may send. */
+  /** Call before an incarnation's open turn is ended. The half-changed state of such a turn, or of a failure, must not be saved. */
+  noteEnd(cell: AgentCell, isGraceful: boolean): void {
+    if (cell.behavior.stopped === undefined) return;
+    if (!isGraceful) cell.more.unsavedReason = "the agent had failed or was killed";
+    else if (cell.slot !== 0) cell.more.unsavedReason = "the stop cut a turn short";
+  }
+
+  /** Calls `stopped`: at once, or when `after` resolves. Until it first awaits, the hook may send. Its changes are saved. */
   callStopped(cell: AgentCell, after?: Promise<void>): void {
     const { behavior, state, context } = cell;
     if (behavior.stopped === undefined) return;
     const call = (): Promise<void> | undefined => {
+      const saver = this.states.saverOf(cell);
       cell.more.isInStoppedHook = true;
-      const ending = this.#call(cell, "stopped", () => behavior.stopped?.(state, context));
+      const ending = this.#call(cell, "stopped", () => {
+        const returned = behavior.stopped?.(state, context);
+        if (saver === undefined) return returned;
+        if (!isThenable(returned)) return saver.onReturned();
+        // The rest of the hook may fail or hang, but what it has sent must not be sent again.
+        // An agent that is still alive is moving to another node, which takes its state now.
+        if (cell.more.hasSentAtStop || cell.alive) saver.onReturned();
+        return returned.then(saver.onResolved);
+      });
       cell.more.isInStoppedHook = false;
       return ending;
     };

@@ -1,3 +1,4 @@
+import { hasOpenLaters } from "../actors/open-laters.ts";
 import { systemClock } from "../platform/clock.ts";
 import { realPause } from "../platform/scheduler.ts";
 import type { MainServices } from "./main-services.ts";
@@ -6,7 +7,7 @@ import type { MainServices } from "./main-services.ts";
 const LAST_CYCLES = 10_000;
 
 /**
- * Waits until nothing is in flight or the deadline passes. The mesh must be idle twice in a row, because the threads
+ * Waits until no message is in flight and no `later` is open, or the deadline passes. The mesh must be idle twice in a row, because the threads
  * are not sampled atomically. `deferred` counts the messages that are left for the next start.
  */
 export async function drain(
@@ -21,6 +22,7 @@ export async function drain(
       !dispatcher.busy &&
       outbox.waiting === 0 &&
       journal?.isWaiting !== true &&
+      !hasOpenLaters(dispatcher.view) &&
       statusReader.inFlight() === deferred();
     still = idle ? still + 1 : 0;
     await realPause(2);

@@ -1,3 +1,4 @@
+import { rowOfChildPath } from "../actors/child-paths.ts";
 import { datedTrace } from "../actors/inspection/dated-traces.ts";
 import { resolve, resolveRef } from "../actors/resolve.ts";
 import { addressIn, isName } from "../actors/thread/addresses.ts";
@@ -296,7 +297,14 @@ export abstract class MeshFacade {
 
   /** The services compare addresses as text, so a numeric one becomes its name in the tree. */
   #named(address: string): string {
-    return withTreeName(this.topology, address);
+    return withTreeName(this.topology, this.#withoutChildPath(address));
+  }
+
+  /** The address of the child that a path such as `office/reader/s1` names. Any other text stays as it is. */
+  #withoutChildPath(address: string): string {
+    const { view } = this.#mainServices.thread;
+    const row = rowOfChildPath(view, address);
+    return row < 0 ? address : addressIn(view, row);
   }
 
   #namedFor(method: string): NamedClient {
@@ -336,7 +344,7 @@ export abstract class MeshFacade {
 
   async restart(address: string, options?: RestartOptions): Promise<RestartResult> {
     const { listeners } = this.#mainServices;
-    const result = await this.#services.actors.restart(address, options);
+    const result = await this.#services.actors.restart(this.#withoutChildPath(address), options);
     if (result.restarted > 0) listeners.emit("restart", { address, restarted: result.restarted });
     return result;
   }
@@ -346,6 +354,6 @@ export abstract class MeshFacade {
   }
 
   async kill(target: string): Promise<void> {
-    await this.#services.actors.kill(target);
+    await this.#services.actors.kill(this.#withoutChildPath(target));
   }
 }

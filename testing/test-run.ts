@@ -1,3 +1,4 @@
+import { hasOpenLaters } from "../actors/open-laters.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../api/actor/errors.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
 import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";
@@ -305,7 +306,8 @@ export class TestRun {
     this.#network.stop();
     try {
       if (!process.main.freezer.isPaused) {
-        await driver.pass(deadlineMs, () => process.isIdle);
+        const { view } = process.main.dispatcher;
+        await driver.pass(deadlineMs, () => process.isIdle && !hasOpenLaters(view));
         await this.#within(deadlineMs, process.named?.stop(deadlineMs));
       }
       await this.#within(STOP_GRACE_MS, process.stopWorkers());

@@ -9,6 +9,7 @@ import type { AgentCell, OwedAnswer } from "../cell.ts";
 import type { Hooks } from "../hooks.ts";
 import { failureText, MAX_REASON } from "../messaging/failure-text.ts";
 import type { Asker, ReplyRouter } from "../messaging/reply-router.ts";
+import { countLater } from "../open-laters.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
 /** The collaborators of {@link LaterAnswers}. */
@@ -44,7 +45,7 @@ export class LaterAnswers {
       if (cell.alive)
         cell.log.warn({ error: summaryOf(exception), exception }, "the promise of later() failed");
     };
-    this.#count(cell, promise);
+    countLater(cell, promise);
     promise.then((outcome) => isRefusal(outcome) && warn(outcome), warn);
   }
 
@@ -79,7 +80,7 @@ export class LaterAnswers {
       },
     };
     owed.add(answer);
-    this.#count(cell, promise);
+    countLater(cell, promise);
     const { journal } = hooks;
     const written =
       isDurable && journal ? new Promise<void>((resolve) => journal.onDisk(resolve)) : undefined;
@@ -91,12 +92,6 @@ export class LaterAnswers {
       (outcome) => whenSafe(() => this.#answer(asker, outcome)),
       (error) => whenSafe(() => this.#fail(asker, error ?? new Error("rejected without a reason"))),
     );
-  }
-
-  #count({ more }: AgentCell, promise: Promise<unknown>): void {
-    const onSettled = (): number => more.openLaters--;
-    more.openLaters++;
-    promise.then(onSettled, onSettled);
   }
 
   #answer(asker: Asker, outcome: LaterOutcome): void {

@@ -24,7 +24,8 @@ export interface Later {
  *
  * - A rejection is the asker's error, and restarts nothing. After a `tell` it is logged.
  * - The asks that the promise awaits do not block the agent, so they close no cycle.
- * - If the incarnation ends first, the asker gets an error, or times out if the worker has died. The message is not redelivered.
+ * - If the incarnation ends first, the asker gets an error, or times out if the worker has died.
+ *   The message is not redelivered, and a warning counts the promises that were open. `mesh.stop()` waits for them until its deadline.
  * - An agent may owe as many answers as its mailbox holds messages. Further asks are refused with MESH_LATER_LIMIT.
  * - What the promise's code changes in the state reaches a snapshot when the next turn completes.
  * - An operation, such as a cascade, needs each agent's outcome. There the turn lasts until the promise has settled.

@@ -111,7 +111,11 @@ export function expectedAgent(topology: Topology, given: string): string {
       : tree.roles[tree.groupOf[cluster]].map(
           (_, place) => cluster * tree.agentsPerCluster + place,
         );
-  if (rows !== undefined) return `one agent: ${listAgents(topology, rows)}`;
+  if (rows !== undefined) {
+    const part = tree.layout.some(({ name }) => name === head) ? "group" : "role";
+    const of = cluster === undefined ? `the ${part} ${head}` : `the cluster ${head}`;
+    return `one agent of ${of}: ${listAgents(topology, rows)}`;
+  }
   const groups = tree.clustersOf.map((clusters) =>
     [...new Set([clusters[0], clusters.at(-1) as number])]
       .map((each) => tree.clusterNames[each])

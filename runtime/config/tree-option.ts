@@ -91,6 +91,7 @@ export function readTree(tree: Tree): TreeLayout {
 function readGroup(name: string, group: TreeGroup): GroupLayout {
   const path = `tree.${name}`;
   checkName("tree", name, RESERVED_FOR_GROUPS);
+  checkNotNested(name, group);
   checkFields(path, group, GROUP_FIELDS, "a group, such as { agents: { reader: 1 } }");
   checkEntries(`${path}.agents`, group.agents, "counts by role, such as { gateway: 1, pump: 9 }");
   const layout = {
@@ -103,6 +104,22 @@ function readGroup(name: string, group: TreeGroup): GroupLayout {
   if (clusterSizeOf(layout) > MAX_SHAPE.agentsPerCluster)
     throw tooLarge(`${path}.agents`, clusterSizeOf(layout));
   return layout;
+}
+
+/** Finds a group inside a group: directly, among its roles, or under a field such as `groups`. */
+function checkNotNested(name: string, group: unknown): void {
+  const entriesOf = (value: unknown): [string, unknown][] =>
+    isRecord(value) ? Object.entries(value) : [];
+  const check = (path: string, inner: string, value: unknown): void => {
+    if (!isRecord(value) || !isRecord(value.agents)) return;
+    const expected = `no group, because groups do not nest; declare ${path} as the group "${name}-${inner}" of the tree`;
+    throw new InvalidOptionError(path, "a group", expected);
+  };
+  for (const [field, value] of entriesOf(group)) {
+    if (field !== "agents") check(`tree.${name}.${field}`, field, value);
+    for (const [inner, below] of entriesOf(value))
+      check(`tree.${name}.${field}.${inner}`, inner, below);
+  }
 }
 
 function readRole(parent: string, name: string, given: number | TreeRole): RoleLayout {

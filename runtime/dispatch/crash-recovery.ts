@@ -1,3 +1,4 @@
+import { abandonPredecessorLaters } from "../../actors/open-laters.ts";
 import { DeadLetterCode } from "../../actors/sending/dead-letter-code.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/registry/agent-state.ts";
@@ -64,6 +65,7 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   dispatcher.resourceSnapshots.adopt(found.belongings);
   dispatcher.deduplicator.keep(found.messages);
   resetRows(dispatcher);
+  abandonPredecessorLaters(dispatcher.thread);
   dispatcher.outbox.unsent.adopt(outgoing);
   checkpoints.adopt(statesOfTheLiving(dispatcher, found.checkpoints));
   return {

@@ -24,6 +24,7 @@ import { SendDeduplicator } from "../../actors/sending/send-deduplicator.ts";
 import { SharedPayloads } from "../../actors/sending/shared-payloads.ts";
 import { Spans } from "../../actors/sending/spans.ts";
 import { StopHooks } from "../../actors/stop-hooks.ts";
+import { StoppedStates } from "../../actors/stopped-states.ts";
 import { ThreadContext, type ThreadPorts } from "../../actors/thread/context.ts";
 import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
 import { TurnRunner } from "../../actors/turns/turn-runner.ts";
@@ -124,7 +125,10 @@ export class ThreadComponents {
     const askSender = new AskSender({ thread, outbox, asks, aborts, capabilityGuard });
 
     // Starting, running and stopping agents.
-    const stopHooks = new StopHooks(thread);
+    const stopHooks = new StopHooks(
+      thread,
+      new StoppedStates({ thread, hooks, cells, checkpoints }),
+    );
     const deathWatch = new DeathWatch(thread, outbox);
     const contextIntegrity = new ContextIntegrity(thread, hooks);
     const behaviorSwap = new BehaviorSwap({

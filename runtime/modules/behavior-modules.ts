@@ -137,7 +137,7 @@ function roleBehaviorsOf(url: string, module: AgentModule, roles: ExportedRoles)
     checkOnFailure(behavior);
     return [role, behavior];
   };
-  return new RoleBehaviors(new Map(Object.entries(roles).map(behaviorOfRole)));
+  return new RoleBehaviors(new Map(Object.entries(roles).map(behaviorOfRole)), exported);
 }
 
 /** Whether a value has the hooks that every behavior needs. */

@@ -286,7 +286,12 @@ export class ShardPool {
     }
     const timer = setTimeout(() => {
       for (const shard of this.#shards) {
-        if (!shard.ended) shard.abort.abort(new Error("did not stop in time"));
+        if (shard.ended) continue;
+        this.#parts.log.warn(
+          { worker: shard.thread },
+          `the worker did not stop within ${graceMs} ms; its unfinished turns and hooks are cut off`,
+        );
+        shard.abort.abort(new Error("did not stop in time"));
       }
     }, graceMs);
     await Promise.all(this.#shards.map((shard) => shard.running));

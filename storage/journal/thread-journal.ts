@@ -615,6 +615,11 @@ export class ThreadJournal implements JournalHooks {
     );
   }
 
+  /** True while saved states wait for a checkpoint. */
+  get hasChangedStates(): boolean {
+    return this.#changed.size > 0;
+  }
+
   /** True when {@link poll} would find something. */
   get hasUpdates(): boolean {
     return (

@@ -304,3 +304,84 @@ describe("delegate", () => {
     expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
   });
 });
+
+describe("the results of later(delegate)", () => {
+  const handlers = {
+    work: (ctx) => ctx.timers.sleep(1_000),
+    start: (ctx) => later(ctx.delegate("work", { to: "crunch" }).then(() => ctx.emit("done"))),
+    failure,
+  };
+  const warningsOf = (mesh) =>
+    mesh
+      .logs()
+      .filter(({ message }) => message.includes("later() open"))
+      .map(({ fields }) => fields.count);
+
+  async function withThreeOpen() {
+    const started = await meshOf(handlers, { log: "warn" });
+    for (let i = 0; i < 3; i++) started.mesh.tell(A, "start");
+    await started.mesh.advance(100);
+    return started;
+  }
+
+  test("a stop waits for a promise that no message is behind", async () => {
+    const slow = (ctx) => later(ctx.timers.sleep(5_000).then(() => ctx.emit("done")));
+    const { mesh, events } = await meshOf({ slow });
+    mesh.tell(A, "slow");
+    await mesh.stop();
+    expect(events).toHaveLength(1);
+  });
+
+  test.each([
+    ["a failure", (mesh) => mesh.ask(A, "failure").catch(() => {})],
+    ["a restart", (mesh) => mesh.restart(A)],
+    ["a worker's death", (mesh) => mesh.crashWorker(A)],
+    ["a stop's deadline", (mesh) => mesh.stop({ deadlineMs: 10 })],
+  ])("are counted in one warning if %s loses them", async (_, end) => {
+    const { mesh, events } = await withThreeOpen();
+    await end(mesh);
+    await mesh.stop();
+    expect(events).toEqual([]);
+    expect(warningsOf(mesh)).toEqual([3]);
+  });
+});
+
+test.each([
+  ["a restart", (mesh) => mesh.restart(A, { keepState: true })],
+  ["a worker's death", (mesh) => mesh.crashWorker(A)],
+  ["a crash", (mesh) => mesh.crash()],
+])("a job that is kept in the state, as the guide says, outlasts %s", async (_, end) => {
+  const run = (ctx, id) =>
+    ctx.delegate(id, { to: "crunch" }).then(() => void ctx.tell(ctx.self, { done: id }));
+  const actor = defineAgent({
+    durable: true,
+    init: () => ({ jobs: [], results: [] }),
+    receive(state, { job, done, result }, ctx) {
+      if (job !== undefined) {
+        state.jobs.push(job);
+        return later(run(ctx, job));
+      }
+      if (state.jobs.includes(done)) {
+        state.jobs = state.jobs.filter((id) => id !== done);
+        ctx.tell(B, { result: done }, { durable: true });
+      }
+      if (result !== undefined) state.results.push(result);
+      return ready(state.results);
+    },
+    snapshot: (state) => state,
+    restore(state, ctx) {
+      for (const id of state.jobs) run(ctx, id);
+      return state;
+    },
+  });
+  const crunch = defineAgent({
+    init: () => ({}),
+    receive: (_, __, ctx) => ctx.timers.sleep(1_000),
+  });
+  const mesh = await testMesh({ agent: { actor, crunch }, tree, log: "silent" });
+  mesh.tell(A, { job: "job-1" });
+  await mesh.advance(100);
+  await end(mesh);
+  await mesh.advance(5_000);
+  expect(await mesh.ask(B, {})).toEqual(ready(["job-1"]));
+});

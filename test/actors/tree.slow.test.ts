@@ -95,8 +95,12 @@ test("the prompt reads names in sentences, and does not guess at a mistyped one"
     /restart line-3\/meter-1.*Shall I/s,
   );
   expect(await typed("restart pool")).toContain(
-    "a cluster, or one agent: pool-1/crunch, pool-2/crunch",
+    "a cluster, or one agent of the group pool: pool-1/crunch, pool-2/crunch",
   );
+  expect(await typed("inspect crunch")).toContain("the role crunch: pool-1/crunch, pool-2/crunch");
+  await call(mesh, "office/reader", { sensor: "s1" });
+  expect(await typed("ask office/reader/s1 {}")).toContain('"name": "s1"');
+  expect(await typed("inspect office/reader/s1")).toMatch(/address +spawned-\d+\/s1/);
   for (const line of ["status line", "inspect line", "freeze line", "freeze meter"])
     expect(await typed(line)).toMatch(/^error: .*line-1/);
   expect(mesh.status().threats).toBeUndefined();
@@ -106,7 +110,10 @@ test("the prompt reads names in sentences, and does not guess at a mistyped one"
 test("mesh.yaml takes a tree, and commands take and show its names", async () => {
   const cwd = temporaryDirectory();
   const agent = agentModule("tree").pathname;
-  writeFileSync(join(cwd, "mesh.yaml"), JSON.stringify({ agent, tree, workers: 2 }));
+  writeFileSync(
+    join(cwd, "mesh.yaml"),
+    JSON.stringify({ agent, tree, workers: 2, agentOptions: { unit: "kWh" } }),
+  );
   const lines = [
     `ask line-2/meter-1 '{"add": 7}'`,
     `ask office/reader '{"sensor": "boiler"}'`,
@@ -127,9 +134,30 @@ test("mesh.yaml takes a tree, and commands take and show its names", async () =>
   expect(out).toContain('"name": "line-2/meter-1"');
   expect(out).toMatch(/spawned-\d+\/boiler/);
   expect(out).toMatch(/├─ line +6\/6 active/);
+  expect(out).toContain('"unit": "kWh"');
   expect(out).toContain("6 received");
   expect(out).toMatch(/address +line-3\/meter-1/);
   expect(out).toMatch(/^line-3\/meter-2 +1 /m);
   expect(out).toContain("line-2: 2 agents restarted");
   expect(out).toMatch(/WARN .*line-3\/meter-1: restart/);
+});
+
+test("what stopped has emitted and cleared is not emitted at the next stop, however large the states are", async () => {
+  const dataDir = temporaryDirectory();
+  const topology = { sectors: 1, clustersPerSector: 4, agentsPerCluster: 100 };
+  const counts = [];
+  for (const isFirst of [true, false]) {
+    const mesh = await createMesh({
+      agent: agentModule("flushing"),
+      topology,
+      dataDir,
+      log: "silent",
+    });
+    let count = 0;
+    mesh.on("emit", () => count++);
+    if (isFirst) await mesh.broadcast("item");
+    await mesh.stop();
+    counts.push(count);
+  }
+  expect(counts).toEqual([400, 0]);
 });

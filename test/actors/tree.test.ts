@@ -20,6 +20,7 @@ const roles = {
   pump: role({ capabilities: ["wet"] }),
   reader: role(),
   crunch: role(),
+  spare: role(),
 };
 const STEPS = {
   who: (ctx) => [ctx.name, ctx.address, ctx.impedanceClass],
@@ -110,9 +111,11 @@ test.each([
   ],
   ["line-1/gateway", "find", "pump", "it has line-1/pump-1, line-1/pump-2; name one"],
   ["line-1/gateway", "find", "line", "a role of the tree: gateway, pump, reader, crunch"],
+  ["line-1/gateway", "findExport", "spare", "the module exports spare, but no group has it"],
+  ["line-1/gateway", "find", "spare", "add spare: 1 to the agents of a group"],
   ["line-1/gateway", "findExport", "other", "a role of the tree: gateway, pump, reader, crunch"],
   ["line-1/gateway", "ref", "line-2/pump", "line-2/gateway, line-2/pump-1, line-2/pump-2"],
-  ["line-1/gateway", "ref", "reader", "one agent: office/reader"],
+  ["line-1/gateway", "ref", "reader", "one agent of the role reader: office/reader"],
   ["line-1/gateway", "ref", "line-4/gateway", "line-1 to line-3, office, pool-1 to pool-2"],
 ])("%s: %s of %s names the candidates", async (from, step, name, text) => {
   await expect(run(await start(), from, step, name)).rejects.toThrow(text);
@@ -135,6 +138,24 @@ test("a child keeps its name over a restart, listings show it as plain text, and
   expect(mesh.address(next)).toBe(shown.split("/")[0]);
 });
 
+test("a child is found by its name below its fixed ancestor, unless two have that name", async () => {
+  const mesh = await start();
+  await run(mesh, "line-2/gateway", "spawn", "boiler");
+  const child = await run(mesh, "line-1/gateway", "spawn", "boiler");
+  const path = "line-1/gateway/boiler";
+  expect(mesh.ref(path)).toBe(child);
+  expect(await run(mesh, "office/reader", "ref", path)).toBe(child);
+  expect((await mesh.inspect(path)).address).toBe(mesh.address(child));
+  await mesh.kill(path);
+  await mesh.settle();
+  expect((await mesh.inspect(child)).restarts).toBe(1);
+  expect(() => mesh.ref("line-1/gateway/oven")).toThrow(
+    `a child of line-1/gateway: ${mesh.address(child)}`,
+  );
+  const twin = await run(mesh, "line-1/gateway", "spawn", "boiler");
+  expect(() => mesh.ref(path)).toThrow(mesh.address(twin));
+});
+
 test("a tree outlasts its workers and its process, next to named agents, and does not scale", async () => {
   const counter = defineKind({ state: () => ({ n: 0 }), actions: { add: (ctx) => ++ctx.state.n } });
   const mesh = await start({ kinds: { counter } });
@@ -153,6 +174,18 @@ describe("a mistake gets its path and the fix", () => {
     [{}, "tree: expected groups by name"],
     [[{ agents }], "tree: expected groups by name"],
     [{ line: 3 }, "tree.line: expected a group, such as"],
+    [
+      { site: { line: { agents } } },
+      'groups do not nest; declare tree.site.line as the group "site-line"',
+    ],
+    [
+      { site: { agents: { line: { agents } } } },
+      'declare tree.site.agents.line as the group "site-line"',
+    ],
+    [
+      { site: { agents, groups: { line: { agents } } } },
+      'declare tree.site.groups.line as the group "site-line"',
+    ],
     [{ line: {} }, "tree.line.agents: expected counts by role"],
     [{ line: { agents: ["pump"] } }, "tree.line.agents: expected counts by role"],
     [{ line: { agents, cluster: 2 } }, 'tree.line: expected the field clusters, got "cluster"'],

@@ -1,0 +1,33 @@
+/** Finds a child by its path: the address of the fixed agent that it descends from, and its name, as in `office/reader/s1`. */
+import { UnknownActorError } from "../api/actor/errors.ts";
+import { NOT_STARTED, STOPPED } from "../coordination/registry/agent-state.ts";
+import { rowsInUse } from "../coordination/registry/registry.ts";
+import { indexOfAddress } from "../coordination/topology/address.ts";
+import { addressIn } from "./thread/addresses.ts";
+import type { ThreadView } from "./thread/memory.ts";
+
+/** Children that an error lists. */
+const MAX_LISTED = 12;
+
+/**
+ * The row of the child with this path; −1 if the text does not begin with a fixed agent's address. Visits all children of
+ * this node. Throws UnknownActorError with the candidates unless exactly one has the name.
+ */
+export function rowOfChildPath(view: ThreadView, path: string): number {
+  const { topology, registry, routes, childNames } = view;
+  const slash = typeof path === "string" ? path.lastIndexOf("/") : -1;
+  const home = slash < 0 ? -1 : indexOfAddress(topology, path.slice(0, slash));
+  if (home < 0 || home >= topology.agents) return -1;
+  const children: number[] = [];
+  for (let row = topology.spawnBase, end = rowsInUse(registry); row < end; row++) {
+    const exists = registry.state[row] !== NOT_STARTED && registry.state[row] !== STOPPED;
+    if (exists && routes.homeOf(row) === home) children.push(row);
+  }
+  const named = children.filter((row) => childNames.suffixOf(row) === path.slice(slash));
+  if (named.length === 1) return named[0];
+  const candidates = named.length > 0 ? named : children;
+  const listed = candidates.slice(0, MAX_LISTED).map((row) => addressIn(view, row));
+  if (candidates.length > MAX_LISTED) listed.push(`${candidates.length - MAX_LISTED} more`);
+  const expected = `a child of ${addressIn(view, home)}: ${listed.join(", ") || "it has none"}`;
+  throw new UnknownActorError(path, expected);
+}

@@ -1,0 +1,92 @@
+import { describeError, summaryOf } from "../api/actor/error-details.ts";
+import type { AgentCell } from "./cell.ts";
+import type { CellTable } from "./cell-table.ts";
+import type { Checkpoints } from "./checkpoints.ts";
+import type { Hooks } from "./hooks.ts";
+import { DeadLetterCode } from "./sending/dead-letter-code.ts";
+import type { ThreadContext } from "./thread/context.ts";
+
+const NOT_SAVED = "what stopped() changed in the state is not saved";
+
+/** The collaborators of {@link StoppedStates}. */
+export interface StoppedStatesParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "cycle" | "freezeGate" | "lifecycle">;
+  readonly cells: CellTable;
+  readonly checkpoints: Checkpoints;
+}
+
+/** Saves the changes of one call of `stopped`. Neither method throws. */
+export interface StateSaver {
+  /** Call when the hook has returned: the state then commits in one cycle with the hook's sends. */
+  onReturned(): void;
+  /** Call when the hook's promise has resolved. */
+  onResolved(): void;
+}
+
+/** Saves what `stopped` hooks change in their states, so that a batch that one has sent and cleared is not sent again. */
+export class StoppedStates {
+  /** How many snapshots it has saved. */
+  count = 0;
+  readonly #parts: StoppedStatesParts;
+
+  constructor(parts: StoppedStatesParts) {
+    this.#parts = parts;
+  }
+
+  /** Call before the hook. Undefined if the agent's state does not outlast its stop. */
+  saverOf(cell: AgentCell): StateSaver | undefined {
+    const { hooks, checkpoints } = this.#parts;
+    const { behavior, parent } = cell;
+    if (parent >= 0 || behavior.snapshot === undefined || !checkpoints.isKept(behavior))
+      return undefined;
+    let before = this.#encode(cell);
+    // A hook that changes nothing stores nothing, so an agent that never had a turn still starts with `init`.
+    const saveIfChanged = (): void => {
+      const after = this.#encode(cell);
+      if (before !== after) this.#save(cell);
+      before = after;
+    };
+    const saveBetweenCycles = (): void => {
+      saveIfChanged();
+      hooks.cycle.commitBetweenCycles();
+    };
+    return {
+      onReturned: saveIfChanged,
+      onResolved: () => {
+        const isMeshStopping = hooks.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING;
+        if (isMeshStopping) saveBetweenCycles();
+        else hooks.freezeGate.whenRunning(saveBetweenCycles);
+      },
+    };
+  }
+
+  /** The encoded snapshot, as text to compare. Undefined if it fails, which {@link #save} reports. */
+  #encode({ behavior, state }: AgentCell): string | undefined {
+    const { codec } = this.#parts.thread;
+    try {
+      const length = codec.encode(behavior.snapshot?.(state), "snapshot");
+      return Buffer.from(codec.bytes.subarray(0, length)).toString("latin1");
+    } catch {
+      return undefined;
+    }
+  }
+
+  #save(cell: AgentCell): void {
+    const { thread, cells, checkpoints } = this.#parts;
+    const isReplaced = cells.cellOf(cell.self) !== cell;
+    const reason = isReplaced ? "the agent was restarted or removed" : cell.more.unsavedReason;
+    if (reason !== undefined) {
+      cell.log.warn({}, `${NOT_SAVED}, because ${reason}`);
+      return;
+    }
+    try {
+      checkpoints.take(cell, true);
+      this.count++;
+      thread.nudge();
+    } catch (error) {
+      const exception = describeError(error);
+      cell.log.warn({ error: summaryOf(exception), exception }, NOT_SAVED);
+    }
+  }
+}
