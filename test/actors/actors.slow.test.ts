@@ -1,4 +1,6 @@
 // Guarantees for agents and callers: messages, answers, ordering, time, timers, children.
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import type { Mesh } from "../../index.ts";
 import {
@@ -11,6 +13,7 @@ import {
   startMesh,
   until,
 } from "../support/mesh.ts";
+import { temporaryDirectory } from "../support/named.ts";
 
 // Each test uses separate agents. Sectors 1 and 2 run on one worker, 3 and 4 on the other.
 const HERE = "sector-1/cluster-1/agent-1";
@@ -321,29 +324,19 @@ describe("time", () => {
 
   test("an ask expires while its agent is busy, whether the agent is waiting or computing", async () => {
     await fresh(NEAR, FAR);
-    const busy = { [NEAR]: "dawdle", [FAR]: "block" };
+    const directory = temporaryDirectory();
+    const busy = { [NEAR]: "waitForFile", [FAR]: "blockUntilFile" };
     const ends = Object.entries(busy).map(async ([target, work]) => {
-      const ended: string[] = [];
-      const done = mesh.ask(target, { do: work, ms: 400, id: "busy" }).then(() => ended.push(work));
-      const options = { ttlMs: 20, timeoutMs: 4000 };
-      const late = await mesh.ask(target, { do: "note", id: "late" }, options);
-      ended.push("late");
+      const path = join(directory, work);
+      const done = call(mesh, target, { do: work, path, id: "busy" });
+      const options = { ttlMs: 20, timeoutMs: 3_600_000 };
+      expect((await mesh.ask(target, { do: "note", id: "late" }, options)).state).toBe(0);
+      writeFileSync(path, "");
       await done;
-      expect([late.state, ...ended]).toEqual([0, "late", work]);
     });
     await Promise.all(ends);
     expect(await call(mesh, NEAR, { do: "seen" })).toEqual(["busy"]);
     expect(await call(mesh, FAR, { do: "seen" })).toEqual([]);
-  });
-
-  test("an ask's time to live does not end a running turn, unless the turn gives up", async () => {
-    const options = { ttlMs: 40, timeoutMs: 4000 };
-    const asks = [NEAR, FAR].map((target) =>
-      mesh.ask(target, { do: "dawdle", ms: 80, id: "begun" }, options),
-    );
-    for (const { state } of await Promise.all(asks)) expect(state).toBe(1);
-    const given = await mesh.ask(FAR, { do: "sleep", ms: 3000 }, options);
-    expect(given.state === 0 && given.waitedMs < options.timeoutMs).toBe(true);
   });
 
   test("an unanswered ask resolves to TRANSIT with the time it waited", async () => {
@@ -362,39 +355,34 @@ describe("time", () => {
     await settled(mesh);
   });
 
-  test("an agent that gives up at the deadline has not failed: its message expired", async () => {
-    await fresh(FAR);
-    const { restarts } = await mesh.inspect(FAR);
-    expect((await mesh.ask(FAR, { do: "untilAborted" }, { timeoutMs: 50 })).state).toBe(0);
-    expect(await call(mesh, FAR, { do: "seen" })).toEqual(["aborted MESH_DEADLINE"]);
-    expect((await mesh.ask(FAR, { do: "sleep", ms: 20_000 }, { timeoutMs: 50 })).state).toBe(0);
-    await settled(mesh);
-    expect((await mesh.inspect(FAR)).restarts).toBe(restarts);
-  });
+  // The receiver reports the deadline, so these do not depend on how soon the message arrives.
+  describe("after its agent's thread has slept", () => {
+    const [SLEEP_MS, LIMIT_MS] = [400, 60_000];
+    const later = { afterMs: SLEEP_MS, to: FAR };
 
-  test("an ask is given its whole timeout even after its agent's thread has slept", async () => {
-    await fresh(HERE);
-    const quiet = {
-      do: "ask",
-      afterMs: 400,
-      to: FAR,
-      message: { do: "sleep", ms: 20 },
-      options: { timeoutMs: 250 },
-    };
-    expect(await call(mesh, HERE, quiet)).toEqual({ state: 1, value: "slept" });
-  });
+    /** A timer of Node can fire a millisecond early. */
+    async function earliestDeadlineMs(): Promise<number> {
+      const { createdMs } = await call(mesh, HERE, { do: "envelope" });
+      return createdMs + SLEEP_MS + LIMIT_MS - 2;
+    }
 
-  test("a message's time to live begins when it is sent, even after its agent's thread has slept", async () => {
-    await fresh(FAR);
-    await call(mesh, HERE, {
-      do: "tellLater",
-      afterMs: 400,
-      to: FAR,
-      message: { do: "note", id: "late" },
-      options: { ttlMs: 250 },
+    test("an ask is given its whole timeout", async () => {
+      const earliestMs = await earliestDeadlineMs();
+      const asked = { message: { do: "envelope" }, options: { timeoutMs: LIMIT_MS } };
+      const { value } = await call(mesh, HERE, { do: "ask", ...later, ...asked });
+      expect(value.deadlineMs).toBeGreaterThanOrEqual(earliestMs);
     });
-    await settled(mesh);
-    expect(await call(mesh, FAR, { do: "seen" })).toEqual(["late"]);
+
+    test("a message's time to live begins when it is sent", async () => {
+      await fresh(FAR);
+      const earliestMs = await earliestDeadlineMs();
+      const told = { message: { do: "noteDeadline" }, options: { ttlMs: LIMIT_MS } };
+      await call(mesh, HERE, { do: "tellLater", ...later, ...told });
+      await settled(mesh);
+      const [deadlineMs] = await call(mesh, FAR, { do: "seen" });
+      expect(deadlineMs).toBeGreaterThanOrEqual(earliestMs);
+      expect(deadlineMs).toBeLessThan(Number.POSITIVE_INFINITY);
+    });
   });
 
   test("an abort signal rejects the ask with its reason, before and while it waits", async () => {

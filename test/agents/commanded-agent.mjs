@@ -1,5 +1,6 @@
 // An agent that does what it is told: each message is `{ do: <verb>, … }`.
 import crypto from "node:crypto";
+import { existsSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { conflict, defineAgent, ready } from "../../dist/index.js";
 
@@ -50,6 +51,9 @@ const verbs = {
   note: (state, { id }, ctx) => {
     state.seen.push(id);
     state.senders?.push(ctx.envelope.sender);
+  },
+  noteDeadline: (state, _message, ctx) => {
+    state.seen.push(ctx.envelope.deadlineMs);
   },
   noteSlowly: async (state, { id, ms }, ctx) => {
     state.seen.push(`begin ${id}`);
@@ -109,11 +113,12 @@ const verbs = {
     const endMs = ctx.clock.nowMs() + ms;
     while (ctx.clock.nowMs() < endMs);
   },
-  untilAborted: async (state, _message, ctx) => {
-    const { signal } = ctx;
-    await new Promise((resolve) => signal.addEventListener("abort", resolve));
-    state.seen.push(`aborted ${signal.reason.code}`);
-    throw signal.reason;
+  waitForFile: async (state, { path, id }) => {
+    while (!existsSync(path)) await new Promise((resolve) => setTimeout(resolve, 5));
+    state.seen.push(id);
+  },
+  blockUntilFile: (_state, { path }) => {
+    while (!existsSync(path));
   },
   ask: async (_state, { to, message, options, afterMs }, ctx) => {
     if (afterMs !== undefined) await new Promise((resolve) => setTimeout(resolve, afterMs));

@@ -7,6 +7,7 @@ import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
+const HOUR_MS = 3_600_000;
 const at = (agent: number): string => `sector-1/cluster-1/agent-${agent}`;
 
 let server: NatsServer;
@@ -51,8 +52,8 @@ async function device(subjects: string[], { wayMs = 0, aheadMs = 0, answer = (_)
 
 test("devices that all answer the common probe keep their own latency, queue and clock", async () => {
   const devices = [
-    { wayMs: 2, aheadMs: 5000 },
-    { wayMs: 150, aheadMs: -5000 },
+    { wayMs: 2, aheadMs: HOUR_MS },
+    { wayMs: 150, aheadMs: -HOUR_MS },
   ];
   const told: number[] = [];
   for (const [index, each] of devices.entries()) {
@@ -69,7 +70,12 @@ test("devices that all answer the common probe keep their own latency, queue and
   expect(far.currentLatencyMs).toBeGreaterThan(100);
   expect([near.currentQueueDepth, far.currentQueueDepth]).toEqual([0, 1]);
   const result = await mesh.cascade({ payload: "go", at: "in 3s" });
-  for (const ms of told) expect(Math.abs(ms - (result.arrivalMs as number))).toBeLessThan(250);
+  for (const [index, { aheadMs }] of devices.entries()) {
+    // Probes keep changing the estimate, so T shows only whose clock was used. No round trip is longer than the test.
+    expect(Math.abs(told[index] - (result.arrivalMs as number))).toBeLessThan(HOUR_MS / 10);
+    const { clock } = await mesh.inspect(at(index + 1));
+    expect(Math.abs(clock.offsetMs - aheadMs)).toBeLessThanOrEqual(clock.boundMs + 2);
+  }
   expect([result.ready, result.acting.count]).toEqual([2, 0]);
 });
 
@@ -127,9 +133,11 @@ test("a device counts as having acted when it reports that, at the time it repor
   }
   await using mesh = await start(3, { prefix: "acts" });
   for (let round = 0; round < 3; round++) await mesh.broadcast("hello");
-  const result = await mesh.cascade({ payload: "go", at: "in 1s" }, { windowMs: 1500 });
+  const { clock } = await mesh.inspect(at(1));
+  const result = await mesh.cascade({ payload: "go", at: "in 3s" }, { windowMs: 5000 });
   const [late, silent, older] = result.outcomes();
-  expect(Math.abs((late.actErrorMs as number) - 700)).toBeLessThan(100);
+  // T was converted to the device's clock and the report back from it, each within the estimate's error.
+  expect(Math.abs((late.actErrorMs as number) - 700)).toBeLessThanOrEqual(2 * (clock.boundMs + 2));
   expect([late.state, silent.state, older.state, result.acting.count]).toEqual([1, 0, 1, 1]);
   expect(asked.map((all) => all.at(-1))).toEqual(["report", "report", "message"]);
 });

@@ -1,7 +1,6 @@
 // A call to all agents has ended, and its node is lost before every other node has heard of that.
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
 import { createMesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
@@ -13,6 +12,8 @@ import { testWith } from "../support/programs.ts";
 const test = testWith("postgresql", "nats-server");
 const PATIENT = { timeoutMs: 120_000 };
 const POLL = { timeout: 120_000 };
+/** Logged when the nodes have decided which of a lost node's operations to resume, even if that is none. */
+const RESUMED = "a lost node's unfinished operations have been resumed";
 const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`);
 
 const KINDS = `import { existsSync, writeFileSync } from "node:fs";
@@ -41,7 +42,7 @@ async function duringCall(names: readonly string[]) {
     const mesh = await createMesh({
       kinds: join(root, "kinds.mjs"),
       dataDir: join(root, name),
-      log: "silent",
+      logFile: join(root, `${name}.log`),
       maxActive: 1200,
       workers: 1,
       watchdogMs: 60_000,
@@ -71,9 +72,11 @@ async function duringCall(names: readonly string[]) {
   async function expectNoRepeat(): Promise<void> {
     const { mesh: next, counts } = nodes[1];
     await expect.poll(() => next.nodes.status().nodes, POLL).toHaveLength(names.length - 1);
-    await counts();
-    // Time for the call to be resumed. The test passes however long that takes.
-    await sleep(4_000);
+    const survivors = nodes.slice(1).map(({ mesh }) => mesh);
+    const resumedOf = ({ message, fields }) =>
+      message === RESUMED && fields.node.includes(names[0]);
+    await expect.poll(() => survivors.some((each) => each.logs().some(resumedOf)), POLL).toBe(true);
+    await expect.poll(() => survivors.flatMap((each) => each.live.operations()), POLL).toEqual([]);
     expect(await counts()).toEqual(KEYS.map(() => 1));
   }
   return { nodes, roundTripTo, finish, expectNoRepeat };

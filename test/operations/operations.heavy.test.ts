@@ -2,8 +2,7 @@
 // reported.
 import { describe, expect, test } from "vitest";
 import type { GatherResult, Operation } from "../../index.ts";
-import { systemClock, wallOffsetMs } from "../../platform/clock.ts";
-import { call, pause, settled, startMesh } from "../support/mesh.ts";
+import { call, pause, settled } from "../support/mesh.ts";
 import {
   AGENTS,
   nowMs,
@@ -276,20 +275,6 @@ describe("outcomes", () => {
     await expect(deaf).rejects.toThrow("no room on the screen");
     for (const { received } of (await seenBy(mesh)).values()) expect(received).toHaveLength(1);
     expect((await mesh.scatterGather({ payload, at: "now" })).ready).toBe(AGENTS);
-  });
-});
-
-describe("remote clocks", () => {
-  test("T is converted to the remote clock, as measured by its probes", async () => {
-    await using mesh = await startMesh("remote-clock", { topology: onlyFast(), heartbeatMs: 50 });
-    await pause(300);
-    const result = await mesh.scatterGather({ payload: "when", at: "in 400ms" }, { answers: true });
-    for (const { value } of result.outcomes()) {
-      const { local, arrival } = value as { local: number; arrival: number };
-      expect(Math.abs(arrival + wallOffsetMs(systemClock) - result.arrivalMs)).toBeLessThan(3);
-      // The agent's clock is an hour ahead; its best probe was 2 ms away, and nothing more precise is known.
-      expect(Math.abs(local - arrival - 3_600_000)).toBeLessThan(5);
-    }
   });
 });
 

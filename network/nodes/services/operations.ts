@@ -172,7 +172,10 @@ export function distributedOperations(ports: DistributedOperationPorts): Distrib
       if (node === undefined) return;
       isResuming = true;
       resumeAll(node)
-        .then(() => lost.delete(node))
+        .then(() => {
+          lost.delete(node);
+          log.info({ node }, "a lost node's unfinished operations have been resumed");
+        })
         // A node did not answer, or the mesh is paused. Retry on the next tick.
         .catch(logFailure(log, "warn", "could not resume a lost node's operations yet", { node }))
         .finally(() => {
