@@ -1,13 +1,12 @@
-// list-shard.ts INDEX COUNT: prints the jobs of one shard of `.ci/all`, a line each: `lts FILE`, `oldest FILE` or `checks`.
+// list-shard.ts INDEX COUNT: prints the jobs of one shard of `.ci/all`, a line each: a test file, or `checks`.
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { relative } from "node:path";
 import type { TestProjectInlineConfiguration } from "vitest/config";
 import config from "../vitest.config.ts";
 import { readDurations } from "./durations.ts";
 import { divide, type Group, type Job, secondsOf } from "./shards.ts";
 
-/** The time of `check_source` and of the single test that `.ci/all` runs with it. */
+/** The time of `check_source`. */
 const CHECKS_SECONDS = 110;
 /** For a file without a recorded duration, by project. */
 const UNRECORDED_SECONDS: Readonly<Record<string, number>> = {
@@ -21,15 +20,14 @@ interface Line extends Job {
   readonly text: string;
 }
 
-const { scripts } = JSON.parse(readFileSync("package.json", "utf8"));
 const durations = readDurations();
-const groups = new Map<string, Group>();
+const groups = new Map<number, Group>();
 
 /** Vitest runs the projects of one `groupOrder` together. */
-function groupOf(runtime: string, projectName: string): Group {
+function groupOf(projectName: string): Group {
   const projects = config.test?.projects as TestProjectInlineConfiguration[];
   const project = projects.find(({ test }) => test?.name === projectName)?.test;
-  const key = `${runtime} ${project?.sequence?.groupOrder ?? 0}`;
+  const key = project?.sequence?.groupOrder ?? 0;
   const group = groups.get(key) ?? {
     workers: Number(project?.maxWorkers ?? config.test?.maxWorkers),
   };
@@ -37,10 +35,9 @@ function groupOf(runtime: string, projectName: string): Group {
   return group;
 }
 
-/** The files that a `vitest run …` command would run. */
-function filesOf(runtime: string, command: string): Line[] {
-  const list = ["node_modules/vitest/vitest.mjs", "list", ...command.split(" ").slice(2)];
-  const json = execFileSync(process.execPath, [...list, "--filesOnly", "--json"], {
+function testFiles(): Line[] {
+  const list = ["node_modules/vitest/vitest.mjs", "list", "--filesOnly", "--json"];
+  const json = execFileSync(process.execPath, list, {
     encoding: "utf8",
   });
   const files: { file: string; projectName: string }[] = JSON.parse(json);
@@ -48,7 +45,7 @@ function filesOf(runtime: string, command: string): Line[] {
     .map(({ file, projectName }) => {
       const path = relative(".", file);
       const seconds = durations[path] ?? UNRECORDED_SECONDS[projectName] ?? UNRECORDED_SLOW_SECONDS;
-      return { text: `${runtime} ${path}`, group: groupOf(runtime, projectName), seconds };
+      return { text: path, group: groupOf(projectName), seconds };
     })
     .sort((one, other) => (one.text < other.text ? -1 : 1));
 }
@@ -56,10 +53,7 @@ function filesOf(runtime: string, command: string): Line[] {
 const [index, count] = process.argv.slice(2).map(Number);
 const jobs: Line[] = [
   { text: "checks", group: { workers: 1 }, seconds: CHECKS_SECONDS },
-  ...filesOf("lts", "vitest run"),
-  // The oldest Node has no SQLite, so storage runs on the package libsql there.
-  ...filesOf("oldest", scripts.test),
-  ...filesOf("oldest", scripts["test:storage"]),
+  ...testFiles(),
 ];
 const shard = divide(jobs, count)[index - 1];
 console.error(

@@ -150,6 +150,8 @@ install_node() {
 }
 
 install_bun_and_deno() {
+  # A release check has installed them for all its shards.
+  if [[ $(bun --version 2>&1) == "$BUN" && $(deno --version 2>&1) == "deno $DENO "* ]]; then return 0; fi
   step 240 npm install --prefix "$tools" --no-save --no-audit --no-fund "bun@$BUN" "deno@$DENO"
 }
 export PATH="$tools/node_modules/.bin:$PATH"

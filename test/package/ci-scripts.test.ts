@@ -47,17 +47,26 @@ test.each(["--shard 11/10", "--shard=0/10", "--shard", "--node 20", "--shards 1/
   },
 );
 
+test("a release check has every shard of test:all, and each step has its own name", () => {
+  const { status, stdout } = bash(".ci/release-check", "--list");
+  const names = stdout.match(/^\S+/gm);
+  expect([status, new Set(names).size]).toEqual([0, names.length]);
+  const shards = names.filter((name) => name.startsWith("all-"));
+  expect(shards).toEqual(shards.map((_, index) => `all-${index + 1}/${shards.length}`));
+  expect(names).toEqual(expect.arrayContaining([shards[0], "full-worker-kills", "node20-quick"]));
+});
+
 const read = (path) => readFileSync(join(ROOT, path), "utf8");
 const { scripts } = JSON.parse(read("package.json"));
 const namesIn = (script) => scripts[script].split(" ").filter((word) => word.includes("/"));
-const core = read(".ci/core-tests.txt").match(/^[^#\n].*/gm);
+const filesIn = (list) => read(`.ci/${list}`).match(/^[^#\n].*/gm);
 
 // The runner ignores a name that matches nothing, so a renamed test would leave the gate silently.
-test("each file of test:core exists", () => {
-  expect(core.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+test.each(["core-tests.txt", "oldest-node-tests.txt"])("each file in %s exists", (list) => {
+  expect(filesIn(list).filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
 });
 
-const LISTS = ["test:libsql", "test:storage", "test:docs", "test:examples", "test:node-apis"];
+const LISTS = ["test:storage", "test:docs", "test:examples", "test:node-apis"];
 
 test.each(LISTS)("each name in %s matches a test file", (script) => {
   const all = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" });
@@ -73,7 +82,7 @@ test("each file of test:old-databases has a test with the title that it selects"
 
 test("the gate runs each slow test that opens a stored format", () => {
   const slow = read("test/fixtures/README.md").match(/test\/\S+\.(slow|heavy|service)\.test\.ts/g);
-  const names = [...core, ...namesIn("test:old-databases")];
+  const names = [...filesIn("core-tests.txt"), ...namesIn("test:old-databases")];
   const missing = slow.filter((path) => !names.some((name) => path.includes(name)));
   expect(missing, "add these to .ci/core-tests.txt").toEqual([]);
 });

@@ -19,6 +19,7 @@ import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, assert, beforeAll, describe, onTestFinished, test, vi } from "vitest";
+import { testStarters } from "../support/installed-starters.ts";
 import { machineCertificates } from "../support/own-certificates.ts";
 import { startServer } from "../support/pages.ts";
 import { IS_RELEASE_CHECK } from "../support/release-check.ts";
@@ -32,6 +33,8 @@ const LEFT_BEHIND: ReadonlySet<string> = new Set([".git", ".mesh-30k", "dist", "
 const folder = mkdtempSync(join(realpathSync(tmpdir()), "mesh-30k-package-"));
 /** The install path that the guide uses for a small machine. */
 const project = join(folder, "opt/mesh");
+/** The name of the packed file in `folder`. */
+let tarball: string;
 
 /** Runs a command and returns its stdout. If it fails, the error includes all its output. */
 function run(command: string, args: readonly string[], cwd: string): string {
@@ -51,7 +54,7 @@ beforeAll(async () => {
   // A release check packs as `npm publish` does, with a clean build. Other runs pack the build that they test.
   if (!IS_RELEASE_CHECK) cpSync(join(ROOT, "dist"), join(copy, "dist"), { recursive: true });
   run("npm", ["pack", `--ignore-scripts=${!IS_RELEASE_CHECK}`, "--pack-destination", folder], copy);
-  const tarball = readdirSync(folder).find((name) => name.endsWith(".tgz")) as string;
+  tarball = readdirSync(folder).find((name) => name.endsWith(".tgz")) as string;
   const { typed } = consoleOf("docs/deployment.md", "sudo apt-get install");
   const inProject = consoleOf("docs/first-mesh.md", "npm init").typed.join(" && ");
   assert.include(typed.at(-1), inProject, "the same words wherever it is installed");
@@ -70,7 +73,7 @@ beforeAll(async () => {
   await terminal.run(...typed);
 }, 480_000);
 
-afterAll(() => rmSync(folder, { recursive: true, force: true }), 60_000);
+afterAll(() => rmSync(folder, { recursive: true, force: true }), 600_000);
 
 const AGENT = `
 import { defineAgent, ready } from "mesh-30k";
@@ -310,4 +313,9 @@ describe("the package, installed in an empty project", () => {
       [],
     );
   });
+});
+
+// A release check has already run them with every other test, and starters-from-git.service.test.ts repeats them.
+describe.skipIf(IS_RELEASE_CHECK)("its starters", () => {
+  testStarters(folder, () => ({ installer: project, dependency: `file:../${tarball}` }));
 });

@@ -8,7 +8,7 @@ import { projectWith, ROOT } from "../support/project.ts";
 
 const CLI = join(ROOT, "runtime/index.js");
 
-/** Links the repository's packages in place of `npm install`, which installed-starters.service.test.ts runs. */
+/** Links the repository's packages in place of `npm install`, which package.service.test.ts runs. */
 async function initProject(...flags) {
   const project = projectWith({});
   for (const name of ["tsx", "typescript"])
