@@ -8,6 +8,7 @@ import { build } from "rolldown";
 import { constantBindings } from "./constant-bindings.mjs";
 import { assertAllFound, constantFields } from "./constant-fields.mjs";
 import { lazyBuiltins } from "./lazy-builtins.mjs";
+import { lineMaps } from "./line-maps.mjs";
 import { ENTRY_POINTS, npmIgnore } from "./shipped-files.mjs";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
@@ -194,7 +195,7 @@ async function bundleEntries(entries, groups, plugins) {
     external: isPackage,
     // The global `Buffer` is a getter, which V8 calls at every use.
     transform: { target: "node20", inject: { ...REAL_TIMERS, Buffer: ["node:buffer", "Buffer"] } },
-    plugins: [ownAddress, lazyBuiltins, constantBindings, ...plugins],
+    plugins: [ownAddress, lazyBuiltins, constantBindings, lineMaps, ...plugins],
     checks: { ineffectiveDynamicImport: false, bundlerTimings: false },
     output: {
       dir: "dist",
@@ -202,6 +203,8 @@ async function bundleEntries(entries, groups, plugins) {
       // Comments would be a tenth of what each thread reads at startup; the declaration files keep theirs.
       comments: false,
       minify: READABLE,
+      sourcemap: true,
+      sourcemapExcludeSources: true,
       entryFileNames: "[name].js",
       chunkFileNames: "chunks/[name]-[hash].js",
       codeSplitting: {

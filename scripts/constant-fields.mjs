@@ -25,6 +25,9 @@ function* nodesIn(node) {
     if (typeof child?.type === "string") yield* nodesIn(child);
 }
 
+/** An edit keeps them, so that the source map's lines stay right. */
+const lineBreaksIn = (text) => text.replaceAll(/[^\n]/g, "");
+
 const nameOf = (key) => `${key?.type} ${key?.name}`;
 
 /** The fields that the constructor assigns unconditionally. */
@@ -82,7 +85,11 @@ export function constantFields(root, found) {
       for (const { type, id } of declared) if (type === "ClassDeclaration") found.add(id.name);
       let changed = code;
       for (const [start, end, text] of edits.sort(([a], [b]) => b - a))
-        changed = changed.slice(0, start) + text + changed.slice(end);
+        changed =
+          changed.slice(0, start) +
+          text +
+          lineBreaksIn(code.slice(start, end)) +
+          changed.slice(end);
       return { code: changed, map: null };
     },
   };

@@ -35,12 +35,15 @@ export function npmIgnore() {
   const shipped = [
     "*.d.ts",
     "/chunks/*.js",
+    "/chunks/*.js.map",
     "/console/cli/remote-main.js",
     "/console/dashboard/**",
     "/console/grammar/families.txt",
     "/console/grammar/learned.json.gz",
-    ...ENTRY_POINTS.map((name) => `/${name}.js`),
+    ...ENTRY_POINTS.flatMap((name) => [`/${name}.js`, `/${name}.js.map`]),
     ...CLIENT_BUNDLES.map((name) => `/client/${name}.js`),
   ];
-  return ["*.*", ...shipped.map((pattern) => `!${pattern}`), "/bench/", "/test/", ""].join("\n");
+  // The client's bundler replaces ai/react.js, without a map.
+  const ignored = ["/ai/react.js.map", "/bench/", "/test/"];
+  return ["*.*", ...shipped.map((pattern) => `!${pattern}`), ...ignored, ""].join("\n");
 }

@@ -5,7 +5,9 @@ const CHUNKS = new URL("../../dist/chunks/", import.meta.url);
 
 /** The code of a built chunk and of all that it imports statically. */
 function loadedBy(chunk: string): string {
-  const name = readdirSync(CHUNKS).find((file) => file.startsWith(`${chunk}-`));
+  const name = readdirSync(CHUNKS).find(
+    (file) => file.startsWith(`${chunk}-`) && file.endsWith(".js"),
+  );
   const files = new Set([new URL(String(name), CHUNKS).href]);
   let code = "";
   for (const file of files) {

@@ -161,6 +161,13 @@ describe("the package, installed in an empty project", () => {
     assert.equal(run(process.execPath, ["user.js"], project).trim(), "40");
   });
 
+  test("its source maps put the source files into a stack", () => {
+    const program = `import { createMesh } from "mesh-30k";
+      await createMesh({ workers: -1 }).catch(({ stack }) => console.log(stack));`;
+    const flags = ["--enable-source-maps", "--input-type=module", "--eval", program];
+    assert.match(run(process.execPath, flags, project), /mesh-30k\/runtime\/\S+\.ts:\d+/);
+  });
+
   test("it serves a mesh, with the dashboard and all its resources", () => {
     writeFileSync(join(project, "agent.js"), AGENT);
     writeFileSync(join(project, "server.js"), SERVER);
