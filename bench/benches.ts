@@ -1,7 +1,7 @@
 import { idle } from "./capacity/idle.ts";
 import { spawn } from "./capacity/spawn.ts";
 import { timerHeartbeats } from "./capacity/timer-heartbeats.ts";
-import { watchContainers, watchServices } from "./capacity/watch-services.ts";
+import { watchServices } from "./capacity/watch-services.ts";
 import { chatLimited, chatToken, chatTokenAfterTool } from "./chat/index.ts";
 import { CLIENTS } from "./clients/index.ts";
 import { firstPaint } from "./console/first-paint.ts";
@@ -16,16 +16,13 @@ import { hang } from "./faults/hang.ts";
 import { restart } from "./faults/restart.ts";
 import { workerKill } from "./faults/worker-kill.ts";
 import type { Bench } from "./harness/harness.ts";
-import { BYSTANDERS } from "./load/bystanders.ts";
 import { transfers } from "./load/transfers.ts";
-import { durable } from "./messages/durable.ts";
 import { flood } from "./messages/flood.ts";
 import { overload } from "./messages/overload.ts";
 import { trust } from "./messages/trust.ts";
 import { values } from "./messages/values.ts";
 import { MODELS } from "./models/index.ts";
 import { NAMED } from "./named/index.ts";
-import { NODE_BENCHES } from "./nodes/index.ts";
 import { linkTell } from "./nodes/link-tell.ts";
 import { computingActAtT, fixedActAtT, savedActAtT, tellingActAtT } from "./operations/act-at-t.ts";
 import { arrival } from "./operations/arrival.ts";
@@ -41,9 +38,7 @@ import { WORKLOADS } from "./workloads/index.ts";
 export const BENCHES: readonly Bench[] = [
   ...STORED_ACTORS,
   ...WORKLOADS,
-  ...NODE_BENCHES,
   ...NAMED,
-  ...BYSTANDERS,
   transfers,
   ...MODELS,
   ...CLIENTS,
@@ -51,7 +46,6 @@ export const BENCHES: readonly Bench[] = [
   chatTokenAfterTool,
   chatLimited,
   ...DEVICES,
-  durable,
   linkTell,
   trust,
   values,
@@ -80,7 +74,6 @@ export const BENCHES: readonly Bench[] = [
   idle,
   timerHeartbeats,
   watchServices,
-  watchContainers,
   watched,
   firstPaint,
 ];

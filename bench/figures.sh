@@ -1,5 +1,6 @@
 #!/bin/sh
 # Measures the figures of docs/performance.md, and continues after a failure. Arguments go to `npm run bench`.
+# A peer that fails is reported on stderr and left out. If a benchmark fails, the script exits with 1.
 set -u
 cd "$(dirname "$0")/.."
 status=0

@@ -1,7 +1,7 @@
 import { BENCHES } from "./benches.ts";
 import type { Bench } from "./harness/harness.ts";
 
-/** Acting at T, heartbeats, mailboxes, calls, durable calls and a cascade. Each needs only Node, and runs in tinybench. */
+/** Acting at T, heartbeats, mailboxes, calls, durable calls and a cascade. Each needs only Node. */
 const NAMES = [
   "act-at-t-tells",
   "workload.heartbeats",

@@ -19,9 +19,9 @@ calls and a cascade. Ctrl-C keeps the rows that are finished.
   --smoke     small sizes and one run, to check that the benchmarks work
   --runs N    runs per contestant (default: 5, and 1 in the overview)
   --without N leaves out the bench or the peer with that name; can be repeated
-  --traces D  measured delays for the bench arrival, see bench/README.md
+  --traces D  measured delays for the bench arrival, see bench/operations/arrival-traces.ts
   --tuning    the bench arrival on the half of the traces that constants are chosen on
-  --against D the bench named.start also measures the built clone in D
+  --against D named.start, named.call and named.calls also measure the built clone in D
   --peers D   stored-actors also measures workerd, Rivet and Restate, from D; npm run bench:peers sets it
   --accounts N  the number of accounts in load.transfers (default: 100,000)
   --max-active N  the option maxActive in load.transfers (default: that of a mesh)

@@ -17,7 +17,10 @@ const { sectors, clusters, members, periodMs, periods } = QUESTION;
 /** Erlang's schedulers otherwise spin between timers, which would count as processor time. */
 const NO_SPINNING = ["+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none"];
 
-/** The steady load of a fleet that reports by itself. */
+/**
+ * The steady load of a fleet that reports by itself. The timers' phases are spread evenly. `cpu` is the whole
+ * process's processor time for one heartbeat, over 20 s after as long to settle.
+ */
 export const timerHeartbeats: Bench = {
   name: "timer-heartbeats",
   question:

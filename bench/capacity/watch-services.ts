@@ -1,6 +1,5 @@
 /*
  *   136 healthy HTTP servers in this process ◀── a probe each 5 s ── `start --config`, or a bare loop on node:http
- *   a mock engine with 136 healthy containers ◀── a list each 5 s ── `start --config`
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -13,7 +12,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { loaderFlags, packageUrl } from "../../platform/package-files.ts";
 import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
-import { MockDocker } from "../harness/mock-docker.ts";
 import { usageOf } from "../harness/process-usage.ts";
 import { withDirectory } from "./directory.ts";
 
@@ -23,8 +21,6 @@ const SERVICES = 136;
 const SETTLE_MS = parameter("watch-services settle ms", { smoke: 100, full: 180_000 });
 /** The kernel counts CPU time in steps of 10 ms, so even a smoke run needs two whole rounds of probes. */
 const WINDOW_MS = parameter("watch-services window ms", { smoke: 10_000, full: 60_000 });
-/** Both of its meshes run at once and settle for less time, so that one run takes under three minutes. */
-const BOTH_SETTLE_MS = parameter("watch-containers settle ms", { smoke: 100, full: 100_000 });
 const FIRST_PROBES_MS = 60_000;
 const BIN = fileURLToPath(packageUrl("runtime/index.js"));
 
@@ -57,19 +53,14 @@ interface Cost {
   readonly peak: number;
 }
 
-/** Runs Node with these arguments, and measures it from `settleMs` after it has begun to watch. */
-async function costOf(
-  args: string[],
-  cwd: string,
-  isWatching: () => boolean,
-  settleMs: number,
-): Promise<Cost> {
+/** Runs Node with these arguments, and measures it from {@link SETTLE_MS} after it has begun to watch. */
+async function costOf(args: string[], cwd: string, isWatching: () => boolean): Promise<Cost> {
   const child = spawn(process.execPath, args, { cwd, stdio: ["pipe", "ignore", "ignore"] });
   const exited = once(child, "exit");
   try {
     for (let ms = 0; !isWatching() && ms < FIRST_PROBES_MS; ms += 100) await sleep(100);
     assert(isWatching(), "the watcher has not begun");
-    await sleep(settleMs);
+    await sleep(SETTLE_MS);
     const before = usageOf(child.pid);
     await sleep(WINDOW_MS);
     const after = usageOf(child.pid);
@@ -83,7 +74,7 @@ async function costOf(
   }
 }
 
-function costOfServices(watcher: Watcher, settleMs: number): Promise<Cost> {
+function costOfServices(watcher: Watcher): Promise<Cost> {
   return withDirectory(async (directory) => {
     const probed = new Set<number>();
     const servers = Array.from({ length: SERVICES }, (_, i) =>
@@ -95,38 +86,24 @@ function costOfServices(watcher: Watcher, settleMs: number): Promise<Cost> {
     await Promise.all(servers.map((server) => once(server, "listening")));
     const urls = servers.map((each) => `http://127.0.0.1:${(each.address() as AddressInfo).port}`);
     try {
-      return await costOf(
-        watcher(urls, directory),
-        directory,
-        () => probed.size === SERVICES,
-        settleMs,
-      );
+      return await costOf(watcher(urls, directory), directory, () => probed.size === SERVICES);
     } finally {
       for (const server of servers) server.close().closeAllConnections();
     }
   });
 }
 
-function costOfContainers(settleMs: number): Promise<Cost> {
-  return withDirectory(async (directory) => {
-    const engine = await new MockDocker(join(directory, "docker.sock")).start();
-    for (let i = 0; i < SERVICES; i++)
-      engine.create(`s${i}`, { hasCheck: true }).start().check().age = "2 hours";
-    const args = startWith({ container: { docker: { socket: engine.socket } } }, directory);
-    const isWatching = (): boolean => engine.requests.includes("GET /containers/json");
-    return costOf(args, directory, isWatching, settleMs).finally(() => engine.stop());
-  });
-}
-
 function watchWith(watcher: Watcher): Contestant {
   return async (measured) => {
-    const { cpu, peak } = await costOfServices(watcher, SETTLE_MS);
+    const { cpu, peak } = await costOfServices(watcher);
     measured("cpu", cpu);
     measured("peak", peak);
   };
 }
 
-/** It needs Linux. */
+/**
+ * It needs Linux. `cpu` is the share of a core in the fourth minute, and `peak` the highest resident memory.
+ */
 export const watchServices: Bench = {
   name: "watch-services",
   question: "How much CPU and memory does it take to watch 136 healthy services?",
@@ -136,27 +113,4 @@ export const watchServices: Bench = {
   },
   ours: watchWith(mesh),
   peers: { "a bare loop": watchWith(bareLoop) },
-};
-
-/** It needs Linux. */
-export const watchContainers: Bench = {
-  name: "watch-containers",
-  question: "Does watching 136 healthy containers take more CPU or memory than 136 services?",
-  metrics: {
-    cpu: { unit: "%", better: "less" },
-    servicesCpu: { unit: "%", better: "less" },
-    peak: { unit: "MiB", better: "less" },
-    servicesPeak: { unit: "MiB", better: "less" },
-  },
-  async ours(measured) {
-    const [containers, services] = await Promise.all([
-      costOfContainers(BOTH_SETTLE_MS),
-      costOfServices(mesh, BOTH_SETTLE_MS),
-    ]);
-    measured("cpu", containers.cpu);
-    measured("servicesCpu", services.cpu);
-    measured("peak", containers.peak);
-    measured("servicesPeak", services.peak);
-  },
-  peers: {},
 };

@@ -20,7 +20,11 @@ function after(messages: number, rows?: number): Contestant {
     });
 }
 
-/** Both figures should be at most 1.5 times the peer's. */
+/**
+ * Both figures should be at most 1.5 times the peer's. They are the processor time and the socket's bytes of one whole
+ * answer, divided by its 500 tokens, after three answers for warming up. The tokens come 2 ms apart from a model in
+ * the same thread. The client is in the same process, and watches all messages.
+ */
 export const chatToken: Bench = {
   name: "chat.token",
   question: "What does a token of an answer cost in a thread of 1,000 messages, with one watcher?",
@@ -29,7 +33,10 @@ export const chatToken: Bench = {
   peers: { "empty thread": after(0) },
 };
 
-/** Both figures should be at most 1.5 times the peer's. */
+/**
+ * Both figures should be at most 1.5 times the peer's. The model calls a tool first, which returns 3,000 rows, and for
+ * the peer none. It counts from the first token to the last, so it leaves out storing and sending the result once.
+ */
 export const chatTokenAfterTool: Bench = {
   name: "chat.token-after-tool",
   question:
@@ -43,7 +50,11 @@ const THREADS = parameter("chat.limited threads", { smoke: 12, full: 300 });
 const SLOTS = parameter("chat.limited slots", { smoke: 3, full: 10 });
 const ANSWER_MS = parameter("chat.limited answer ms", { smoke: 50, full: 1000 });
 
-/** Many chats on one model. */
+/**
+ * Many chats on one model. Each gets a message at once, with a `dataDir`. They use the AI SDK's OpenAI provider
+ * against the endpoint of `swarm.refusing`, with 10 slots. `rate` is defined as there, and every chat must get its
+ * answer.
+ */
 export const chatLimited: Bench = {
   name: "chat.limited",
   question:

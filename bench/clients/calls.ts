@@ -11,7 +11,7 @@ function caller(
   mesh: Mesh,
   calls: number,
   kind: string,
-  options?: CallOptions,
+  options: CallOptions,
 ): () => Promise<number> {
   const each = Math.ceil(calls / OUTSTANDING);
   let made = 0;
@@ -26,13 +26,6 @@ function caller(
     made += each;
     return (each * OUTSTANDING * 1000) / (performance.now() - startMs);
   };
-}
-
-/** Calls a second, over the second half of `2 * calls`. */
-export async function callRate(mesh: Mesh, calls: number): Promise<number> {
-  const run = caller(mesh, calls, "room");
-  await run();
-  return run();
 }
 
 /**

@@ -5,7 +5,6 @@ export const room: Kind = defineKind({
   events: { line: event<unknown>() },
   actions: {
     say: (ctx, line: unknown) => ctx.emit("line", line),
-    add: (ctx) => ++ctx.state.count,
   },
 });
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Bench as Rounds } from "tinybench";
 import { createMesh, serveMesh } from "../../index.ts";
 import { seededRandom, systemClock, wallNowMs } from "../../platform/clock.ts";
 import { type Bench, type Measured, parameter, percentile } from "../harness/harness.ts";
@@ -62,7 +61,6 @@ async function ours(measured: Measured): Promise<void> {
 
     const hostTs: number[] = [];
     let reported = 0;
-    const rounds = new Rounds({ time: 0, iterations: ROUNDS, warmup: false, throws: true });
     const round = async (leadMs: number): Promise<void> => {
       const at = new Date(wallNowMs(systemClock) + leadMs);
       hostTs.push(at.getTime() - wallNowMs(systemClock) + Number(process.hrtime.bigint()) / 1e6);
@@ -70,7 +68,7 @@ async function ours(measured: Measured): Promise<void> {
       assert.equal(result.selected, CLIENTS);
       reported += result.ready;
     };
-    await rounds.add("flash", () => round(LEAD_MS), { async: true }).run();
+    while (hostTs.length < ROUNDS) await round(LEAD_MS);
     const healthyRounds = hostTs.length;
     const dropLinks = async (tenth: number): Promise<void> => {
       const down = [...ports.keys()].filter((link) => link % 10 === tenth);
@@ -109,7 +107,11 @@ async function ours(measured: Measured): Promise<void> {
   }
 }
 
-/** The accuracy of joined devices, measured outside the mesh. */
+/**
+ * The accuracy of joined devices, measured outside the mesh. Each link delays 2 to 150 ms each way, plus exponential
+ * jitter with a mean of 10% of that. Clocks are up to 5 s wrong and drift by ±100 ppm. `timersWithin10` is the share
+ * for one plain timer per process and round that is given the exact T, and shows the stalls of the host.
+ */
 export const actAtT: Bench = {
   name: "devices.act",
   question:

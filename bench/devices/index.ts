@@ -1,10 +1,8 @@
 import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
 import { askProcess } from "../harness/processes.ts";
 import type { CallAnswer, CallQuestion } from "./call-process.ts";
-import type { ServerAnswer, ServerQuestion } from "./server-process.ts";
+import type { ServerQuestion } from "./server-process.ts";
 
-const CONNECTIONS = parameter("devices.fleet connections", { smoke: 10, full: 15_000 });
-const HEARTBEAT_MS = parameter("devices.fleet heartbeat ms", { smoke: 200, full: 5_000 });
 const PEAK_CONNECTIONS = parameter("devices.peak connections", { smoke: 10, full: 1_000 });
 const PEAK_MS = parameter("devices.peak window ms", { smoke: 200, full: 1_000 });
 const GATEWAYS = parameter("devices.batched gateways", { smoke: 2, full: 30 });
@@ -24,30 +22,25 @@ function calling(question: CallQuestion): Contestant {
 
 type Load = Omit<ServerQuestion, "server">;
 
-function contestants(
-  load: Load,
-  metrics: readonly (keyof ServerAnswer)[],
-): Pick<Bench, "ours" | "peers"> {
+function contestants(load: Load): Pick<Bench, "ours" | "peers"> {
   const on =
     (server: ServerQuestion["server"]): Contestant =>
-    async (measured) => {
-      const answer = await askProcess<ServerAnswer>("devices/server-process", { ...load, server });
-      for (const metric of metrics) measured(metric, answer[metric]);
-    };
+    async (measured) =>
+      measured(
+        "perSecond",
+        await askProcess<number>("devices/server-process", { ...load, server }),
+      );
   return { ours: on("mesh"), peers: { "bare ws": on("ws") } };
 }
 
-/** The benchmarks of joined agents. Their peer is a `ws` server that only counts the same frames. */
+/**
+ * The benchmarks of joined agents. Their peer is a `ws` server that only counts the same frames. The fleet runs in a
+ * second process, and speaks the protocol without the client. `devices.call` needs 20,000 open files.
+ *
+ * `untimed` ends at a call's last answer. `timed` is a call at the earliest T for all, to its last report, and `lead`
+ * is the time to that T. Each is the median of three rounds after two.
+ */
 export const DEVICES: readonly Bench[] = [
-  {
-    name: "devices.fleet",
-    question: "What do 30,000 joined agents cost, two on each connection, with their heartbeats?",
-    metrics: { cpu: { unit: "%", better: "less" }, rss: { unit: "MiB", better: "less" } },
-    ...contestants({ connections: CONNECTIONS, agentsEach: 2, windowMs: HEARTBEAT_MS }, [
-      "cpu",
-      "rss",
-    ]),
-  },
   {
     name: "devices.call",
     question: "How long does a call to 30,000 devices take, two on each connection?",
@@ -68,17 +61,17 @@ export const DEVICES: readonly Bench[] = [
     name: "devices.peak",
     question: "How many heartbeats a second reach their rows, each in a frame of its own?",
     metrics: { perSecond: { unit: "1/s", better: "more" } },
-    ...contestants({ connections: PEAK_CONNECTIONS, agentsEach: 1, windowMs: PEAK_MS, burst: 32 }, [
-      "perSecond",
-    ]),
+    ...contestants({ connections: PEAK_CONNECTIONS, agentsEach: 1, windowMs: PEAK_MS, burst: 32 }),
   },
   {
     name: "devices.batched",
     question: "How many heartbeats a second reach their rows when gateways batch them?",
     metrics: { perSecond: { unit: "1/s", better: "more", goal: 1_000_000 } },
-    ...contestants(
-      { connections: GATEWAYS, agentsEach: PER_GATEWAY, windowMs: BATCHED_MS, burst: 2 },
-      ["perSecond"],
-    ),
+    ...contestants({
+      connections: GATEWAYS,
+      agentsEach: PER_GATEWAY,
+      windowMs: BATCHED_MS,
+      burst: 2,
+    }),
   },
 ];

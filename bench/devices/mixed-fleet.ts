@@ -153,7 +153,15 @@ async function ours(measured: Measured): Promise<void> {
   measured("afterTGrowth", small[2 * ROUNDS - 1].waitMs / small[ROUNDS].waitMs);
 }
 
-/** One cascade to functions and devices in other processes, measured by their own records. */
+/**
+ * One cascade to functions and devices in other processes, measured by their own records. It cascades five times to
+ * 100 agents, and then to 2,000. The functions' clocks are up to 200 ms wrong. `smallWithin50` and `largeWithin50`
+ * compare the agents' own records with T from the third cascade on. `readyError` is the largest difference between a
+ * result's `ready` and those records.
+ *
+ * In five more cascades of the small fleet, the serverless functions answer after T. `afterTGrowth` is the last one's
+ * wait for T divided by the first one's.
+ */
 export const mixedFleet: Bench = {
   name: "mixed-fleet",
   question:

@@ -9,7 +9,6 @@ import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { Bench } from "tinybench";
 import { createMesh, serveMesh } from "../../index.ts";
 import { loaderFlags } from "../../platform/package-files.ts";
 import { answer, question } from "../harness/processes.ts";
@@ -55,17 +54,13 @@ const count = (key: string): Promise<unknown> =>
 
 /** Serves again, and returns the time until all are back. */
 async function timeReturn(): Promise<number> {
-  const bench = new Bench({ time: 0, iterations: 1, warmup: false, throws: true });
-  const untilBack = async (): Promise<void> => {
-    server = await serveMesh(mesh, { port });
-    while (mesh.devices.endpoint.status().agents < keys.length) await sleep(POLL_MS);
-    assert.equal(mesh.status().agents.active, keys.length);
-  };
   pauses.enable();
-  const [{ result }] = await bench.add("return", untilBack, { async: true }).run();
+  const startMs = performance.now();
+  server = await serveMesh(mesh, { port });
+  while (mesh.devices.endpoint.status().agents < keys.length) await sleep(POLL_MS);
+  assert.equal(mesh.status().agents.active, keys.length);
   pauses.disable();
-  if (result.state !== "completed") throw new Error(`the measurement ended as ${result.state}`);
-  return result.latency.mean;
+  return performance.now() - startMs;
 }
 
 async function measure(): Promise<ReconnectAnswer> {

@@ -6,7 +6,11 @@ const CONNECTIONS = parameter("devices.reconnect connections", { smoke: 10, full
 /** Enrolling the fleet alone takes over a minute. */
 const LIMIT_MS = 600_000;
 
-/** A whole fleet loses its connections at one moment. */
+/**
+ * A whole fleet loses its connections at one moment. The real client runs in two processes, and needs 20,000 open
+ * files. After the outage the devices have tickets. After the restart they sign again, on the same cores as the mesh.
+ * It fails if a breaker opens, or if a call is lost or runs twice.
+ */
 export const reconnect: Bench = {
   name: "devices.reconnect",
   question:

@@ -1,29 +1,19 @@
-// Serves a fleet of devices, which runs in another process, and measures this one with tinybench.
+// Serves a fleet of devices, which runs in another process, and answers with the heartbeats that arrive in a second.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Bench } from "tinybench";
 import { HeaderAt } from "../../api/protocol/heartbeat.ts";
 import { answer, question } from "../harness/processes.ts";
 import { withFleet } from "./fleet.ts";
 import type { FleetOptions } from "./fleet-process.ts";
 
 /** What to run. */
-export interface ServerQuestion extends Pick<FleetOptions, "connections" | "agentsEach" | "burst"> {
+export interface ServerQuestion extends Pick<FleetOptions, "connections" | "agentsEach"> {
+  readonly burst: number;
   readonly server: "mesh" | "ws";
-  /** Length of one measurement, ms. Without `burst`, it is also the heartbeat period. */
+  /** The warm-up and the measurement each take several windows of this length, ms. */
   readonly windowMs: number;
-}
-
-/** Means over the windows, and the memory after the last. */
-export interface ServerAnswer {
-  /** Of one core, all threads together, %. */
-  readonly cpu: number;
-  /** MiB. */
-  readonly rss: number;
-  /** Heartbeats a second. */
-  readonly perSecond: number;
 }
 
 interface Server {
@@ -35,9 +25,9 @@ interface Server {
 }
 
 const JOIN_TOKEN = "benchmark";
-const WINDOWS = 6;
+const [WARM_UP_WINDOWS, WINDOWS] = [2, 6];
 const asked = question<ServerQuestion>();
-const heartbeatMs = asked.burst === undefined ? asked.windowMs : 5000;
+const heartbeatMs = 5000;
 
 async function meshServer(): Promise<Server> {
   const { createMesh, serveMesh } = await import("../../index.ts");
@@ -70,32 +60,11 @@ async function bareServer(): Promise<Server> {
   };
 }
 
-/** The means of CPU time per second and of heartbeats per second, over the same windows. */
-async function measure(server: Server): Promise<Pick<ServerAnswer, "cpu" | "perSecond">> {
-  const rates: number[] = [];
-  const bench = new Bench({
-    warmupIterations: 2,
-    warmupTime: 0,
-    iterations: WINDOWS,
-    time: 0,
-    throws: true,
-  });
-  bench.add(
-    "window",
-    async () => {
-      const [usage, heartbeats, startMs] = [process.cpuUsage(), server.heartbeats(), bench.now()];
-      await sleep(asked.windowMs);
-      const seconds = (bench.now() - startMs) / 1000;
-      const { user, system } = process.cpuUsage(usage);
-      rates.push((server.heartbeats() - heartbeats) / seconds);
-      return { overriddenDuration: (user + system) / 1000 / seconds };
-    },
-    { async: true },
-  );
-  const [{ result }] = await bench.run();
-  if (result.state !== "completed") throw new Error(`the measurement ended as ${result.state}`);
-  const perSecond = rates.slice(-WINDOWS).reduce((sum, rate) => sum + rate) / WINDOWS;
-  return { cpu: result.latency.mean / 10, perSecond };
+async function heartbeatsPerSecond(server: Server): Promise<number> {
+  await sleep(WARM_UP_WINDOWS * asked.windowMs);
+  const [before, startMs] = [server.heartbeats(), performance.now()];
+  await sleep(WINDOWS * asked.windowMs);
+  return (1000 * (server.heartbeats() - before)) / (performance.now() - startMs);
 }
 
 const server = await (asked.server === "mesh" ? meshServer() : bareServer());
@@ -110,9 +79,9 @@ try {
   await withFleet(options, async () => {
     // The first heartbeats are those of the joins.
     while (server.heartbeats() <= 2 * agents) await sleep(20);
-    const figures = await measure(server);
+    const perSecond = await heartbeatsPerSecond(server);
     server.check(agents);
-    answer({ ...figures, rss: process.memoryUsage.rss() / 2 ** 20 } satisfies ServerAnswer);
+    answer(perSecond);
   });
 } finally {
   await server.stop();

@@ -65,7 +65,11 @@ async function ours(measured: Measured): Promise<void> {
   measured("jitterWithin20", punctualPercent(await errorsMs(JITTER)));
 }
 
-/** The accuracy of requests to ordinary HTTP services, measured outside the mesh. */
+/**
+ * The accuracy of requests to ordinary HTTP services, measured outside the mesh. Each service has its own link. The
+ * first round is 2 s after the start. `within20` has links of 2 to 150 ms each way, and `jitterWithin20` adds the
+ * jitter of `devices.act`. The links do not delay TCP's handshake.
+ */
 export const servicesAtT: Bench = {
   name: "services.at",
   question: "How close to T do requests arrive at HTTP services, over links of 2 to 150 ms?",

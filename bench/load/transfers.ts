@@ -159,7 +159,11 @@ async function onPostgres(measured: Measured): Promise<void> {
   }
 }
 
-/** It needs Linux and PostgreSQL. */
+/**
+ * It needs Linux and PostgreSQL. Another process keeps 128 calls outstanding: over WebSocket to the mesh, or over HTTP
+ * to Node with PostgreSQL. Both sync before they answer. Accounts are drawn evenly, or by Zipf's law. `cpu` and
+ * `written` are the server's for one even transfer.
+ */
 export const transfers: Bench = {
   name: "load.transfers",
   question:

@@ -10,9 +10,6 @@ export interface TaskMessage {
   readonly capabilities: readonly string[];
   readonly parameters: { readonly region: string; readonly limit: number; readonly text: string };
 }
-
-/** Bytes of a task message as msgpack with plain maps. */
-export const TASK_MESSAGE_BYTES = 256;
 /** Numbers count from here, so that each takes the same five bytes. */
 export const FIRST_TASK_NUMBER = 100_000;
 

@@ -77,7 +77,11 @@ function msgpackr({ isKeyed }: Form): Codec {
 
 const COST: Metric = { unit: "µs", better: "less" };
 
-/** The mesh's codec, which also checks each value, against msgpackr alone. */
+/**
+ * The mesh's codec, which also checks each value, against msgpackr alone. The value is a list of 100 cards, as a
+ * message in each value mode and as a stored state. msgpackr does not keep an object that occurs twice. The mesh
+ * should take at most 1.3 times as long.
+ */
 export const values: Bench = {
   name: "values",
   question: "What do encoding and decoding a value of 8 kB cost?",

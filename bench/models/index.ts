@@ -32,7 +32,12 @@ function swarm(name: string, what: string, limitOf: (agents: number) => Endpoint
 const slotsFor = (agents: number): number => Math.ceil(agents / 40);
 const WINDOW_MS = parameter("swarm.per-minute window ms", { smoke: 1_000, full: 60_000 });
 
-/** Many agents on one model. */
+/**
+ * Many agents on one model. 2,000 named agents ask a local endpoint once each, from a second process, and an answer
+ * takes 1 s. `swarm.refusing` and `swarm.queueing` have 50 slots, and `swarm.per-minute` accepts 1,000 requests in
+ * each minute. `rate` is the least possible time divided by that of `all`, and `refused` is the share of requests that
+ * got a 429.
+ */
 export const MODELS: readonly Bench[] = [
   swarm("swarm.refusing", "refuses requests beyond its slots", (agents) => ({
     type: "refuses",

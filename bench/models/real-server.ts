@@ -24,7 +24,14 @@ interface Server {
   nextVoter: number;
 }
 
-/** Compares a swarm with plain loops, at the server that `--url` names. */
+/**
+ * Compares a swarm with plain loops, at the server that `--url` names. That server needs no key; without `--url`, it
+ * is a mock that queues. Use `--runs 1`, which takes two to three minutes.
+ *
+ * Plain `fetch` loops keep 1, 2, 4 and 8 requests in flight for 10 s each, and double that while the rate grows by a
+ * tenth. `best` is their highest rate. The swarm then has as many agents as that rate answers in a minute, at most
+ * 2,000, and `rate` is its share of `best`. Every prompt is new, and an answer has at most four tokens.
+ */
 export const realServer: Bench = {
   name: "swarm.server",
   question: "What share of a real server's best rate does a swarm reach?",

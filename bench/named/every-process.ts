@@ -26,7 +26,7 @@ export interface EveryAnswer {
 
 const { agents, periodMs, warmUpTicks, ticks } = question<EveryQuestion>();
 const mesh = await createMesh<typeof kinds>({ kinds: moduleUrl("named/kinds"), log: "silent" });
-await createUnits(mesh, 0, agents);
+await createUnits(mesh, agents);
 
 const missed = new Set<number>();
 const errors: unknown[] = [];

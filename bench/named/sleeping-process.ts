@@ -1,4 +1,4 @@
-// Starts runs that sleep or wait for a signal for a day, and then calls another agent, in a fresh process.
+// Starts runs that sleep for a day, and then calls another agent, in a fresh process.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createMesh } from "../../index.ts";
@@ -10,7 +10,6 @@ import { liveBytes } from "../harness/used.ts";
 /** `calls` are timed after as many for warming up. */
 export interface SleepingQuestion {
   readonly dataDir: string;
-  readonly action: "sleep" | "receive";
   readonly runs: number;
   readonly calls: number;
   /** An earlier process has started the runs. */
@@ -29,12 +28,12 @@ const DAY_MS = 86_400_000;
 const BATCH = 1000;
 const UNLOAD_WAIT_MS = 600_000;
 
-const { dataDir, action, runs, calls, isRestart } = question<SleepingQuestion>();
+const { dataDir, runs, calls, isRestart } = question<SleepingQuestion>();
 const mesh = await createMesh({ kinds: moduleUrl("named/sleeping-kinds"), dataDir, log: "silent" });
 
 for (let from = 0; !isRestart && from < runs; from += BATCH) {
   const start = (_: unknown, i: number): Promise<unknown> =>
-    mesh.get("trial", `t${from + i}`, { oneWay: true })[action](DAY_MS);
+    mesh.get("trial", `t${from + i}`, { oneWay: true }).sleep(DAY_MS);
   await Promise.all(Array.from({ length: Math.min(BATCH, runs - from) }, start));
 }
 for (const untilMs = performance.now() + UNLOAD_WAIT_MS; runs > 0; await sleep(250)) {

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Bench as Rounds } from "tinybench";
 import type { Mesh } from "../../index.ts";
 import { startMesh } from "../harness/mesh.ts";
 import { answer, question } from "../harness/processes.ts";
@@ -32,16 +31,13 @@ async function cascades(): Promise<ActRound[]> {
   const options = { topology: { sectors }, ...(dataDir && { dataDir }) };
   await using mesh = await startMesh(`agents/${agent}`, options);
   const measured: ActRound[] = [];
-  const cascade = async (): Promise<void> => {
-    const round = measured.length;
+  for (let round = 0; round < rounds; round++) {
     const calledMs = Date.now();
     const { quorum, arrivalMs = Number.NaN } = await mesh.cascade({ payload: { round } });
     assert.equal(quorum.decision, "PROCEED");
     measured.push({ waitMs: arrivalMs - calledMs, lateMs: await reportsOf(mesh, round) });
     await sleep(pauseMs);
-  };
-  const bench = new Rounds({ time: 0, iterations: rounds, warmup: false, throws: true });
-  await bench.add("cascade", cascade, { async: true }).run();
+  }
   return measured;
 }
 

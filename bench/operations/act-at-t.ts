@@ -6,6 +6,10 @@ import type { ActQuestion, ActRound } from "./act-at-t-process.ts";
 
 /*
  *   start ─▶ cascade ─▶ each agent's `act` reads the clock ─▶ ask all for their readings ─▶ pause ─▶ cascade …
+ *
+ * The mesh runs in a fresh process, and chooses T. A run fails unless each cascade has its quorum, every agent acts,
+ * and none acts before T. `first` is the first cascade, and `later` all others together. `wait` is the time from the
+ * call to T. In Erlang, each process sets a timer for T.
  */
 const QUESTION: ActQuestion = {
   agent: "agent-act",
@@ -40,7 +44,7 @@ function metrics(firstMs: number, laterPercent: number): Bench["metrics"] {
   };
 }
 
-/** The main job, timed by the agents themselves. Erlang's processes prepare and answer, and are then told T. */
+/** The main job, timed by the agents themselves. Erlang's processes prepare and answer, and T is 150 ms after the last answer. */
 export const tellingActAtT: Bench = {
   name: "act-at-t-tells",
   question: "How soon is T, and how punctual are 30,000 fixed agents whose acts send a message?",

@@ -3,7 +3,7 @@ import type { Stream } from "./arrival-traces.ts";
 
 /**
  * Quantiles fitted to a trace, used when the trace is missing: the streams' medians, and delays relative to a stream's
- * median. Samples are independent, so they have no drift. Sources are in bench/README.md.
+ * median. Samples are independent, so they have no drift. Sources are in arrival-traces.ts.
  */
 interface Fit {
   readonly class: string;

@@ -7,6 +7,16 @@ import { random } from "../harness/random.ts";
  * Streams of measured delays, and the mesh that is put together from them. A trace is a gzipped CSV with
  * the header `agent,class,t_s,rtt_ms,proc_ms,weight,queue,other_ms`, its rows sorted by agent, then time;
  * delay from sending to READY = rtt/2 + processing + other, what is empty counting 0.
+ *
+ * - `cell5g`: 5G vehicle to cloud, CICV5G, Zenodo 10.5281/zenodo.17475688, CC BY 4.0
+ * - `faas`, `faas_cold`: AWS, Google and Azure functions, SeBS, Zenodo 10.5281/zenodo.5209001
+ * - `atlas`: RIPE Atlas pings, WenqinSHAO/rtt, MIT
+ * - `vm`, `queue`: Azure Public Dataset, CC BY 4.0
+ * - `llm`: llmperf-leaderboard, Apache-2.0
+ * - `seattle`, `planetlab`: NetLatency-Data, MIT
+ *
+ * A missing trace is replaced by independent samples from fitted quantiles (`arrival-fitted.ts`), with a note on
+ * stderr. Such samples have no drift, so their results say less.
  */
 
 /** Messages to one agent, in order. */

@@ -64,6 +64,14 @@ const SCORE: Readonly<Record<keyof Score, Metric>> = {
   idle96: metric("ms", "less"),
 };
 
+/**
+ * It replays the delays in `examples/traces`, or in `--traces DIR`, with and without generated shifts. It reports on
+ * every second stream of a trace; choose constants only with `--tuning`, which uses the others. `bursts` are generated
+ * queues that are overloaded in bursts for an hour.
+ *
+ * The mesh is made of stretches of 120 messages, so each long stream is also replayed whole and alone: `worst.ready95`
+ * is the lowest READY share among them. A full run without fitted traces redraws `pictures/arrival.svg`.
+ */
 export const arrival: Bench = {
   name: "arrival",
   question: "How close to T is an agent READY, and what does certainty cost in waiting?",

@@ -198,6 +198,15 @@ function metricsOf(name: string, goal: number): [string, Metric][] {
   ];
 }
 
+/**
+ * Each pool gets 80 tasks. Its workers are unequal (`cold`, `warm`), or equal ones of which one `dies`, three join
+ * `late`, one `throws`, or one gets a `long` task. `twelve` is the median of warm bursts of twelve on the unequal
+ * pool.
+ *
+ * Each `ratio` is the time of `mesh.any` divided by that of the shared queue, which learns at once of a dead or broken
+ * worker. `failed` counts the tasks without `idempotent` that went to such a worker; `dies` does not wait for that one
+ * task.
+ */
 export const delegate: Bench = {
   name: "delegate",
   question: "How long do delegated tasks take, compared with a plain shared queue?",

@@ -99,7 +99,10 @@ function firstCascades(starts: number, busyProcesses: number): Contestant {
   };
 }
 
-/** The demo's first cascade, on an idle machine. */
+/**
+ * The demo's first cascade, on an idle machine. `leastWithin50` is the share that acted within 50 ms of T in the worst
+ * of ten starts, by the clock readings of a sample of 1,000 agents.
+ */
 export const firstCascade: Bench = {
   name: "first-cascade",
   question: "Do the demo's agents act at T in a cascade within four seconds of the start?",

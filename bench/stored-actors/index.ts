@@ -1,4 +1,17 @@
-/** The same stored objects on the mesh and on the systems that users would pick instead, called from this process. */
+/**
+ * The same stored objects on the mesh and on the systems that users would pick instead, called from this process: a
+ * counter, and a board of 100 cards (8 kB) in which one number changes.
+ *
+ * - mesh-30k (`kinds.ts`) has a `dataDir`. It is called over one WebSocket, or with one POST for each call.
+ * - workerd (`peers/workerd.js`) has a Durable Object with SQLite storage, which keeps its state in memory too. It is
+ *   called by a POST to a Worker, and then RPC.
+ * - Rivet (`peers/rivet.js`) runs on the local engine. Its client has a WebSocket for each busy actor, and uses HTTP for
+ *   a new key. It answers before it saves by default, so its action awaits `saveState({ immediate: true })`.
+ * - Restate (`peers/restate.js`) has a virtual object, served over HTTP/2. It is called by a POST to its ingress.
+ *
+ * POST requests use 128 connections that stay open. The peers' telemetry is turned off. Restate still looks for a newer
+ * release, so `with-peers.sh` uses a network namespace that has only a loopback interface.
+ */
 import assert from "node:assert/strict";
 import { withDirectory } from "../capacity/directory.ts";
 import {
@@ -109,6 +122,10 @@ const measureSyncs: Measure = async ({ client }, measured) => {
 
 /** `npm run bench:peers` adds the other systems. */
 export const STORED_ACTORS: readonly Bench[] = [
+  // `counter` and `board` have 128 objects, each with one call outstanding, for 4 s after 10 s of warm-up. `newKeys`
+  // has 128 first calls outstanding for 4 s. `oneCall` is the median of 300 sequential calls of one object.
+  // `firstAnswer` counts from starting the servers on an empty directory, and `empty` is the resident memory of all
+  // the system's processes at that answer.
   {
     name: "stored-actors.calls",
     question: "How fast are durable calls over WebSocket, compared with other stored actors?",
@@ -122,6 +139,8 @@ export const STORED_ACTORS: readonly Bench[] = [
     },
     ...contestants(measureCalls, 0),
   },
+  // `strace` delays each sync by 50 ms, and `waited` is the share of 40 calls that took at least that long. A mesh
+  // without a `dataDir` is the control, and must not wait.
   {
     name: "stored-actors.sync",
     question: "When every sync of the disk is delayed, how many calls wait for one?",

@@ -25,20 +25,10 @@ prepare("counter", [Messages]) ->
         spawn_link(fun() -> producer(Counter, 0, Messages) end),
         true = collect(1) =:= sum_below(Messages)
     end;
-prepare("all-to-all", [Actors, Pings]) ->
-    Main = self(),
-    Players = spawn_many(Actors, fun(Seed) ->
-        receive {peers, Peers} -> player({Peers, Pings, Main}, Seed, 0) end
-    end),
-    send_all(Players, {peers, list_to_tuple(Players)}),
-    fun() -> send_all(Players, play), true = collect(Actors) =:= Actors * Pings end;
 prepare("heartbeats", [Count, Rounds]) ->
     Main = self(),
     Leads = spawn_many(Count, fun(_) -> lead(spawn_many(?GROUP, fun member/1), Rounds, Main) end),
     fun() -> send_all(Leads, lead), true = collect(Count) =:= Count * ?GROUP * Rounds end;
-prepare("spawn-tree", [Leaves]) ->
-    Main = self(),
-    fun() -> spawn(fun() -> branch(Main, 0, Leaves) end), true = collect(1) =:= sum_below(Leaves) end;
 prepare("asks", [Actors, Each]) ->
     Main = self(),
     Servers = spawn_many(Actors, fun(_) -> echo() end),
@@ -83,19 +73,6 @@ counter(Count, Sum, Main) ->
         {add, N, _} -> counter(Count + 1, Sum + N, Main)
     end.
 
-player(Game, Seed, Sent) ->
-    receive
-        {ping, From} -> From ! pong, player(Game, Seed, Sent);
-        play -> ping_next(Game, Seed, 0);
-        pong -> ping_next(Game, Seed, Sent)
-    end.
-
-ping_next({_, Pings, Main} = Game, Seed, Pings) -> Main ! {done, Pings}, player(Game, Seed, Pings);
-ping_next({Peers, _, _} = Game, Seed, Sent) ->
-    Next = xorshift(Seed),
-    element(1 + Next rem tuple_size(Peers), Peers) ! {ping, self()},
-    player(Game, Next, Sent + 1).
-
 member(Seed) ->
     Next = xorshift(Seed),
     receive {poll, Lead} -> Lead ! {beat, Next band 16#ffff, Next bsr 28} end,
@@ -109,12 +86,6 @@ poll(_, Beats, Beats) -> Beats;
 poll(Members, Beats, Total) ->
     Beats rem ?GROUP =:= 0 andalso send_all(Members, {poll, self()}),
     receive {beat, _, _} -> poll(Members, Beats + 1, Total) end.
-
-branch(Parent, First, 1) -> Parent ! {done, First};
-branch(Parent, First, Leaves) ->
-    {Self, Each} = {self(), Leaves div 10},
-    [spawn(fun() -> branch(Self, Start, Each) end) || Start <- lists:seq(First, First + Leaves - 1, Each)],
-    Parent ! {done, collect(10)}.
 
 echo() -> receive {echo, From, N} -> From ! {echoed, N + 1} end, echo().
 

@@ -20,13 +20,11 @@ export interface Progress {
 /** The messages of all workloads. */
 export type Message =
   | { readonly type: "link"; readonly peers: readonly ActorRef[]; readonly seed: number }
-  | { readonly type: "progress" | "pong" }
-  | { readonly type: "echo" | "hop" | "produce" | "play" | "lead" | "plant"; readonly n: number }
+  | { readonly type: "progress" }
+  | { readonly type: "echo" | "hop" | "produce" | "lead"; readonly n: number }
   | { readonly type: "add"; readonly n: number; readonly of: number }
-  | { readonly type: "ping" | "poll"; readonly from: ActorRef }
-  | { readonly type: "beat"; readonly latency: number; readonly queue: number }
-  | { readonly type: "grow"; readonly parent: ActorRef; readonly first: number; readonly n: number }
-  | { readonly type: "total"; readonly n: number };
+  | { readonly type: "poll"; readonly from: ActorRef }
+  | { readonly type: "beat"; readonly latency: number; readonly queue: number };
 
 interface State extends Progress {
   peers: readonly ActorRef[];
@@ -37,35 +35,6 @@ interface State extends Progress {
 
 type Context = ActorContext<Message>;
 
-interface Branch {
-  parent: ActorRef | undefined;
-  open: number;
-  sum: number;
-}
-
-const branch: Behavior<Branch, Message> = defineAgent<Branch, Message>({
-  init: () => ({ parent: undefined, open: 10, sum: 0 }),
-  receive(state, message, ctx) {
-    if (message.type === "grow") {
-      state.parent = message.parent;
-      if (message.n === 1) {
-        state.sum = message.first;
-        state.open = 0;
-      } else {
-        const n = message.n / 10;
-        for (let first = message.first; first < message.first + message.n; first += n)
-          ctx.tell(ctx.spawn(branch), { type: "grow", parent: ctx.self, first, n });
-      }
-    } else if (message.type === "total") {
-      state.sum += message.n;
-      state.open--;
-    }
-    if (state.open > 0) return;
-    ctx.tell(state.parent as ActorRef, { type: "total", n: state.sum });
-    ctx.stop();
-  },
-});
-
 async function produce(counter: ActorRef, of: number, ctx: Context): Promise<undefined> {
   for (let n = 0; n < of; n++) {
     const receipt = ctx.tell(counter, { type: "add", n, of });
@@ -73,15 +42,6 @@ async function produce(counter: ActorRef, of: number, ctx: Context): Promise<und
     // A handler that never yields would be taken for hung.
     if (n % 65_536 === 0) await setImmediate();
   }
-}
-
-function pingNext(state: State, ctx: Context): void {
-  if (state.left-- === 0) {
-    state.doneMs = nowMs();
-    return;
-  }
-  state.seed = xorshift(state.seed);
-  ctx.tell(state.peers[(state.seed >>> 0) % state.peers.length], { type: "ping", from: ctx.self });
 }
 
 function pollMembers(state: State, ctx: Context): void {
@@ -118,17 +78,6 @@ const agent: Behavior<State, Message, unknown> = defineAgent<State, Message, unk
         state.sum += message.n;
         if (++state.count === message.of) state.doneMs = nowMs();
         return;
-      case "play":
-        state.left = message.n;
-        pingNext(state, ctx);
-        return;
-      case "ping":
-        state.count++;
-        ctx.tell(message.from, { type: "pong" });
-        return;
-      case "pong":
-        pingNext(state, ctx);
-        return;
       case "lead":
         state.left = message.n;
         pollMembers(state, ctx);
@@ -145,13 +94,6 @@ const agent: Behavior<State, Message, unknown> = defineAgent<State, Message, unk
         state.count++;
         state.sum += message.latency;
         if (--state.open === 0) pollMembers(state, ctx);
-        return;
-      case "plant":
-        ctx.tell(ctx.spawn(branch), { type: "grow", parent: ctx.self, first: 0, n: message.n });
-        return;
-      case "total":
-        state.sum = message.n;
-        state.doneMs = nowMs();
         return;
       default:
         return;

@@ -165,7 +165,7 @@ export function onBareLoop(workload: Workload): Prepared {
 }
 
 function agentsOf(workload: Workload): number {
-  if (workload.kind === "ring" || workload.kind === "all-to-all") return workload.actors;
+  if (workload.kind === "ring") return workload.actors;
   if (workload.kind === "heartbeats") return workload.leads * (GROUP + 1);
   throw new Error(`the bare loop cannot run ${workload.kind}`);
 }

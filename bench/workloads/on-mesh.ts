@@ -51,7 +51,6 @@ function shapeOf(workload: Workload): [number, number, number] {
   switch (workload.kind) {
     case "ring":
       return spread(workload.actors, workload.threads);
-    case "all-to-all":
     case "asks":
       return spread(Math.max(2, workload.actors), 2);
     case "heartbeats":
@@ -124,24 +123,12 @@ export async function runOnAgents(
       assert.equal(await total([second], "sum"), sumBelow(workload.messages));
       return ms;
     }
-    case "all-to-all": {
-      await link(agents, () => agents);
-      const ms = await time(agents, { type: "play", n: workload.pings });
-      assert.equal(await total(agents, "count"), workload.actors * workload.pings);
-      return ms;
-    }
     case "heartbeats": {
       const size = GROUP + 1;
       const leads = agents.filter((_, i) => i % size === 0);
       await link(leads, (i) => agents.slice(i * size + 1, (i + 1) * size));
       const ms = await time(leads, { type: "lead", n: workload.rounds });
       assert.equal(await total(leads, "count"), workload.leads * GROUP * workload.rounds);
-      return ms;
-    }
-    case "spawn-tree": {
-      await link([first], () => []);
-      const ms = await time([first], { type: "plant", n: workload.leaves });
-      assert.equal(await total([first], "sum"), sumBelow(workload.leaves));
       return ms;
     }
     case "asks": {

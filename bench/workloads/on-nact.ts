@@ -58,12 +58,8 @@ function prepare(workload: Workload, actors: Actors): Run {
       return ring(actors, workload.actors, workload.hops);
     case "counter":
       return counter(actors, workload.messages);
-    case "all-to-all":
-      return allToAll(actors, workload.actors, workload.pings);
     case "heartbeats":
       return heartbeats(actors, workload.leads, workload.rounds);
-    case "spawn-tree":
-      return spawnTree(actors, workload.leaves);
     case "asks":
       return asks(actors, workload.actors, workload.each);
     case "cascade":
@@ -104,27 +100,6 @@ function counter(actors: Actors, of: number): Run {
   };
 }
 
-function allToAll(actors: Actors, size: number, pings: number): Run {
-  type Message = { type: "play" | "pong" } | { type: "ping"; from: Ref<Message> };
-  const refs: Ref<Message>[] = times(size, (i) => {
-    let [seed, sent] = [i + 1, 0];
-    return actors.add<Message>((message, self) => {
-      if (message.type === "ping") return dispatch(message.from, { type: "pong" });
-      if (message.type === "play") sent = 0;
-      if (sent === pings) return actors.done(sent);
-      sent++;
-      seed = xorshift(seed);
-      dispatch(refs[(seed >>> 0) % size], { type: "ping", from: self });
-    });
-  });
-  return async () => {
-    const sent = await actors.until(size, () => {
-      for (const ref of refs) dispatch(ref, { type: "play" });
-    });
-    assert.equal(sent, size * pings);
-  };
-}
-
 function heartbeats(actors: Actors, size: number, rounds: number): Run {
   type Message = { type: "lead" } | { type: "beat"; latency: number; queue: number };
   const leads = times(size, () => {
@@ -147,34 +122,6 @@ function heartbeats(actors: Actors, size: number, rounds: number): Run {
       for (const lead of leads) dispatch(lead, { type: "lead" });
     });
     assert.equal(beats, size * GROUP * rounds);
-  };
-}
-
-function spawnTree(actors: Actors, leaves: number): Run {
-  type Message = { parent: Ref<Message>; first: number; n: number } | { total: number };
-  const branch = (): Ref<Message> => {
-    let [open, sum] = [10, 0];
-    let parent: Ref<Message>;
-    return actors.add<Message>((message, self) => {
-      if ("total" in message) {
-        sum += message.total;
-        open--;
-      } else if (message.n === 1) [parent, sum, open] = [message.parent, message.first, 0];
-      else {
-        parent = message.parent;
-        const n = message.n / 10;
-        for (let first = message.first; first < message.first + message.n; first += n)
-          dispatch(branch(), { parent: self, first, n });
-      }
-      if (open > 0) return;
-      dispatch(parent, { total: sum });
-      stop(self);
-    });
-  };
-  const root = actors.add<Message>((message) => "total" in message && actors.done(message.total));
-  return async () => {
-    const grow = (): void => dispatch(branch(), { parent: root, first: 0, n: leaves });
-    assert.equal(await actors.until(1, grow), sumBelow(leaves));
   };
 }
 

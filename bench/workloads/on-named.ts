@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
 import { createMesh, type MeshWithKinds } from "../../index.ts";
 import { moduleUrl, nowMs } from "../harness/threads.ts";
 import type * as kinds from "../named/kinds.ts";
@@ -7,8 +6,6 @@ import type { NamedWorkload, Prepared } from "./workload.ts";
 
 type Mesh = MeshWithKinds<typeof kinds>;
 
-/** The last agent notes when the token arrives, so a slow poll costs no accuracy. */
-const POLL_MS = 50;
 const OUTSTANDING = 1_000;
 
 /** Starts a mesh of named agents for a workload, with default options except for `dataDir`. */
@@ -18,7 +15,7 @@ export async function onNamed(workload: NamedWorkload, dataDir?: string): Promis
     log: "silent",
     ...(dataDir && { dataDir }),
   });
-  if (workload.kind === "all") await createUnits(mesh, 0, workload.agents);
+  if (workload.kind === "all") await createUnits(mesh, workload.agents);
   let runs = 0;
   return {
     run: () => run(workload, mesh, runs++),
@@ -29,11 +26,11 @@ export async function onNamed(workload: NamedWorkload, dataDir?: string): Promis
   };
 }
 
-/** Makes the first call of `count` units, whose keys count up from `from`. */
-export async function createUnits(mesh: Mesh, from: number, count: number): Promise<void> {
-  let next = from;
+/** Makes the first call of `count` units, whose keys count up from 0. */
+export async function createUnits(mesh: Mesh, count: number): Promise<void> {
+  let next = 0;
   await inParallel(OUTSTANDING, async () => {
-    while (next < from + count) assert.equal(await mesh.get("unit", String(next++)).move(), 1);
+    while (next < count) assert.equal(await mesh.get("unit", String(next++)).move(), 1);
   });
 }
 
@@ -53,35 +50,6 @@ async function run(workload: NamedWorkload, mesh: Mesh, earlier: number): Promis
           assert.equal(await mesh.get("unit", key).move(), moves);
       });
       return nowMs() - startMs;
-    }
-    case "create":
-      await createUnits(mesh, earlier * workload.agents, workload.agents);
-      return nowMs() - startMs;
-    case "changes": {
-      const { state, agents, each } = workload;
-      await inParallel(agents, async (index) => {
-        for (let count = earlier * each + 1; count <= (earlier + 1) * each; count++)
-          assert.equal(await mesh.get(state, String(index)).change(), count);
-      });
-      return nowMs() - startMs;
-    }
-    case "hops": {
-      const { agents, tokens, hops } = workload;
-      const unit = (index: number) => mesh.get("unit", String(index % agents));
-      const starts = Array.from(
-        { length: tokens },
-        (_, token) => token * Math.floor(agents / tokens),
-      );
-      await Promise.all(starts.map((start) => unit(start).pass(hops, agents)));
-      let endMs = 0;
-      for (const start of starts) {
-        while ((await unit(start + hops).look()).doneMs < startMs) await sleep(POLL_MS);
-        endMs = Math.max(endMs, (await unit(start + hops).look()).doneMs);
-      }
-      let moves = 0;
-      for (let index = 0; index < agents; index++) moves += (await unit(index).look()).moves;
-      assert.equal(moves, (earlier + 1) * tokens * (hops + 1));
-      return endMs - startMs;
     }
     case "all": {
       const { agents, rounds } = workload;

@@ -5,25 +5,16 @@ import { answer, question } from "../harness/processes.ts";
 import type { NamedWorkload, Prepared, Workload } from "./workload.ts";
 
 /** What to run. The answer is the median time of one run, in ms. */
-export type WorkloadQuestion = WarmUp &
-  (
-    | {
-        readonly runtime: "mesh" | "unsigned mesh" | "nact" | "bare loop";
-        readonly workload: Workload;
-      }
-    | { readonly runtime: "named"; readonly workload: NamedWorkload; readonly dataDir?: string }
-    | { readonly runtime: "JSON"; readonly workload: NamedWorkload & { kind: "changes" } }
-  );
-
-interface WarmUp {
-  /** Runs before the three that are timed. Default: 1. */
-  readonly warmUpRuns?: number;
-}
+export type WorkloadQuestion =
+  | {
+      readonly runtime: "mesh" | "unsigned mesh" | "nact" | "bare loop";
+      readonly workload: Workload;
+    }
+  | { readonly runtime: "named"; readonly workload: NamedWorkload; readonly dataDir?: string };
 
 async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
   if (asked.runtime === "named")
     return (await import("./on-named.ts")).onNamed(asked.workload, asked.dataDir);
-  if (asked.runtime === "JSON") return (await import("./on-json.ts")).onJson(asked.workload);
   const { workload, runtime } = asked;
   if (runtime === "bare loop") return (await import("./on-bare-loop.ts")).onBareLoop(workload);
   if (runtime === "nact") return (await import("./on-nact.ts")).onNact(workload);
@@ -34,7 +25,7 @@ async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
 const asked = question<WorkloadQuestion>();
 const prepared = await prepare(asked);
 const bench = new Bench({
-  warmupIterations: asked.warmUpRuns ?? 1,
+  warmupIterations: 1,
   warmupTime: 0,
   iterations: 3,
   time: 0,

@@ -1,5 +1,3 @@
-import type { StateName } from "../named/states.ts";
-
 /** The classic actor workloads, as sizes. Every runtime implements each of them. */
 export type Workload =
   /** A token passes `hops` times round a ring of actors, spread over `threads` threads. */
@@ -11,12 +9,8 @@ export type Workload =
     }
   /** A producer sends numbers to a counter on another thread. */
   | { readonly kind: "counter"; readonly messages: number }
-  /** Every actor pings random others, and waits for each pong. */
-  | { readonly kind: "all-to-all"; readonly actors: number; readonly pings: number }
   /** Each lead polls its 30 members, round after round. */
   | { readonly kind: "heartbeats"; readonly leads: number; readonly rounds: number }
-  /** Actors spawn ten children each, down to `leaves`, and add up the leaves' numbers. */
-  | { readonly kind: "spawn-tree"; readonly leaves: number }
   /** The caller keeps one request open to each actor. */
   | { readonly kind: "asks"; readonly actors: number; readonly each: number }
   /** One message reaches sectors × 10 × 30 actors, and all acknowledge it. */
@@ -26,22 +20,6 @@ export type Workload =
 export type NamedWorkload =
   /** The caller keeps one call open to each agent. */
   | { readonly kind: "calls"; readonly agents: number; readonly each: number }
-  /** Each run makes the first call of that many new keys. */
-  | { readonly kind: "create"; readonly agents: number }
-  /** Like `calls`, on a state of `named/states.ts`. */
-  | {
-      readonly kind: "changes";
-      readonly state: StateName;
-      readonly agents: number;
-      readonly each: number;
-    }
-  /** Each of `tokens` passes `hops` times round a ring of agents, by one-way calls. */
-  | {
-      readonly kind: "hops";
-      readonly agents: number;
-      readonly tokens: number;
-      readonly hops: number;
-    }
   /** `mesh.all` calls every agent, and all answer. */
   | { readonly kind: "all"; readonly agents: number; readonly rounds: number };
 

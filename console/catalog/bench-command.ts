@@ -18,7 +18,7 @@ export const benchCommand: FrontEndCommand = frontEndCommand({
     "--json prints one line per metric, and --smoke runs at a small size. " +
     "The benchmarks are in the repository, not in the package.",
   parameters: {},
-  examples: ["bench", "bench workload.ring --json", "bench --all --smoke"],
+  examples: ["bench", "bench workload.ask --json", "bench --all --smoke"],
   raw: true,
   run: (frontEnd, _, words) => runBenches(frontEnd, words),
   render: () => "",

@@ -82,7 +82,7 @@ test.skipIf(process.platform !== "linux")(
     const { child, output, exitCode, temporary } = startBench(
       "workload.ask",
       "named.calls-disk",
-      "named.all-disk",
+      "named.all",
     );
     // The runner, and a contestant with its data directory.
     const isWriting = (): boolean =>

@@ -13,7 +13,11 @@ const LIMIT_MS = 180_000;
 const ALL_LIMIT_MS = IS_RELEASE_CHECK ? 1_800_000 : 300_000;
 /** Running every bench takes minutes, so only a release check does. These cover the harness and its peers. */
 const SAMPLE = ["workload.ask", "workload.heartbeats", "named.calls-disk"];
-const SUBJECTS = BENCHES.filter(({ name }) => IS_RELEASE_CHECK || SAMPLE.includes(name));
+/** A release check runs them in several steps, such as `2/3`. */
+const [SHARD, SHARDS] = (process.env.MESH_BENCH_SHARD ?? "1/1").split("/").map(Number);
+const SUBJECTS = BENCHES.filter(({ name }, index) =>
+  IS_RELEASE_CHECK ? index % SHARDS === SHARD - 1 : SAMPLE.includes(name),
+);
 /** Omitted from the peers if it is not installed. */
 const OPTIONAL_PEER = "Erlang";
 
@@ -39,7 +43,6 @@ async function bench(...args: string[]): Promise<Ended> {
 }
 
 function programsOf(bench: string): ProgramName[] {
-  if (bench.startsWith("nodes.")) return ["nats-server", "postgresql"];
   if (bench === "load.transfers") return ["postgresql"];
   if (bench.startsWith("link.")) return ["nats-server"];
   if (bench === "stored-actors.calls") return ["ps"];
