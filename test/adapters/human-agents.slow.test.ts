@@ -220,3 +220,22 @@ test.each(["broadcast", "cascade"] as const)(
     assert.equal((await mesh.inspect(ANNA)).restarts, 0);
   },
 );
+
+test("a question that expires behind a broadcast still gets its item, and one that has an item no second one", async () => {
+  await using mesh = await start();
+  const before = ask(mesh, "Asked before", 1500);
+  await openItems(mesh, 1);
+  const broadcast = mesh.broadcast("The market closed early", { select: ANNA, timeoutMs: 4000 });
+  await openItems(mesh, 2);
+  assert.equal((await ask(mesh, { id: "payment", text: "Pay 12,000?" }, 100)).state, 0);
+  assert.equal((await ask(mesh, "Asked meanwhile", 100)).state, 0);
+  await Promise.all([before, broadcast]);
+  await until("all three have expired", () => mesh.deadLetters.summary().total.expired >= 3);
+  await openItems(mesh, 4);
+  assert.sameMembers(
+    (await mesh.inbox.list()).map(({ text }) => text),
+    ["Asked before", "The market closed early", "Pay 12,000?", "Asked meanwhile"],
+  );
+  await mesh.inbox.approve("payment");
+  assert.isTrue(readyValue(await ask(mesh, { id: "payment", text: "Pay 12,000?" })).approved);
+});

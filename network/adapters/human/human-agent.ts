@@ -1,6 +1,7 @@
 // Adapter for human agents. Each question opens an inbox item and its message is stashed, so that many questions can
 // wait at once. After the decision the message is unstashed and answered. The item id derives from the message or is
 // given by the caller, so asking again after a worker or process crash finds the same item.
+import { randomUUID } from "node:crypto";
 import { type Behavior, defineAgent } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import type { MeshError } from "../../../api/actor/errors.ts";
@@ -12,15 +13,17 @@ import type {
   AgentHost,
   HumanAgentOptions,
 } from "../../../api/mesh/agent-api.ts";
-import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { DeadLetter, Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { InboxItem } from "../../../api/services/conflict-api.ts";
 import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { seededRandom, systemClock, systemSeed } from "../../../platform/clock.ts";
 import { KindOptions } from "../../../platform/kind-options.ts";
 import { untilAborted } from "../../../platform/promises.ts";
+import { messageKey } from "../shared/message-key.ts";
 import { readOrRefuse } from "../shared/read-message.ts";
 import { readWebhookTarget, type WebhookTarget } from "../shared/request-signature.ts";
+import { HeldQuestions, type QuestionSource } from "./held-questions.ts";
 import { decisionOf, type NamedQuestion, readQuestion } from "./human-question.ts";
 import { WebhookNotices } from "./webhook-notices.ts";
 
@@ -49,6 +52,11 @@ interface HumanState {
   readonly settled: Map<string, InboxItem | MeshError>;
 }
 
+/** What an agent sends to the main-thread side. */
+interface ItemRequest extends QuestionSource {
+  readonly question: NamedQuestion;
+}
+
 interface HumanSettings {
   readonly withinMs: number | undefined;
   readonly kind: string;
@@ -70,7 +78,14 @@ export function createAgent(options: HumanAgentOptions, host: AgentHost): Behavi
         ctx.unstashAll();
         return ready();
       }
-      const { question, replyTo } = readOrRefuse(() => readQuestion(message, kind, withinMs, ctx));
+      const context = {
+        agent: ctx.address,
+        leftMs: ctx.envelope.deadlineMs - ctx.clock.nowMs(),
+        defaultId: () => messageKey(ctx).replace("msg", "ask"),
+      };
+      const { question, replyTo } = readOrRefuse(() =>
+        readQuestion(message, kind, withinMs, context),
+      );
       // Validate now, before a person spends effort on the decision.
       if (replyTo !== undefined && indexOfAddress(host.topology, String(replyTo)) < 0)
         return refuse(
@@ -84,7 +99,7 @@ export function createAgent(options: HumanAgentOptions, host: AgentHost): Behavi
       }
       // An operation's message cannot be stashed, so its turn waits for the decision, until the operation ends.
       if (ctx.envelope.operation !== undefined)
-        return untilAborted(host.call(question) as Promise<InboxItem>, ctx.signal).then(
+        return untilAborted(requestDecision(question, host, ctx), ctx.signal).then(
           (item) => answer(item, replyTo, ctx),
           throwFromInbox,
         );
@@ -92,6 +107,16 @@ export function createAgent(options: HumanAgentOptions, host: AgentHost): Behavi
       return undefined;
     },
   }) as Behavior;
+}
+
+function requestDecision(
+  question: NamedQuestion,
+  host: AgentHost,
+  ctx: ActorContext,
+): Promise<InboxItem> {
+  const { operation, sequence } = ctx.envelope;
+  const source = { agent: ctx.address, sequence: operation === undefined ? sequence : undefined };
+  return host.call({ ...source, question } satisfies ItemRequest) as Promise<InboxItem>;
 }
 
 function putAside(
@@ -115,7 +140,7 @@ function putAside(
       evictOldest(state.settled, MAX_WAITING);
       wake(ctx);
     };
-    (host.call(question) as Promise<InboxItem>).then(settle, settle);
+    requestDecision(question, host, ctx).then(settle, settle);
   }
   const { deadlineMs } = ctx.envelope;
   ctx.stash();
@@ -158,7 +183,7 @@ export function attend(
   options: HumanAgentOptions,
   { log }: AdapterServiceHost,
 ): AdapterService {
-  const { kind, notify, remindEveryMs } = readSettings(options);
+  const { kind, withinMs, notify, remindEveryMs } = readSettings(options);
   const { inbox } = mesh;
   const ports = { clock: systemClock, random: seededRandom(systemSeed()), log };
   const notices = notify && new WebhookNotices(notify, ports);
@@ -168,6 +193,24 @@ export function attend(
   const ends = (["opened", "reminder", "overdue", "decided"] as const).map((event) =>
     inbox.on(event, (item) => tell(event, item)),
   );
+  const held = new HeldQuestions();
+  // An operation's turn blocks the mailbox. The item of a question that expired there is late, but is not lost.
+  const openIfUnread = async (letter: DeadLetter): Promise<void> => {
+    if (!held.mayBeHeld(letter) || letter.message === WAKE) return;
+    const agent = letter.target;
+    const context = {
+      agent,
+      leftMs: Number.POSITIVE_INFINITY,
+      defaultId: () => `ask_${randomUUID()}`,
+    };
+    try {
+      const { question } = readQuestion(letter.message, kind, withinMs, context);
+      if (!held.wasRead(letter, question.text)) await inbox.open(question);
+    } catch (error) {
+      log.warn({ agent, error: (error as Error).message }, "an expired question got no inbox item");
+    }
+  };
+  ends.push(mesh.on("deadLetter", openIfUnread));
   let lookedMs = systemClock.dateMs();
   const remind = async (periodMs: number): Promise<void> => {
     const [sinceMs, untilMs] = [lookedMs, systemClock.dateMs()];
@@ -187,8 +230,9 @@ export function attend(
       ? undefined
       : setInterval(remind, LOOK_MS, remindEveryMs).unref();
   return {
-    async call(question) {
-      let asked = question as NamedQuestion;
+    async call(request) {
+      let asked = (request as ItemRequest).question;
+      held.noteRead(request as ItemRequest, asked.text);
       for (;;) {
         const item = await inbox.open(asked);
         if (item.state !== "open") return item;

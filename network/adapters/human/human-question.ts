@@ -1,15 +1,23 @@
 /** Questions to human agents, and their decisions. */
-import type { ActorContext } from "../../../api/actor/context.ts";
 import type { HumanDecision, HumanQuestion } from "../../../api/mesh/agent-api.ts";
 import {
   decidingComment,
   type InboxItem,
   type Question,
 } from "../../../api/services/conflict-api.ts";
-import { messageKey } from "../shared/message-key.ts";
 
 /** A question with the id of its inbox item, by which it is found again after a restart. */
 export type NamedQuestion = Question & { readonly itemId: string };
+
+/** What a question takes from its message. */
+export interface QuestionContext {
+  /** The address of the person's agent. */
+  readonly agent: string;
+  /** The time until the message's deadline, ms; Infinity for none. */
+  readonly leftMs: number;
+  /** The id of the item, unless the question has one. */
+  defaultId(): string;
+}
 
 const MAX_ID = 200;
 
@@ -22,7 +30,7 @@ export function readQuestion(
   message: unknown,
   kind: string,
   withinMs: number | undefined,
-  ctx: ActorContext,
+  { agent, leftMs, defaultId }: QuestionContext,
 ): { readonly question: NamedQuestion; readonly replyTo: string | undefined } {
   const said = (typeof message === "string" ? { text: message } : Object(message)) as HumanQuestion;
   const { text, id, about, replyTo } = said;
@@ -30,7 +38,6 @@ export function readQuestion(
     throw new TypeError(`text: expected the question as a string, got ${kindOf(text)}`);
   if (id !== undefined && !(typeof id === "string" && id !== "" && id.length <= MAX_ID))
     throw new TypeError(`id: expected text of 1 to ${MAX_ID} characters, got ${kindOf(id)}`);
-  const leftMs = ctx.envelope.deadlineMs - ctx.clock.nowMs();
   const timeMs = said.withinMs ?? withinMs ?? (Number.isFinite(leftMs) ? leftMs : undefined);
   if (timeMs !== undefined && (typeof timeMs === "bigint" || !(timeMs > 0)))
     throw new TypeError(
@@ -38,10 +45,10 @@ export function readQuestion(
     );
   return {
     question: {
-      itemId: id ?? messageKey(ctx).replace("msg", "ask"),
+      itemId: id ?? defaultId(),
       kind,
       text,
-      about: { agent: ctx.address, ...(about !== undefined && { about }) },
+      about: { agent, ...(about !== undefined && { about }) },
       ...(timeMs !== undefined && { withinMs: timeMs }),
     },
     replyTo,
