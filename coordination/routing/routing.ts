@@ -21,13 +21,15 @@ export interface CapableCounts {
   readonly capable: number;
   readonly inactive: number;
   readonly routedAround: number;
+  /** The selection has devices, which may have claimed the capability without getting it. */
+  readonly hasDevices?: boolean;
 }
 
 /** No active agent in the cluster or mesh is available for the required capability. */
 export class NoCapableAgentError extends Error {
   readonly code = "MESH_NO_CAPABLE_AGENT";
   readonly capability: string;
-  /** Address of the cluster, or `the mesh`. */
+  /** Where no agent was found: the address of a cluster, the selection of a task, or `the mesh`. */
   readonly cluster: string;
 
   /** `selection` is given if the task was for any agent of a selection, and required no capability. */
@@ -48,7 +50,9 @@ function whyNone({ capable, inactive, routedAround }: CapableCounts): string {
   return `: of ${capable}, ${inactive} down and ${routedAround} routed around`;
 }
 
-function because({ capable, inactive, routedAround }: CapableCounts): string {
+function because({ capable, inactive, routedAround, hasDevices }: CapableCounts): string {
+  if (capable === 0 && hasDevices === true)
+    return ": none has the capability; if a device claims it, list it in `capabilities` of the device's remote kind";
   if (capable === 0) return ": none has the capability";
   return `: ${capable} with the capability, of which ${inactive} not active, ${routedAround} routed around`;
 }

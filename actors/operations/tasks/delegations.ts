@@ -256,10 +256,15 @@ export class Delegations {
     const counts = countCapable(thread.view.registry, pool.members(), isRoutable);
     const capability = requiresCapabilities.join(", ") || to;
     const selection = to === ANY_AGENT ? "the mesh" : to;
+    const { topology, remoteSigns } = thread.view;
+    const isDevice = (row: number): boolean =>
+      isNamedRow(topology, row) && remoteSigns.hasRemote[row] === 1 && !selector.isService(row);
+    const isNarrowed = requiresCapabilities.length > 0;
+    const hasDevices = isNarrowed && selector.withCapabilities(to, []).some(isDevice);
     throw new NoCapableAgentError(
       capability,
-      "the mesh",
-      counts,
+      isNarrowed ? selection : "the mesh",
+      { ...counts, hasDevices },
       pool.needs.length === 0 ? selection : undefined,
     );
   }
