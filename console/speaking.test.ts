@@ -32,8 +32,11 @@ describe("ask with a sample", () => {
   test("--one-truth has the answers compared, and needs a sample", async () => {
     const { calls } = await host.say("ask", "--one-truth", "version");
     assert.deepEqual(calls, [`ask {"oneTruth":true} "version" {}`]);
-    const refused = await host.say("ask", "--one-truth", AGENT, "version");
-    assert.notInclude(refused.calls.join(), `ask ${AGENT}`);
+    for (const words of [[AGENT], ["lamp:porch"], [AGENT, "--sample", "5"]]) {
+      const refused = await host.say("ask", ...words, "version", "--one-truth");
+      assert.equal(refused.code, 2);
+      assert.include(refused.talk, "got both");
+    }
   });
 
   test("reports missing answers, and answers cannot control the terminal", async () => {
@@ -237,7 +240,7 @@ describe("kpis", () => {
     const { code, out } = await host.say("kpis");
     assert.equal(code, 0);
     assert.match(out, /^Since the start\nINDICATOR +VALUE +TARGET +MET +MEASURED +SKIPPED\n/);
-    assert.match(out, /\n\nLast hour\nINDICATOR/);
+    assert.match(out, /\n\nLast hour \(without the time before the start, 1m 1s ago\)\nINDICATOR/);
     assert.match(out, /coordination success rate +99\.50% +≥ 99% +yes +200 +0\.00%\n/);
     assert.match(out, /arrival window hit rate +90\.00% +≥ 95% +no +2,000 +0\.00%\n/);
     assert.match(out, /impedance prediction accuracy +90\.00% +≥ 90% +yes +2,000 +0\.00%\n/);

@@ -379,6 +379,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#mainServices.setState("stopping");
     this.#mainServices.operations.delegations.beginStop();
     this.#mainServices.guards.close();
+    if (this.nodes === undefined) this.#mainServices.guards.warnOfLifted();
     await this.nodes?.leave(leftMs);
     // A frozen mesh cannot drain; its in-flight messages are in the frozen file.
     if (!this.#mainServices.freezer.isPaused) {

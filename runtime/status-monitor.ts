@@ -2,6 +2,7 @@ import {
   countExpectedInactive,
   countFreeNamedRows,
   countIsolated,
+  countOutOfService,
 } from "../actors/inspection/agent-counts.ts";
 import type { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../actors/inspection/incidents.ts";
@@ -63,13 +64,14 @@ export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
       const { agents, messages } = statusReader.read(state, main.stats());
       // A free row is capacity. Otherwise one quarantined agent would be an outage while few others are loaded.
       const free = countFreeNamedRows(thread.view);
-      // But no free row stands in for a device or a service.
+      // But no free row stands in for a device, a service or a fixed agent.
       const unreachable =
         agents.offline > 0
           ? countExpectedInactive(thread.view).unreachable - statusReader.countUnprobed()
           : 0;
-      const reachable = Math.max(0, 1 - unreachable / Math.max(1, agents.total));
-      const availability = Math.min(reachable, (agents.active + free) / (agents.total + free));
+      const outOfService = agents.active < agents.total ? countOutOfService(thread.view) : 0;
+      const up = Math.max(0, 1 - (unreachable + outOfService) / Math.max(1, agents.total));
+      const availability = Math.min(up, (agents.active + free) / (agents.total + free));
       scores.tick(clock.nowMs(), availability, messages.conflicts);
       const [background, normal, high] = messages.shed;
       const { total } = deadLetterStore.summary();

@@ -3,6 +3,7 @@ import { downReason } from "../../coordination/registry/agent-health.ts";
 import {
   ACTIVE,
   DEGRADED,
+  isOver,
   QUARANTINED,
   VACANT_SLOT,
 } from "../../coordination/registry/agent-state.ts";
@@ -10,7 +11,7 @@ import { reportedState } from "../../coordination/registry/presence.ts";
 import { FLAG_DEGRADED } from "../../coordination/registry/registry.ts";
 import { HEALTHY_ACTIVE_RATE } from "../../coordination/registry/summary.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
-import { namedRowsOf } from "../../coordination/topology/topology.ts";
+import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /** Counts the agents of the rows [from, to). */
@@ -96,6 +97,18 @@ export function countExpectedInactive(view: ThreadView): {
     else if (reason === "stopped" && registry.stoppedItself[row] !== 0) counts.finished++;
   }
   return counts;
+}
+
+/** Counts the fixed agents, devices and services that the mesh has quarantined, or has stopped after a failure. */
+export function countOutOfService(view: ThreadView): number {
+  const { registry, remoteSigns, topology } = view;
+  let count = 0;
+  for (let row = 0; row < topology.agents; row++) {
+    if (!isOver(registry.state[row]) || !isMember(view, row)) continue;
+    const hasFinished = registry.state[row] !== QUARANTINED && registry.stoppedItself[row] !== 0;
+    if (!hasFinished && (!isNamedRow(topology, row) || remoteSigns.hasRemote[row] === 1)) count++;
+  }
+  return count;
 }
 
 /** Whether an inactive agent counts as a member. A joining agent that is not up yet does not count as missing. */

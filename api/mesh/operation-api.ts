@@ -325,6 +325,8 @@ export interface AskGroups<Value = unknown> {
   readonly asked: number;
   /** The devices that the selection left out; absent if there are none. */
   readonly leftOut?: LeftOut;
+  /** The addresses or names of the agents that `oneTruth` quarantines; absent if there are none. */
+  readonly quarantined?: readonly string[];
   readonly responses: number;
   readonly groups: readonly {
     readonly count: number;

@@ -21,6 +21,7 @@ import { askNamed, isNameIn, messageFor } from "../command/named-call.ts";
 import { countOption, flagOption, textOption } from "../command/parameters.ts";
 import { leftOutLines } from "../reports/operation-page.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
+import { shownAddress } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { ADDRESS } from "./agent-commands.ts";
@@ -34,7 +35,7 @@ const VALUE_LETTERS = 80;
 const SAMPLE = 100;
 
 /** Flags that select a sample. */
-const OF_SAMPLES: readonly string[] = ["sample", "capability", "select", "oneTruth"];
+const OF_SAMPLES: readonly string[] = ["sample", "capability", "select"];
 /** A word that can only be an address. If it stands alone, the message is missing. */
 const ADDRESSED = /^(?:\S+\/\S*|orchestrator|(?:sector|worker|spawned|outside)[-#]\S*)$/i;
 
@@ -70,9 +71,14 @@ export const askCommand: MeshCommand = meshCommand({
     address: {
       ...ADDRESS,
       schema: ADDRESS.schema.optional(),
-      isLeftOut: (flags, words) =>
-        flags.some((name) => OF_SAMPLES.includes(name)) ||
-        (words.length === 1 && !ADDRESSED.test(words[0])),
+      isLeftOut: (flags, words) => {
+        const isAddressed = ADDRESSED.test(words[0] ?? "");
+        // An address that is read as part of the message would have the wrong agents asked, and quarantined.
+        if (isAddressed && flags.includes("oneTruth")) return false;
+        return (
+          flags.some((name) => OF_SAMPLES.includes(name)) || (words.length === 1 && !isAddressed)
+        );
+      },
     },
     message: MESSAGE_OR_CALL,
     sample: countOption(
@@ -140,7 +146,11 @@ export const askCommand: MeshCommand = meshCommand({
   },
   render: (outcome, style) =>
     "groups" in outcome
-      ? [renderGroups(outcome, style), ...leftOutLines(outcome.leftOut, style)].join("\n")
+      ? [
+          renderGroups(outcome, style),
+          ...quarantineLines(outcome, style),
+          ...leftOutLines(outcome.leftOut, style),
+        ].join("\n")
       : renderAnswer(outcome, outcome.elapsedMs, style) +
         (outcome.device === undefined ? "" : `: ${ABSENCES[outcome.device]}`) +
         (outcome.truncated ? `\n${style.yellow("the stream had not ended")}` : ""),
@@ -172,6 +182,15 @@ function renderGroups({ asked, responses, groups }: AskGroups, style: Style): st
   });
   const head = `${formatNumber(responses)}${of} ${noun}`;
   return lines.length === 0 ? head : [`${head}:`, ...lines].join("\n");
+}
+
+function quarantineLines({ quarantined }: AskGroups, style: Style): string[] {
+  if (quarantined === undefined) return [];
+  const agents = formatCount(quarantined.length, "agent");
+  return [
+    style.yellow(`Quarantined ${agents} for contradicting the majority; see \`threats\`:`),
+    ...quarantined.map((address) => `- ${escapeControls(shownAddress(address))}`),
+  ];
 }
 
 function renderOutcome(outcome: AskGroups["groups"][number]["outcome"], style: Style): string {

@@ -266,15 +266,22 @@ function nodeLines(mesh: Mesh): readonly HealthLine[] {
   return [checkLine("nodes", grade, found, "status")];
 }
 
+/** Says that the figures of the last hour begin at a more recent start; empty otherwise. */
+export function lastHourNote(uptimeMs: number): string {
+  if (uptimeMs >= HOUR_MS) return "";
+  return ` (without the time before the start, ${formatDuration(uptimeMs)} ago)`;
+}
+
 function kpiLine(mesh: Mesh): HealthLine {
   const { lastHour } = mesh.kpis();
+  const hour = `the last hour${lastHourNote(mesh.status().uptimeMs)}`;
   const { skippedShare = 0 } = lastHour.conflictRate;
   const skipped =
     skippedShare > 0 ? `; ${percentOf(skippedShare)} of the selected agents were skipped` : "";
   if (lastHour.missed.length === 0) {
     const isWaiting = lastHour.cascadeLatencyP95.met === false;
     const excused = isWaiting ? ", not counting the wait for a requested T" : "";
-    return checkLine("KPIs", "ok", `none missed in the last hour${excused}${skipped}`);
+    return checkLine("KPIs", "ok", `none missed in ${hour}${excused}${skipped}`);
   }
   const missed = lastHour.missed.map((key) => {
     const { name, value = 0, target, unit } = lastHour[key];
@@ -282,7 +289,7 @@ function kpiLine(mesh: Mesh): HealthLine {
     const meaning = key === "meshAvailability" ? ` ${AVAILABILITY_MEANING}` : "";
     return `${name.replaceAll("_", " ")} ${format(value)}${meaning} (target ${format(target)})`;
   });
-  const found = `missed in the last hour: ${missed.join(", ")}${skipped}`;
+  const found = `missed in ${hour}: ${missed.join(", ")}${skipped}`;
   return checkLine("KPIs", "attention", found, "kpis");
 }
 

@@ -1,6 +1,7 @@
 import type { Clock } from "../../api/actor/ports.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
+import { QUARANTINED } from "../../coordination/registry/agent-state.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
 import { MeshCircuits } from "./circuits.ts";
@@ -17,10 +18,12 @@ export class Safeguards {
   readonly modes: MeshModes;
   readonly failures: FailureClassifier;
   readonly threats: ThreatResponder;
+  readonly #ports: SafeguardPorts;
 
   constructor(given: Omit<SafeguardPorts, "nowMs" | "dateMs">) {
     const clock = (): Clock => given.thread.ports.clock;
     const ports = { ...given, nowMs: () => clock().nowMs(), dateMs: () => wallNowMs(clock()) };
+    this.#ports = ports;
     this.circuits = new MeshCircuits(ports);
     this.modes = new MeshModes(ports);
     this.failures = new FailureClassifier(ports, this.circuits);
@@ -59,6 +62,21 @@ export class Safeguards {
   close(): void {
     this.modes.abandon();
     this.threats.operators.saveBaseline(true);
+  }
+
+  /** Called at the stop of a mesh without other nodes: warns of the open threats and quarantines, which are not stored. */
+  warnOfLifted(): void {
+    const { thread, log } = this.#ports;
+    const { registry, topology } = thread.view;
+    const states = registry.state.subarray(0, topology.agents);
+    const quarantined = states.filter((state) => state === QUARANTINED).length;
+    const threats = this.threats
+      .snapshot()
+      .threats.map(({ kind, subject }) => `${kind} of ${subject}`);
+    if (quarantined + threats.length === 0) return;
+    const text =
+      "this stop lifts the open threats and quarantines: their agents run again at the next start, unless that is from a frozen file";
+    log.warn({ threats, quarantined }, text);
   }
 
   /** Updates all safeguards; called about once a second while the mesh runs. */

@@ -12,6 +12,7 @@ import { contradicting } from "../../../coordination/safeguards/disagreement.ts"
 import { addressOf } from "../../../coordination/topology/address.ts";
 import type { AskSender } from "../../messaging/ask-sender.ts";
 import { resolve } from "../../resolve.ts";
+import { addressIn } from "../../thread/addresses.ts";
 import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
 
 /** Default sample size. */
@@ -103,10 +104,13 @@ export class OutsideAsks {
     const ready = answers.length;
     const counts = { addressed: asked.length, ready, conflict: responses - ready };
     this.#ports.scoreAnswers("ask", counts, clock.nowMs() - startedMs);
-    if (selection.oneTruth === true) this.#ports.contradicted(contradicting(answers));
+    const dissenters = selection.oneTruth === true ? contradicting(answers) : [];
+    const quarantined = dissenters.map(([agent]) => addressIn(this.#ports.thread.view, agent));
+    if (dissenters.length > 0) this.#ports.contradicted(dissenters);
     return {
       asked: asked.length,
       ...this.#ports.selector.leftOut(select, needs),
+      ...(quarantined.length > 0 && { quarantined }),
       responses,
       groups: [...groups.values()].sort((a, b) => b.count - a.count),
     };

@@ -5,7 +5,7 @@ import { type HistorySpan, nextPeriodMs } from "../../../coordination/kpis/kpi-h
 import { splitCamelCase } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceOption } from "../../command/parameters.ts";
-import { AVAILABILITY_MEANING } from "../../reports/health.ts";
+import { AVAILABILITY_MEANING, lastHourNote } from "../../reports/health.ts";
 import { renderSilence, type Silence, silenceOf } from "../../reports/silent-nodes.ts";
 import {
   formatDuration,
@@ -57,11 +57,10 @@ export const kpisCommand: MeshCommand = meshCommand({
   },
   examples: ["kpis", "kpis --by hour", "kpis --json"],
   changes: false,
-  run: ({ mesh }, { by }) => ({
-    ...mesh.kpis(),
-    ...silenceOf(mesh.status().nodes),
-    ...(by !== undefined && { by }),
-  }),
+  run: ({ mesh }, { by }) => {
+    const { nodes, uptimeMs } = mesh.status();
+    return { ...mesh.kpis(), uptimeMs, ...silenceOf(nodes), ...(by !== undefined && { by }) };
+  },
   render: renderKpis,
 });
 
@@ -80,7 +79,8 @@ function renderPresent(kpis: Indicators, style: Style): string {
   // Older meshes do not report `lastHour`.
   if (kpis.lastHour === undefined) return kpiTable(kpis, style);
   const lastHour = kpiTable(kpis.lastHour as Indicators, style);
-  return `Since the start\n${kpiTable(kpis, style)}\n\nLast hour\n${lastHour}`;
+  const note = typeof kpis.uptimeMs === "number" ? lastHourNote(kpis.uptimeMs) : "";
+  return `Since the start\n${kpiTable(kpis, style)}\n\nLast hour${note}\n${lastHour}`;
 }
 
 /** All indicators against their targets. */
