@@ -40,6 +40,8 @@ export interface MainOperationsParts {
   mayOperate(): boolean;
   /** Whether a freeze or a backup has paused the running mesh. */
   isPaused(): boolean;
+  /** See `Freezer.wasFrozenSince`. */
+  wasFrozenSince(sinceMs: number): boolean;
 }
 
 /** Assembles the parts of main that plan, run and record operations and tasks. */
@@ -116,6 +118,7 @@ export class MainOperations {
       gathers,
       isRunning: main.mayOperate,
       isPaused: main.isPaused,
+      wasFrozenSince: main.wasFrozenSince,
       admit: (request, work) => main.guards().modes.run(request, work),
       ended: (gather) => {
         main.guards().failures.gathered(gather);

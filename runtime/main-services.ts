@@ -158,6 +158,7 @@ export class MainServices {
       isRunning,
       mayOperate: () => this.mayOperate(),
       isPaused: () => this.isRunning && this.freezer.isPaused,
+      wasFrozenSince: (sinceMs) => this.freezer.wasFrozenSince(sinceMs),
     });
     this.orchestrator = this.operations.orchestrator;
     const incidents = new Incidents(view.topology, log, clock, (incident) =>

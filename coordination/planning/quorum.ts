@@ -13,6 +13,8 @@ export interface QuorumCounts {
   readonly failed?: number;
   /** Agents that were selected and not addressed. Default 0. */
   readonly skipped?: number;
+  /** Of those skipped, the people for whom T was too soon. It changes only the recommendation. Default 0. */
+  readonly skippedPeople?: number;
 }
 
 /** The values of {@link QuorumOf}, the default first. */
@@ -48,8 +50,8 @@ export type QuorumDecision =
       readonly decision: "WAIT" | "RESOLVE_CONFLICTS" | "RETRY";
       readonly reason: string;
       readonly recommendation: string;
-      /** What was too slow, if the operation ran out of time. */
-      readonly cause?: "workers" | "disk" | "agents";
+      /** Why the operation ran out of time, if it did. */
+      readonly cause?: "workers" | "disk" | "agents" | "freeze";
       /** The time from the call to T that would have sufficed, ms. Absent if the operation has not shown it. */
       readonly wouldNeedMs?: number;
     });
@@ -93,11 +95,12 @@ export function decideQuorum(
   const required = `${percent(requiredReadyRate)} are required`;
   if (!enough && skipped > 0 && skipped >= addressed - ready) {
     const reason = `${percent(readyRate)} of the selected agents are ready, ${required}; ${skipped} skipped`;
-    return missed(
-      "RETRY",
-      reason,
-      "see why they were skipped, and retry with a later T or when they are back",
-    );
+    const selected = addressed + skipped;
+    const needsPeople = (selected - (counts.skippedPeople ?? 0)) / selected < requiredReadyRate;
+    const recommendation = needsPeople
+      ? "the quorum needs people, who take minutes: ask them separately and leave them out of the selection, or count the quorum of the addressed agents"
+      : "see why they were skipped, and retry with a later T or when they are back";
+    return missed("RETRY", reason, recommendation);
   }
   const shouldWait = !enough && transit / addressed > maxTransitRate;
   if (!shouldWait && conflictRate > maxConflictRate) {

@@ -12,6 +12,7 @@
 
 import { IMPEDANCE_CLASSES } from "../topology/impedance-class.ts";
 import {
+  FLAG_ACTS,
   FLAG_LATENCY_MEASURED,
   FLAG_LATENCY_REPORTED,
   FLAG_PROCESSING_MEASURED,
@@ -46,7 +47,8 @@ export function seedProfile(registry: Registry, row: number, classIndex: number)
   if (!IMPEDANCE_CLASSES[classIndex])
     throw new RangeError(`classIndex: expected 0 to 5, got ${classIndex}`);
   registry.class[row] = classIndex;
-  registry.flags[row] = 0;
+  // That is no measurement. Without it, an agent that missed its act would count as READY.
+  registry.flags[row] &= FLAG_ACTS;
   applyPriors(registry, row);
   registry.reliability[row] = 1;
   registry.baselineScore[row] = 0;

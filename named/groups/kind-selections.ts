@@ -25,6 +25,8 @@ const LIST_MS = 5000;
  * without them.
  */
 const LOAD_MS = 1000;
+/** The same for an operation that is resumed after a crash, ms. The workers have just started, and no caller waits. */
+const RESUME_LOAD_MS = 30_000;
 /** How long an operation waits for a count of other nodes' devices that it does not select, and how long that is valid, ms. */
 const [RECOUNT_MS, RECOUNT_EVERY_MS] = [250, 1000];
 
@@ -236,7 +238,7 @@ export class KindSelections implements NamedSelections {
 
   async rowsOfDevices(names: readonly string[]): Promise<number[]> {
     const wanted = new Set(names.filter((name) => this.isRemote(kindOfName(name))));
-    await this.#load([...wanted]);
+    await this.#load([...wanted], RESUME_LOAD_MS);
     const kinds = new Set(Array.from(wanted, kindOfName));
     const rosters = await Promise.all(Array.from(kinds, (kind) => this.roster(kind)));
     return rosters.flatMap((roster) =>
@@ -244,7 +246,7 @@ export class KindSelections implements NamedSelections {
     );
   }
 
-  async #load(all: readonly string[]): Promise<void> {
+  async #load(all: readonly string[], timeoutMs = LOAD_MS): Promise<void> {
     const { view, plan } = this.#main.thread;
     const bySector = this.#sectors().map((): string[] => []);
     for (const name of all) bySector[sectorOfName(name, bySector.length)].push(name);
@@ -254,7 +256,7 @@ export class KindSelections implements NamedSelections {
         while (left.length > 0) {
           const names = left.splice(0, fittingNames(left, plan.maxPayloadBytes));
           const request = { verb: "load-devices", sector, names } as const;
-          if ((await this.#main.requests.ask(target, request, LOAD_MS)) === undefined) return;
+          if ((await this.#main.requests.ask(target, request, timeoutMs)) === undefined) return;
         }
       }),
     );

@@ -99,6 +99,8 @@ export class Freezer {
   #liveSnapshot: { isKept: boolean } | undefined;
   /** True once the workers have been told to resume, after which their memory is no longer a cut. */
   #isResuming = false;
+  /** When the last freeze of the whole mesh ended, ms of the mesh clock. */
+  #thawedMs = Number.NEGATIVE_INFINITY;
 
   constructor(ports: FreezerPorts) {
     this.#ports = ports;
@@ -121,6 +123,11 @@ export class Freezer {
   /** Whether the whole mesh was frozen on request. False during a pause for a live cut. */
   get isFrozen(): boolean {
     return this.#frozen !== undefined && this.#liveSnapshot?.isKept !== false;
+  }
+
+  /** Whether {@link isFrozen} has been true at any time since `sinceMs` of the mesh clock. */
+  wasFrozenSince(sinceMs: number): boolean {
+    return this.isFrozen || this.#thawedMs >= sinceMs;
   }
 
   /** Throws MESH_FROZEN while the whole mesh is paused. */
@@ -436,6 +443,7 @@ export class Freezer {
     }
     await this.#waitForWorkers(WORKER_TIMEOUT_MS, (control) => control[CONTROL_FROZEN] === 0);
     this.#isResuming = false;
+    if (this.isFrozen) this.#thawedMs = this.#now();
     this.#frozen = undefined;
     thread.refreshClock();
     outbox.unsent.releaseHeld(stoodMs);

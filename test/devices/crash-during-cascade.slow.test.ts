@@ -97,6 +97,35 @@ test.each([
   90_000,
 );
 
+test("devices that were READY at the crash count as having acted only if they report that", async () => {
+  const { url } = await wrongClocks();
+  const dataDir = temporaryDirectory();
+  const first = await startProcess(dataDir, "0", url);
+  let acts = 0;
+  const flash = {
+    prepare() {},
+    act() {
+      acts++;
+      throw new Error("the bulb is broken");
+    },
+  };
+  const lamp = { kind: "lamp", key: "a", joinToken, keyStore: new Map(), onStatus() {} };
+  const link = await joinMesh({ url: first.origin, ...lamp, actions: { flash } });
+  onTestFinished(() => link.close());
+  first.child.send({ call: "all", atMs: Date.now() + LEAD_MS });
+  await until("it is READY", async () => (await first.operations()).running[0]?.ready === 1);
+  await first.operations();
+  await first.kill();
+  const second = await startProcess(dataDir, new URL(first.origin).port, url);
+  const counts = await until(
+    "it has ended",
+    async () => (await second.operations()).ended[0],
+    40_000,
+  );
+  expect(counts).toMatchObject({ selected: 1, acted: 0, failed: 1 });
+  expect(acts).toBe(1);
+}, 90_000);
+
 test("the clocks of HTTP agents outlast their worker", async () => {
   const { url, told } = await wrongClocks();
   const topology = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2 };

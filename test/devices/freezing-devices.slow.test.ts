@@ -181,3 +181,27 @@ test("HTTP agents that have been sent their T count as not stopped", async () =>
   abort.abort();
   await expect(result).rejects.toThrow();
 });
+
+test("devices that were READY are in transit if the freeze outlasts the window, which the reason names", async () => {
+  const { mesh, opened } = await valves();
+  const result = mesh.cascade(
+    { payload: "open", at: `in ${LEAD_MS}ms` },
+    { strategy: "parallel", windowMs: 100 },
+  );
+  await until("all are READY", () => mesh.live.operations()[0]?.agents.ready === 3);
+  await mesh.freeze();
+  const missed = await result;
+  await mesh.thaw();
+  expect(opened).toEqual([]);
+  expect(missed).toMatchObject({ ready: 0, transit: 3, quorum: { cause: "freeze" } });
+  expect((await missed.resume({ timeoutMs: 30_000 })).ready).toBe(3);
+  expect(opened.sort()).toEqual(["a", "b", "c"]);
+});
+
+test("the reason names the freeze of a part too", async () => {
+  const { mesh, plan } = await valves();
+  const { result } = await plan({ windowMs: 2000 });
+  await until("all are READY", () => mesh.live.operations()[0]?.agents.ready === 3);
+  await mesh.freeze("valve:a");
+  expect((await result).quorum).toMatchObject({ cause: "freeze" });
+});

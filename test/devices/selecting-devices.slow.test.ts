@@ -122,3 +122,21 @@ test("services stay out of all, and refuse the option", async () => {
     "true or false",
   );
 });
+
+test("a task for a kind whose devices were denied its capability names the kind, and the option", async () => {
+  const remoteKinds = { lamp: {}, dimmer: { capabilities: ["dim"] } };
+  const { mesh } = await start({ remoteKinds });
+  await expect(
+    mesh.delegate("go", { to: "lamp:*", requiresCapabilities: ["dim"] }),
+  ).rejects.toThrow(/^no active agent of lamp:\* can "dim": .* list it in `capabilities`/);
+});
+
+test("a quorum of the selected agents that needs skipped people advises no retry", async () => {
+  const { mesh } = await start({
+    agent: { CLASS_F_HUMAN: { human: {} }, default: FIXED.agent },
+    topology: { ...FIXED.topology, classes: { CLASS_A_EDGE: 3, CLASS_F_HUMAN: 1 } },
+  });
+  const { quorum, skipped } = await cascade(mesh, { quorumOf: "selected" });
+  expect(skipped).toBe(1);
+  expect(quorum.recommendation).toMatch(/^the quorum needs people/);
+});

@@ -256,6 +256,34 @@ describe("a mesh whose process dies", () => {
     },
   );
 
+  test("lists a resumed wave as a wave, and counts the agents that had finished", async () => {
+    runAndDie(`
+      const operation = { payload: { do: "operation" }, verb: "act", at: "now" };
+      mesh.cascade(operation, { timeoutMs: 60_000 }).catch(() => {});
+      while (mesh.live.operations()[0]?.agents.ready !== 20) await new Promise(setImmediate);
+      await mesh.journal.flushed();
+    `);
+    await using mesh = await start();
+    const ended = await until("it has ended", () => mesh.live.endedOperations()[0]);
+    expect(ended).toMatchObject({ strategy: "wave", agents: { selected: 40, ready: 40 } });
+    expect(await mesh.traces.operation("last")).toMatchObject({ selected: 40, ready: 40 });
+  });
+
+  test("warns if a resumed operation ends without some of its agents", async () => {
+    // The agent hangs in the first process, and fails on the unknown receiver in the second.
+    runAndDie(`
+      const operation = { payload: { do: "operation", to: "no-such-agent" }, verb: "act", at: "now" };
+      mesh.cascade(operation, { select: mesh.address(0), timeoutMs: 60_000 }).catch(() => {});
+      while (mesh.live.operations()[0]?.agents.sent !== 1) await new Promise(setImmediate);
+      await mesh.journal.flushed();
+    `);
+    await using mesh = await start({ log: "warn", logFile: join(dataDir, "log") });
+    const warning = await until("it warns", () =>
+      mesh.logs().find(({ message }) => message.includes("ended without some of its agents")),
+    );
+    expect(warning.fields).toMatchObject({ selected: 1, transit: 1 });
+  });
+
   test("runs the remaining classes of a cascade, even after a crash between two classes", async () => {
     runAndDie(`
       const operation = { payload: { from: "main", id: 0 }, verb: "act", at: "now" };
@@ -309,6 +337,7 @@ describe("a mesh whose process dies", () => {
     expect(mesh.journal?.status().restored.operations).toBe(0);
     expect((await booksOf(mesh, 0)).operations).toEqual({});
     const warning = mesh.logs().find(({ message }) => message.includes("its window has passed"));
+    expect(warning?.message).toContain("outside the mesh that had been told T may have acted");
     expect(warning?.fields.unfinished).toBeGreaterThan(0);
   });
 });

@@ -127,6 +127,10 @@ export function liveMesh(
       for (let bit = 0; bit < share.agents; bit++)
         if (share.addresses(bit)) counts[markIn(registry.mark[first + bit], gather.operation)]++;
     }
+    const { ready = 0, conflict = 0, failed = 0 } = gather.plan.earlier ?? {};
+    counts[MARK_ACTED] += ready;
+    counts[MARK_CONFLICT] += conflict;
+    counts[MARK_FAILED] += failed;
     return {
       selected: gather.selected + gather.leftOut,
       planned: counts[MARK_PLANNED],

@@ -5,7 +5,13 @@ import { defined } from "../../../coordination/primitives/values.ts";
 import { datedOperationTrace } from "../../inspection/dated-traces.ts";
 import { isName, nameMember, rowAddressOf, rowIn } from "../../thread/addresses.ts";
 import type { ThreadView } from "../../thread/memory.ts";
-import { type Gather, type GatherEnd, strategyOf } from "../orchestrator/gather.ts";
+import {
+  countEarlier,
+  type EarlierOutcomes,
+  type Gather,
+  type GatherEnd,
+  strategyOf,
+} from "../orchestrator/gather.ts";
 import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { selectRange } from "../orchestrator/selection.ts";
 import { type ShareRecord, slowestPaths, type TierRecord, tiersOf } from "./operation-tiers.ts";
@@ -28,6 +34,7 @@ interface Remembered extends TierRecord, Pick<OperationTrace, "verb" | "strategy
   readonly isPart: boolean;
   /** Agents that were selected and are in no share. */
   readonly leftOut: number;
+  readonly earlier: EarlierOutcomes | undefined;
   readonly gateMs: number | undefined;
   readonly endedMs: number | undefined;
 }
@@ -75,6 +82,7 @@ export function operationHistory(
       strategy,
       state,
       leftOut: gather.leftOut,
+      earlier: plan.earlier,
       createdMs: plan.createdMs,
       arrivalMs: plan.arrivalMs,
       gateMs: strategy === "wave" && openedMs > 0 ? openedMs : undefined,
@@ -116,8 +124,11 @@ export function operationHistory(
       createdMs,
       ...(arrivalMs > 0 && { arrivalMs }),
       ...defined({ gateMs, endedMs }),
-      selected: hops.reduce((sum, { agents }) => sum + agents, found.leftOut),
-      ready: hops.reduce((sum, { ready }) => sum + ready, 0),
+      selected: hops.reduce(
+        (sum, { agents }) => sum + agents,
+        found.leftOut + countEarlier(found.earlier),
+      ),
+      ready: hops.reduce((sum, { ready }) => sum + ready, found.earlier?.ready ?? 0),
       sectors: hops.length,
       clusters: tiers.reduce((sum, { clusters }) => sum + clusters.length, 0),
       agentTimes: found.shares.some(({ rows }) => rows !== undefined),

@@ -32,6 +32,8 @@ import { type Skip, skipPlan } from "./skips.ts";
 export interface OutcomeFacts extends AddressView, Pick<GatherResult, "elapsedMs" | "quorumMs"> {
   /** The class of each row, in which a device has that of its kind. Default: that of the topology. */
   readonly classOf?: ArrayLike<number>;
+  /** Whether an agent is a person. Default: none is. */
+  readonly isPerson?: (agent: number) => boolean;
   readonly windowMs: number;
   readonly thresholds: QuorumThresholds;
   /** Selected, and in no share of the operation. */
@@ -58,9 +60,19 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   const refusals = refusalsOf(gathers, facts);
   const { skippedBy, windowMs, topology } = facts;
   const skipped = Object.values(skippedBy).reduce((sum, count) => sum + count, 0);
+  const skippedPeople = facts.skips.filter(
+    ({ agent, reason }) => reason === "insufficient_lead_time" && facts.isPerson?.(agent),
+  ).length;
   // With no agent addressed the quorum must fail; the plan has the skip reasons.
   const quorum = decideQuorum(
-    { addressed: Math.max(1, addressed), ready, conflict, failed: counts.failed, skipped },
+    {
+      addressed: Math.max(1, addressed),
+      ready,
+      conflict,
+      failed: counts.failed,
+      skipped,
+      skippedPeople,
+    },
     facts.thresholds,
   );
   const timed = plan.arrivalMs > 0;

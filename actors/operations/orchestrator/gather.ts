@@ -29,6 +29,14 @@ import type { DatedTime } from "./operation-times.ts";
 /** Conflict details, and refusal messages, that an operation keeps. Further ones are only counted. */
 const MAX_CONFLICTS = 10_000;
 
+/** Agents that finished an operation before the process ended. Those that are `ready` have acted. */
+export type EarlierOutcomes = Readonly<Pick<GatherCounts, "ready" | "conflict" | "failed">>;
+
+/** The number of agents in {@link EarlierOutcomes}; 0 without any. */
+export function countEarlier(earlier: EarlierOutcomes | undefined): number {
+  return earlier === undefined ? 0 : earlier.ready + earlier.conflict + earlier.failed;
+}
+
 /** The parameters of an operation, as its frames carry them. Times are ms of the mesh clock; a T of 0 means as soon as possible. */
 export interface GatherPlan extends OperationTimes {
   readonly payload: unknown;
@@ -50,6 +58,8 @@ export interface GatherPlan extends OperationTimes {
   readonly requiresHigh: number;
   /** Agents that were selected and are in no share, because the routes exclude them; absent when there are none. */
   readonly leftOut?: SkipCounts;
+  /** After a crash: the agents that had finished. They count in the result, and are in no share. */
+  readonly earlier?: EarlierOutcomes;
   /** Another node began the operation and counts the total; this gather covers only this node's sectors. */
   readonly isPart?: boolean;
   /** What `all` or `every` calls, for the dashboard and for spans. */
@@ -247,7 +257,7 @@ export class Gather {
   /** Replaced when T moves. */
   plan: GatherPlan;
   readonly shares: ReadonlyMap<number, SectorShare>;
-  /** Agents in its shares. */
+  /** Agents in its shares, and those of `plan.earlier`. */
   readonly selected: number;
   /** Agents that were selected too and are in no share: the sum of `plan.leftOut`. */
   readonly leftOut: number;
@@ -282,7 +292,9 @@ export class Gather {
     this.digest = held.digest;
     this.gate = gate;
     this.values = values;
-    let selected = 0;
+    const { earlier } = plan;
+    if (earlier !== undefined) Object.assign(this.counts, earlier, { acted: earlier.ready });
+    let selected = countEarlier(earlier);
     for (const share of shares.values()) {
       selected += share.selected;
       this.#count(share, 1);

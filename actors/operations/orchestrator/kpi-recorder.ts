@@ -9,7 +9,7 @@ import { wallOffsetMs } from "../../../platform/clock.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import type { Ended } from "./ended.ts";
 import { CLOSE_MS } from "./error-summary.ts";
-import { bitsOf, type SectorShare } from "./gather.ts";
+import { bitsOf, countEarlier, type SectorShare } from "./gather.ts";
 import { errorsOf } from "./gather-outcome.ts";
 
 /** Samples of the count of conflicts: one a minute, for the last hour. */
@@ -61,7 +61,8 @@ export class KpiRecorder extends KpiStats {
     for (const { outcome, gather, facts, ...attempt } of attempts) {
       for (const key of ["addressed", "ready", "conflict", "transit", "skipped"] as const)
         sum[key] += outcome[key];
-      if (outcome.arrivalMs !== undefined) sum.timed += outcome.addressed;
+      if (outcome.arrivalMs !== undefined)
+        sum.timed += outcome.addressed - countEarlier(gather.plan.earlier);
       const ready = errorsOf([gather], ROW_READY_ERROR);
       const holds = (gather.plan.flags & OperationFlag.HOLD) !== 0;
       const arrival = holds ? errorsOf([gather], ROW_ACT_ERROR) : ready;

@@ -2,8 +2,9 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import type { CutClasses } from "../../../api/mesh/cut.ts";
 import type { ResumeOptions } from "../../../api/mesh/operation-api.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
-import type { Gather, GatherPlan } from "./gather.ts";
+import type { EarlierOutcomes, Gather, GatherPlan } from "./gather.ts";
 import type { JournaledOperation, UnfinishedOperation } from "./operation-journal.ts";
 import {
   type GatherSettings,
@@ -21,6 +22,10 @@ export interface Attempt extends Routed {
   readonly ready?: readonly number[];
   readonly kind: OperationKind;
   readonly isWave: boolean;
+  /** It resumes a wave. Its sectors need not confirm again, because some agents may have acted. */
+  readonly wasWave?: true;
+  /** Set if it resumes a journaled operation of an earlier process. */
+  readonly earlier?: EarlierOutcomes;
   /** For a priority-first cascade: the classes after this one. */
   readonly next?: CutClasses;
   /** For a priority-first cascade: the conditions at the start of this phase. */
@@ -46,7 +51,7 @@ export function attemptOf(
   wallOffsetMs: number,
 ): Attempt {
   const { operation, messageId, kind, agents, plan, arrivalMs, deadlineMs, windowMs } = journaled;
-  const { next, ready } = journaled;
+  const { next, ready, wasWave, earlier } = journaled;
   const leftMs = Math.max(0, deadlineMs - nowMs);
   // T was stored as a date, so it follows the wall clock, which may still be wrong this soon after a boot.
   // If T has passed, agents still run until the deadline, and act immediately.
@@ -62,14 +67,14 @@ export function attemptOf(
     shut: new Int32Array(0),
     kind,
     isWave: false,
-    ...(next !== undefined && { next }),
+    ...defined({ next, wasWave, earlier }),
     root: { operation, messageId },
   };
 }
 
 /** The journal record of an attempt; `operation` is the number of the first attempt. */
 export function journaledOf(
-  { agents, kind, plan: { at: _, ...plan }, settings, next }: Attempt,
+  { agents, kind, plan: { at: _, ...plan }, settings, next, isWave, wasWave, earlier }: Attempt,
   operation: number,
   { facts, arrivalMs, deadlineMs }: GatherPlan,
 ): JournaledOperation {
@@ -83,7 +88,8 @@ export function journaledOf(
     arrivalMs,
     deadlineMs,
     agents,
-    ...(next !== undefined && { next }),
+    ...((isWave || wasWave) && { wasWave: true }),
+    ...defined({ next, earlier }),
   };
 }
 

@@ -1,10 +1,12 @@
 import { PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import type { CutGather } from "../../../api/mesh/cut.ts";
+import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { HELD } from "../../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import type { Hooks, JournalHooks } from "../../hooks.ts";
 import type { ThreadContext } from "../../thread/context.ts";
+import type { EarlierOutcomes } from "./gather.ts";
 import type { OperationPlan } from "./operation-plan.ts";
 import { laterClasses } from "./operation-times.ts";
 import {
@@ -17,7 +19,7 @@ import type { DeviceLists } from "./place-devices.ts";
 import type { GatherRelay, UnconfirmedEnd } from "./scatter-gather.ts";
 
 const EXPIRED =
-  "an operation was cut off by the end of the process, and its window has passed, so its unfinished agents do not act";
+  "an operation was cut off by the end of the process, and its window has passed, so it is not resumed; of its unfinished agents, those outside the mesh that had been told T may have acted, and the others do not act";
 
 /** The journal record of an operation: what is needed to resume it after a crash of the process. */
 export interface JournaledOperation extends Pick<CutGather, "windowMs" | "next"> {
@@ -32,6 +34,10 @@ export interface JournaledOperation extends Pick<CutGather, "windowMs" | "next">
   readonly deadlineMs: number;
   /** The target agents. */
   readonly agents: Int32Array;
+  /** It began as a wave. */
+  readonly wasWave?: true;
+  /** The agents that finished in earlier processes, and are not in `agents`. */
+  readonly earlier?: EarlierOutcomes;
 }
 
 /** An operation that the previous process began and did not finish. */
@@ -206,13 +212,17 @@ export class OperationJournal {
       const { map, ...rest } = shifted(stored, -wallOffsetMs(this.#thread.ports.clock));
       const agents: number[] = [];
       const ready: number[] = [];
+      const earlier = { ready: 0, conflict: 0, failed: 0, ...rest.earlier };
       let addressed = 0;
       for (let agent = 0; agent < map.length * 8; agent++) {
         if ((map[agent >>> 3] & (1 << (agent & 7))) === 0) continue;
         addressed++;
         const outcome = outcomes.get(agent);
         const isHeld = outcome === HELD && this.#mesh.acts(agent);
-        if (outcome === undefined || isHeld) agents.push(agent);
+        // Main's behavior of named agents and devices has no `act`, although each of them has one.
+        const isHeldByName = outcome === HELD && isNamedRow(this.#thread.view.topology, agent);
+        if (outcome === undefined || isHeld || isHeldByName) agents.push(agent);
+        else earlier[outcome === -1 ? "conflict" : outcome === 0 ? "failed" : "ready"]++;
         if (isHeld && states.has(agent)) ready.push(agent);
       }
       if (rest.deadlineMs <= nowMs && agents.length > 0) {
@@ -222,7 +232,7 @@ export class OperationJournal {
         agents.length = ready.length = 0;
       }
       if (agents.length > 0 || rest.next !== undefined)
-        left.push({ ...rest, agents: Int32Array.from(agents), ready });
+        left.push({ ...rest, agents: Int32Array.from(agents), ready, earlier });
       else this.forget(operation);
     }
     return left;

@@ -16,6 +16,7 @@ import { writeMeaning } from "../../../coordination/conflicts/written-value.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
 import { deviceTrafficMs } from "../../../coordination/planning/device-traffic.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
+import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
 import { CONTROL_ARRIVAL_F64 } from "../../../mailbox/layout.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
@@ -75,6 +76,8 @@ const PARALLEL_QUORUM = 0.9;
 export interface OrchestratorPorts extends TurnPorts {
   /** Bits of these capabilities, low and high word. */
   readonly capabilityBits: (names: readonly string[]) => readonly [low: number, high: number];
+  /** Whether the whole mesh has been frozen at any time since `sinceMs` of the mesh clock. */
+  readonly wasFrozenSince: (sinceMs: number) => boolean;
   /** Called with everything gathered when an operation has ended. */
   readonly ended: (gather: Gather) => void;
   /** Records a finished operation, made of these attempts, in the KPIs. */
@@ -270,6 +273,13 @@ export class Orchestrator {
     const attempt = attemptOf(journaled, nowOf(this.#ports), this.#wallOffsetMs());
     // The process may have ended between two phases.
     const ended = attempt.agents.length > 0 ? [await this.#run(attempt)] : [];
+    for (const { outcome } of ended) {
+      const { operationId: operation, selected, transit, skipped } = outcome;
+      if (transit + skipped === 0) continue;
+      const text =
+        "a resumed operation has ended without some of its agents, which may not have acted";
+      this.#ports.thread.ports.log.warn({ operation, selected, transit, skipped }, text);
+    }
     await this.#runRemainingPhases(attempt, attempt.next, journaled.operation, ended);
   }
 
@@ -393,6 +403,7 @@ export class Orchestrator {
           topology: view.topology,
           names: view.names,
           classOf: view.registry.class,
+          isPerson: (agent) => isPerson(view.registry, agent),
           windowMs: settings.windowMs,
           thresholds: settings.thresholds,
           leftOut,
@@ -444,7 +455,7 @@ export class Orchestrator {
     gather: Gather,
     facts: OutcomeFacts,
   ): GatherResult {
-    const { forecasts, thread } = this.#ports;
+    const { forecasts, thread, wasFrozenSince } = this.#ports;
     const outcome = gatherOutcome([gather], facts);
     const forecastMs = (): number => {
       const { nowMs } = thread;
@@ -453,7 +464,8 @@ export class Orchestrator {
       return forecasts.earliestQuorumMs(question) - nowMs;
     };
     const { quorumOf } = settings.thresholds;
-    const quorum = withShortfall(outcome, { gather, quorumOf }, thread, forecastMs);
+    const wasFrozen = wasFrozenSince(gather.plan.arrivalMs || gather.plan.createdMs);
+    const quorum = withShortfall(outcome, { gather, quorumOf, wasFrozen }, thread, forecastMs);
     return Object.assign(outcome, { quorum });
   }
 
@@ -521,12 +533,18 @@ export class Orchestrator {
       ...(settings.isTimeoutChosen && { closeByMs: limits.closeByMs }),
       readyBy: plan.readyBy,
       priority: plan.priority,
-      flags: flagsOf(plan, settings, attempt.isWave, attempt.agents.length),
+      flags: flagsOf(
+        plan,
+        settings,
+        attempt.isWave || attempt.wasWave === true,
+        attempt.agents.length,
+      ),
       // A share of the sectors that have agents in the operation.
       threshold: attempt.isWave ? Math.ceil(SECTOR_THRESHOLD * sectors) : 0,
       requiresLow,
       requiresHigh,
       ...(settings.call && { call: settings.call }),
+      ...defined({ earlier: attempt.earlier }),
       ...(leftOut.length > 0 && { leftOut: countSkips(leftOut) }),
     };
   }

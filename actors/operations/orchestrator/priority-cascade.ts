@@ -111,7 +111,7 @@ export function wholeAfter(
   { at, hold, expiresMs, timeoutMs, quorum, select }: CutClasses,
   selector: Pick<Selector, "withCapabilities">,
 ): Attempt {
-  const { root: _, next: __, plan, settings, ...rest } = attempt;
+  const { root: _, next: __, earlier: ___, plan, settings, ...rest } = attempt;
   const selected = select ?? undefined;
   return {
     ...rest,

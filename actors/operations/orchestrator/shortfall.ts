@@ -1,6 +1,7 @@
 /** Says what was too slow in an operation that missed its quorum, and how much time it needs. */
 import type { GatherResult } from "../../../api/mesh/operation-api.ts";
 import type { QuorumDecision, QuorumOf } from "../../../coordination/planning/quorum.ts";
+import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
 import { coordinatorOf } from "../../../coordination/topology/topology.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { diskTimesOf } from "../../thread/disk-times.ts";
@@ -19,13 +20,21 @@ const CAUSES = {
   agents: "they did not answer in time",
 };
 
+/** The operation whose result is explained. */
+interface Judged {
+  readonly gather: Gather;
+  readonly quorumOf: QuorumOf | undefined;
+  /** The whole mesh was frozen while its agents were due. */
+  readonly wasFrozen: boolean;
+}
+
 /**
  * The result's decision, with the cause if it missed the quorum for lack of time. `forecastMs` gives the time from a call
  * to the earliest T, by the estimates that the operation has just updated.
  */
 export function withShortfall(
   result: GatherResult,
-  { gather, quorumOf }: { readonly gather: Gather; readonly quorumOf: QuorumOf | undefined },
+  { gather, quorumOf, wasFrozen }: Judged,
   thread: ThreadContext,
   forecastMs: () => number,
 ): QuorumDecision {
@@ -33,6 +42,11 @@ export function withShortfall(
   const silent = transit - failed - refused;
   const others = Math.max(failed + refused, quorumOf === "selected" ? skipped : 0);
   if (quorum.achieved || quorum.decision === "RESOLVE_CONFLICTS" || silent <= others) return quorum;
+  if (wasFrozen || 2 * countFrozen(gather, thread) > silent) {
+    const reason = `${quorum.reason}: a freeze paused them, and outside agents that it could not stop may have acted`;
+    const recommendation = "thaw, and then resume or repeat the operation";
+    return { ...quorum, reason, recommendation, cause: "freeze" };
+  }
   const { createdMs, arrivalMs, deadlineMs } = gather.plan;
   const hadMs = Math.min(deadlineMs, thread.nowMs) - createdMs;
   const cause = causeOf(gather, thread);
@@ -49,6 +63,18 @@ export function withShortfall(
     : `${Math.ceil(hadMs)} ms did not suffice`;
   const reason = `${quorum.reason}: ${CAUSES[cause]}; ${need}`;
   return { ...quorum, reason, cause, ...(isKnown && { wouldNeedMs }) };
+}
+
+/** Counts the unfinished agents that are in a frozen part of the mesh. */
+function countFrozen({ shares }: Gather, { view }: ThreadContext): number {
+  let frozen = 0;
+  for (const share of view.routes.isClear ? [] : shares.values()) {
+    for (const bit of share.bits()) {
+      if (share.has(ProgressMap.DONE, bit) || share.has(ProgressMap.SKIPPED, bit)) continue;
+      if ((view.routes.marks[share.sector * share.agents + bit] & FROZEN_MARKS) !== 0) frozen++;
+    }
+  }
+  return frozen;
 }
 
 function causeOf({ plan, shares }: Gather, thread: ThreadContext): keyof typeof CAUSES {

@@ -46,6 +46,8 @@ export class PlannedActs {
 
   /** Sends a message, or with an id its cancellation. */
   send(link: Link, message: Delivery | string): void {
+    // The end of an operation that timed out while frozen. The device would refuse a `resume` after a cancellation.
+    if (typeof message === "string" && this.#hasExpiredWithdrawn(link, message)) return;
     if (typeof message === "string") this.forget(link, message);
     if (typeof message === "string" || !message.act || message.atMs === undefined) {
       link.outbox.send(message);
@@ -105,6 +107,11 @@ export class PlannedActs {
       ({ link, delivery, isStopped }) =>
         !isStopped && !link.isDetached && nowMs < (delivery.atMs ?? 0),
     );
+  }
+
+  #hasExpiredWithdrawn({ name }: Link, id: string): boolean {
+    const act = this.#operations.get(id)?.acts.get(name);
+    return act?.isWithdrawn === true && (act.delivery.untilMs ?? 0) < this.#clock.nowMs();
   }
 
   #withdraw(operation: Operation, act: PlannedAct): void {
