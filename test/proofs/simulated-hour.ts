@@ -1,11 +1,14 @@
 // Checks the performance targets over an hour of virtual time, and measures the cost of simulating that hour.
+// Availability is a monthly target, so it is measured over enough hours to hold several of the rarest outages.
 import { AVAILABLE_SHARE, type Kpi } from "../../coordination/kpis/kpi.ts";
 import {
   FAULT_NAMES,
   type FaultCounts,
   type FaultName,
   type FaultProfile,
+  noFaults,
 } from "../../testing/simulator/faults.ts";
+import { type Shape, shapeOf } from "../../testing/simulator/shape.ts";
 import type { SimulationOutcome } from "../../testing/simulator/simulation.ts";
 import type { Load } from "../../testing/simulator/workload.ts";
 import { count, number, type Proof, type Row } from "./proof.ts";
@@ -31,6 +34,16 @@ const CASCADES: Hour = {
   withinS: 60,
 };
 
+/** The hours of the availability run have little traffic and small clusters, which keeps them cheap. */
+const SPARSE: Hour = {
+  name: CASCADES.name,
+  faults: "default",
+  load: { ...CASCADES.load, jobEveryMs: 0, relayEveryMs: 0 },
+};
+const SPARSE_AGENTS_PER_CLUSTER = 2;
+/** The availability run ends after this many worker outages, of which the default faults have one in ten hours. */
+const OUTAGES = 5;
+
 const FAULT_NOUNS: Readonly<Record<FaultName, string>> = {
   lost: "lost frame",
   duplicated: "duplicated frame",
@@ -50,6 +63,7 @@ const FAULT_NOUNS: Readonly<Record<FaultName, string>> = {
   flood: "flood",
   "timing-attack": "timing attack",
   corrupt: "corruption",
+  "step-clock": "clock step",
 };
 
 /** Loaded from the build, so that the measured time is what users get. */
@@ -59,19 +73,54 @@ export const simulatedHour: Proof = {
   name: "simulated-hour",
   question:
     "Are the KPI targets met in a simulated hour with faults, and how long does the simulation take?",
-  run: async ({ full, seed }) => {
+  run: async ({ full, seed, tell }) => {
     const [agents, forMs] = full ? [30_000, HOUR_MS] : [3_000, HOUR_MS / 2];
-    const cascades = await hour(agents, forMs, CASCADES, seed);
-    const faulty = await hour(agents, forMs, FAULTY, seed);
-    const quiet = await hour(agents, forMs, QUIET, seed);
-    const kpis = Object.values(faulty.kpis).filter((each): each is Kpi => "sense" in Object(each));
+    const shape = shapeOf(agents);
+    const cascades = await hour(shape, forMs, CASCADES, seed);
+    const faulty = await hour(shape, forMs, FAULTY, seed);
+    const quiet = await hour(shape, forMs, QUIET, seed);
+    const kpis = Object.values(faulty.kpis).filter(
+      (each): each is Kpi => "sense" in Object(each) && each !== faulty.kpis.meshAvailability,
+    );
     const run = `${forMs / 60_000} simulated minutes of ${number.format(agents)} agents with ${faultList(faulty.injected)}`;
-    return [...kpis.map((kpi) => kpiRow(kpi, run)), faulty.row, quiet.row, cascades.row];
+    return [
+      ...kpis.map((kpi) => kpiRow(kpi, run)),
+      ...(await availability(seed, tell)),
+      faulty.row,
+      quiet.row,
+      cascades.row,
+    ];
   },
 };
 
+/** Simulates hours with successive seeds until they have had {@link OUTAGES} worker outages, and adds up their downtime. */
+async function availability(seed: number, tell: (line: string) => unknown): Promise<Row[]> {
+  const large = shapeOf(3_000);
+  const topology = { ...large.topology, agentsPerCluster: SPARSE_AGENTS_PER_CLUSTER };
+  const shape = { ...large, topology };
+  const injected = noFaults();
+  const hours: Kpi[] = [];
+  while (injected["lose-worker"] < OUTAGES) {
+    const one = await hour(shape, HOUR_MS, SPARSE, seed + hours.length);
+    if (!one.row.holds) return [{ ...one.row, count: `seed ${seed + hours.length}` }];
+    hours.push(one.kpis.meshAvailability);
+    for (const name of FAULT_NAMES) injected[name] += one.injected[name];
+    tell(`hour ${hours.length}: ${count(injected["lose-worker"], "worker outages")} so far`);
+  }
+  const measuredMs = hours.reduce((sum, kpi) => sum + kpi.count, 0);
+  const value = hours.reduce((sum, kpi) => sum + (kpi.value ?? 0) * kpi.count, 0) / measuredMs;
+  const all = { ...hours[0], value, count: measuredMs, met: value >= hours[0].target };
+  const run = `${hours.length} simulated hours of ${agentsOf(shape)} agents with ${faultList(injected)}`;
+  return [{ ...kpiRow(all, run), fault: `${all.name} in ${run}` }];
+}
+
+function agentsOf({ topology }: Shape): string {
+  const { sectors = 0, clustersPerSector = 0, agentsPerCluster = 0 } = topology;
+  return number.format(sectors * clustersPerSector * agentsPerCluster);
+}
+
 async function hour(
-  agents: number,
+  shape: Shape,
   forMs: number,
   { name: what, faults, load, withinS = Number.POSITIVE_INFINITY }: Hour,
   seed: number,
@@ -81,10 +130,9 @@ async function hour(
   readonly row: Row;
 }> {
   const { simulate } = await built("testing/simulator/simulation.js");
-  const { shapeOf, loadWithin } = await built("testing/simulator/shape.js");
+  const { loadWithin } = await built("testing/simulator/shape.js");
   const { FAULT_PROFILES } = await built("testing/simulator/faults.js");
   const { loadTraceMix } = await built("testing/demo/traces.js");
-  const shape = shapeOf(agents);
   const before = process.cpuUsage();
   const {
     kpis,
@@ -104,7 +152,7 @@ async function hour(
   const goal = Number.isFinite(withinS) ? `; target: at most ${withinS}` : "";
   const took = `${Math.round(tookS)} s of one core${goal}`;
   const row = {
-    fault: `${forMs / 60_000} minutes of ${number.format(agents)} agents, ${what}`,
+    fault: `${forMs / 60_000} minutes of ${agentsOf(shape)} agents, ${what}`,
     count: count(events, "events"),
     outcome: violation === undefined ? `every invariant held; ${took}` : JSON.stringify(violation),
     holds: violation === undefined && tookS <= withinS,

@@ -79,9 +79,14 @@ export const SUMMARIES: Readonly<Record<string, Summary>> = {
     counted: ["seeds"],
     held: "every invariant",
   },
+  hosting: {
+    done: "the starter with only PostgreSQL: deploys, kills, and returns to older databases and disks",
+    counted: ["calls", "runs", "ledgers", "payments"],
+    held: "none lost or applied twice; each ledger equalled that of a new node",
+  },
   "simulated-hour": {
-    done: "long simulations, with and without faults",
-    counted: ["events"],
+    done: "long simulations, with and without faults; availability over five worker outages",
+    counted: ["events", "s measured"],
     held: "every invariant and KPI target",
   },
   "journal-storms": {
