@@ -64,6 +64,7 @@ export class AgentTasks {
         ...options,
         signal,
         except: agent,
+        isOfAgent: true,
         waitsForAgent,
       });
       this.#answer(agent, id, { result });

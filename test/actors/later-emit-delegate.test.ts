@@ -324,6 +324,14 @@ describe("the results of later(delegate)", () => {
     return started;
   }
 
+  test("reach the app before the mesh stops, also those of messages that still wait", async () => {
+    const { mesh, events } = await withThreeOpen();
+    for (let i = 0; i < 7; i++) mesh.tell(A, "start");
+    await mesh.stop();
+    expect(events).toHaveLength(10);
+    expect(warningsOf(mesh)).toEqual([]);
+  });
+
   test("a stop waits for a promise that no message is behind", async () => {
     const slow = (ctx) => later(ctx.timers.sleep(5_000).then(() => ctx.emit("done")));
     const { mesh, events } = await meshOf({ slow });

@@ -142,6 +142,15 @@ test("mesh.yaml takes a tree, and commands take and show its names", async () =>
   expect(out).toMatch(/WARN .*line-3\/meter-1: restart/);
 });
 
+test("a stop waits for the tasks of later, also for those that are delegated while it drains", async () => {
+  const mesh = await start();
+  const events = [];
+  mesh.on("emit", (event) => events.push(event));
+  for (let i = 0; i < 6; i++) await mesh.tell("office/reader", { report: i });
+  await mesh.stop({ deadlineMs: 60_000 });
+  expect(events).toHaveLength(6);
+});
+
 test("what stopped has emitted and cleared is not emitted at the next stop, however large the states are", async () => {
   const dataDir = temporaryDirectory();
   const topology = { sectors: 1, clustersPerSector: 4, agentsPerCluster: 100 };

@@ -32,9 +32,13 @@ export const crunch = defineAgent({
 
 export const reader = defineAgent({
   init: () => ({}),
-  receive(_, { sensor, tasks, forward }, ctx) {
+  receive(_, { sensor, tasks, forward, report }, ctx) {
     if (sensor !== undefined) return ready(ctx.spawn(meter, { name: sensor }));
     if (forward !== undefined) return later(ctx.ask(ctx.ref(forward), { add: 1 }));
+    if (report !== undefined) {
+      const task = ctx.timers.sleep(50).then(() => ctx.delegate({ holdMs: 50 }, { to: crunch }));
+      return later(task.then(() => ctx.emit("done", report)));
+    }
     const results = Array.from({ length: tasks }, () =>
       ctx.delegate({ holdMs: 100 }, { to: crunch, timeoutMs: 30_000 }),
     );

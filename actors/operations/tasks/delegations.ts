@@ -33,6 +33,8 @@ const NAMED_REFUSALS = 3;
 export interface TaskOptions extends DelegateOptions {
   /** The row of an agent that must not get the task. */
   readonly except?: number;
+  /** The task is part of an agent's work, which a mesh that stops still finishes. */
+  readonly isOfAgent?: boolean;
   /** Queues the task even if no agent is up. Without it, only a task for services is queued then. */
   readonly waitsForAgent?: boolean;
   /** Awaited before each attempt is sent to `agent`. Never rejects. */
@@ -98,7 +100,8 @@ export class Delegations {
   /** Queues a task, and resolves with its answer. Rejects with NoCapableAgentError or MESH_TASKS_FULL. */
   async delegate<V>(task: unknown, options: TaskOptions = {}): Promise<DelegationResult<V>> {
     const { thread, spans, selector, scoreAnswers } = this.#ports;
-    const startedMs = nowOf(this.#ports);
+    const isDraining = options.isOfAgent === true && !this.#ports.isRunning();
+    const startedMs = isDraining ? thread.refreshClock() : nowOf(this.#ports);
     const tried = new Set<string>();
     let message = task;
     let next: Attempt;
