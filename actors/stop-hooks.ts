@@ -49,7 +49,7 @@ export class StopHooks {
     else if (cell.slot !== 0) cell.more.unsavedReason = "the stop cut a turn short";
   }
 
-  /** Calls `stopped`: at once, or when `after` resolves. Until it first awaits, the hook may send. Its changes are saved. */
+  /** Calls `stopped`: at once, or when `after` resolves. Until it first awaits, the hook may send, which saves its changes. */
   callStopped(cell: AgentCell, after?: Promise<void>): void {
     const { behavior, state, context } = cell;
     if (behavior.stopped === undefined) return;
@@ -58,12 +58,9 @@ export class StopHooks {
       cell.more.isInStoppedHook = true;
       const ending = this.#call(cell, "stopped", () => {
         const returned = behavior.stopped?.(state, context);
-        if (saver === undefined) return returned;
-        if (!isThenable(returned)) return saver.onReturned();
-        // The rest of the hook may fail or hang, but what it has sent must not be sent again.
-        // An agent that is still alive is moving to another node, which takes its state now.
-        if (cell.more.hasSentAtStop || cell.alive) saver.onReturned();
-        return returned.then(saver.onResolved);
+        // The rest of an asynchronous hook may fail or hang, but what it has sent must not be sent again.
+        saver?.onReturned();
+        return saver && isThenable(returned) ? returned.then(saver.onResolved) : returned;
       });
       cell.more.isInStoppedHook = false;
       return ending;

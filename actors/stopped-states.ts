@@ -24,7 +24,10 @@ export interface StateSaver {
   onResolved(): void;
 }
 
-/** Saves what `stopped` hooks change in their states, so that a batch that one has sent and cleared is not sent again. */
+/**
+ * Saves the state after a `stopped` hook that has sent, so that a batch that it has cleared is not sent again. Any other
+ * hook may empty the state only to free its resources, which must not delete what is stored.
+ */
 export class StoppedStates {
   /** How many snapshots it has saved. */
   count = 0;
@@ -40,36 +43,21 @@ export class StoppedStates {
     const { behavior, parent } = cell;
     if (parent >= 0 || behavior.snapshot === undefined || !checkpoints.isKept(behavior))
       return undefined;
-    let before = this.#encode(cell);
-    // A hook that changes nothing stores nothing, so an agent that never had a turn still starts with `init`.
-    const saveIfChanged = (): void => {
-      const after = this.#encode(cell);
-      if (before !== after) this.#save(cell);
-      before = after;
-    };
     const saveBetweenCycles = (): void => {
-      saveIfChanged();
+      this.#save(cell);
       hooks.cycle.commitBetweenCycles();
     };
     return {
-      onReturned: saveIfChanged,
+      onReturned: () => {
+        if (cell.more.hasSentAtStop) this.#save(cell);
+      },
       onResolved: () => {
+        if (!cell.more.hasSentAtStop) return;
         const isMeshStopping = hooks.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING;
         if (isMeshStopping) saveBetweenCycles();
         else hooks.freezeGate.whenRunning(saveBetweenCycles);
       },
     };
-  }
-
-  /** The encoded snapshot, as text to compare. Undefined if it fails, which {@link #save} reports. */
-  #encode({ behavior, state }: AgentCell): string | undefined {
-    const { codec } = this.#parts.thread;
-    try {
-      const length = codec.encode(behavior.snapshot?.(state), "snapshot");
-      return Buffer.from(codec.bytes.subarray(0, length)).toString("latin1");
-    } catch {
-      return undefined;
-    }
   }
 
   #save(cell: AgentCell): void {

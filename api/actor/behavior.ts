@@ -86,8 +86,8 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
   ): void | Promise<void>;
   /**
    * Runs when the agent stops, moves to another node or its mesh stops, after its children have ended. It does not run at a
-   * restart. It may send messages and events until it first awaits. Its changes to the state are saved, unless it throws,
-   * its `tell` is dropped, or the state is that of a failed or interrupted turn.
+   * restart. It may send messages and events until it first awaits. Only if it has sent are its changes to the state saved,
+   * and not if it throws, its `tell` is dropped, or the state is that of a failed or interrupted turn.
    *
    * In a running mesh, the next hook waits for it at most 5 s. When the mesh stops, all hooks together get 2 s.
    */

@@ -52,9 +52,19 @@ test.each([
   expect([await read(mesh, BATCHER), await read(mesh, SINK)]).toEqual([[], [1]]);
 });
 
-test("a change after an await is saved, also when the agent stops itself", async () => {
+test.each([
+  ["synchronous", (state) => void state.batch.splice(0)],
+  ["asynchronous", async (state) => void state.batch.splice(0)],
+])("a %s hook that sends nothing cannot empty the stored state", async (_, hook) => {
+  const mesh = await meshWith(hook);
+  await mesh.redeploy();
+  expect(await read(mesh, BATCHER)).toEqual([1]);
+});
+
+test("a change after a send and an await is saved, also when the agent stops itself", async () => {
   const written = [];
-  const mesh = await meshWith(async (state) => {
+  const mesh = await meshWith(async (state, ctx) => {
+    ctx.emit("stopping");
     await Promise.resolve();
     written.push(...state.batch.splice(0));
   });
@@ -69,8 +79,8 @@ test("a change after an await is saved, also when the agent stops itself", async
 
 test.each([
   ["its message was dropped", (state, ctx) => ctx.tell(SINK, state.batch.splice(0)), "read"],
-  ["the stop cut a turn short", (state) => state.batch.shift(), "slow"],
-  ["the agent had failed", (state) => state.batch.shift(), "fail"],
+  ["the stop cut a turn short", (state, ctx) => ctx.emit("last", state.batch.shift()), "slow"],
+  ["the agent had failed", (state, ctx) => ctx.emit("last", state.batch.shift()), "fail"],
 ])("the earlier state is kept, with a warning, if %s", async (reason, hook, last) => {
   const mesh = await meshWith(hook, { restart: "temporary" });
   mesh.tell(BATCHER, last);
@@ -81,8 +91,8 @@ test.each([
 });
 
 test("the earlier state is kept if the hook throws", async () => {
-  const mesh = await meshWith(async (state) => {
-    state.batch.length = 0;
+  const mesh = await meshWith((state, ctx) => {
+    ctx.emit("last", state.batch.splice(0));
     throw new Error("could not write");
   });
   await mesh.redeploy();
