@@ -1,4 +1,4 @@
-import type { AgentCell } from "../actors/cell.ts";
+import type { AgentCell } from "../actors/cell/cell.ts";
 import type { NamedRouter } from "../actors/messaging/named-router.ts";
 import type {
   IndexProgress,

@@ -1,6 +1,6 @@
-import type { AgentCell } from "../actors/cell.ts";
-import type { PendingSend } from "../actors/commit.ts";
-import { originIdAt } from "../actors/envelope.ts";
+import type { AgentCell } from "../actors/cell/cell.ts";
+import { originIdAt } from "../actors/cell/envelope.ts";
+import type { PendingSend } from "../actors/turns/commit.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Call } from "../api/named/call.ts";
 import type { RunningStep } from "../api/named/steps.ts";

@@ -1,6 +1,6 @@
+import { behaviorAt, RoleBehaviors } from "../actors/lifecycle/role-behaviors.ts";
 import type { DelegationReply, DelegationRequest } from "../actors/messaging/agent-delegations.ts";
 import { ANY_AGENT, type Selector } from "../actors/operations/orchestrator/selection.ts";
-import { behaviorAt, RoleBehaviors } from "../actors/role-behaviors.ts";
 import type { Posts } from "../actors/sending/posts.ts";
 import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";

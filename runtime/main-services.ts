@@ -8,11 +8,11 @@ import { AvoidedNames } from "../actors/operations/orchestrator/avoided-names.ts
 import { MeshRoutes } from "../actors/operations/orchestrator/mesh-routes.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
 import { ScatterGather } from "../actors/operations/orchestrator/scatter-gather.ts";
-import { resolve } from "../actors/resolve.ts";
 import { coordinatorOfName, isName } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { MainSink } from "../actors/thread/main-sink.ts";
 import { viewMemory } from "../actors/thread/memory.ts";
+import { resolve } from "../actors/thread/resolve.ts";
 import type { TellOptions } from "../api/actor/context.ts";
 import type { Clock } from "../api/actor/ports.ts";
 import { REJECTED, type Receipt } from "../api/actor/receipt.ts";

@@ -1,4 +1,4 @@
-import type { AgentCell } from "../actors/cell.ts";
+import type { AgentCell } from "../actors/cell/cell.ts";
 import { CRASHED_AFTER_MS } from "../actors/messaging/silent-agents.ts";
 import { longestStallMs } from "../actors/thread/stalls.ts";
 import type { TimerTarget } from "../actors/thread/timer-wheel.ts";

@@ -5,7 +5,7 @@ import type { Children, ChildSummary } from "../../api/mesh/supervision.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { operationalState } from "../../coordination/registry/agent-state.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
-import type { CellTable } from "../cell-table.ts";
+import type { CellTable } from "../cell/cell-table.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadView } from "../thread/memory.ts";
 

@@ -1,6 +1,6 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
-import type { AgentCell } from "../cell.ts";
+import type { AgentCell } from "../cell/cell.ts";
 import type { Posts } from "../sending/posts.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ReplyRouter } from "./reply-router.ts";

@@ -4,9 +4,9 @@ import { ACCEPTED, type Receipt, WaitingReceipt } from "../../api/actor/receipt.
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import type { Header } from "../../mailbox/header.ts";
-import type { AgentCell } from "../cell.ts";
-import type { Hooks, JournalHooks } from "../hooks.ts";
+import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import type { Hooks, JournalHooks } from "../thread/hooks.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 import type { SendDeduplicator } from "./send-deduplicator.ts";
 import { checkTellOptions } from "./send-options.ts";

@@ -5,7 +5,7 @@ import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { MessageEntry, OverflowStore } from "../../mailbox/overflow-store.ts";
 import { FULL } from "../../mailbox/ring.ts";
-import type { Checkpoints } from "../checkpoints.ts";
+import type { Checkpoints } from "../cell/checkpoints.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
 import { backlogOf, chargeProducer } from "./producer-pacing.ts";

@@ -1,5 +1,5 @@
 import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
-import type { AgentCell } from "../cell.ts";
+import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { TimerId, TimerTarget } from "../thread/timer-wheel.ts";
 import type { MailboxOverflow } from "./mailbox-overflow.ts";

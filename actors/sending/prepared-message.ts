@@ -2,7 +2,7 @@ import type { Receipt } from "../../api/actor/receipt.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { copyHeader, emptyHeader, type Header, isMessage, urgency } from "../../mailbox/header.ts";
-import type { AgentCell } from "../cell.ts";
+import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { mailboxRowOf, NO_NAME, queueRowOf } from "./call-targets.ts";
 import type { CapacityCache } from "./capacity-cache.ts";

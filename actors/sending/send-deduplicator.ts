@@ -9,9 +9,9 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
-import type { AgentCell } from "../cell.ts";
-import type { Hooks } from "../hooks.ts";
+import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import type { Hooks } from "../thread/hooks.ts";
 import type { TurnSends } from "./turn-sends.ts";
 
 /** Bytes of the digest that are kept, so that it fits in a double. */

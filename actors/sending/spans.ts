@@ -16,9 +16,9 @@ import {
   type SpanStart,
   type Telemetry,
 } from "../../platform/logging/telemetry.ts";
-import type { AgentCell } from "../cell.ts";
+import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { TurnEnd } from "../turn-end.ts";
+import { TurnEnd } from "../turns/turn-end.ts";
 import type { SharedPayloads } from "./shared-payloads.ts";
 
 /** The flag of a message that was sent in a span, shifted to its position in a frame's type word. */

@@ -3,10 +3,10 @@ import { DROPPED, REJECTED, type Receipt, WaitingReceipt } from "../../api/actor
 import { FrameKind, ttlPausesWhenFrozen } from "../../mailbox/frame.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
-import type { AgentCell } from "../cell.ts";
-import type { Hooks } from "../hooks.ts";
+import type { AgentCell } from "../cell/cell.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import type { Hooks } from "../thread/hooks.ts";
 import type { TimerId, TimerTarget } from "../thread/timer-wheel.ts";
 import { NO_NAME } from "./call-targets.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { AgentCell } from "../cell.ts";
+import type { AgentCell } from "../cell/cell.ts";
 import { AwaitingTurns } from "./awaiting-turns.ts";
 
 const cell = (name: string): AgentCell => ({ name }) as unknown as AgentCell;

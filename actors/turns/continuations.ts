@@ -5,7 +5,7 @@ import {
   CONTROL_TURNS,
 } from "../../mailbox/layout.ts";
 import type { WorkClass } from "../../mailbox/run-queue.ts";
-import type { AgentCell } from "../cell.ts";
+import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { TurnTimes } from "./turn-times.ts";
 

@@ -5,12 +5,12 @@ import { isRefusal, type RefusalError, reasonOf, refuse } from "../../api/actor/
 import { asResult, isConflict, type Result } from "../../api/actor/result.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import { Count } from "../../mailbox/layout.ts";
-import type { AgentCell, OwedAnswer } from "../cell.ts";
-import type { Hooks } from "../hooks.ts";
+import type { AgentCell, OwedAnswer } from "../cell/cell.ts";
 import { failureText, MAX_REASON } from "../messaging/failure-text.ts";
 import type { Asker, ReplyRouter } from "../messaging/reply-router.ts";
-import { countLater } from "../open-laters.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import type { Hooks } from "../thread/hooks.ts";
+import { countLater } from "./open-laters.ts";
 
 /** The collaborators of {@link LaterAnswers}. */
 export interface LaterAnswersParts {

@@ -1,7 +1,7 @@
 /** Whether an agent may run now. Every way to run a turn asks here. */
 import { isOver } from "../../coordination/registry/agent-state.ts";
 import { FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
-import type { AgentCell } from "../cell.ts";
+import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 // Copies, because V8 reads an imported binding again at each use.

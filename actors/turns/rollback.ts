@@ -2,15 +2,15 @@ import { isLater } from "../../api/actor/later.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { asResult } from "../../api/actor/result.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
-import type { ActorLifecycle } from "../actor-lifecycle.ts";
-import type { BehaviorSwap } from "../behavior-swap.ts";
-import type { AgentCell } from "../cell.ts";
-import type { CellTable } from "../cell-table.ts";
-import type { Checkpoints } from "../checkpoints.ts";
-import type { Hooks } from "../hooks.ts";
+import type { AgentCell } from "../cell/cell.ts";
+import type { CellTable } from "../cell/cell-table.ts";
+import type { Checkpoints } from "../cell/checkpoints.ts";
+import type { ActorLifecycle } from "../lifecycle/actor-lifecycle.ts";
+import type { BehaviorSwap } from "../lifecycle/behavior-swap.ts";
 import type { ReplyRouter } from "../messaging/reply-router.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import type { Hooks } from "../thread/hooks.ts";
 
 /** The collaborators of {@link Rollback}. */
 export interface RollbackParts {

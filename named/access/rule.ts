@@ -1,6 +1,6 @@
 /** Evaluates a kind's `allow` rule. Every access check of an agent ends in {@link RuleScope.allows}. */
 
-import { namedLog } from "../../actors/cell.ts";
+import { namedLog } from "../../actors/cell/cell.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import type { MeshError } from "../../api/actor/errors.ts";
 import type { AgentClock, Log } from "../../api/actor/ports.ts";

@@ -1,4 +1,4 @@
-import type { AgentCell } from "../../actors/cell.ts";
+import type { AgentCell } from "../../actors/cell/cell.ts";
 import { WorkClass } from "../../mailbox/run-queue.ts";
 import { Deferred } from "../../platform/promises.ts";
 

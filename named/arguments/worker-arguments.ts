@@ -1,4 +1,4 @@
-import type { AgentCell } from "../../actors/cell.ts";
+import type { AgentCell } from "../../actors/cell/cell.ts";
 import type { AskOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { Call } from "../../api/named/call.ts";

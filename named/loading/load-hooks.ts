@@ -1,4 +1,4 @@
-import type { AgentCell } from "../../actors/cell.ts";
+import type { AgentCell } from "../../actors/cell/cell.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";

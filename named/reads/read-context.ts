@@ -1,4 +1,4 @@
-import { namedLog } from "../../actors/cell.ts";
+import { namedLog } from "../../actors/cell/cell.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AgentClock, Log } from "../../api/actor/ports.ts";
 import type { CallOrigin, ReadContext } from "../../api/named/kind-context.ts";

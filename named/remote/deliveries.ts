@@ -1,8 +1,8 @@
 /** Converts the message of a turn into a delivery, which is what the agent's device receives. */
 
 import { createHash } from "node:crypto";
-import { deadlineOf } from "../../actors/current-message.ts";
-import { originIdAt } from "../../actors/envelope.ts";
+import { deadlineOf } from "../../actors/cell/current-message.ts";
+import { originIdAt } from "../../actors/cell/envelope.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";

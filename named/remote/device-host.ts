@@ -1,4 +1,4 @@
-import type { AgentCell } from "../../actors/cell.ts";
+import type { AgentCell } from "../../actors/cell/cell.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { keyOfName } from "../../api/named/name.ts";

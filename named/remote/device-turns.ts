@@ -1,9 +1,9 @@
-import type { AgentCell } from "../../actors/cell.ts";
-import { ReportedConflict } from "../../actors/commit.ts";
+import type { AgentCell } from "../../actors/cell/cell.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
-import { TurnEnd } from "../../actors/turn-end.ts";
-import { UncertainRefusal } from "../../actors/uncertain-refusal.ts";
+import { ReportedConflict } from "../../actors/turns/commit.ts";
+import { TurnEnd } from "../../actors/turns/turn-end.ts";
+import { UncertainRefusal } from "../../actors/turns/uncertain-refusal.ts";
 import { deadlineError, UnknownActorError } from "../../api/actor/errors.ts";
 import { RefusalError, refuse } from "../../api/actor/refusal.ts";
 import { type ConflictDetail, ready } from "../../api/actor/result.ts";

@@ -1,4 +1,4 @@
-import type { AgentCell } from "../../actors/cell.ts";
+import type { AgentCell } from "../../actors/cell/cell.ts";
 import type { Delivery } from "../../api/named/devices.ts";
 import { FrameKind, frameKind } from "../../mailbox/frame.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";

@@ -12,7 +12,7 @@
  * - A signal's key is kept for at least 24 hours after its run has ended. Destroying or resetting the agent deletes the
  *   key. An operator's `restart` or `destroy` also deletes a run's waiting signals.
  */
-import type { CellTimers } from "../../actors/cell-timers.ts";
+import type { CellTimers } from "../../actors/cell/cell-timers.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { ReceiveOptions } from "../../api/named/signals.ts";
 import { Deferred } from "../../platform/promises.ts";

@@ -1,4 +1,4 @@
-import { checkDuration, MAX_DELAY_MS } from "../../actors/cell-timers.ts";
+import { checkDuration, MAX_DELAY_MS } from "../../actors/cell/cell-timers.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { Transaction } from "../transaction.ts";

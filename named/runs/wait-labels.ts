@@ -1,5 +1,5 @@
 /** Keeps up to date what `why` and the report of a stall say that an action waits for. */
-import { MAX_WAITS_FOR } from "../../actors/cell.ts";
+import { MAX_WAITS_FOR } from "../../actors/cell/cell.ts";
 import type { Transaction } from "../transaction.ts";
 import type { Entry } from "./stored/records.ts";
 

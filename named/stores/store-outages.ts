@@ -1,4 +1,4 @@
-import type { AgentCell } from "../../actors/cell.ts";
+import type { AgentCell } from "../../actors/cell/cell.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { type NamedThread, pause, retryDelayMs } from "../thread.ts";

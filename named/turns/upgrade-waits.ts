@@ -1,6 +1,6 @@
 /** During a rolling upgrade, work that this node's code cannot do waits until its sector has moved to a node that can. */
-import type { AgentCell } from "../../actors/cell.ts";
-import { deadlineOf } from "../../actors/current-message.ts";
+import type { AgentCell } from "../../actors/cell/cell.ts";
+import { deadlineOf } from "../../actors/cell/current-message.ts";
 import { ready } from "../../api/actor/result.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
 import { FrameKind } from "../../mailbox/frame.ts";

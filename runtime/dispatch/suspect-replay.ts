@@ -1,4 +1,4 @@
-import type { AgentCell } from "../../actors/cell.ts";
+import type { AgentCell } from "../../actors/cell/cell.ts";
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 

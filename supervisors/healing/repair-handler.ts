@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { serialize } from "node:v8";
-import type { AgentCell } from "../../actors/cell.ts";
-import type { CellTable } from "../../actors/cell-table.ts";
+import type { AgentCell } from "../../actors/cell/cell.ts";
+import type { CellTable } from "../../actors/cell/cell-table.ts";
 import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import { digestOf } from "../../actors/sending/shared-payloads.ts";
 import type { HealRequest, SharedContext } from "../../actors/thread/control-requests.ts";

@@ -18,7 +18,7 @@ export const custodyMutants: readonly Mutant[] = [
     on: 0,
     edits: [
       {
-        file: "actors/checkpoints.js",
+        file: "actors/cell/checkpoints.js",
         from: "SlotState.CHECKPOINT, counters.cycle)",
         to: "SlotState.CHECKPOINT, 0)",
       },

@@ -61,7 +61,7 @@ const LOADED = [
   "runtime/dispatch/thread-components.js",
   "actors/messaging/ack-batcher.js",
   "actors/messaging/inbox.js",
-  "actors/checkpoints.js",
+  "actors/cell/checkpoints.js",
   "runtime/dispatch/crash-recovery.js",
   "storage/freeze/freeze-barrier.js",
 ];

@@ -21,7 +21,7 @@ import {
   ReportFlag,
 } from "../../../mailbox/operation-frame.ts";
 import { type FrameMemory, FULL } from "../../../mailbox/ring.ts";
-import type { CellTable } from "../../cell-table.ts";
+import type { CellTable } from "../../cell/cell-table.ts";
 import type { Outbox } from "../../sending/outbox.ts";
 import { digestOf } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";

@@ -3,8 +3,8 @@ import { FLAG_ACTS } from "../../../coordination/registry/registry.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { widenIntegerFields } from "../../../platform/field-widening.ts";
-import type { AgentCell } from "../../cell.ts";
-import type { CellTable } from "../../cell-table.ts";
+import type { AgentCell } from "../../cell/cell.ts";
+import type { CellTable } from "../../cell/cell-table.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 

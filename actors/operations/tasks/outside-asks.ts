@@ -11,8 +11,8 @@ import { tagOf } from "../../../coordination/registry/child-ref.ts";
 import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
 import type { AskSender } from "../../messaging/ask-sender.ts";
-import { resolve } from "../../resolve.ts";
 import { addressIn } from "../../thread/addresses.ts";
+import { resolve } from "../../thread/resolve.ts";
 import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
 
 /** Default sample size. */

@@ -3,8 +3,9 @@
  * its changes, because it might then succeed after the action has compensated for it. It does run a successful step
  * again, but that may then fail.
  */
-import type { PendingSend } from "../../../actors/commit.ts";
+
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
+import type { PendingSend } from "../../../actors/turns/commit.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { agentOf, type Call } from "../../../api/named/call.ts";
 import type { KindContext } from "../../../api/named/kind-context.ts";

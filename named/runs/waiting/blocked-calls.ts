@@ -1,5 +1,5 @@
 /** Calls that wait in the mailbox behind a run which sleeps or waits for a signal. */
-import { deadlineOf } from "../../../actors/current-message.ts";
+import { deadlineOf } from "../../../actors/cell/current-message.ts";
 import { takesCalls } from "../../../actors/sending/call-targets.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { actionOf, argumentsOf, type ErrorReply, isWake } from "../../../api/named/call.ts";

@@ -1,4 +1,4 @@
-import { deadlineOf } from "../../../actors/current-message.ts";
+import { deadlineOf } from "../../../actors/cell/current-message.ts";
 import { GATEWAY_IDS } from "../../../actors/messaging/gateway.ts";
 import { actionOf, isWake } from "../../../api/named/call.ts";
 import { FrameKind } from "../../../mailbox/frame.ts";

@@ -1,9 +1,9 @@
-import type { Behavior, CleanupReason } from "../api/actor/behavior.ts";
-import { describeError, summaryOf } from "../api/actor/error-details.ts";
-import type { AgentCell } from "./cell.ts";
+import type { Behavior, CleanupReason } from "../../api/actor/behavior.ts";
+import { describeError, summaryOf } from "../../api/actor/error-details.ts";
+import type { AgentCell } from "../cell/cell.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { isThenable } from "../turns/awaiting-turns.ts";
 import type { StoppedStates } from "./stopped-states.ts";
-import type { ThreadContext } from "./thread/context.ts";
-import { isThenable } from "./turns/awaiting-turns.ts";
 
 /** How long an asynchronous hook holds up what follows it, ms. */
 const HOOK_MS = 5_000;

@@ -1,10 +1,10 @@
-import { FrameKind } from "../mailbox/frame.ts";
-import * as Frame from "../mailbox/frame-fields.ts";
-import { controlOf } from "../mailbox/lanes.ts";
-import { CONTROL_CURRENT, CONTROL_CURRENT_SLOT, SLOT_FRAME } from "../mailbox/layout.ts";
-import type { ThreadContext } from "./thread/context.ts";
-import { extendedDeadline } from "./thread/debugger-pauses.ts";
-import type { ThreadView } from "./thread/memory.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
+import { CONTROL_CURRENT, CONTROL_CURRENT_SLOT, SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { extendedDeadline } from "../thread/debugger-pauses.ts";
+import type { ThreadView } from "../thread/memory.ts";
 
 /** Whether an agent on any thread is handling the message `sequence` now. Reads shared memory only. */
 export function isAtMessage(

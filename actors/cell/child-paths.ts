@@ -1,10 +1,10 @@
 /** Finds a child by its path: the address of the fixed agent that it descends from, and its name, as in `office/reader/s1`. */
-import { UnknownActorError } from "../api/actor/errors.ts";
-import { NOT_STARTED, STOPPED } from "../coordination/registry/agent-state.ts";
-import { rowsInUse } from "../coordination/registry/registry.ts";
-import { indexOfAddress } from "../coordination/topology/address.ts";
-import { addressIn } from "./thread/addresses.ts";
-import type { ThreadView } from "./thread/memory.ts";
+import { UnknownActorError } from "../../api/actor/errors.ts";
+import { NOT_STARTED, STOPPED } from "../../coordination/registry/agent-state.ts";
+import { rowsInUse } from "../../coordination/registry/registry.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { addressIn } from "../thread/addresses.ts";
+import type { ThreadView } from "../thread/memory.ts";
 
 /** Children that an error lists. */
 const MAX_LISTED = 12;

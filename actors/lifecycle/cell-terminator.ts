@@ -1,13 +1,13 @@
-import type { CleanupReason } from "../api/actor/behavior.ts";
-import { MeshError } from "../api/actor/errors.ts";
-import type { AgentCell } from "./cell.ts";
-import type { CellTable } from "./cell-table.ts";
+import type { CleanupReason } from "../../api/actor/behavior.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { AgentCell } from "../cell/cell.ts";
+import type { CellTable } from "../cell/cell-table.ts";
+import { unstashAll } from "../cell/stashes.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { Hooks } from "../thread/hooks.ts";
+import { abandonLaters } from "../turns/open-laters.ts";
 import type { DeathWatch } from "./death-watch.ts";
-import type { Hooks } from "./hooks.ts";
-import { abandonLaters } from "./open-laters.ts";
-import { unstashAll } from "./stashes.ts";
 import type { StopHooks } from "./stop-hooks.ts";
-import type { ThreadContext } from "./thread/context.ts";
 
 /** Why an incarnation ends. */
 export type EndReason = "stopped" | "failed" | "killed" | "lost";

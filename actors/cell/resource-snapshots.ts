@@ -1,7 +1,7 @@
-import type { Behavior } from "../api/actor/behavior.ts";
-import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
-import { defined } from "../coordination/primitives/values.ts";
-import { QUARANTINED, STOPPED } from "../coordination/registry/agent-state.ts";
+import type { Behavior } from "../../api/actor/behavior.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import { QUARANTINED, STOPPED } from "../../coordination/registry/agent-state.ts";
 import {
   type ActorResource,
   type ChildResource,
@@ -9,17 +9,17 @@ import {
   resourceIn,
   type TimerResource,
   type WatchResource,
-} from "../mailbox/actor-resource.ts";
-import { FrameFlag } from "../mailbox/frame.ts";
-import * as Frame from "../mailbox/frame-fields.ts";
-import { CONTROL_UNKEPT, SLOT_FRAME } from "../mailbox/layout.ts";
-import { FULL } from "../mailbox/ring.ts";
+} from "../../mailbox/actor-resource.ts";
+import { FrameFlag } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { CONTROL_UNKEPT, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { FULL } from "../../mailbox/ring.ts";
+import type { DeathWatch } from "../lifecycle/death-watch.ts";
+import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { AgentCell } from "./cell.ts";
 import type { CellTable } from "./cell-table.ts";
 import { CellTimers } from "./cell-timers.ts";
-import type { DeathWatch } from "./death-watch.ts";
-import type { SendDeduplicator } from "./sending/send-deduplicator.ts";
-import type { ThreadContext } from "./thread/context.ts";
 
 /** Locates a behavior in another process: the index of an agent module, and the name of its export. */
 export interface Origin {

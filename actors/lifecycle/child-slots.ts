@@ -1,12 +1,12 @@
-import { SpawnLimitError } from "../api/actor/errors.ts";
-import { NOT_STARTED, STOPPED } from "../coordination/registry/agent-state.ts";
-import { firstTag, nextTag } from "../coordination/registry/child-ref.ts";
-import { FLAG_LOST, rowsInUse, useRows } from "../coordination/registry/registry.ts";
-import { fence } from "../mailbox/fence.ts";
-import { Fifo } from "../mailbox/fifo.ts";
-import { seededRandom } from "../platform/clock.ts";
-import type { Outbox } from "./sending/outbox.ts";
-import type { ThreadContext } from "./thread/context.ts";
+import { SpawnLimitError } from "../../api/actor/errors.ts";
+import { NOT_STARTED, STOPPED } from "../../coordination/registry/agent-state.ts";
+import { firstTag, nextTag } from "../../coordination/registry/child-ref.ts";
+import { FLAG_LOST, rowsInUse, useRows } from "../../coordination/registry/registry.ts";
+import { fence } from "../../mailbox/fence.ts";
+import { Fifo } from "../../mailbox/fifo.ts";
+import { seededRandom } from "../../platform/clock.ts";
+import type { Outbox } from "../sending/outbox.ts";
+import type { ThreadContext } from "../thread/context.ts";
 
 /** Rows that are free before one is reused, so that an address keeps naming an ended child for a while. */
 const FREE_BEFORE_REUSE = 1_024;

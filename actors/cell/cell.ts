@@ -21,7 +21,7 @@
  *   and its stash returns to the mailbox.
  */
 
-import type { Behavior } from "../api/actor/behavior.ts";
+import type { Behavior } from "../../api/actor/behavior.ts";
 import type {
   ActorContext,
   AgentDelegateOptions,
@@ -31,31 +31,31 @@ import type {
   TellOptions,
   Timers,
   TokenRequest,
-} from "../api/actor/context.ts";
-import type { DelegationResult } from "../api/actor/delegation.ts";
-import { deadlineError, InvalidOptionError, MeshError } from "../api/actor/errors.ts";
-import type { AgentClock, Log, Random } from "../api/actor/ports.ts";
-import { ACCEPTED, type Receipt } from "../api/actor/receipt.ts";
-import type { ActorRef, RoleRef, Target } from "../api/actor/ref.ts";
-import type { RemoteSystem } from "../api/actor/remote-system.ts";
-import type { Answer } from "../api/actor/result.ts";
-import type { EmittedEvent } from "../api/mesh/mesh-api.ts";
-import { refOf } from "../coordination/registry/child-ref.ts";
-import { addressOf, numericAddressOf } from "../coordination/topology/address.ts";
+} from "../../api/actor/context.ts";
+import type { DelegationResult } from "../../api/actor/delegation.ts";
+import { deadlineError, InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { AgentClock, Log, Random } from "../../api/actor/ports.ts";
+import { ACCEPTED, type Receipt } from "../../api/actor/receipt.ts";
+import type { ActorRef, RoleRef, Target } from "../../api/actor/ref.ts";
+import type { RemoteSystem } from "../../api/actor/remote-system.ts";
+import type { Answer } from "../../api/actor/result.ts";
+import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
+import { refOf } from "../../coordination/registry/child-ref.ts";
+import { addressOf, numericAddressOf } from "../../coordination/topology/address.ts";
 import {
   type ImpedanceClass,
   impedanceClassName,
-} from "../coordination/topology/impedance-class.ts";
-import * as Frame from "../mailbox/frame-fields.ts";
-import { SLOT_FRAME } from "../mailbox/layout.ts";
-import { seededRandom } from "../platform/clock.ts";
+} from "../../coordination/topology/impedance-class.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { seededRandom } from "../../platform/clock.ts";
+import type { TurnSends } from "../sending/turn-sends.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { CellRemote, type QueueTime } from "./cell-remote.ts";
 import { CellTimers } from "./cell-timers.ts";
 import { ChildContext } from "./child-context.ts";
 import { deadlineOf } from "./current-message.ts";
-import type { TurnSends } from "./sending/turn-sends.ts";
 import { stashRunning, unstashAll } from "./stashes.ts";
-import type { ThreadContext } from "./thread/context.ts";
 
 /** Fields that few agents need; allocated on first use. A class, so that compiled turns see only one shape. */
 export class CellExtras {

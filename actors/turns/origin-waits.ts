@@ -2,12 +2,12 @@
  * A turn may begin before the turn that sent or scheduled its message is on disk. If a crash loses both, the message is
  * made again with another `originId`. So code that reads that id waits for the disk, and other code does not.
  */
-import { FrameFlag } from "../mailbox/frame.ts";
-import * as Frame from "../mailbox/frame-fields.ts";
-import { SLOT_FRAME } from "../mailbox/layout.ts";
-import type { JournalHooks } from "./hooks.ts";
-import type { ThreadContext } from "./thread/context.ts";
-import { isOutside } from "./thread/message-id.ts";
+import { FrameFlag } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { JournalHooks } from "../thread/hooks.ts";
+import { isOutside } from "../thread/message-id.ts";
 
 /** Delay before the journal's ring is tried again, ms. */
 const RETRY_MS = 1;

@@ -1,5 +1,9 @@
-import type { Behavior, CleanupReason } from "../api/actor/behavior.ts";
-import { MeshError } from "../api/actor/errors.ts";
+/**
+ * Starts, restarts and stops the agents of one thread. Each start makes a cell, which is one incarnation on the agent's
+ * mailbox. The supervisors decide when that happens, and `cell-terminator.ts` ends the cell before it.
+ */
+import type { Behavior, CleanupReason } from "../../api/actor/behavior.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import {
   ACTIVE,
   isUnrestored,
@@ -9,36 +13,36 @@ import {
   STOPPED,
   staysDown,
   VACANT_SLOT,
-} from "../coordination/registry/agent-state.ts";
-import { setCapabilities } from "../coordination/registry/capability.ts";
-import { refOf, rowOfRef } from "../coordination/registry/child-ref.ts";
-import { seedProfile } from "../coordination/registry/profile.ts";
-import { FLAG_LOST, FLAG_UNRESTORED } from "../coordination/registry/registry.ts";
-import { FrameFlag, frameFlags, framePriority } from "../mailbox/frame.ts";
+} from "../../coordination/registry/agent-state.ts";
+import { setCapabilities } from "../../coordination/registry/capability.ts";
+import { refOf, rowOfRef } from "../../coordination/registry/child-ref.ts";
+import { seedProfile } from "../../coordination/registry/profile.ts";
+import { FLAG_LOST, FLAG_UNRESTORED } from "../../coordination/registry/registry.ts";
+import { FrameFlag, frameFlags, framePriority } from "../../mailbox/frame.ts";
 import {
   CONTROL_BOOTED,
   CONTROL_CURRENT,
   CONTROL_CURRENT_SLOT,
   CONTROL_SINCE_F64,
   Count,
-} from "../mailbox/layout.ts";
-import { EMPTY } from "../mailbox/mailboxes.ts";
-import type { MessageEntry } from "../mailbox/overflow-store.ts";
+} from "../../mailbox/layout.ts";
+import { EMPTY } from "../../mailbox/mailboxes.ts";
+import type { MessageEntry } from "../../mailbox/overflow-store.ts";
+import { AgentCell } from "../cell/cell.ts";
+import type { CellTable, Range } from "../cell/cell-table.ts";
+import type { ResourceSnapshots } from "../cell/resource-snapshots.ts";
+import { RoleFinder } from "../cell/role-finder.ts";
+import type { Inbox } from "../messaging/inbox.ts";
+import { DeadLetterCode } from "../sending/dead-letter-code.ts";
+import type { Outbox } from "../sending/outbox.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { Hooks, LifecycleHooks } from "../thread/hooks.ts";
 import { type BehaviorSwap, type BehaviorSwapParts, noteActs } from "./behavior-swap.ts";
-import { AgentCell } from "./cell.ts";
-import type { CellTable, Range } from "./cell-table.ts";
 import { CellTerminator, type Ending, type EndReason } from "./cell-terminator.ts";
 import { ChildSlots } from "./child-slots.ts";
 import type { ContextIntegrity } from "./context-integrity.ts";
 import type { DeathWatch } from "./death-watch.ts";
-import type { Hooks, LifecycleHooks } from "./hooks.ts";
-import type { Inbox } from "./messaging/inbox.ts";
-import type { ResourceSnapshots } from "./resource-snapshots.ts";
 import { behaviorAt } from "./role-behaviors.ts";
-import { RoleFinder } from "./role-finder.ts";
-import { DeadLetterCode } from "./sending/dead-letter-code.ts";
-import type { Outbox } from "./sending/outbox.ts";
-import type { ThreadContext } from "./thread/context.ts";
 
 export type { EndReason };
 

@@ -1,11 +1,11 @@
-import type { Timer, Timers } from "../api/actor/context.ts";
-import { deadlineError, InvalidOptionError } from "../api/actor/errors.ts";
-import type { Receipt, ReceiptStatus } from "../api/actor/receipt.ts";
-import * as Frame from "../mailbox/frame-fields.ts";
-import { CONTROL_PARKED, CONTROL_RESUMED, SLOT_FRAME } from "../mailbox/layout.ts";
+import type { Timer, Timers } from "../../api/actor/context.ts";
+import { deadlineError, InvalidOptionError } from "../../api/actor/errors.ts";
+import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { CONTROL_PARKED, CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { NO_TIMER, type TimerId, type TimerTarget } from "../thread/timer-wheel.ts";
 import type { AgentCell } from "./cell.ts";
-import type { ThreadContext } from "./thread/context.ts";
-import { NO_TIMER, type TimerId, type TimerTarget } from "./thread/timer-wheel.ts";
 
 /** A timer that is this late is still on time, because the wheel is no more exact, ms. */
 const WHEEL_TICK_MS = 1;

@@ -1,9 +1,9 @@
 /** Stashed messages: still owned by their agents, but out of the mailbox. */
 
-import { MeshError } from "../api/actor/errors.ts";
-import { FrameKind } from "../mailbox/frame.ts";
-import * as Frame from "../mailbox/frame-fields.ts";
-import { SLOT_FRAME } from "../mailbox/layout.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { AgentCell } from "./cell.ts";
 
 /** Puts the message of the current turn aside. */

@@ -1,4 +1,4 @@
-import type { Behavior } from "../api/actor/behavior.ts";
+import type { Behavior } from "../../api/actor/behavior.ts";
 import type {
   ActorContext,
   AgentDelegateOptions,
@@ -6,11 +6,11 @@ import type {
   SpawnOptions,
   TellOptions,
   TokenRequest,
-} from "../api/actor/context.ts";
-import type { DelegationResult } from "../api/actor/delegation.ts";
-import type { Receipt } from "../api/actor/receipt.ts";
-import type { ActorRef, RoleRef, Target } from "../api/actor/ref.ts";
-import type { Answer } from "../api/actor/result.ts";
+} from "../../api/actor/context.ts";
+import type { DelegationResult } from "../../api/actor/delegation.ts";
+import type { Receipt } from "../../api/actor/receipt.ts";
+import type { ActorRef, RoleRef, Target } from "../../api/actor/ref.ts";
+import type { Answer } from "../../api/actor/result.ts";
 
 /**
  * The context of a spawned child: its cell, except that `self` is its ref. The cell's own `self` is its row, which a

@@ -1,11 +1,11 @@
 /** Turns refs and addresses into registry rows. */
 
-import { UnknownActorError } from "../api/actor/errors.ts";
-import { refOf, rowOfRef } from "../coordination/registry/child-ref.ts";
-import { expectedAgent, indexOfAddress } from "../coordination/topology/address.ts";
-import type { Topology } from "../coordination/topology/topology.ts";
-import { rowOfChildPath } from "./child-paths.ts";
-import type { ThreadContext } from "./thread/context.ts";
+import { UnknownActorError } from "../../api/actor/errors.ts";
+import { refOf, rowOfRef } from "../../coordination/registry/child-ref.ts";
+import { expectedAgent, indexOfAddress } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
+import { rowOfChildPath } from "../cell/child-paths.ts";
+import type { ThreadContext } from "./context.ts";
 
 /** Index of a ref or an address; UnknownActorError when the mesh has no such agent. */
 export function resolve(thread: ThreadContext, target: number | string): number {

@@ -1,15 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
-import type { Behavior } from "../api/actor/behavior.ts";
-import { type CapabilityTable, setCapabilities } from "../coordination/registry/capability.ts";
-import { FLAG_ACTS, type Registry } from "../coordination/registry/registry.ts";
-import type { AgentCell } from "./cell.ts";
-import type { CellTable } from "./cell-table.ts";
-import type { Checkpoints } from "./checkpoints.ts";
-import type { Hooks } from "./hooks.ts";
+import type { Behavior } from "../../api/actor/behavior.ts";
+import { type CapabilityTable, setCapabilities } from "../../coordination/registry/capability.ts";
+import { FLAG_ACTS, type Registry } from "../../coordination/registry/registry.ts";
+import type { AgentCell } from "../cell/cell.ts";
+import type { CellTable } from "../cell/cell-table.ts";
+import type { Checkpoints } from "../cell/checkpoints.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { SavedState } from "../thread/control-requests.ts";
+import type { Hooks } from "../thread/hooks.ts";
 import { behaviorAt } from "./role-behaviors.ts";
 import type { StopHooks } from "./stop-hooks.ts";
-import type { ThreadContext } from "./thread/context.ts";
-import type { SavedState } from "./thread/control-requests.ts";
 
 /** An agent as it was before its module was reloaded. */
 interface Before {

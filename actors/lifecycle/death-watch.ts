@@ -7,26 +7,26 @@
  * bulk copy has priority 1, and so follows priority 2 as well. Behind messages of priority 0 it queues again.
  */
 
-import type { Signal } from "../api/actor/signal.ts";
-import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
+import type { Signal } from "../../api/actor/signal.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import {
   NOT_STARTED,
   QUARANTINED,
   STOPPED,
   VACANT_SLOT,
-} from "../coordination/registry/agent-state.ts";
-import { refOf, refWithTag, rowOfRef, tagOf } from "../coordination/registry/child-ref.ts";
-import { FLAG_LOST } from "../coordination/registry/registry.ts";
-import type { WatchResource } from "../mailbox/actor-resource.ts";
-import { FrameKind, frameType } from "../mailbox/frame.ts";
-import * as Frame from "../mailbox/frame-fields.ts";
-import { SLOT_FRAME } from "../mailbox/layout.ts";
-import { isOverflowed } from "../mailbox/overflow-store.ts";
+} from "../../coordination/registry/agent-state.ts";
+import { refOf, refWithTag, rowOfRef, tagOf } from "../../coordination/registry/child-ref.ts";
+import { FLAG_LOST } from "../../coordination/registry/registry.ts";
+import type { WatchResource } from "../../mailbox/actor-resource.ts";
+import { FrameKind, frameType } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { isOverflowed } from "../../mailbox/overflow-store.ts";
+import type { AgentCell } from "../cell/cell.ts";
+import type { Outbox } from "../sending/outbox.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { DeathWatchRequest } from "../thread/control-requests.ts";
 import type { EndReason } from "./actor-lifecycle.ts";
-import type { AgentCell } from "./cell.ts";
-import type { Outbox } from "./sending/outbox.ts";
-import type { ThreadContext } from "./thread/context.ts";
-import type { DeathWatchRequest } from "./thread/control-requests.ts";
 
 const URGENT = 3;
 const BULK = 1;

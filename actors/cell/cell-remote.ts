@@ -1,12 +1,12 @@
-import type { Clock } from "../api/actor/ports.ts";
-import type { Presence, RemoteSystem } from "../api/actor/remote-system.ts";
+import type { Clock } from "../../api/actor/ports.ts";
+import type { Presence, RemoteSystem } from "../../api/actor/remote-system.ts";
 import {
   ABSENT,
   PRESENT,
   type PresenceCode,
   UNCONFIRMED,
-} from "../coordination/registry/presence.ts";
-import type { RemoteSystems } from "./thread/remote-systems.ts";
+} from "../../coordination/registry/presence.ts";
+import type { RemoteSystems } from "../thread/remote-systems.ts";
 
 const CODES: ReadonlyMap<Presence, PresenceCode> = new Map<Presence, PresenceCode>([
   ["present", PRESENT],
