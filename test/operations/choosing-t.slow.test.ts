@@ -14,7 +14,7 @@ const SEED = printedSeed();
 async function fleet({ hasDisk = false, stateBytes = 0 } = {}) {
   const world = meshWorld(SEED, AGENTS);
   const { time } = world;
-  const work = { costMs: (_agent: number) => 0, awaitMs: 0 };
+  const work = { costMs: (_agent: number) => 0, awaitMs: 0, actMs: 0 };
   let readyMs = [];
   let actMs = [];
   const behavior = defineAgent({
@@ -25,7 +25,10 @@ async function fleet({ hasDisk = false, stateBytes = 0 } = {}) {
       const note = () => void readyMs.push(time.currentMs);
       return work.awaitMs > 0 ? ctx.timers.sleep(work.awaitMs).then(note) : note();
     },
-    act: () => void actMs.push(time.currentMs),
+    act() {
+      actMs.push(time.currentMs);
+      time.jumpTo(time.currentMs + work.actMs);
+    },
     ...(stateBytes > 0 && {
       snapshot: ({ turns }) => `${turns}`.padEnd(stateBytes),
       restore: (saved) => ({ turns: Number(saved) }),
@@ -106,6 +109,47 @@ test("after a handler becomes ten times as slow, one cascade misses and names th
   await finish(result.resume());
   expect(acted()).toBe(AGENTS);
   expect((await cascades(3)).map(({ byT }) => byT)).toEqual([1, 1, 1]);
+});
+
+test("a plain resume has the time that the workers need for the rest", async () => {
+  const { work, cascade, finish, acted } = await fleet();
+  work.costMs = () => 3;
+  const { result } = await cascade({ at: "in 1s" });
+  expect(result.transit * 3).toBeGreaterThan(10_000);
+  expect(await finish(result.resume())).toMatchObject({ status: "SUCCESS", transit: 0 });
+  expect(acted()).toBe(AGENTS);
+});
+
+test("a few slow turns of a cascade that was too soon neither put off the next T, nor name a time", async () => {
+  const { work, cascade } = await fleet();
+  let turns = 0;
+  work.costMs = () => (++turns <= 5 ? 30 : 0.1);
+  const { result } = await cascade({ at: "in 100ms" }, { windowMs: 20 });
+  expect(result.quorum).toMatchObject({ achieved: false, cause: "workers" });
+  expect(result.quorum.wouldNeedMs).toBeUndefined();
+  const next = await cascade();
+  expect(next.byT).toBe(1);
+  expect(next.waitMs).toBeLessThan(5000);
+});
+
+test("a timeout before T is refused with the time that the workers need", async () => {
+  const { work, cascade, cascades } = await fleet();
+  work.costMs = () => 0.5;
+  await cascades(2);
+  const error = await cascade({ at: "in 3s" }, { timeoutMs: 1000 }).catch((thrown) => thrown);
+  expect(Number(/the quorum needs (\d+) ms/.exec(error.message)[1])).toBeGreaterThan(AGENTS * 0.5);
+});
+
+test("a missed quorum names the acts if they did not fit into the window", async () => {
+  const { work, cascade, finish, acted } = await fleet();
+  work.actMs = 0.5;
+  const { result, byT } = await cascade({ at: "in 1s" });
+  expect(byT).toBe(1);
+  expect(result.quorum).toMatchObject({ achieved: false, cause: "acts" });
+  expect(result.quorum.recommendation).toContain("windowMs");
+  await finish(result.resume());
+  expect(acted()).toBe(AGENTS);
+  expect((await cascade({}, { windowMs: 3000 })).result.status).toBe("SUCCESS");
 });
 
 test("agents learn neither their worker's queue, nor less than they await during it", async () => {

@@ -136,7 +136,8 @@ export function unfinishedAgents({ shut }: Attempt, gather: Gather): Int32Array 
 
 /**
  * The retry for agents that were neither READY nor in CONFLICT, under the id of the first attempt. Agents that were
- * READY and missed T only act. MeshError (MESH_NOTHING_LEFT) if no such agent is routable.
+ * READY and missed T only act. MeshError (MESH_NOTHING_LEFT) if no such agent is routable. `workMs` gives the time
+ * that the workers need for agents.
  */
 export function attemptAfter(
   attempt: Attempt,
@@ -145,6 +146,7 @@ export function attemptAfter(
   selector: Pick<Selector, "route">,
   nowMs: number,
   wallOffsetMs: number,
+  workMs: (agents: Int32Array) => number,
 ): Attempt {
   const { settings, plan } = attempt;
   // Use the current routes: a breaker may have opened or closed meanwhile.
@@ -167,12 +169,14 @@ export function attemptAfter(
     operation: gather.operation,
     messageId: gather.plan.facts.messageId,
   };
+  // Twice the work, because the acts follow the turns that were measured.
+  const leastMs = settings.isTimeoutChosen ? 0 : Math.ceil(2 * workMs(agents));
   return {
     ...rest,
     plan: { ...plan, at: planOperation(asked, nowMs, wallOffsetMs).at },
     settings: {
       ...settings,
-      timeoutMs: options.timeoutMs ?? settings.timeoutMs,
+      timeoutMs: options.timeoutMs ?? Math.max(settings.timeoutMs, leastMs),
       signal: options.signal,
       isTimeoutChosen: options.timeoutMs !== undefined,
     },

@@ -450,20 +450,11 @@ export class Orchestrator {
   }
 
   /** The result of an attempt, with the cause of a quorum that it has missed for lack of time. */
-  #outcomeOf(
-    { plan, settings, agents }: Attempt,
-    gather: Gather,
-    facts: OutcomeFacts,
-  ): GatherResult {
-    const { forecasts, thread, wasFrozenSince } = this.#ports;
+  #outcomeOf(attempt: Attempt, gather: Gather, facts: OutcomeFacts): GatherResult {
+    const { thread, wasFrozenSince } = this.#ports;
     const outcome = gatherOutcome([gather], facts);
-    const forecastMs = (): number => {
-      const { nowMs } = thread;
-      const unlimited = { ttlMs: Number.POSITIVE_INFINITY, timeoutMs: undefined };
-      const question = { ...questionOf(plan, settings, agents, nowMs), ...unlimited };
-      return forecasts.earliestQuorumMs(question) - nowMs;
-    };
-    const { quorumOf } = settings.thresholds;
+    const forecastMs = (): number => this.#neededMs(attempt);
+    const { quorumOf } = attempt.settings.thresholds;
     const wasFrozen = wasFrozenSince(gather.plan.arrivalMs || gather.plan.createdMs);
     const quorum = withShortfall(outcome, { gather, quorumOf, wasFrozen }, thread, forecastMs);
     return Object.assign(outcome, { quorum });
@@ -566,14 +557,22 @@ export class Orchestrator {
     return earliestMs + (thread.refreshClock() - nowMs);
   }
 
+  /** The time from a call to the earliest T, if no timeout or time to live limited it, ms. */
+  #neededMs({ plan, settings, agents }: Attempt): number {
+    const { forecasts, thread } = this.#ports;
+    const nowMs = thread.ports.clock.nowMs();
+    const unlimited = { ttlMs: Number.POSITIVE_INFINITY, timeoutMs: undefined };
+    const question = { ...questionOf(plan, settings, agents, nowMs), ...unlimited };
+    return forecasts.earliestQuorumMs(question) - nowMs;
+  }
+
   /** The error for an attempt that was sent to no agent. */
   #noRecipientsError(attempt: Attempt, { plan }: Gather, skippedBy: SkipCounts): MeshError {
-    const nowMs = this.#ports.thread.ports.clock.nowMs();
     const { refusal } = attempt.turn ?? {};
     if (refusal !== undefined) return refusal;
     const isTooLate = (skippedBy.insufficient_lead_time ?? skippedBy.expired) !== undefined;
     if (isTooLate || (plan.arrivalMs > 0 && skippedBy.unavailable !== undefined))
-      return noAgentInTime(attempt, plan, this.#earliestMs(attempt, nowMs) - nowMs);
+      return noAgentInTime(attempt, plan, this.#neededMs(attempt));
     const why = `every agent was skipped: ${describeSkips(skippedBy)}`;
     return attempt.root === undefined
       ? Object.assign(new MeshError("MESH_NOBODY", `select: ${why}`), { skippedBy })
@@ -587,9 +586,12 @@ export class Orchestrator {
     options: ResumeOptions = {},
     isLater = false,
   ): Promise<Ended> {
-    const { spans, selector, admit } = this.#ports;
-    const rest = (): Attempt =>
-      attemptAfter(attempt, gather, options, selector, nowOf(this.#ports), this.#wallOffsetMs());
+    const { spans, selector, admit, thread } = this.#ports;
+    const workMs = (agents: Int32Array): number => workerTimeMs(thread.plan, thread.view, agents);
+    const rest = (): Attempt => {
+      const nowMs = nowOf(this.#ports);
+      return attemptAfter(attempt, gather, options, selector, nowMs, this.#wallOffsetMs(), workMs);
+    };
     const again = (): Promise<Ended> => this.#run(isLater ? afterOthers(rest()) : rest());
     const request: OperationRequest = {
       operation: "resume",

@@ -1,6 +1,7 @@
 /** Says what was too slow in an operation that missed its quorum, and how much time it needs. */
 import type { GatherResult } from "../../../api/mesh/operation-api.ts";
 import type { QuorumDecision, QuorumOf } from "../../../coordination/planning/quorum.ts";
+import { MARK_READY, markIn } from "../../../coordination/registry/operation-mark.ts";
 import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
 import { coordinatorOf } from "../../../coordination/topology/topology.ts";
 import type { ThreadContext } from "../../thread/context.ts";
@@ -11,7 +12,7 @@ import type { Gather } from "./gather.ts";
 
 /** A worker that had a backlog for this share of the time in which agents were overdue has held them up. */
 const STALLED_SHARE = 0.8;
-/** Fewer agents than this share do not show the disk's rate. */
+/** Fewer agents than this share do not show the rate of the disk or the workers. */
 const MIN_DONE_SHARE = 0.1;
 
 const CAUSES = {
@@ -42,7 +43,10 @@ export function withShortfall(
   const silent = transit - failed - refused;
   const others = Math.max(failed + refused, quorumOf === "selected" ? skipped : 0);
   if (quorum.achieved || quorum.decision === "RESOLVE_CONFLICTS" || silent <= others) return quorum;
-  if (wasFrozen || 2 * countFrozen(gather, thread) > silent) {
+  const { routes, registry } = thread.view;
+  const areMost = (test: (agent: number) => boolean): boolean =>
+    2 * countUnfinished(gather, test) > silent;
+  if (wasFrozen || areMost((agent) => (routes.marks[agent] & FROZEN_MARKS) !== 0)) {
     const reason = `${quorum.reason}: a freeze paused them, and outside agents that it could not stop may have acted`;
     const recommendation = "thaw, and then resume or repeat the operation";
     return { ...quorum, reason, recommendation, cause: "freeze" };
@@ -50,13 +54,21 @@ export function withShortfall(
   const { createdMs, arrivalMs, deadlineMs } = gather.plan;
   const hadMs = Math.min(deadlineMs, thread.nowMs) - createdMs;
   const cause = causeOf(gather, thread);
+  const isReady = (agent: number): boolean =>
+    markIn(registry.mark[agent], gather.operation) === MARK_READY;
+  if (cause === "workers" && areMost(isReady)) {
+    const reason = `${quorum.reason}: they were READY, but the workers could not run their acts within the window`;
+    const recommendation = "resume, and then raise windowMs or move work from act to receive";
+    return { ...quorum, reason, recommendation, cause: "acts" };
+  }
   // The disk is not forecast, and would take the remaining states at the same rate.
   const doneShare = 1 - silent / addressed;
   const diskMs = doneShare < MIN_DONE_SHARE ? Number.NaN : hadMs / doneShare;
+  const isGuess = cause === "workers" && doneShare < MIN_DONE_SHARE;
   const needMs = cause === "disk" ? diskMs : forecastMs();
   // An agent or a worker that never answered has not shown how long it needs.
   const isKnown =
-    Number.isFinite(needMs) && needMs > (arrivalMs > 0 ? arrivalMs - createdMs : hadMs);
+    !isGuess && Number.isFinite(needMs) && needMs > (arrivalMs > 0 ? arrivalMs - createdMs : hadMs);
   const wouldNeedMs = Math.ceil(needMs);
   const need = isKnown
     ? `about ${wouldNeedMs} ms would have sufficed`
@@ -65,16 +77,16 @@ export function withShortfall(
   return { ...quorum, reason, cause, ...(isKnown && { wouldNeedMs }) };
 }
 
-/** Counts the unfinished agents that are in a frozen part of the mesh. */
-function countFrozen({ shares }: Gather, { view }: ThreadContext): number {
-  let frozen = 0;
-  for (const share of view.routes.isClear ? [] : shares.values()) {
+/** Counts the agents that have neither finished nor been skipped, and pass the test. */
+function countUnfinished({ shares }: Gather, test: (agent: number) => boolean): number {
+  let count = 0;
+  for (const share of shares.values()) {
     for (const bit of share.bits()) {
       if (share.has(ProgressMap.DONE, bit) || share.has(ProgressMap.SKIPPED, bit)) continue;
-      if ((view.routes.marks[share.sector * share.agents + bit] & FROZEN_MARKS) !== 0) frozen++;
+      if (test(share.sector * share.agents + bit)) count++;
     }
   }
-  return frozen;
+  return count;
 }
 
 function causeOf({ plan, shares }: Gather, thread: ThreadContext): keyof typeof CAUSES {

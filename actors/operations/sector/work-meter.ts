@@ -11,6 +11,9 @@ const MAX_UNTIMED_MS = 2 * SAMPLE_MS;
 /** Limit on the processor time for each ms of turns. More is not the operation's, but that of the agents' callbacks. */
 const MAX_PROCESSOR_SHARE = 16;
 
+/** Limit on the expected time of all turns, as a multiple of that of the measured ones. A few cold turns say little. */
+const MAX_EXTRAPOLATION = 16;
+
 /** Time that was expected and that was taken for some agents, ms. */
 class Tally {
   agents = 0;
@@ -100,7 +103,10 @@ export class WorkMeter {
       this.#timedSumMs > 0
         ? Math.min(MAX_PROCESSOR_SHARE, this.#processorSumMs / this.#timedSumMs)
         : 1;
-    const ratio = share * (planning.tookMs / planning.expectedMs + turns.tookMs / turns.expectedMs);
+    const turnsMs = share * turns.tookMs;
+    const mostRatio = Math.max(1, (MAX_EXTRAPOLATION * turnsMs) / planning.expectedMs);
+    const turnsRatio = Math.min(mostRatio, turnsMs / turns.expectedMs);
+    const ratio = turnsRatio + (share * planning.tookMs) / planning.expectedMs;
     // The fixed costs of a small operation would be taken for those of its agents.
     if (!(Math.max(1, ratio) * planning.expectedMs >= SAMPLE_MS)) return;
     const { workMs } = this.#thread.view;
