@@ -69,9 +69,11 @@ export class Children {
 
   /**
    * Registers the wait for an entry's child. If the entry's earlier child was cancelled, this wait is for a new child.
+   * A read, a call without a key and a task without an agent have no child to cancel.
    */
   add(wait: Wait): void {
     const entry = wait.entry as Entry;
+    if (entry.child === undefined && !this.#groups.has(entry)) return;
     this.#waits.set(entry, wait);
     if (!this.isInterrupted(entry) && this.#stopped.delete(entry)) this.#stops.delete(entry);
   }

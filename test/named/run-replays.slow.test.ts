@@ -1,7 +1,7 @@
 // A run has the same outcome, errors, dates and schedule whether or not it was replayed.
 import { describe, expect, test } from "vitest";
 import { defineKind } from "../../dist/index.js";
-import { down, start } from "../support/runs.ts";
+import { account, down, start } from "../support/runs.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -116,6 +116,24 @@ describe("a sleep does not move", () => {
     await mesh.advance(3 * DAY_MS);
     expect(Math.round(((await job.dueMs()) - startMs) / HOUR_MS)).toBe(14 * 24);
   });
+});
+
+test("a run can be cancelled after it has failed while a read was open", async () => {
+  let isBroken = true;
+  const { mesh, job, oneWay, runs } = await start(async (ctx, step) => {
+    await step("first");
+    const balance = ctx.get(account, "b").balance();
+    await Promise.all([balance.catch(() => {}), isBroken && down()]);
+    return balance.catch(({ code }) => code);
+  });
+  await oneWay.work();
+  await mesh.advance(10);
+  const [{ agent, id, failures }] = await runs();
+  expect(failures).toBeGreaterThan(0);
+  isBroken = false;
+  await mesh.named.runs.cancel(agent, id);
+  await mesh.advance(HOUR_MS);
+  expect([await job.result(), await runs()]).toEqual(["MESH_CANCELLED", []]);
 });
 
 test("each cancellation by an operator interrupts an open run once more, also across a crash", async () => {
