@@ -42,8 +42,8 @@ const SPARE_AFTER_MS = 1_000;
 const SMALL_SPARE_AFTER_MS = 5_000;
 const SPARE_AGAIN_MS = 500;
 /** The spare does not begin to load this long before a T, ms. It waits for operations for at most the second time. */
-const SPARE_BEFORE_T_MS = 2_000;
-const MAX_SPARE_WAIT_MS = 5_000;
+const SPARE_BEFORE_T_MS = 5_000;
+const MAX_SPARE_WAIT_MS = 10_000;
 /** Interval at which the agents are counted while they are too few for a warm-up, ms. */
 const COUNT_MS = 250;
 

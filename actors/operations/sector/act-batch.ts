@@ -6,7 +6,7 @@ import { NOT_DEFERRED, type TurnRunner } from "../../turns/turn-runner.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** The longest time for which a batch begins acts, ms. Little else runs meanwhile; later agents take ordinary turns. */
-const LONGEST_MS = 250;
+const LONGEST_MS = 500;
 /** How long one check that a part may act is relied on, ms. */
 const RECHECK_MS = 0.5;
 /** Turns that end in one commit of the thread. The commit frees the space of the states that they replace. */
