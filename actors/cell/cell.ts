@@ -57,6 +57,9 @@ import { ChildContext } from "./child-context.ts";
 import { deadlineOf } from "./current-message.ts";
 import { stashRunning, unstashAll } from "./stashes.ts";
 
+/** The least time for the request of a report on shared connections, however late its turn begins, ms. */
+const MIN_REPORT_MS = 500;
+
 /** Fields that few agents need; allocated on first use. A class, so that compiled turns see only one shape. */
 export class CellExtras {
   timers: CellTimers | undefined = undefined;
@@ -383,14 +386,19 @@ export class AgentCell implements ActorContext {
   }
 
   /**
-   * If the open turn requests the report of an act: the time that the request itself costs, ms. That is its wait for one
-   * of the mesh's connections, and its round trip. Neither says that the act was late.
+   * If the open turn requests the report of an act: the time that the request itself costs, ms. That is its wait for its
+   * worker and for one of the mesh's connections, and its round trip. None of those says that the act was late.
    */
   get reportExtraMs(): number {
-    const { extras } = this;
-    if (extras?.queue === undefined || !Number.isNaN(extras.actedMs)) return 0;
-    const { latencyMs } = this.host.thread.view.registry;
-    return extras.queue.totalMs(this.clock.nowMs()) + 2 * latencyMs[this.self];
+    const { extras, self } = this;
+    if (extras === undefined || !Number.isNaN(extras.actedMs)) return 0;
+    const { view } = this.host.thread;
+    const { latencyMs, currentSinceMs } = view.registry;
+    const leftMs = deadlineOf(view, this.slot) - currentSinceMs[self];
+    const isShared = view.remoteSigns.sharedConnections[self] > 0;
+    const missingMs = isShared ? Math.max(0, MIN_REPORT_MS - leftMs) : 0;
+    if (extras.queue === undefined) return missingMs;
+    return missingMs + extras.queue.totalMs(this.clock.nowMs()) + 2 * latencyMs[self];
   }
 
   /** Makes the open turn outlive its message's deadline. If its caller aborts, `onAbort` is called instead of `signal`. */

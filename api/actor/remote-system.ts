@@ -32,6 +32,7 @@ export interface RemoteSystem {
   /**
    * Says that the agent shares this number of connections with more agents than that, so that their requests take turns.
    * Operations then allow for the turns. 0, the default, means that each request has a connection.
+   * With any other number, `act` must only fetch a report, because it may begin up to 10 s after the window.
    */
   setSharedConnections(connections: number): void;
   /**

@@ -52,6 +52,16 @@ test.each([
   expect(warnings()).toEqual([]);
 });
 
+test("devices that have acted count, although their worker was busy until the window's end", async () => {
+  const topology = { ...FIXED.topology, agentsPerCluster: 100 };
+  const busy = { agent: agentModule("long-acting"), topology };
+  const { mesh, acted } = await start(busy, { all: true });
+  const result = await mesh.cascade({ payload: "go", at: "in 3s" }, { windowMs: 400 });
+  const lamps = [...result.outcomes()].filter(({ name }) => name?.startsWith("lamp:"));
+  expect(result.transit).toBeGreaterThan(0);
+  expect([acted(), ...lamps.map(({ state }) => state)]).toEqual([3, 1, 1, 1]);
+});
+
 test("sectors and clusters select the devices in them", async () => {
   const { mesh } = await start(FIXED, { all: true });
   const rows = mesh.agents();

@@ -1,5 +1,6 @@
 import { attempt } from "../../../coordination/primitives/values.ts";
 import { FLAG_ACTS } from "../../../coordination/registry/registry.ts";
+import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { widenIntegerFields } from "../../../platform/field-widening.ts";
@@ -10,6 +11,8 @@ import type { SectorOperation } from "./sector-operation.ts";
 
 /** Minimum time after T in which agents that were READY by the deadline may begin to act, ms. */
 const LEEWAY_MS = 100;
+/** A turn that only fetches the report of an outside act may begin this much later, ms. Its worker may have thousands. */
+const REPORTS_MS = 10_000;
 /** A thread warms up in this many turns, after which V8 has optimized the code. */
 const WARM_UP_TURNS = 15_000;
 
@@ -22,9 +25,15 @@ export class PendingActs {
   readonly #cells: CellTable;
   /** The behaviors of which an agent has held for a T. */
   readonly #prepared = new WeakSet<object>();
+  readonly #isDevice: (agent: number) => boolean;
   #warmUpsLeft = WARM_UP_TURNS;
 
-  constructor(thread: ThreadContext, cells: CellTable) {
+  constructor(
+    thread: ThreadContext,
+    cells: CellTable,
+    isDevice: (agent: number) => boolean = () => false,
+  ) {
+    this.#isDevice = isDevice;
     this.#thread = thread;
     this.#cells = cells;
   }
@@ -64,7 +73,24 @@ export class PendingActs {
 
   /** Whether the holding agent `bit` may still begin to act. */
   mayBegin(part: SectorOperation, bit: number): boolean {
-    return !part.closed && !part.isLeftOut(bit) && this.#thread.nowMs < this.endMs(part);
+    if (part.closed || part.isLeftOut(bit)) return false;
+    const extraMs = this.#onlyReports(part.firstAgent + bit) ? REPORTS_MS : 0;
+    return this.#thread.nowMs < this.endMs(part) + extraMs;
+  }
+
+  /** Whether the agent acts by its own clock, so that its `act` turn only fetches the report. */
+  #onlyReports(agent: number): boolean {
+    return this.#thread.view.remoteSigns.sharedConnections[agent] > 0 || this.#isDevice(agent);
+  }
+
+  /** Whether the turn that fetches the report of agent `bit` waits only for the worker. */
+  #awaitsWorker(part: SectorOperation, bit: number): boolean {
+    const agent = part.firstAgent + bit;
+    const { mailboxes, view } = this.#thread;
+    const isFrozen = (view.routes.marks[agent] & FROZEN_MARKS) !== 0;
+    const isIdle = this.#cells.cellOf(agent)?.slot === 0 && !isFrozen;
+    const isQueued = isIdle && mailboxes.depth[agent] > 0 && this.#isPending(part, bit);
+    return isQueued && this.#onlyReports(agent);
   }
 
   /**
@@ -114,6 +140,8 @@ export class PendingActs {
       const cell = this.#cells.cellOf(part.firstAgent + bit);
       if (cell?.slot === part.slot && cell.reportExtraMs > 0)
         dueMs = Math.max(dueMs, cell.deadlineMs);
+      else if (this.#awaitsWorker(part, bit))
+        dueMs = Math.max(dueMs, this.endMs(part) + REPORTS_MS);
     }
     return dueMs;
   }

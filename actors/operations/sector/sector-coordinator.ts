@@ -133,7 +133,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#hedges = new HedgedRequests(parts, this);
     this.#gates = new OperationGates(thread);
     this.#abortedCalls = new AbortedCalls(thread, cells, hooks);
-    this.#heldActs = new PendingActs(thread, cells);
+    this.#heldActs = new PendingActs(thread, cells, (agent) => this.devices?.has(agent) === true);
     this.#outcomes = new OutcomeRecorder(thread, hooks);
   }
 
