@@ -7,6 +7,7 @@ status=0
 bench() { npm run --silent bench -- --runs 1 "$@"; }
 
 bench act-at-t-tells act-at-t-computes workload.heartbeats --runs 3 --without nact --without "bare loop" "$@" || status=1
+taskset -c 0 npm run --silent bench -- act-at-t-tells --runs 3 --without Erlang "$@" || status=1
 bench timer-heartbeats "$@" || status=1
 
 # Separate from the others, because PostgreSQL cannot start in the peers' user namespace.

@@ -18,7 +18,7 @@ export interface ActQuestion {
 export interface ActRound {
   /** From the call to T, ms. */
   readonly waitMs: number;
-  /** By agent: how long after T its `act` read the clock, ms. */
+  /** By agent that has acted: how long after T its `act` read the clock, ms. */
   readonly lateMs: number[];
 }
 
@@ -33,9 +33,10 @@ async function cascades(): Promise<ActRound[]> {
   const measured: ActRound[] = [];
   for (let round = 0; round < rounds; round++) {
     const calledMs = Date.now();
-    const { quorum, arrivalMs = Number.NaN } = await mesh.cascade({ payload: { round } });
-    assert.equal(quorum.decision, "PROCEED");
-    measured.push({ waitMs: arrivalMs - calledMs, lateMs: await reportsOf(mesh, round) });
+    const { ready, arrivalMs = Number.NaN } = await mesh.cascade({ payload: { round } });
+    const lateMs = await reportsOf(mesh, round);
+    assert.equal(lateMs.length, ready, `the agents that acted in round ${round}`);
+    measured.push({ waitMs: arrivalMs - calledMs, lateMs });
     await sleep(pauseMs);
   }
   return measured;
@@ -49,8 +50,9 @@ async function reportsOf(mesh: Mesh, round: number): Promise<number[]> {
       .slice(from, from + ASKS_AT_ONCE)
       .map((to) => mesh.ask(to, { report: round }));
     for (const answer of await Promise.all(asks)) {
-      const value = answer.state === 1 ? answer.value : undefined;
-      assert.ok(typeof value === "number", `an agent did not act in round ${round}`);
+      assert.ok(answer.state === 1, `an agent did not report round ${round}`);
+      const { value } = answer;
+      if (typeof value !== "number") continue;
       assert.ok(value >= 0, `an agent acted ${-value} ms before T`);
       lateMs.push(value);
     }

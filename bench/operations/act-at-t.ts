@@ -7,9 +7,9 @@ import type { ActQuestion, ActRound } from "./act-at-t-process.ts";
 /*
  *   start ─▶ cascade ─▶ each agent's `act` reads the clock ─▶ ask all for their readings ─▶ pause ─▶ cascade …
  *
- * The mesh runs in a fresh process, and chooses T. A run fails unless each cascade has its quorum, every agent acts,
- * and none acts before T. `first` is the first cascade, and `later` all others together. `wait` is the time from the
- * call to T. In Erlang, each process sets a timer for T.
+ * The mesh runs in a fresh process, and chooses T. A run fails if an agent acts before T, or if a result's `ready` is
+ * not the number that acted. `first` is the first cascade, and `later` all others together. `wait` is the time from the
+ * call to T. A median is of the agents that acted, and a share is of all agents. In Erlang, each process sets a timer for T.
  */
 const QUESTION: ActQuestion = {
   agent: "agent-act",
@@ -23,22 +23,27 @@ const TOLERANCE_MS = 50;
 async function measure(measured: Measured, question: ActQuestion): Promise<void> {
   const [first, ...later] = await askProcess<ActRound[]>("operations/act-at-t-process", question);
   const laterMs = later.flatMap(({ lateMs }) => lateMs);
+  const agents = question.sectors * AGENTS_PER_SECTOR;
+  measured("first.acted", (100 * first.lateMs.length) / agents);
   measured("first.median", median(first.lateMs));
-  measured("first.within50", punctualPercent(first.lateMs));
+  measured("first.within50", punctualPercent(first.lateMs, agents));
   measured("later.wait", median(later.map(({ waitMs }) => waitMs)));
+  measured("later.acted", (100 * laterMs.length) / (agents * later.length));
   measured("later.median", median(laterMs));
-  measured("later.within50", punctualPercent(laterMs));
+  measured("later.within50", punctualPercent(laterMs, agents * later.length));
 }
 
-function punctualPercent(lateMs: readonly number[]): number {
-  return (100 * lateMs.filter((ms) => ms <= TOLERANCE_MS).length) / lateMs.length;
+function punctualPercent(lateMs: readonly number[], agents: number): number {
+  return (100 * lateMs.filter((ms) => ms <= TOLERANCE_MS).length) / agents;
 }
 
 function metrics(firstMs: number, laterPercent: number): Bench["metrics"] {
   return {
+    "first.acted": { unit: "%", better: "more", goal: 100 },
     "first.median": { unit: "ms", better: "less", goal: firstMs },
     "first.within50": { unit: "%", better: "more" },
     "later.wait": { unit: "ms", better: "less" },
+    "later.acted": { unit: "%", better: "more", goal: 100 },
     "later.median": { unit: "ms", better: "less" },
     "later.within50": { unit: "%", better: "more", goal: laterPercent },
   };
