@@ -97,7 +97,7 @@ export const CONTROL_TRACED = 50;
 export const CONTROL_THREAD_ID = 47;
 /** The operating system's id of the thread, or 0; see `platform/core-waits.ts`. */
 export const CONTROL_SYSTEM_THREAD_ID = 51;
-/** Promises of `later` that have not settled; see `actors/turns/open-laters.ts`. */
+/** Promises of `later` that have not settled; see `actors/cell/open-laters.ts`. */
 export const CONTROL_OPEN_LATERS = 52;
 /** What main asks of the thread: a {@link Command}. */
 export const CONTROL_COMMAND = 64;

@@ -1,5 +1,5 @@
 import type { AgentCell } from "../actors/cell/cell.ts";
-import { ReportedConflict } from "../actors/turns/commit.ts";
+import { ReportedConflict } from "../actors/cell/commit.ts";
 import type { ConflictDetail } from "../api/actor/result.ts";
 import { ConflictError } from "../api/named/conflict-error.ts";
 import { FrameKind } from "../mailbox/frame.ts";

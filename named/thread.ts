@@ -1,5 +1,6 @@
 import type { CellTable } from "../actors/cell/cell-table.ts";
 import type { Checkpoints } from "../actors/cell/checkpoints.ts";
+import type { ConflictSink, Cycle, Hooks, SupervisorHooks } from "../actors/hooks.ts";
 import type { ActorLifecycle } from "../actors/lifecycle/actor-lifecycle.ts";
 import type { DeadLetterRouter } from "../actors/messaging/dead-letter-router.ts";
 import type { Inbox } from "../actors/messaging/inbox.ts";
@@ -11,7 +12,6 @@ import type { Outbox } from "../actors/sending/outbox.ts";
 import type { SharedPayloads } from "../actors/sending/shared-payloads.ts";
 import type { Spans } from "../actors/sending/spans.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
-import type { ConflictSink, Cycle, Hooks, SupervisorHooks } from "../actors/thread/hooks.ts";
 import type { TurnRunner } from "../actors/turns/turn-runner.ts";
 import type { GrowingCapabilityTable } from "../coordination/registry/capability.ts";
 import { backOffMs } from "../platform/back-off.ts";

@@ -1,6 +1,6 @@
 import type { AgentCell } from "../actors/cell/cell.ts";
-import { originIdAt } from "../actors/cell/envelope.ts";
-import type { PendingSend } from "../actors/turns/commit.ts";
+import type { PendingSend } from "../actors/cell/commit.ts";
+import { originIdAt } from "../actors/messaging/envelope.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Call } from "../api/named/call.ts";
 import type { RunningStep } from "../api/named/steps.ts";

@@ -1,4 +1,4 @@
-import { behaviorAt, RoleBehaviors } from "../actors/lifecycle/role-behaviors.ts";
+import { behaviorAt, RoleBehaviors } from "../actors/cell/role-behaviors.ts";
 import type { DelegationReply, DelegationRequest } from "../actors/messaging/agent-delegations.ts";
 import { ANY_AGENT, type Selector } from "../actors/operations/orchestrator/selection.ts";
 import type { Posts } from "../actors/sending/posts.ts";

@@ -1,4 +1,4 @@
-import { hasOpenLaters } from "../actors/turns/open-laters.ts";
+import { hasOpenLaters } from "../actors/cell/open-laters.ts";
 import { systemClock } from "../platform/clock.ts";
 import { realPause } from "../platform/scheduler.ts";
 import type { MainServices } from "./main-services.ts";

@@ -1,3 +1,4 @@
+import { resolve } from "../actors/cell/resolve.ts";
 import { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
 import { Incidents } from "../actors/inspection/incidents.ts";
 import { StatusReader } from "../actors/inspection/status.ts";
@@ -12,7 +13,6 @@ import { coordinatorOfName, isName } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { MainSink } from "../actors/thread/main-sink.ts";
 import { viewMemory } from "../actors/thread/memory.ts";
-import { resolve } from "../actors/thread/resolve.ts";
 import type { TellOptions } from "../api/actor/context.ts";
 import type { Clock } from "../api/actor/ports.ts";
 import { REJECTED, type Receipt } from "../api/actor/receipt.ts";

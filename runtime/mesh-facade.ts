@@ -1,7 +1,7 @@
 import { rowOfChildPath } from "../actors/cell/child-paths.ts";
+import { resolve, resolveRef } from "../actors/cell/resolve.ts";
 import { datedTrace } from "../actors/inspection/dated-traces.ts";
 import { addressIn, isName } from "../actors/thread/addresses.ts";
-import { resolve, resolveRef } from "../actors/thread/resolve.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../api/actor/errors.ts";
 import type { Log } from "../api/actor/ports.ts";

@@ -1,8 +1,8 @@
 import { availableParallelism } from "node:os";
+import { resolve } from "../actors/cell/resolve.ts";
 import { countFreeNamedRows } from "../actors/inspection/agent-counts.ts";
 import { withOpenCircuits } from "../actors/inspection/open-circuits.ts";
 import type { MeshPlan } from "../actors/thread/memory.ts";
-import { resolve } from "../actors/thread/resolve.ts";
 import { MeshError, MeshStoppedError } from "../api/actor/errors.ts";
 import type { Mesh, MeshEvents, MeshOptions, MeshStatus } from "../api/mesh/mesh-api.ts";
 import type { MeshServices } from "../api/mesh/mesh-services.ts";

@@ -1,9 +1,9 @@
 import type { AgentCell } from "../actors/cell/cell.ts";
 import type { CellTable } from "../actors/cell/cell-table.ts";
+import type { Hooks, Probes } from "../actors/hooks.ts";
 import type { ContextIntegrity } from "../actors/lifecycle/context-integrity.ts";
 import type { ArrivalPlanner } from "../actors/operations/sector/arrival-planner.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
-import type { Hooks, Probes } from "../actors/thread/hooks.ts";
 import type { TimerTarget } from "../actors/thread/timer-wheel.ts";
 import type { Probe, UntimedWait } from "../api/actor/behavior.ts";
 import { ACTIVE } from "../coordination/registry/agent-state.ts";

@@ -1,4 +1,4 @@
-import type { Probes } from "../actors/thread/hooks.ts";
+import type { Probes } from "../actors/hooks.ts";
 import type { TimerTarget } from "../actors/thread/timer-wheel.ts";
 import { MODES } from "../coordination/safeguards/operating-mode.ts";
 import type { HeartbeatsParts } from "./heartbeats.ts";

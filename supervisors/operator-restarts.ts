@@ -1,6 +1,6 @@
+import type { Hooks } from "../actors/hooks.ts";
 import type { ContextIntegrity } from "../actors/lifecycle/context-integrity.ts";
 import type { RestartRequest } from "../actors/thread/control-requests.ts";
-import type { Hooks } from "../actors/thread/hooks.ts";
 import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
 import { VACANT_SLOT } from "../coordination/registry/agent-state.ts";
 import { isNamedRow } from "../coordination/topology/topology.ts";

@@ -1,6 +1,6 @@
+import type { RoleHooks } from "../actors/hooks.ts";
 import type { ActorLifecycle } from "../actors/lifecycle/actor-lifecycle.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
-import type { RoleHooks } from "../actors/thread/hooks.ts";
 import { VACANT } from "../actors/thread/role-table.ts";
 import { OFFLINE } from "../coordination/registry/agent-state.ts";
 import { addressOf, clusterAddress } from "../coordination/topology/address.ts";

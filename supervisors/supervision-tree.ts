@@ -1,13 +1,13 @@
 import type { AgentCell } from "../actors/cell/cell.ts";
 import type { CellTable } from "../actors/cell/cell-table.ts";
 import type { Checkpoints } from "../actors/cell/checkpoints.ts";
+import type { DetectedFault, Hooks, SupervisorHooks } from "../actors/hooks.ts";
 import { printedMessage } from "../actors/inspection/printed.ts";
 import type { ActorLifecycle, EndReason } from "../actors/lifecycle/actor-lifecycle.ts";
 import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
 import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
-import type { DetectedFault, Hooks, SupervisorHooks } from "../actors/thread/hooks.ts";
 import { describeError, type ErrorDetails, summaryOf } from "../api/actor/error-details.ts";
 import type { SupervisionPolicy } from "../api/mesh/supervision.ts";
 import type { FailureClass } from "../api/services/failure-api.ts";

@@ -1,4 +1,4 @@
-import { hasOpenLaters } from "../actors/turns/open-laters.ts";
+import { hasOpenLaters } from "../actors/cell/open-laters.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../api/actor/errors.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
 import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";

@@ -1,7 +1,7 @@
+import { resolve } from "../actors/cell/resolve.ts";
+import { behaviorAt } from "../actors/cell/role-behaviors.ts";
 import { withOpenCircuits } from "../actors/inspection/open-circuits.ts";
-import { behaviorAt } from "../actors/lifecycle/role-behaviors.ts";
 import { coordinatorOfName } from "../actors/thread/addresses.ts";
-import { resolve } from "../actors/thread/resolve.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Log } from "../api/actor/ports.ts";

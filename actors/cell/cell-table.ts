@@ -1,5 +1,5 @@
-import { ChildIndex } from "../lifecycle/child-index.ts";
 import type { AgentCell } from "./cell.ts";
+import { ChildIndex } from "./child-index.ts";
 
 /** Indices [from, to). */
 export interface Range {

@@ -49,13 +49,13 @@ import {
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { seededRandom } from "../../platform/clock.ts";
-import type { TurnSends } from "../sending/turn-sends.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { CellRemote, type QueueTime } from "./cell-remote.ts";
 import { CellTimers } from "./cell-timers.ts";
 import { ChildContext } from "./child-context.ts";
 import { deadlineOf } from "./current-message.ts";
 import { stashRunning, unstashAll } from "./stashes.ts";
+import type { TurnSends } from "./turn-sends.ts";
 
 /** The least time for the request of a report on shared connections, however late its turn begins, ms. */
 const MIN_REPORT_MS = 500;

@@ -5,10 +5,10 @@ import { equalBytes } from "../../mailbox/copy.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { binaryHeadBytes, binaryIn, writeBinaryHead } from "../../mailbox/values/binary.ts";
+import type { Hooks } from "../hooks.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { SavedState } from "../thread/control-requests.ts";
-import type { Hooks } from "../thread/hooks.ts";
 import type { AgentCell } from "./cell.ts";
 
 /** A snapshot could not be saved. It fails one turn, and is no crash of the agent. */

@@ -4,7 +4,7 @@ import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { listAgents } from "../../coordination/topology/address.ts";
 import { clusterOf, type Topology } from "../../coordination/topology/topology.ts";
 import { roleNamesOf, rowsOfPart, rowsOfRoleIn } from "../../coordination/topology/tree.ts";
-import { RoleBehaviors } from "../lifecycle/role-behaviors.ts";
+import { RoleBehaviors } from "./role-behaviors.ts";
 
 /** Finds the agents of a tree by their role, for `ctx.find` and `ctx.delegate`. */
 export class RoleFinder {

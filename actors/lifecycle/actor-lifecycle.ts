@@ -30,19 +30,19 @@ import { EMPTY } from "../../mailbox/mailboxes.ts";
 import type { MessageEntry } from "../../mailbox/overflow-store.ts";
 import { AgentCell } from "../cell/cell.ts";
 import type { CellTable, Range } from "../cell/cell-table.ts";
-import type { ResourceSnapshots } from "../cell/resource-snapshots.ts";
+import { behaviorAt } from "../cell/role-behaviors.ts";
 import { RoleFinder } from "../cell/role-finder.ts";
+import type { Hooks, LifecycleHooks } from "../hooks.ts";
 import type { Inbox } from "../messaging/inbox.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks, LifecycleHooks } from "../thread/hooks.ts";
 import { type BehaviorSwap, type BehaviorSwapParts, noteActs } from "./behavior-swap.ts";
 import { CellTerminator, type Ending, type EndReason } from "./cell-terminator.ts";
 import { ChildSlots } from "./child-slots.ts";
 import type { ContextIntegrity } from "./context-integrity.ts";
 import type { DeathWatch } from "./death-watch.ts";
-import { behaviorAt } from "./role-behaviors.ts";
+import type { ResourceSnapshots } from "./resource-snapshots.ts";
 
 export type { EndReason };
 

@@ -5,10 +5,10 @@ import { FLAG_ACTS, type Registry } from "../../coordination/registry/registry.t
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { Checkpoints } from "../cell/checkpoints.ts";
+import { behaviorAt } from "../cell/role-behaviors.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { SavedState } from "../thread/control-requests.ts";
-import type { Hooks } from "../thread/hooks.ts";
-import { behaviorAt } from "./role-behaviors.ts";
 import type { StopHooks } from "./stop-hooks.ts";
 
 /** An agent as it was before its module was reloaded. */

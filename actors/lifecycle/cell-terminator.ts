@@ -2,10 +2,10 @@ import type { CleanupReason } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
+import { abandonLaters } from "../cell/open-laters.ts";
 import { unstashAll } from "../cell/stashes.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
-import { abandonLaters } from "../turns/open-laters.ts";
 import type { DeathWatch } from "./death-watch.ts";
 import type { StopHooks } from "./stop-hooks.ts";
 

@@ -1,6 +1,6 @@
 import type { AgentCell } from "../cell/cell.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 
 /**
  * Detects CONTEXT_CORRUPTION in this thread's agents. A context is hashed when its agent is first ready, and checked at

@@ -2,9 +2,9 @@ import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { Checkpoints } from "../cell/checkpoints.ts";
+import type { Hooks } from "../hooks.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 
 const NOT_SAVED = "what stopped() changed in the state is not saved";
 

@@ -7,11 +7,11 @@ import { firstNameAt } from "../../mailbox/origin-id.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
+import type { Hooks } from "../hooks.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { AbortRequest } from "../thread/control-requests.ts";
-import type { Hooks } from "../thread/hooks.ts";
 import type { DeadLetterRouter } from "./dead-letter-router.ts";
 
 /** An abort may overtake its ask, so it is remembered for at least this long, ms. */

@@ -2,9 +2,9 @@ import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
+import type { Hooks } from "../hooks.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 import type { Gateway } from "./gateway.ts";
 
 /** Receipts per frame; a commit may have several frames. */

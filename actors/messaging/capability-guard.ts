@@ -20,10 +20,10 @@ import {
 import { isForged } from "../../platform/trust/lanes/token-checks.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
+import type { Hooks } from "../hooks.ts";
 import { AbuseCounter } from "../sending/abuse-counter.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 import type { PayloadReader } from "./payload-reader.ts";
 
 const NOTHING: readonly string[] = Object.freeze([]);

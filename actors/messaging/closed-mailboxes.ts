@@ -6,11 +6,11 @@ import { bytesOfFirstName, firstNameAt } from "../../mailbox/origin-id.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { bytesOfSends } from "../../mailbox/sent-digests.ts";
+import type { Hooks } from "../hooks.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { MailboxOverflow } from "../sending/mailbox-overflow.ts";
 import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
 import type { DeadLetterRouter } from "./dead-letter-router.ts";
 

@@ -7,6 +7,7 @@ import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
 import { toDateMs } from "../../platform/dates.ts";
 import type { CellTable } from "../cell/cell-table.ts";
+import type { DeadLetterSink, Hooks } from "../hooks.ts";
 import {
   ABANDONED_LETTER,
   DeadLetterCode,
@@ -14,7 +15,6 @@ import {
   STORED_LETTER,
 } from "../sending/dead-letter-code.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { DeadLetterSink, Hooks } from "../thread/hooks.ts";
 import { GATEWAY_IDS } from "./gateway.ts";
 import type { ReplyRouter, ReplyRouterParts } from "./reply-router.ts";
 

@@ -1,8 +1,8 @@
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { grownTo } from "../../coordination/primitives/columns.ts";
+import type { AskTable } from "../hooks.ts";
 import { IDS_AN_EPOCH, idRange } from "../thread/epoch-ids.ts";
-import type { AskTable } from "../thread/hooks.ts";
 import type { TimerId, TimerTarget, TimerWheel } from "../thread/timer-wheel.ts";
 
 /** Maximum open asks of one thread. An ask's id includes its slot. */

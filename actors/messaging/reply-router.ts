@@ -5,12 +5,12 @@ import { answerPriority, FrameFlag, frameFlags, frameTrinary } from "../../mailb
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
+import type { Hooks, JournalHooks } from "../hooks.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { Spans } from "../sending/spans.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { extendedDeadline } from "../thread/debugger-pauses.ts";
-import type { Hooks, JournalHooks } from "../thread/hooks.ts";
 import { failureError } from "./failure-text.ts";
 import { GATEWAY_IDS } from "./gateway.ts";
 import type { PayloadReader } from "./payload-reader.ts";

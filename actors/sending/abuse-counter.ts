@@ -1,7 +1,7 @@
 import type { FailureClass } from "../../api/services/failure-api.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 
 /** Refusals of one sender within the window that make one anomaly: an honest agent may try a bad token a few times. */
 const REFUSALS_AN_ANOMALY = 10;

@@ -1,6 +1,6 @@
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
+import type { TurnSends } from "../cell/turn-sends.ts";
 import { MAX_WAITING, MAX_WAITING_BYTES, type WaitingSend } from "./send-backlog.ts";
-import type { TurnSends } from "./turn-sends.ts";
 
 /** What is deferred for one mailbox: messages, and the bytes of their frames. */
 export interface DeferredLoad {

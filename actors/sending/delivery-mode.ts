@@ -5,12 +5,12 @@ import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import type { Header } from "../../mailbox/header.ts";
 import type { AgentCell } from "../cell/cell.ts";
+import type { TurnSends } from "../cell/turn-sends.ts";
+import type { Hooks, JournalHooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks, JournalHooks } from "../thread/hooks.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 import type { SendDeduplicator } from "./send-deduplicator.ts";
 import { checkTellOptions } from "./send-options.ts";
-import type { TurnSends } from "./turn-sends.ts";
 
 /** Carries a message's delivery mode, durable or volatile, from its send options through to its receipt. */
 export class DeliveryMode {

@@ -9,8 +9,8 @@ import { bytesOfFirstName, type OriginId } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { bytesOfSends } from "../../mailbox/sent-digests.ts";
 import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 
 /** By kind of frame: what errors and warnings call its value. */
 const ROOTS: string[] = new Array(MAX_FRAME_KIND + 1).fill("message");

@@ -11,8 +11,8 @@ import { FrameKind } from "../../mailbox/frame.ts";
 import { Count } from "../../mailbox/layout.ts";
 import { boundsAcrossNodes, type MailboxBounds } from "../../mailbox/overflow.ts";
 import type { CellTable } from "../cell/cell-table.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 import { AbuseCounter } from "./abuse-counter.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
 

@@ -1,7 +1,7 @@
 import { answerPriority, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { copyHeader, emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 import { NO_NAME } from "./call-targets.ts";
 import type { FrameRouter } from "./frame-router.ts";
 import { PackedResponses } from "./packed-responses.ts";

@@ -2,7 +2,7 @@ import type { WaitingReceipt } from "../../api/actor/receipt.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
 import type { Header } from "../../mailbox/header.ts";
 import type { AgentCell } from "../cell/cell.ts";
-import type { TurnSends } from "./turn-sends.ts";
+import type { TurnSends } from "../cell/turn-sends.ts";
 import type { Replaced, WriteAheadState } from "./write-ahead.ts";
 
 /** Limit on a thread's waiting messages; beyond it a send is rejected immediately. */

@@ -18,9 +18,9 @@ import {
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { MemoryJournal } from "../../test/support/memory-journal.ts";
 import { planThreads } from "../../test/support/two-threads.ts";
+import { Commit, DURABLE_CALL } from "../cell/commit.ts";
 import { journalBytes, journalControl, journalRing } from "../thread/journal-memory.ts";
 import { type JournalPlan, viewMemory } from "../thread/memory.ts";
-import { Commit, DURABLE_CALL } from "../turns/commit.ts";
 import { SendDeduplicator } from "./send-deduplicator.ts";
 
 const TOPOLOGY = { sectors: 2, clustersPerSector: 2, agentsPerCluster: 2, spawnCapacity: 0 };

@@ -10,9 +10,9 @@ import { FULL } from "../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { AgentCell } from "../cell/cell.ts";
+import type { TurnSends } from "../cell/turn-sends.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
-import type { TurnSends } from "./turn-sends.ts";
 
 /** Bytes of the digest that are kept, so that it fits in a double. */
 const DIGEST_BYTES = 6;

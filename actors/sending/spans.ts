@@ -17,8 +17,8 @@ import {
   type Telemetry,
 } from "../../platform/logging/telemetry.ts";
 import type { AgentCell } from "../cell/cell.ts";
+import { TurnEnd } from "../cell/turn-end.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { TurnEnd } from "../turns/turn-end.ts";
 import type { SharedPayloads } from "./shared-payloads.ts";
 
 /** The flag of a message that was sent in a span, shifted to its position in a frame's type word. */

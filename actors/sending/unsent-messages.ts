@@ -4,9 +4,10 @@ import { FrameKind, ttlPausesWhenFrozen } from "../../mailbox/frame.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import type { AgentCell } from "../cell/cell.ts";
+import type { TurnSends } from "../cell/turn-sends.ts";
+import type { Hooks } from "../hooks.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 import type { TimerId, TimerTarget } from "../thread/timer-wheel.ts";
 import { NO_NAME } from "./call-targets.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
@@ -20,7 +21,6 @@ import type { Posts } from "./posts.ts";
 import type { PreparedMessage } from "./prepared-message.ts";
 import type { RetryOutcome, SendBacklog, WaitingSend } from "./send-backlog.ts";
 import { traceSend } from "./send-trace.ts";
-import type { TurnSends } from "./turn-sends.ts";
 import type { WriteAhead } from "./write-ahead.ts";
 
 /** A backlog of up to this many queues is retried in every cycle. */

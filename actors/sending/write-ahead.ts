@@ -1,7 +1,7 @@
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import type { MessageName } from "../../mailbox/journal-entry.ts";
+import type { JournalHooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { JournalHooks } from "../thread/hooks.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 
 /**

@@ -1,5 +1,5 @@
 import type { AgentCell } from "../cell/cell.ts";
-import { TurnEnd } from "./turn-end.ts";
+import { TurnEnd } from "../cell/turn-end.ts";
 
 /** True for what can be awaited. */
 export function isThenable(value: unknown): value is PromiseLike<unknown> {

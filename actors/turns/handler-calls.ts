@@ -12,6 +12,7 @@ import {
 } from "../../mailbox/layout.ts";
 import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
 import { type AgentCell, hasTurnFields } from "../cell/cell.ts";
+import type { Hooks } from "../hooks.ts";
 import { withoutWatchId } from "../lifecycle/death-watch.ts";
 import type { CapabilityGuard } from "../messaging/capability-guard.ts";
 import type { DeadLetterRouter } from "../messaging/dead-letter-router.ts";
@@ -20,7 +21,6 @@ import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { Spans } from "../sending/spans.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 import { isThenable } from "./awaiting-turns.ts";
 import { isRevoked, NO_BAR, PROBE, skipReason } from "./turn-guards.ts";
 import { UNMEASURED } from "./turn-outcomes.ts";

@@ -6,11 +6,11 @@ import { asResult, isConflict, type Result } from "../../api/actor/result.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import { Count } from "../../mailbox/layout.ts";
 import type { AgentCell, OwedAnswer } from "../cell/cell.ts";
+import { countLater } from "../cell/open-laters.ts";
+import type { Hooks } from "../hooks.ts";
 import { failureText, MAX_REASON } from "../messaging/failure-text.ts";
 import type { Asker, ReplyRouter } from "../messaging/reply-router.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
-import { countLater } from "./open-laters.ts";
 
 /** The collaborators of {@link LaterAnswers}. */
 export interface LaterAnswersParts {

@@ -1,5 +1,5 @@
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 
 /** A turn that is expected to take longer than this lets the disk catch up first, ms. */
 const WAITS_FROM_MS = 16;

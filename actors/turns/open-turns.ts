@@ -1,10 +1,10 @@
 import { CONTROL_CURRENT, CONTROL_CYCLES } from "../../mailbox/layout.ts";
 import type { AgentCell } from "../cell/cell.ts";
+import { Commit } from "../cell/commit.ts";
+import { DeferredEnd } from "../cell/turn-end.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 import { AwaitingTurns, isThenable } from "./awaiting-turns.ts";
-import { Commit } from "./commit.ts";
-import { DeferredEnd } from "./turn-end.ts";
 import type { TurnOutcomes } from "./turn-outcomes.ts";
 import type { TurnTimes } from "./turn-times.ts";
 

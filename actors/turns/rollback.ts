@@ -5,12 +5,12 @@ import { FrameKind } from "../../mailbox/frame.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { Checkpoints } from "../cell/checkpoints.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ActorLifecycle } from "../lifecycle/actor-lifecycle.ts";
 import type { BehaviorSwap } from "../lifecycle/behavior-swap.ts";
 import type { ReplyRouter } from "../messaging/reply-router.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 
 /** The collaborators of {@link Rollback}. */
 export interface RollbackParts {

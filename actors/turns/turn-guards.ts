@@ -7,9 +7,9 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { toDateMs } from "../../platform/dates.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import { deadlineOf } from "../cell/current-message.ts";
+import type { Hooks } from "../hooks.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 
 /** The flag of a liveness probe, shifted to its position in a frame's type word. */
 export const PROBE: number = FrameFlag.PROBE << 16;

@@ -1,9 +1,9 @@
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_CURRENT_SLOT, SLOT_DEATHS, SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { Hooks } from "../hooks.ts";
 import type { DeadLetterRouter } from "../messaging/dead-letter-router.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 
 /** How long a successor waits for the message to be sent again, ms. */
 const WATCH_MS = 60_000;

@@ -1,5 +1,5 @@
+import type { PendingSend } from "../../actors/cell/commit.ts";
 import type { AnswerHold, AnswerHolds } from "../../actors/sending/posts.ts";
-import type { PendingSend } from "../../actors/turns/commit.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import type { NamedThread } from "../thread.ts";

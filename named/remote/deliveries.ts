@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { deadlineOf } from "../../actors/cell/current-message.ts";
-import { originIdAt } from "../../actors/cell/envelope.ts";
+import { originIdAt } from "../../actors/messaging/envelope.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";

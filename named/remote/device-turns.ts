@@ -1,8 +1,8 @@
 import type { AgentCell } from "../../actors/cell/cell.ts";
+import { ReportedConflict } from "../../actors/cell/commit.ts";
+import { TurnEnd } from "../../actors/cell/turn-end.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
-import { ReportedConflict } from "../../actors/turns/commit.ts";
-import { TurnEnd } from "../../actors/turns/turn-end.ts";
 import { UncertainRefusal } from "../../actors/turns/uncertain-refusal.ts";
 import { deadlineError, UnknownActorError } from "../../api/actor/errors.ts";
 import { RefusalError, refuse } from "../../api/actor/refusal.ts";

@@ -1,7 +1,7 @@
 import type { AgentCell } from "../../actors/cell/cell.ts";
 import { deadlineOf } from "../../actors/cell/current-message.ts";
+import { TurnEnd } from "../../actors/cell/turn-end.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
-import { TurnEnd } from "../../actors/turns/turn-end.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { isRefusal, RefusalError } from "../../api/actor/refusal.ts";

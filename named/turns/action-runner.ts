@@ -1,7 +1,7 @@
 import type { AgentCell } from "../../actors/cell/cell.ts";
+import { Postponed } from "../../actors/cell/commit.ts";
+import type { TurnEnd } from "../../actors/cell/turn-end.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
-import { Postponed } from "../../actors/turns/commit.ts";
-import type { TurnEnd } from "../../actors/turns/turn-end.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal, refuse } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";

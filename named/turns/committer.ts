@@ -1,6 +1,6 @@
 import type { AgentCell } from "../../actors/cell/cell.ts";
+import { Commit, type PendingSend, type SnapshotListener } from "../../actors/cell/commit.ts";
 import { hashOf } from "../../actors/thread/names.ts";
-import { Commit, type PendingSend, type SnapshotListener } from "../../actors/turns/commit.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Activation } from "../activation.ts";

@@ -1,7 +1,7 @@
 import { namedLog } from "../../actors/cell/cell.ts";
+import { DURABLE_CALL, type PendingSend } from "../../actors/cell/commit.ts";
 import { DEFAULT_PRIORITY } from "../../actors/sending/fast-sender.ts";
 import { checkTellOptions } from "../../actors/sending/send-options.ts";
-import { DURABLE_CALL, type PendingSend } from "../../actors/turns/commit.ts";
 import type { AskOptions, Envelope, TellOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
 import type { AgentClock, Log, Random } from "../../api/actor/ports.ts";

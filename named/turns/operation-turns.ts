@@ -1,7 +1,7 @@
 import type { AgentCell } from "../../actors/cell/cell.ts";
+import { DeferredEnd } from "../../actors/cell/turn-end.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
-import { DeferredEnd } from "../../actors/turns/turn-end.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { actionOf, agentOf, type Call } from "../../api/named/call.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";

@@ -1,4 +1,4 @@
-import { Postponed } from "../../actors/turns/commit.ts";
+import { Postponed } from "../../actors/cell/commit.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { ready } from "../../api/actor/result.ts";
 import { actionOf, argumentsOf, type Call, isWake } from "../../api/named/call.ts";

@@ -1,5 +1,5 @@
-import type { Commit, Postponed } from "../../actors/turns/commit.ts";
-import type { DeferredEnd, TurnEnd } from "../../actors/turns/turn-end.ts";
+import type { Commit, Postponed } from "../../actors/cell/commit.ts";
+import type { DeferredEnd, TurnEnd } from "../../actors/cell/turn-end.ts";
 import type { RefusalError } from "../../api/actor/refusal.ts";
 import type { Result } from "../../api/actor/result.ts";
 import type { Call } from "../../api/named/call.ts";

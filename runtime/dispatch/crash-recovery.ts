@@ -1,6 +1,6 @@
+import { abandonPredecessorLaters } from "../../actors/cell/open-laters.ts";
 import { DeadLetterCode } from "../../actors/sending/dead-letter-code.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
-import { abandonPredecessorLaters } from "../../actors/turns/open-laters.ts";
 import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/registry/agent-state.ts";
 import { FLAG_LOST, rowsInUse } from "../../coordination/registry/registry.ts";
 import { FrameFlag, FrameKind, frameFlags } from "../../mailbox/frame.ts";

@@ -1,7 +1,7 @@
+import type { Cycle } from "../../actors/hooks.ts";
 import { acknowledge } from "../../actors/messaging/ack-batcher.ts";
 import { framesPerCommit } from "../../actors/thread/commit-size.ts";
 import type { ThreadPorts } from "../../actors/thread/context.ts";
-import type { Cycle } from "../../actors/thread/hooks.ts";
 import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
 import { FrameKind, frameFault } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";

@@ -1,9 +1,9 @@
+import { RoleBehaviors } from "../../actors/cell/role-behaviors.ts";
 import {
   type BehaviorCatalog,
   behaviorKey,
   type Origin,
-} from "../../actors/cell/resource-snapshots.ts";
-import { RoleBehaviors } from "../../actors/lifecycle/role-behaviors.ts";
+} from "../../actors/lifecycle/resource-snapshots.ts";
 import { type Behavior, checkOnFailure } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";

@@ -6,7 +6,7 @@
 
 import { realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { RoleBehaviors } from "../../actors/lifecycle/role-behaviors.ts";
+import { RoleBehaviors } from "../../actors/cell/role-behaviors.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { attempt } from "../../coordination/primitives/values.ts";

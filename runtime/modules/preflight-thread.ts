@@ -1,6 +1,6 @@
 /** The thread on which a module is loaded first, so that its side effects reach no other thread. */
 import { parentPort, workerData } from "node:worker_threads";
-import { RoleBehaviors } from "../../actors/lifecycle/role-behaviors.ts";
+import { RoleBehaviors } from "../../actors/cell/role-behaviors.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { describeError } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";

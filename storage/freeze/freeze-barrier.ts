@@ -1,7 +1,7 @@
-import type { ResourceSnapshots } from "../../actors/cell/resource-snapshots.ts";
+import type { FreezeGate, Hooks } from "../../actors/hooks.ts";
+import type { ResourceSnapshots } from "../../actors/lifecycle/resource-snapshots.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { FreezeGate, Hooks } from "../../actors/thread/hooks.ts";
 import { ttlPausesWhenFrozen } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {

@@ -1,8 +1,8 @@
+import type { Hooks } from "../../actors/hooks.ts";
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
 import { addressIn, isName } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { Hooks } from "../../actors/thread/hooks.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { type Cut, checkCut, type LiveCut } from "../../api/mesh/cut.ts";
 import type { MeshStatus } from "../../api/mesh/mesh-api.ts";

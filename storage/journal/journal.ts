@@ -2,7 +2,7 @@ import { createHash, randomInt } from "node:crypto";
 import { closeSync, existsSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import { Worker } from "node:worker_threads";
-import { behaviorAt } from "../../actors/lifecycle/role-behaviors.ts";
+import { behaviorAt } from "../../actors/cell/role-behaviors.ts";
 import { DiskTimes } from "../../actors/thread/disk-times.ts";
 import { diskError, unsavedError } from "../../actors/thread/journal-error.ts";
 import {

@@ -31,7 +31,7 @@ import { NameMap } from "./name-map.ts";
 /** A durable message that a lost mesh had accepted and not finished. */
 export interface UnfinishedMessage extends CutMessage {
   readonly value: unknown;
-  /** Digests of the durable sends of its turn, if the turn was open: see `actors/sending/turn-sends.ts`. */
+  /** Digests of the durable sends of its turn, if the turn was open: see `actors/cell/turn-sends.ts`. */
   readonly sent: readonly number[];
 }
 

@@ -1,8 +1,9 @@
 import type { Checkpoints } from "../../actors/cell/checkpoints.ts";
+import { OriginWaits } from "../../actors/cell/origin-waits.ts";
+import type { Hooks, JournalHooks } from "../../actors/hooks.ts";
 import type { SendDeduplicator } from "../../actors/sending/send-deduplicator.ts";
 import { WriteAhead } from "../../actors/sending/write-ahead.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { Hooks, JournalHooks } from "../../actors/thread/hooks.ts";
 import { diskError } from "../../actors/thread/journal-error.ts";
 import {
   journalControl,
@@ -17,7 +18,6 @@ import {
   releaseRetryLock,
   tryRetryLock,
 } from "../../actors/thread/retry-lock.ts";
-import { OriginWaits } from "../../actors/turns/origin-waits.ts";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import { type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
 import { copyBytes, type WordMemory } from "../../mailbox/copy.ts";

@@ -1,9 +1,9 @@
+import type { ConflictSink } from "../../actors/hooks.ts";
 import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import type { SectorCoordinator } from "../../actors/operations/sector/sector-coordinator.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
 import type { SharedPayloads } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { ConflictSink } from "../../actors/thread/hooks.ts";
 import { causationIdOf } from "../../actors/thread/message-id.ts";
 import type { ConflictDetail } from "../../api/actor/result.ts";
 import { FrameKind } from "../../mailbox/frame.ts";

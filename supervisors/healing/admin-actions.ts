@@ -1,8 +1,8 @@
+import { resolve } from "../../actors/cell/resolve.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import { REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import type { InspectReply } from "../../actors/thread/control-requests.ts";
-import { resolve } from "../../actors/thread/resolve.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Inspection } from "../../api/mesh/mesh-api.ts";
 import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";

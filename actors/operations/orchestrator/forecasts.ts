@@ -22,7 +22,7 @@ import {
 } from "../../../coordination/registry/registry.ts";
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
-import { behaviorAt } from "../../lifecycle/role-behaviors.ts";
+import { behaviorAt } from "../../cell/role-behaviors.ts";
 import { diskTimesOf } from "../../thread/disk-times.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import { contentionOf, workerTimeMs } from "../../thread/worker-time.ts";

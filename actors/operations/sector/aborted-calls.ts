@@ -1,8 +1,8 @@
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import type { CellTable } from "../../cell/cell-table.ts";
+import type { Hooks } from "../../hooks.ts";
 import { abortTurn } from "../../messaging/aborts.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import type { Hooks } from "../../thread/hooks.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** Gives the abort of an `all` without a T the effect that the abort of a single call has at its named agent. */

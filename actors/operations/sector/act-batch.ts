@@ -1,7 +1,7 @@
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import type { AgentCell } from "../../cell/cell.ts";
+import type { Hooks } from "../../hooks.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import type { Hooks } from "../../thread/hooks.ts";
 import { NOT_DEFERRED, type TurnRunner } from "../../turns/turn-runner.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 

@@ -23,10 +23,10 @@ import {
   ROW_RELEASE_ERROR,
 } from "../../../mailbox/operation-frame.ts";
 import type { CellTable } from "../../cell/cell-table.ts";
+import type { TurnTimings } from "../../hooks.ts";
 import type { PayloadReader } from "../../messaging/payload-reader.ts";
 import type { SharedPayloads } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import type { TurnTimings } from "../../thread/hooks.ts";
 import { longestStallMs } from "../../thread/stalls.ts";
 import { slowdownOf, unmeasuredWorkMs } from "../../thread/worker-time.ts";
 import type { TurnRunner } from "../../turns/turn-runner.ts";

@@ -7,8 +7,8 @@ import {
   type OperationMark,
 } from "../../../coordination/registry/operation-mark.ts";
 import { OperationFlag, ROW_ACT_ERROR } from "../../../mailbox/operation-frame.ts";
+import type { Hooks } from "../../hooks.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import type { Hooks } from "../../thread/hooks.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** Records agents' outcomes in an operation everywhere they are needed: the report, the journal and the registry. */

@@ -21,12 +21,12 @@ import {
   ROW_READY_ERROR,
 } from "../../../mailbox/operation-frame.ts";
 import { WorkClass } from "../../../mailbox/run-queue.ts";
+import type { Hooks, OperationTurns, Probes } from "../../hooks.ts";
 import type { Outbox } from "../../sending/outbox.ts";
 import type { SendDeduplicator } from "../../sending/send-deduplicator.ts";
 import { HashMismatchError, type SharedPayloads } from "../../sending/shared-payloads.ts";
 import { isTraced } from "../../sending/spans.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import type { Hooks, OperationTurns, Probes } from "../../thread/hooks.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { TurnRunner } from "../../turns/turn-runner.ts";
 import { AbortedCalls } from "./aborted-calls.ts";

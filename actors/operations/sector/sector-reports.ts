@@ -15,9 +15,9 @@ import {
   ROW_FLOATS,
   ROW_READY_ERROR,
 } from "../../../mailbox/operation-frame.ts";
+import type { Hooks } from "../../hooks.ts";
 import type { Outbox } from "../../sending/outbox.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import type { Hooks } from "../../thread/hooks.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 import { PROGRESS_MAPS } from "./sector-progress.ts";
 

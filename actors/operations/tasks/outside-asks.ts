@@ -10,9 +10,9 @@ import { defined } from "../../../coordination/primitives/values.ts";
 import { tagOf } from "../../../coordination/registry/child-ref.ts";
 import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
+import { resolve } from "../../cell/resolve.ts";
 import type { AskSender } from "../../messaging/ask-sender.ts";
 import { addressIn } from "../../thread/addresses.ts";
-import { resolve } from "../../thread/resolve.ts";
 import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
 
 /** Default sample size. */

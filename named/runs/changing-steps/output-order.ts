@@ -1,5 +1,5 @@
 /** Sorts the one-way calls and events of overlapping steps, which a replay makes in another order. */
-import type { PendingSend } from "../../../actors/turns/commit.ts";
+import type { PendingSend } from "../../../actors/cell/commit.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import type { EventNotice } from "../../events/notices.ts";
 import { type ChangedRun, fingerprintOf, type StoredChange, storedSend } from "./stored-changes.ts";

@@ -4,8 +4,8 @@
  * again, but that may then fail.
  */
 
+import type { PendingSend } from "../../../actors/cell/commit.ts";
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
-import type { PendingSend } from "../../../actors/turns/commit.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { agentOf, type Call } from "../../../api/named/call.ts";
 import type { KindContext } from "../../../api/named/kind-context.ts";

@@ -2,7 +2,7 @@
  * Reads and answers calls that wait in a busy agent's mailbox, for the calls that act before their turn
  * (`early-calls.ts`).
  */
-import { originIdIn } from "../../../actors/cell/envelope.ts";
+import { originIdIn } from "../../../actors/messaging/envelope.ts";
 import { ready } from "../../../api/actor/result.ts";
 import { actionOf, type Call, isCall } from "../../../api/named/call.ts";
 import { FrameKind, frameKind } from "../../../mailbox/frame.ts";

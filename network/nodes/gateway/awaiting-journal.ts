@@ -1,5 +1,5 @@
+import type { JournalHooks } from "../../../actors/hooks.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
-import type { JournalHooks } from "../../../actors/thread/hooks.ts";
 import { journalRing } from "../../../actors/thread/journal-memory.ts";
 import type { JournalPlan } from "../../../actors/thread/memory.ts";
 import type { Ring } from "../../../mailbox/ring.ts";

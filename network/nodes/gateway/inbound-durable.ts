@@ -1,6 +1,6 @@
+import type { Hooks, JournalHooks } from "../../../actors/hooks.ts";
 import { FrameRouter } from "../../../actors/sending/frame-router.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
-import type { Hooks, JournalHooks } from "../../../actors/thread/hooks.ts";
 import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
 import { FrameFlag, FrameKind } from "../../../mailbox/frame.ts";

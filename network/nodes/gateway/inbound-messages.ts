@@ -1,9 +1,9 @@
+import type { Hooks } from "../../../actors/hooks.ts";
 import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-router.ts";
 import { DeadLetterCode } from "../../../actors/sending/dead-letter-code.ts";
 import { FrameRouter } from "../../../actors/sending/frame-router.ts";
 import type { Outbox } from "../../../actors/sending/outbox.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
-import type { Hooks } from "../../../actors/thread/hooks.ts";
 import { getOrCreate, setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../../mailbox/frame.ts";

@@ -1,3 +1,4 @@
+import type { JournalHooks } from "../../../actors/hooks.ts";
 import {
   type Gather,
   type GatherPlan,
@@ -8,7 +9,6 @@ import { laterClasses } from "../../../actors/operations/orchestrator/operation-
 import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import type { OperationFacts } from "../../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
-import type { JournalHooks } from "../../../actors/thread/hooks.ts";
 import { GateState, type OperationTimes } from "../../../actors/thread/wave-gate.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";

@@ -1,5 +1,5 @@
+import type { Hooks } from "../../../actors/hooks.ts";
 import { FrameRouter } from "../../../actors/sending/frame-router.ts";
-import type { Hooks } from "../../../actors/thread/hooks.ts";
 import { FrameFlag, frameFlags } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { emptyHeader, type Header, readHeader } from "../../../mailbox/header.ts";

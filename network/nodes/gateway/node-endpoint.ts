@@ -1,3 +1,4 @@
+import type { Hooks } from "../../../actors/hooks.ts";
 import type { ControlSender } from "../../../actors/messaging/control-sender.ts";
 import type { JournaledOperation } from "../../../actors/operations/orchestrator/operation-journal.ts";
 import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
@@ -5,7 +6,6 @@ import type { ConfirmReplay } from "../../../actors/sending/write-ahead.ts";
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { SavedState } from "../../../actors/thread/control-requests.ts";
-import type { Hooks } from "../../../actors/thread/hooks.ts";
 import type { Cut, CutDeadLetter, CutMessage } from "../../../api/mesh/cut.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { sectorOf, type Topology } from "../../../coordination/topology/topology.ts";

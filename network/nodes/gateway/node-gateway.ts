@@ -1,8 +1,8 @@
+import type { Hooks } from "../../../actors/hooks.ts";
 import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-router.ts";
 import type { Gateway } from "../../../actors/messaging/gateway.ts";
 import { DeadLetterCode } from "../../../actors/sending/dead-letter-code.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
-import type { Hooks } from "../../../actors/thread/hooks.ts";
 import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { isCall } from "../../../api/named/call.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";

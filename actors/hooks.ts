@@ -3,22 +3,22 @@
  * after it, it reaches through {@link Hooks}. Each interface has one implementing class, so that calls stay monomorphic.
  */
 
-import type { OperationEnvelope } from "../../api/actor/context.ts";
-import type { Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
-import type { ConflictDetail, Result } from "../../api/actor/result.ts";
-import type { FailureClass } from "../../api/services/failure-api.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import type { WordMemory } from "../../mailbox/copy.ts";
-import type { Header } from "../../mailbox/header.ts";
-import type { DeadMark, MessageName } from "../../mailbox/journal-entry.ts";
-import type { InLane } from "../../mailbox/lanes.ts";
-import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { PayloadCodec } from "../../mailbox/values/payload.ts";
-import type { AgentCell, CellHost } from "../cell/cell.ts";
-import type { Gateway } from "../messaging/gateway.ts";
-import type { NamedRouter } from "../messaging/named-router.ts";
-import type { WriteAhead } from "../sending/write-ahead.ts";
-import type { OriginWaits } from "../turns/origin-waits.ts";
+import type { OperationEnvelope } from "../api/actor/context.ts";
+import type { Receipt, WaitingReceipt } from "../api/actor/receipt.ts";
+import type { ConflictDetail, Result } from "../api/actor/result.ts";
+import type { FailureClass } from "../api/services/failure-api.ts";
+import type { Incident } from "../api/services/incident-api.ts";
+import type { WordMemory } from "../mailbox/copy.ts";
+import type { Header } from "../mailbox/header.ts";
+import type { DeadMark, MessageName } from "../mailbox/journal-entry.ts";
+import type { InLane } from "../mailbox/lanes.ts";
+import type { FrameMemory } from "../mailbox/ring.ts";
+import type { PayloadCodec } from "../mailbox/values/payload.ts";
+import type { AgentCell, CellHost } from "./cell/cell.ts";
+import type { OriginWaits } from "./cell/origin-waits.ts";
+import type { Gateway } from "./messaging/gateway.ts";
+import type { NamedRouter } from "./messaging/named-router.ts";
+import type { WriteAhead } from "./sending/write-ahead.ts";
 
 /**
  * A thread's hooks. Each is bound once, after all parts are built, so a part must not read them in its constructor. A

@@ -3,9 +3,9 @@
  * their loss is logged. Each thread's total is in shared memory, where main and the thread's successor read it.
  */
 import { CONTROL_OPEN_LATERS } from "../../mailbox/layout.ts";
-import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ThreadView } from "../thread/memory.ts";
+import type { AgentCell } from "./cell.ts";
 
 const LOST = "their results are lost, and their messages are not redelivered";
 

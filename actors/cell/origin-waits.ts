@@ -5,8 +5,8 @@
 import { FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { JournalHooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { JournalHooks } from "../thread/hooks.ts";
 import { isOutside } from "../thread/message-id.ts";
 
 /** Delay before the journal's ring is tried again, ms. */

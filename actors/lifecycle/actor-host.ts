@@ -12,20 +12,20 @@ import type { Receipt } from "../../api/actor/receipt.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
 import { tagOf } from "../../coordination/registry/child-ref.ts";
-import type { ActorLifecycle } from "../lifecycle/actor-lifecycle.ts";
-import type { DeathWatch } from "../lifecycle/death-watch.ts";
+import type { AgentCell, CellHost } from "../cell/cell.ts";
+import { resolve, resolveRef } from "../cell/resolve.ts";
+import type { Hooks } from "../hooks.ts";
 import { delegateFor } from "../messaging/agent-delegations.ts";
 import { AgentEvents } from "../messaging/agent-events.ts";
 import type { AskSender } from "../messaging/ask-sender.ts";
 import { bytesOfToken, type CapabilityGuard, isEnclosing } from "../messaging/capability-guard.ts";
+import { SlotEnvelope } from "../messaging/envelope.ts";
 import type { ReplyRouter } from "../messaging/reply-router.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
-import { resolve, resolveRef } from "../thread/resolve.ts";
-import type { AgentCell, CellHost } from "./cell.ts";
-import { SlotEnvelope } from "./envelope.ts";
+import type { ActorLifecycle } from "./actor-lifecycle.ts";
+import type { DeathWatch } from "./death-watch.ts";
 
 const LAST_TELL =
   "a message from stopped() was not delivered, because the mesh is stopping. Send it with { durable: true } to have " +

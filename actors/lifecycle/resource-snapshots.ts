@@ -14,12 +14,12 @@ import { FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_UNKEPT, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
-import type { DeathWatch } from "../lifecycle/death-watch.ts";
+import type { AgentCell } from "../cell/cell.ts";
+import type { CellTable } from "../cell/cell-table.ts";
+import { CellTimers } from "../cell/cell-timers.ts";
 import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { AgentCell } from "./cell.ts";
-import type { CellTable } from "./cell-table.ts";
-import { CellTimers } from "./cell-timers.ts";
+import type { DeathWatch } from "./death-watch.ts";
 
 /** Locates a behavior in another process: the index of an agent module, and the name of its export. */
 export interface Origin {

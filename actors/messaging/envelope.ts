@@ -5,13 +5,13 @@ import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { CapabilityGuard } from "../messaging/capability-guard.ts";
+import type { AgentCell } from "../cell/cell.ts";
+import type { OriginWaits } from "../cell/origin-waits.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { Hooks } from "../thread/hooks.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import { causationIdOf, isOutside, messageIdOf } from "../thread/message-id.ts";
-import type { OriginWaits } from "../turns/origin-waits.ts";
-import type { AgentCell } from "./cell.ts";
+import type { CapabilityGuard } from "./capability-guard.ts";
 
 /** The `originId` of the tell or ask in `slot`. */
 export function originIdAt({ custody, topology }: ThreadView, slot: number): string {

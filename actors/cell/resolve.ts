@@ -4,8 +4,8 @@ import { UnknownActorError } from "../../api/actor/errors.ts";
 import { refOf, rowOfRef } from "../../coordination/registry/child-ref.ts";
 import { expectedAgent, indexOfAddress } from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
-import { rowOfChildPath } from "../cell/child-paths.ts";
-import type { ThreadContext } from "./context.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { rowOfChildPath } from "./child-paths.ts";
 
 /** Index of a ref or an address; UnknownActorError when the mesh has no such agent. */
 export function resolve(thread: ThreadContext, target: number | string): number {
