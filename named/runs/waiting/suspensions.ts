@@ -83,6 +83,8 @@ export class Suspensions {
   readonly #waiting = new Map<Run, Waiting>();
   /** The timers of runs that are about to be suspended, or wait for a caller to give up. */
   readonly #due = new Map<Run, () => void>();
+  /** The runs that are tried again once their history is written. */
+  readonly #flushing = new WeakSet<Run>();
   #waitingBytes = 0;
   #isStopping = false;
 
@@ -220,7 +222,16 @@ export class Suspensions {
     if (neededMs > 0) {
       if (neededMs < leftMs) this.#tryAfter(run, neededMs + 1);
     } else if (log.isNearlyWritten) transaction.waits.deadline?.endTurn(new RunSuspension(wakeMs));
-    else void run.flushSoon().then(() => transaction.isOver || this.#trySoon(run));
+    else void this.#tryAfterFlush(run);
+  }
+
+  /** One at a time for each run: two would each find the other's write in progress, and begin another, endlessly. */
+  async #tryAfterFlush(run: Run): Promise<void> {
+    if (this.#flushing.has(run)) return;
+    this.#flushing.add(run);
+    await run.flushSoon();
+    this.#flushing.delete(run);
+    if (!run.transaction.isOver) this.#trySoon(run);
   }
 
   /**
