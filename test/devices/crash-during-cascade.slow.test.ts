@@ -18,6 +18,8 @@ import { say, startOtherSide } from "../support/other-side.ts";
 const joinToken = "a-join-token-for-the-tests";
 const AHEAD_MS = 600_000;
 const LEAD_MS = 6000;
+/** For a test that needs the mesh to be back before T, however busy the machine is. */
+const LONG_LEAD_MS = 30_000;
 
 /** HTTP agents whose clocks are far ahead. `told` has each T that they were sent, by the true clock. */
 async function wrongClocks() {
@@ -76,7 +78,8 @@ test.each([
       });
       onTestFinished(() => link.close());
     }
-    const atMs = Date.now() + LEAD_MS;
+    const isToldAgain = call === "cascade" && back === "before";
+    const atMs = Date.now() + (isToldAgain ? LONG_LEAD_MS : LEAD_MS);
     first.child.send({ call, atMs });
     await until("it is journaled", async () => (await first.operations()).running.length === 1);
     await first.operations();
@@ -91,7 +94,7 @@ test.each([
     const selected = call === "all" ? 3 : 5;
     expect(counts).toMatchObject({ selected, ready: selected, skipped: 0 });
     expect(acted.sort()).toEqual(["a", "b", "c"]);
-    if (call === "cascade" && back === "before") expect(told).not.toEqual([]);
+    if (isToldAgain) expect(told).not.toEqual([]);
     for (const ms of told) expect(Math.abs(ms - atMs)).toBeLessThan(AHEAD_MS / 10);
   },
   90_000,
