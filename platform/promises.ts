@@ -63,3 +63,12 @@ export function withDeadline<T>(
     promise.then(resolve, reject).finally(later(limitMs, () => reject(late())));
   });
 }
+
+/** True for what can be awaited. */
+export function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return (
+    typeof value === "object" &&
+    value !== null &&
+    typeof (value as { then?: unknown }).then === "function"
+  );
+}

@@ -1,6 +1,7 @@
 /** The object that a test holds. It forwards to the current process, and tells the driver of each call. */
-import { isThenable } from "../actors/turns/awaiting-turns.ts";
+
 import { isHandle as isAgentHandle } from "../api/named/handle-display.ts";
+import { isThenable } from "../platform/promises.ts";
 import type { OpenCalls } from "./open-calls.ts";
 
 /** Members that are data, not services with methods. */

@@ -1,5 +1,4 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { isThenable } from "../actors/turns/awaiting-turns.ts";
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { Link } from "../client/api.ts";
 import { joinOne, type Runtime } from "../client/gateway.ts";
@@ -12,6 +11,7 @@ import type { Transport } from "../client/transport.ts";
 import { Access } from "../network/web/access.ts";
 import type { ClientPolicy } from "../network/web/api.ts";
 import { ClientEndpoint } from "../network/web/endpoint.ts";
+import { isThenable } from "../platform/promises.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import { type DrivenPorts, drivenMesh } from "./driven-mesh.ts";
 import { checkDuration } from "./options.ts";

@@ -1,8 +1,8 @@
 import type { Behavior, CleanupReason } from "../../api/actor/behavior.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
+import { isThenable } from "../../platform/promises.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { isThenable } from "../turns/awaiting-turns.ts";
 import type { StoppedStates } from "./stopped-states.ts";
 
 /** How long an asynchronous hook holds up what follows it, ms. */

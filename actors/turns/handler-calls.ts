@@ -11,6 +11,7 @@ import {
   SLOT_FRAME,
 } from "../../mailbox/layout.ts";
 import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
+import { isThenable } from "../../platform/promises.ts";
 import { type AgentCell, hasTurnFields } from "../cell/cell.ts";
 import type { Hooks } from "../hooks.ts";
 import { withoutWatchId } from "../lifecycle/death-watch.ts";
@@ -21,7 +22,6 @@ import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { Spans } from "../sending/spans.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { isThenable } from "./awaiting-turns.ts";
 import { isRevoked, NO_BAR, PROBE, skipReason } from "./turn-guards.ts";
 import { UNMEASURED } from "./turn-outcomes.ts";
 import type { TurnTimes } from "./turn-times.ts";

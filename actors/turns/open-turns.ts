@@ -1,10 +1,11 @@
 import { CONTROL_CURRENT, CONTROL_CYCLES } from "../../mailbox/layout.ts";
+import { isThenable } from "../../platform/promises.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import { Commit } from "../cell/commit.ts";
 import { DeferredEnd } from "../cell/turn-end.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { AwaitingTurns, isThenable } from "./awaiting-turns.ts";
+import { AwaitingTurns } from "./awaiting-turns.ts";
 import type { TurnOutcomes } from "./turn-outcomes.ts";
 import type { TurnTimes } from "./turn-times.ts";
 

@@ -1,11 +1,11 @@
 /** Evaluates a kind's `allow` rule. Every access check of an agent ends in {@link RuleScope.allows}. */
 
 import { namedLog } from "../../actors/cell/cell.ts";
-import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import type { MeshError } from "../../api/actor/errors.ts";
 import type { AgentClock, Log } from "../../api/actor/ports.ts";
 import { actionOf, agentOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import type { AccessRequest, CallOrigin, RuleContext } from "../../api/named/kind-context.ts";
+import { isThenable } from "../../platform/promises.ts";
 import type { Activation } from "../activation.ts";
 import type { CallHeader } from "../calls/call-header.ts";
 import { Verb } from "../calls/protocol.ts";

@@ -3,7 +3,6 @@
  * agent's record if there is room, and otherwise in a hidden table.
  */
 
-import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { isConflict } from "../../api/actor/result.ts";
@@ -12,6 +11,7 @@ import { RESEND_WINDOW_MS } from "../../api/named/client-port.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { retentionDateMs } from "../../platform/dates.ts";
+import { isThenable } from "../../platform/promises.ts";
 import type { Activation } from "../activation.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { resultsIn } from "../state/record.ts";

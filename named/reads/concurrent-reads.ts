@@ -1,4 +1,3 @@
-import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { isConflict, ready } from "../../api/actor/result.ts";
@@ -8,7 +7,7 @@ import { FrameKind } from "../../mailbox/frame.ts";
 import { Count, SLOT_DEATHS, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
-import { withDeadline } from "../../platform/promises.ts";
+import { isThenable, withDeadline } from "../../platform/promises.ts";
 import { admits, forbiddenCall } from "../access/rule.ts";
 import type { ActionCounters } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";

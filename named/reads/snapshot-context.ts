@@ -1,6 +1,5 @@
-import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { withDeadline } from "../../platform/promises.ts";
+import { isThenable, withDeadline } from "../../platform/promises.ts";
 import type { Activation } from "../activation.ts";
 import type { CallHeader } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";

@@ -1,13 +1,13 @@
 /** Steps and tools: operations that run the program's own code, which may await more through `ctx`. */
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { BUILT_IN, CHANGES_NOTHING } from "../../api/named/ai-port.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { RunningStep, StepContext, StepOptions } from "../../api/named/steps.ts";
 import { backOffMs } from "../../platform/back-off.ts";
+import { isThenable } from "../../platform/promises.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { inStepSpan } from "../call-spans.ts";
 import { type LinkedSignal, linked } from "../linked-signal.ts";

@@ -1,7 +1,6 @@
 import type { AgentCell } from "../../actors/cell/cell.ts";
 import { deadlineOf } from "../../actors/cell/current-message.ts";
 import { TurnEnd } from "../../actors/cell/turn-end.ts";
-import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { isRefusal, RefusalError } from "../../api/actor/refusal.ts";
@@ -10,6 +9,7 @@ import { type Call, isWake } from "../../api/named/call.ts";
 import { ConflictError } from "../../api/named/conflict-error.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { wallNowMs } from "../../platform/clock.ts";
+import { isThenable } from "../../platform/promises.ts";
 import { countActionError } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
 import { operationConflict, reportConflict } from "../call-conflicts.ts";

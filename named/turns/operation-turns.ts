@@ -1,10 +1,10 @@
 import type { AgentCell } from "../../actors/cell/cell.ts";
 import { DeferredEnd } from "../../actors/cell/turn-end.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
-import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { actionOf, agentOf, type Call } from "../../api/named/call.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import { isThenable } from "../../platform/promises.ts";
 import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { fieldsOf } from "../calls/call-header.ts";

@@ -1,9 +1,9 @@
 import type { WatchRequest } from "../../actors/thread/control-requests.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
-import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { actionOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import type { CallOrigin } from "../../api/named/client-port.ts";
 import { kindOfName } from "../../api/named/name.ts";
+import { isThenable } from "../../platform/promises.ts";
 import { admits, readsClock } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { actionFeature } from "../calls/code-features.ts";

@@ -1,7 +1,6 @@
 /** Decides whether a client's request may reach the mesh, over WebSocket and POST alike. */
 
 import { checkKey } from "../../actors/thread/names.ts";
-import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
@@ -18,7 +17,7 @@ import { CALL_TIMEOUT_MS } from "../../named/calls/calls.ts";
 import { streamNeedsReader } from "../../named/calls/stream-reader.ts";
 import { FORBIDDEN, forbidden, identityOf, scopedTo } from "../../named/users.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import { withDeadline } from "../../platform/promises.ts";
+import { isThenable, withDeadline } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ClientLimits, ClientPolicy, ClientRequest, Credentials } from "./api.ts";
 import { ErrorAudience, TransientError } from "./error-audience.ts";
