@@ -13,7 +13,7 @@ export interface QuorumCounts {
   readonly failed?: number;
   /** Agents that were selected and not addressed. Default 0. */
   readonly skipped?: number;
-  /** Of those skipped, the people for whom T was too soon. It changes only the recommendation. Default 0. */
+  /** The number of people skipped because T was too soon. It changes only the recommendation. Default 0. */
   readonly skippedPeople?: number;
 }
 

@@ -15,7 +15,7 @@ export interface QuestionSource {
 
 /** Tells such questions from those that were read, and then expired while they waited for a decision. */
 export class HeldQuestions {
-  /** The addresses of the people whom an operation has asked. */
+  /** The addresses of the people that an operation has asked. */
   readonly #heldAgents = new Set<string>();
   /** The keys of the questions that were read. */
   readonly #read = new Map<string, true>();
@@ -26,7 +26,7 @@ export class HeldQuestions {
     else setNewest(this.#read, keyOf(agent, sequence, text), true, MAX_REMEMBERED);
   }
 
-  /** Whether a dead letter has expired at a person whom an operation has asked. */
+  /** Whether a dead letter has expired at a person that an operation has asked. */
   mayBeHeld({ reason, target }: DeadLetter): boolean {
     return reason === "expired" && this.#heldAgents.has(target);
   }
