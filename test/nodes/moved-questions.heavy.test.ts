@@ -39,7 +39,9 @@ function start(name: string): Node {
     log: createLog({ level: "silent" } as never),
     clock: systemClock,
   };
-  return { inbox, desk: attend({ inbox } as unknown as Mesh, {}, host) };
+  // These nodes have no mailboxes, so they never emit a dead letter.
+  const mesh = { inbox, on: () => () => {} } as unknown as Mesh;
+  return { inbox, desk: attend(mesh, {}, host) };
 }
 
 const PAY = { itemId: "pay", kind: "ask", text: "Pay?", withinMs: 60_000 };
@@ -52,7 +54,8 @@ describe("a question to a person", () => {
     [a, b] = [start("a"), start("b")];
   });
 
-  const ask = (node: Node): Promise<InboxItem> => node.desk.call?.(PAY) as Promise<InboxItem>;
+  const ask = (node: Node): Promise<InboxItem> =>
+    node.desk.call?.({ question: PAY }) as Promise<InboxItem>;
   const listed = async (node: Node, options = {}): Promise<string[]> =>
     (await node.inbox.list(options)).map(({ itemId }) => itemId);
 
