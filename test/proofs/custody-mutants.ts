@@ -99,7 +99,11 @@ export const custodyMutants: readonly Mutant[] = [
     name: "stamped before it is whole",
     on: 0,
     edits: [
-      { file: "actors/thread/context.js", from: "CONTROL_EPOCH,", to: "SlotState, CONTROL_EPOCH," },
+      {
+        file: "actors/thread/context.js",
+        from: "{ CONTROL_EPOCH,",
+        to: "{ SlotState, CONTROL_EPOCH,",
+      },
       {
         file: "actors/thread/context.js",
         from: "copyWords(source,",

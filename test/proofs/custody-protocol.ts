@@ -62,6 +62,7 @@ const LOADED = [
   "actors/messaging/ack-batcher.js",
   "actors/messaging/inbox.js",
   "actors/cell/checkpoints.js",
+  "actors/cell/open-laters.js",
   "runtime/dispatch/crash-recovery.js",
   "storage/freeze/freeze-barrier.js",
 ];
@@ -120,6 +121,7 @@ export function custodyProtocol(
     custody: custody.buffer,
     sizes,
     heard: new Int32Array(world.buffer),
+    scratch: new Int32Array(stepper.region("scratch", 64, () => 0).buffer),
     options,
   };
   fillLane(parts);
@@ -143,6 +145,8 @@ interface Parts {
   readonly sizes: object;
   /** Replies that the reader has seen, as bits. */
   readonly heard: Int32Array;
+  /** The worker's encoded state, which `Checkpoints` compares with the last snapshot. No access to it is a step. */
+  readonly scratch: Int32Array;
   readonly options: CustodyProtocolOptions;
 }
 
@@ -250,7 +254,11 @@ function dispatcherOf(parts: Parts): Module {
   thread._doneCount = 0;
   dispatcher._lane = thread.view.lanes.incoming[0];
   thread.codec = {
-    encode: () => 4,
+    words: parts.scratch,
+    encode: () => {
+      stepper.write(parts.scratch, 0, dispatcher.cell.state);
+      return 4;
+    },
     copyTo: ({ words }: { words: Int32Array }, at: number) =>
       stepper.write(words, at, dispatcher.cell.state),
     decode: (words: Int32Array, _bytes: Uint8Array, at: number) => stepper.read(words, at),
