@@ -1,11 +1,10 @@
 // A mesh that stops and restarts on the same data directory: what it recovers, and what it rejects.
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Mesh, MeshOptions } from "../../index.ts";
-import { copyOfData } from "../support/fixtures.ts";
 import { agentModule, call, SMALL, settled, startMesh, until } from "../support/mesh.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
@@ -38,8 +37,8 @@ function journalsIn(folder: string): string[] {
     .sort();
 }
 
-/** Runs a script with a mesh on the directory in a separate process, which kills itself. Returns its output. */
-function runAndDie(script: string, variables = {}): string {
+/** Runs a script with a mesh on the directory in a separate process, which kills itself. */
+function runAndDie(script: string): void {
   const whole = `
     import { createMesh } from ${JSON.stringify(new URL("../../dist/index.js", import.meta.url).href)};
     const mesh = await createMesh({
@@ -50,7 +49,7 @@ function runAndDie(script: string, variables = {}): string {
     ${script}
     process.kill(process.pid, "SIGKILL");
   `;
-  const env = { ...process.env, DURABLE_SLOW: "1", ...variables };
+  const env = { ...process.env, DURABLE_SLOW: "1" };
   const run = spawnSync(process.execPath, ["--input-type=module", "--eval", whole], {
     env,
     encoding: "utf8",
@@ -58,7 +57,6 @@ function runAndDie(script: string, variables = {}): string {
   });
   expect(run.stderr).toBe("");
   expect(run.signal).toBe("SIGKILL");
-  return run.stdout;
 }
 
 describe("a mesh that stops gracefully", () => {
@@ -269,26 +267,6 @@ describe("a mesh whose process dies", () => {
     const ended = await until("it has ended", () => mesh.live.endedOperations()[0]);
     expect(ended).toMatchObject({ strategy: "wave", agents: { selected: 40, ready: 40 } });
     expect(await mesh.traces.operation("last")).toMatchObject({ selected: 40, ready: 40 });
-  });
-
-  test("finishes a stored wave that two kills have interrupted, and counts all its agents", () => {
-    const killedMs = 1_798_967_527_042;
-    cpSync(copyOfData("resumed-wave"), dataDir, { recursive: true });
-    const script = `
-      while (mesh.live.endedCount === 0) await new Promise(setImmediate);
-      const ended = JSON.stringify(mesh.live.endedOperations()[0]);
-      await new Promise((resolve) => process.stdout.write(ended, resolve));
-    `;
-    // The wave has a deadline, so the process starts on the date of the fixture.
-    const output = runAndDie(script, {
-      DURABLE_SLOW: "0",
-      NODE_OPTIONS: `--import ${new URL("../support/clock-apart.mjs", import.meta.url)}`,
-      CLOCK_APART_MS: String(killedMs - Date.now()),
-    });
-    expect(JSON.parse(output)).toMatchObject({
-      strategy: "wave",
-      agents: { selected: 40, ready: 40 },
-    });
   });
 
   test("warns if a resumed operation ends without some of its agents", async () => {

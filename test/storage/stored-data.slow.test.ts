@@ -1,11 +1,13 @@
 // Data that a release stored must open whole in every later release. Each directory of test/fixtures/ that has an
 // expected.json holds a data directory (left by kill -9), a frozen file and a backup.
+import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { call, createMesh } from "../support/mesh.ts";
+import { copyOfData } from "../support/fixtures.ts";
+import { agentModule, call, createMesh, SMALL } from "../support/mesh.ts";
 import { Program } from "../support/program.ts";
 
 const { readCut } = await import(new URL("../../dist/index.js", import.meta.url).href);
@@ -136,5 +138,32 @@ test("a journal with exact values opens intact", async () => {
     pattern: /a+/giu,
     zero: -0,
     surrogate: "\ud800",
+  });
+});
+
+test("a wave that two kills have interrupted ends as a wave, and counts all its agents", () => {
+  const killedMs = 1_798_967_527_042;
+  const options = { ...SMALL, agent: agentModule("durable"), dataDir: copyOfData("resumed-wave") };
+  const script = `
+    import { createMesh } from ${JSON.stringify(new URL("../../dist/index.js", import.meta.url))};
+    const mesh = await createMesh(${JSON.stringify(options)});
+    while (mesh.live.endedCount === 0) await new Promise(setImmediate);
+    console.log(JSON.stringify(mesh.live.endedOperations()[0]));
+    await mesh.stop();
+  `;
+  // The wave has a deadline, so the process starts on the date of the fixture.
+  const env = {
+    ...process.env,
+    NODE_OPTIONS: `--import ${new URL("../support/clock-apart.mjs", import.meta.url)}`,
+    CLOCK_APART_MS: String(killedMs - Date.now()),
+  };
+  const output = execFileSync(process.execPath, ["--input-type=module", "--eval", script], {
+    env,
+    encoding: "utf8",
+    timeout: 60_000,
+  });
+  expect(JSON.parse(output)).toMatchObject({
+    strategy: "wave",
+    agents: { selected: 40, ready: 40 },
   });
 });
