@@ -52,14 +52,15 @@ class Sleep implements TimerTarget {
   }
 
   /** `restMs` is what its message's deadline cuts off. */
-  begin(delayMs: number, restMs: number, { wheel, ports }: ThreadContext): void {
-    this.#id = wheel.schedule(ports.clock.nowMs() + delayMs, this, restMs);
+  begin(dueMs: number, restMs: number, { wheel }: ThreadContext): void {
+    this.#id = wheel.schedule(dueMs, this, restMs);
   }
 
   onTimer(restMs: number): void {
     const { cell } = this.#timers;
     if (restMs > 0 && cell.isDetached) {
-      this.begin(restMs, 0, cell.host.thread);
+      const { thread } = cell.host;
+      this.begin(thread.ports.clock.nowMs() + restMs, 0, thread);
       return;
     }
     this.#timers.awake(this);
@@ -107,12 +108,14 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
   sleep(delayMs: number): Promise<void> {
     const delay = checkDuration("delayMs", delayMs, 0);
     if (delay <= YIELD_MS) this.#countSlice();
-    const leftMs = this.cell.deadlineMs - this.cell.clock.nowMs();
+    const { deadlineMs, clock } = this.cell;
+    const nowMs = clock.nowMs();
+    const endMs = nowMs + delay;
     // A sleep that would outlast the message's deadline rejects at the deadline.
-    const sleptMs = Math.min(delay, Math.max(0, leftMs));
-    const restMs = leftMs < delay ? Math.max(Number.MIN_VALUE, delay - sleptMs) : 0;
+    const dueMs = Math.min(endMs, Math.max(nowMs, deadlineMs));
+    const restMs = deadlineMs < endMs ? Math.max(Number.MIN_VALUE, endMs - dueMs) : 0;
     return new Promise<undefined>((resolve) => {
-      this.#begin(new Sleep(this, resolve), sleptMs, restMs);
+      this.#begin(new Sleep(this, resolve), dueMs, restMs);
     });
   }
 
@@ -136,7 +139,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
       if (rejection === undefined) onTimer();
       else rejection.catch(() => {});
     });
-    this.#begin(sleep, delayMs, 0);
+    this.#begin(sleep, this.cell.clock.nowMs() + delayMs, 0);
     return () => {
       if (isOver) return;
       isOver = true;
@@ -145,8 +148,8 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     };
   }
 
-  #begin(sleep: Sleep, delayMs: number, restMs: number): void {
-    sleep.begin(delayMs, restMs, this.cell.host.thread);
+  #begin(sleep: Sleep, dueMs: number, restMs: number): void {
+    sleep.begin(dueMs, restMs, this.cell.host.thread);
     sleep.next = this.#firstSleep;
     if (sleep.next !== undefined) sleep.next.previous = sleep;
     this.#firstSleep = sleep;

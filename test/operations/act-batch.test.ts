@@ -101,6 +101,24 @@ test("after the window, an act that continues is READY, and one that gives up is
   expect(gather.counts).toMatchObject({ ready: 3, acted: 0 });
 });
 
+test.each([8, 2000])(
+  "%i acts that give up are not READY, although the thread stalls after every cycle",
+  async (count) => {
+    const act = (_state, _message, ctx) =>
+      ctx.timers.sleep(60_000).finally(() => new Promise(setImmediate));
+    const { main, shard, settle, gather, clock } = await atT({ act }, count);
+    settle();
+    clock.nowMs = gather.plan.closeMs;
+    for (let step = 0; step < 200; step++, clock.nowMs += 20) {
+      shard.cycle();
+      await new Promise(setImmediate);
+    }
+    main.cycle();
+    expect(gather.complete).toBe(true);
+    expect(gather.counts).toMatchObject({ ready: 0, acted: 0 });
+  },
+);
+
 const DEATHS = [
   ["turn-returned", 700],
   ["turn-returned", 1900],

@@ -51,8 +51,11 @@ const FOLLOW_UP_MS = 8;
 const DEVICE_ACTS_MS = 15;
 /** Time that main gets to move T, if the wall clock has stepped just before it, ms. */
 const MOVE_MS = 250;
-/** Time for the acts that the deadline has aborted to end before the final report, ms. */
-const ABORT_MS = 10;
+/**
+ * The waits before the final report for the acts that the deadline aborts, ms. Timers fire in order, so the first wait
+ * ends after the last abort. Each is a timer of its own, so the event loop gets a turn however long the thread stalls.
+ */
+const ABORT_WAITS_MS = [1, 5, 5];
 
 /** How often a part that awaits queued reports of acts tells main so, ms. */
 const QUEUED_REPORTS_MS = 200;
@@ -832,10 +835,9 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       this.#reports.send(part, ReportFlag.QUEUED);
       this.#closeLater(part, Math.min(reportsDueMs, nowMs + QUEUED_REPORTS_MS));
     } else if (this.#heldActs.areDue(part)) this.#closeLater(part, this.#heldActs.endMs(part));
-    else if (!part.awaitsAborts && this.#heldActs.areRunning(part)) {
+    else if (part.abortWaits < ABORT_WAITS_MS.length && this.#heldActs.areRunning(part)) {
       // A running act counts as READY, which would be false for one that is about to give up.
-      part.awaitsAborts = true;
-      this.#closeLater(part, nowMs + ABORT_MS);
+      this.#closeLater(part, this.#thread.refreshClock() + ABORT_WAITS_MS[part.abortWaits++]);
     } else this.#close(part);
   }
 

@@ -115,8 +115,8 @@ export class SectorOperation {
   hedgeTimer: TimerId = NO_TIMER;
   /** The close time has passed; the part waits only for agents that were READY by then to act. */
   isOverdue = false;
-  /** The close has been postponed for the acts that were running at the deadline. */
-  awaitsAborts = false;
+  /** How often the close has been postponed for the acts that were running at the deadline. */
+  abortWaits = 0;
   readonly #words: Int32Array;
   readonly #doubles: Float64Array;
   readonly #waited: Int32Array;
