@@ -4,19 +4,14 @@
 set -u
 cd "$(dirname "$0")/.."
 status=0
-bench() { npm run --silent bench -- --runs 1 "$@"; }
+bench() { npm run --silent bench -- --runs 3 "$@"; }
 
-bench act-at-t-tells act-at-t-computes workload.heartbeats --runs 3 --without nact --without "bare loop" "$@" || status=1
+bench act-at-t-tells act-at-t-computes workload.heartbeats --without nact --without "bare loop" "$@" || status=1
 taskset -c 0 npm run --silent bench -- act-at-t-tells --runs 3 --without Erlang "$@" || status=1
 bench timer-heartbeats "$@" || status=1
 
 # Separate from the others, because PostgreSQL cannot start in the peers' user namespace.
-sh bench/stored-actors/with-peers.sh --runs 1 --without stored-actors.sync --without Rivet "$@" || status=1
+sh bench/stored-actors/with-peers.sh --runs 3 --without stored-actors.sync --without Rivet "$@" || status=1
 bench named.calls named.step named.peak-busy load.transfers devices.peak --without "called from its own process" "$@" || status=1
-
-# watch-services is nearly idle for three minutes before it measures. Three others use that time, once it has started.
-bench watch-services --without "a bare loop" "$@" &
-sleep 10
-bench services.at worker-kill idle "$@" || status=1
-wait $! || status=1
+bench services.at worker-kill idle watch-services --without "a bare loop" "$@" || status=1
 exit $status
