@@ -117,9 +117,12 @@ export function behaviorOf(
   if (host.roles !== undefined) return roleBehaviorsOf(url, module, host.roles);
   const behavior = module.createAgent?.(options, host) ?? module.default;
   if (!isBehavior(behavior)) {
+    const hint = Object.values(module).some(isBehavior)
+      ? "; for the behaviors that it exports by name, set the option tree"
+      : "";
     throw new MeshError(
       "MESH_AGENT_MODULE",
-      `agent: expected ${url} to export a behavior by default (defineAgent({ init, receive }))`,
+      `agent: expected ${url} to export a behavior by default (defineAgent({ init, receive }))${hint}`,
     );
   }
   // A module need not use `defineAgent`.

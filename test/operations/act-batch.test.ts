@@ -101,6 +101,29 @@ test("after the window, an act that continues is READY, and one that gives up is
   expect(gather.counts).toMatchObject({ ready: 3, acted: 0 });
 });
 
+test("acts that give up only after the final report are logged, once", async () => {
+  let resolve = () => {};
+  const cleanedUp = new Promise((given) => (resolve = given));
+  const act = (_state, _message, ctx) => ctx.timers.sleep(60_000).finally(() => cleanedUp);
+  const { settle, gather, clock, shard } = await atT({ act });
+  const warnings = [];
+  shard.ports.log = { ...shard.ports.log, warn: (_fields, text) => warnings.push(text) };
+  const run = async () => {
+    for (let step = 0; step < 10; step++, clock.nowMs += 5) {
+      settle();
+      await new Promise(setImmediate);
+    }
+  };
+  settle();
+  clock.nowMs = gather.plan.closeMs;
+  await run();
+  expect(gather.counts).toMatchObject({ ready: 8, acted: 0 });
+  expect(warnings).toEqual([]);
+  resolve();
+  await run();
+  expect(warnings).toEqual([expect.stringContaining("may count as ready")]);
+});
+
 test.each([8, 2000])(
   "%i acts that give up are not READY, although the thread stalls after every cycle",
   async (count) => {

@@ -53,5 +53,15 @@ test.each([0, 500])(
     const payload = { ...ACT.payload, acts: { do: "work", ms: 60_000 } };
     const result = await mesh.scatterGather({ ...ACT, payload }, { select: PLACE, windowMs });
     expect(result).toMatchObject({ status: "PARTIAL", ready: 0, transit: 10, coverage: 0 });
+    expect(result.quorum.cause).toBe("acts");
   },
 );
+
+test("a resume gives an act at least the operation's window", async () => {
+  await using mesh = await startEarly();
+  const payload = { ...ACT.payload, acts: { do: "work", ms: 60_000 } };
+  const result = await mesh.scatterGather({ ...ACT, payload }, { select: PLACE, windowMs: 6_000 });
+  const again = await result.resume();
+  expect(again.transit).toBe(10);
+  expect(again.elapsedMs).toBeGreaterThan(5_900);
+});

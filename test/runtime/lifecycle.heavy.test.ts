@@ -83,6 +83,8 @@ describe("options", () => {
     });
     const empty = createMesh({ ...SMALL, agent: "data:text/javascript,export default {}" });
     await expect(empty).rejects.toThrow(/to export a behavior by default/);
+    const byName = "data:text/javascript,export const valve = { init() {}, receive() {} }";
+    await expect(createMesh({ ...SMALL, agent: byName })).rejects.toThrow(/set the option tree/);
   });
 
   test("an agent module in a default npm init package gets a hint on how to become an ES module", () => {

@@ -169,8 +169,10 @@ export function attemptAfter(
     operation: gather.operation,
     messageId: gather.plan.facts.messageId,
   };
-  // Twice the work, because the acts follow the turns that were measured.
-  const leastMs = settings.isTimeoutChosen ? 0 : Math.ceil(2 * workMs(agents));
+  // Twice the work, because the acts follow the turns that were measured. A slow act needs its window again.
+  const leastMs = settings.isTimeoutChosen
+    ? 0
+    : Math.max(Math.ceil(2 * workMs(agents)), settings.windowMs);
   return {
     ...rest,
     plan: { ...plan, at: planOperation(asked, nowMs, wallOffsetMs).at },

@@ -56,8 +56,8 @@ export function withShortfall(
   const cause = causeOf(gather, thread);
   const isReady = (agent: number): boolean =>
     markIn(registry.mark[agent], gather.operation) === MARK_READY;
-  if (cause === "workers" && areMost(isReady)) {
-    const reason = `${quorum.reason}: they were READY, but the workers could not run their acts within the window`;
+  if (cause !== "disk" && areMost(isReady)) {
+    const reason = `${quorum.reason}: they were READY, but their acts were not done within the window`;
     const recommendation = "resume, and then raise windowMs or move work from act to receive";
     return { ...quorum, reason, recommendation, cause: "acts" };
   }

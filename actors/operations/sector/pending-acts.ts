@@ -16,6 +16,9 @@ const REPORTS_MS = 10_000;
 /** A thread warms up in this many turns, after which V8 has optimized the code. */
 const WARM_UP_TURNS = 15_000;
 
+const GAVE_UP_LATE =
+  "an act gave up after its operation had ended, so it may count as ready although it did not finish; raise windowMs (logged once for each operation and worker)";
+
 /**
  * The pending `act` turns of READY agents. They get a minimum time however short the window is. An agent that cannot
  * begin by then, because its thread hangs or is frozen, never acts and counts as TRANSIT.
@@ -27,6 +30,7 @@ export class PendingActs {
   readonly #prepared = new WeakSet<object>();
   readonly #isDevice: (agent: number) => boolean;
   #warmUpsLeft = WARM_UP_TURNS;
+  #warnedOperation: number | undefined;
 
   constructor(
     thread: ThreadContext,
@@ -154,6 +158,15 @@ export class PendingActs {
     if (!part.holds) return;
     for (let bit = 0; bit < part.agents; bit++)
       if (this.#isPending(part, bit) && !this.#isActing(part, bit)) part.leaveOut(bit);
+  }
+
+  /** Leaves out the holding agent `bit`, whose `act` will not finish. Warns if the final report has counted it as READY. */
+  leaveOut(part: SectorOperation, bit: number): void {
+    const wasReported = part.closed && !part.hasLeft && !part.isLeftOut(bit);
+    part.leaveOut(bit);
+    if (!wasReported || this.#warnedOperation === part.operation) return;
+    this.#warnedOperation = part.operation;
+    this.#cells.cellOf(part.firstAgent + bit)?.log.warn({}, GAVE_UP_LATE);
   }
 
   /** Whether the agent's `act` is running, and does not merely wait for its remote system's report. */

@@ -797,7 +797,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     }
     if (part.isHolding(bit)) {
       part.holding--;
-      part.leaveOut(bit);
+      this.#heldActs.leaveOut(part, bit);
     } else {
       part.stopWaitingFor(bit);
       this.#arrivalPlanner.gaveUp(part, bit, queuedMs);
