@@ -25,11 +25,19 @@ export class Classifier {
   readonly labels: readonly string[];
   readonly #step: number;
   readonly #table: string;
+  /** Where each line's weights start and end. Finding that at every step of a search would take most of the time. */
+  readonly #spaces: Int32Array;
+  readonly #ends: Int32Array;
 
   constructor({ labels, step, table }: WrittenClassifier) {
     this.labels = labels;
     this.#step = step;
     this.#table = table;
+    const ends: number[] = [];
+    for (let end = table.indexOf("\n"); end >= 0; end = table.indexOf("\n", end + 1))
+      ends.push(end);
+    this.#ends = new Int32Array(ends);
+    this.#spaces = this.#ends.map((end) => table.lastIndexOf(" ", end));
   }
 
   /** The labels by descending probability, restricted to `among` if given. */
@@ -48,19 +56,19 @@ export class Classifier {
       .sort((one, other) => other.share - one.share);
   }
 
-  /** A binary search, in which `from` and `to` are always at the start of a line. */
+  /** A binary search over the lines. */
   #weightsOf(feature: string): Uint8Array | undefined {
     const table = this.#table;
     let from = 0;
-    let to = table.length;
+    let to = this.#ends.length;
     while (from < to) {
-      const end = table.indexOf("\n", (from + to) >>> 1);
-      const space = table.lastIndexOf(" ", end);
-      const start = table.lastIndexOf("\n", space) + 1;
-      const name = table.slice(start, space);
-      if (name === feature) return Buffer.from(table.slice(space + 1, end), "base64url");
-      if (name < feature) from = end + 1;
-      else to = start;
+      const line = (from + to) >>> 1;
+      const space = this.#spaces[line];
+      const name = table.slice(line === 0 ? 0 : this.#ends[line - 1] + 1, space);
+      if (name === feature)
+        return Buffer.from(table.slice(space + 1, this.#ends[line]), "base64url");
+      if (name < feature) from = line + 1;
+      else to = line;
     }
     return undefined;
   }
