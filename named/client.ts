@@ -23,6 +23,7 @@ import { PRESENT } from "../coordination/registry/presence.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
 import { retentionDateMs } from "../platform/dates.ts";
+import { trackImport } from "../platform/lazy-imports.ts";
 import { withinMs } from "../platform/promises.ts";
 import { afterMicrotasks } from "../platform/scheduler.ts";
 import { warnOfOrphans } from "./admin/orphans.ts";
@@ -420,7 +421,7 @@ export class NamedClient implements NamedAgents {
   }
 
   async browse(name: string, query: BrowseQuery = {}): Promise<BrowsedPage> {
-    return (await import("./admin/browse.ts")).browse(this.#parts, name, query);
+    return (await trackImport(import("./admin/browse.ts"))).browse(this.#parts, name, query);
   }
 
   rowOf(name: string): number {

@@ -6,6 +6,7 @@
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { AgentHost } from "../api/mesh/agent-api.ts";
+import { trackImport } from "../platform/lazy-imports.ts";
 import { loadErrorText } from "../platform/modules/load-error.ts";
 import { importUserModule } from "../platform/modules/user-module.ts";
 import { NamedHost } from "./host.ts";
@@ -24,7 +25,7 @@ export async function configure(options: unknown): Promise<void> {
   // the package.
   Reflect.set(globalThis, Symbol.for("mesh-30k.worker"), true);
   const { kinds, llm, agentOptions } = options as NamedModuleOptions;
-  if (llm !== undefined) importedModel = await import("./llm/thread-model.ts");
+  if (llm !== undefined) importedModel = await trackImport(import("./llm/thread-model.ts"));
   if (kinds !== undefined) imported = await importUserModule(kinds, "kinds");
   await configureKinds(imported, agentOptions);
 }
@@ -68,7 +69,7 @@ export function namedBehavior(
   if (host.thread === 0) return MAIN_BEHAVIOR;
   const model = llm && modelCode?.openThreadModel(llm, host);
   const openLimits = async (): Promise<ThreadLimits> => {
-    const code = modelCode ?? (await import("./llm/thread-model.ts"));
+    const code = modelCode ?? (await trackImport(import("./llm/thread-model.ts")));
     return { slots: model?.slots ?? code.openSlots(host), request: code.limitedRequest };
   };
   let opened: Promise<ThreadLimits> | undefined;

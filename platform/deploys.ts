@@ -1,6 +1,8 @@
 /** Cooperation with pm2, systemd and load balancers. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
+import { trackImport } from "./lazy-imports.ts";
 
 /** `pm2 reload` starts the new process before it stops the old one. */
 const PM2_WAIT_MS = 60_000;
@@ -14,7 +16,7 @@ export async function notifyReady(): Promise<void> {
   if (process.env.pm_id !== undefined) process.send?.("ready");
   if (process.env.NOTIFY_SOCKET === undefined) return;
   // Node has no Unix datagram sockets.
-  const { execFile } = await import("node:child_process");
+  const { execFile } = await trackImport(import("node:child_process"));
   await new Promise<void>((resolve, reject) => {
     execFile("systemd-notify", ["--ready"], (error) => (error ? reject(error) : resolve()));
   });

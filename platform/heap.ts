@@ -1,7 +1,9 @@
 /** Sizes and shrinks the JavaScript heaps of worker threads. */
+
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { attempt } from "../coordination/primitives/values.ts";
+import { trackImport } from "./lazy-imports.ts";
 
 const MIB = 1024 * 1024;
 /**
@@ -73,7 +75,7 @@ export function youngGenerationMib(
 export async function shrinkHeap(): Promise<void> {
   try {
     // `gc()` does not shrink the young generation. This session is local to the thread and opens no port.
-    const { Session } = await import("node:inspector/promises");
+    const { Session } = await trackImport(import("node:inspector/promises"));
     const session = new Session();
     session.connect();
     await session.post("HeapProfiler.collectGarbage").finally(() => session.disconnect());

@@ -5,6 +5,7 @@ import type { Socket } from "node:net";
 import { checkServerIdentity, type PeerCertificate } from "node:tls";
 import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
 import { defined, errorText } from "../coordination/primitives/values.ts";
+import { trackImport } from "./lazy-imports.ts";
 import { loginOf, type NatsLogin, requiresTls, withoutLogin } from "./nats-login.ts";
 
 type Transport = typeof import("@nats-io/transport-node");
@@ -35,7 +36,7 @@ export async function connectNats(
   options: NatsConnectionOptions,
 ): Promise<NatsConnection> {
   refuseWebSocket(field, servers);
-  const transport = await import("@nats-io/transport-node").catch((error) => {
+  const transport = await trackImport(import("@nats-io/transport-node")).catch((error) => {
     throw noClient(field, packages, error);
   });
   // The client ignores a URL's scheme.

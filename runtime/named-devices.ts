@@ -13,6 +13,7 @@ import { AbortReports } from "../network/devices/hub/abort-reports.ts";
 import { LocalDevices } from "../network/devices/hub/hub.ts";
 import type { NodeLayerPorts } from "../network/nodes/node-layer.ts";
 import { systemClock } from "../platform/clock.ts";
+import { trackImport } from "../platform/lazy-imports.ts";
 import { type Scheduler, systemLater } from "../platform/scheduler.ts";
 import type { AlertSink } from "../supervisors/alerts/alert-board.ts";
 import { readRemoteKinds } from "./config/remote-kinds.ts";
@@ -56,7 +57,8 @@ export async function prepareDevices(
 ): Promise<DeviceParts> {
   const plans = readRemoteKinds(options);
   const kinds = withJoinTokens(plans, dataDir);
-  const relay = options.nodes && (await import("../network/devices/relay/distributed-devices.ts"));
+  const relay =
+    options.nodes && (await trackImport(import("../network/devices/relay/distributed-devices.ts")));
   const time = { clock: systemClock, later: systemLater };
   const directory = new DeviceDirectory({ store, isShared: options.nodes !== undefined, ...time });
   let local: LocalDevices;
@@ -109,7 +111,7 @@ export async function prepareDevices(
         log.warn({ kind: name }, text);
       }
       if (options.nodes?.join === undefined) return undefined;
-      const { listenOnNats } = await import("../network/devices/open-nats.ts");
+      const { listenOnNats } = await trackImport(import("../network/devices/open-nats.ts"));
       return listenOnNats(options.nodes, opened.endpoint, log);
     },
     openBridges(alerts, listAgents) {

@@ -4,12 +4,14 @@
  *
  *   restore.pending ── a start begins ──▶ restore.loading ── journal and store have it all ──▶ deleted
  */
+
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { readIfPresent, replaceFile, syncDirectory } from "../platform/files/atomic-write.ts";
 import { JOURNAL_LOCK, RESTORE_PART } from "../platform/files/data-paths.ts";
+import { trackImport } from "../platform/lazy-imports.ts";
 import { whileLocked } from "../platform/locks/directory-lock.ts";
 import { ExtentFile } from "./journal/journal-extent.ts";
 import { JOURNAL_DIRECTORY } from "./journal/journal-files.ts";
@@ -51,7 +53,7 @@ export async function withPendingRestore(options: MeshOptions): Promise<MeshOpti
   if (dataDir === undefined || from !== undefined || fresh === true) return options;
   const snapshot = pendingSnapshot(dataDir);
   if (snapshot !== undefined) {
-    const { readCut } = await import("./freeze/cut-file.ts");
+    const { readCut } = await trackImport(import("./freeze/cut-file.ts"));
     return { ...options, from: await readCut(snapshot) };
   }
   if (log !== "silent" && existsSync(join(dataDir, "frozen")) && !hasRun(dataDir))

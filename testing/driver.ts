@@ -1,4 +1,5 @@
 import { systemClock } from "../platform/clock.ts";
+import { pendingImports } from "../platform/lazy-imports.ts";
 import { microtasksDone, turnOfEventLoop } from "../platform/scheduler.ts";
 import type { OpenCalls } from "./open-calls.ts";
 import type { VirtualTime } from "./simulator/virtual-time.ts";
@@ -95,7 +96,7 @@ export function startDriver(ports: DriverPorts): Driver {
   async function run(): Promise<void> {
     do {
       // The test's own continuations come first: they may make further calls at this time.
-      await microtasksDone();
+      await continuationsDone();
       if (failure !== undefined) throw failure.error;
       await work();
     } while (tick() || (!process().isStarting && calls.deliver()) || tryAdvance());
@@ -112,7 +113,7 @@ export function startDriver(ports: DriverPorts): Driver {
       }
       const hasHappened = time.runDueEvents() > 0;
       if (!process().step() && !hasHappened) return;
-      await microtasksDone();
+      await continuationsDone();
       onStep();
     }
     isEndless = true;
@@ -184,4 +185,13 @@ export function startDriver(ports: DriverPorts): Driver {
   }
 
   return { pass, wake };
+}
+
+/** Lets promise callbacks run, also those that follow an import of the runtime, so no result depends on how long that takes. */
+async function continuationsDone(): Promise<void> {
+  await microtasksDone();
+  for (let imports = pendingImports(); imports !== undefined; imports = pendingImports()) {
+    await imports;
+    await microtasksDone();
+  }
 }

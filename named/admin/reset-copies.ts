@@ -4,6 +4,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import { getOrCreate, setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { batched } from "../../platform/batch-queue.ts";
+import { trackImport } from "../../platform/lazy-imports.ts";
 import { logFailure } from "../../platform/log-failure.ts";
 import { startTicker } from "../../platform/ticker.ts";
 import type { CopyResetRequest } from "../calls/protocol.ts";
@@ -61,7 +62,7 @@ export class ResetCopies {
 
   /** Exports an agent from the store while its reset holds its turn. Rejects with MESH_STORE, or as an export does. */
   readonly copy: (request: CopyResetRequest) => Promise<undefined> = batched(async (requests) => {
-    const { exportNames } = await import("../transfer/export.ts");
+    const { exportNames } = await trackImport(import("../transfer/export.ts"));
     const byReset = new Map<string, ResetCopy[]>();
     for (const { id, name } of requests) {
       const { fields } = (await this.#parts.store.load([name]))[0] ?? {};

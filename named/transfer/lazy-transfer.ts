@@ -1,9 +1,10 @@
+import { trackImport } from "../../platform/lazy-imports.ts";
 import type { RunningTransfer, RunningTransferParts } from "./running-ports.ts";
 
 /** Export, import, destroy and compact for a running mesh. Their code is loaded at first use, to keep start-up fast. */
 export function lazyTransfer(parts: RunningTransferParts): RunningTransfer {
   const load = async (): Promise<RunningTransfer> =>
-    (await import("./running-ports.ts")).runningTransfer(parts);
+    (await trackImport(import("./running-ports.ts"))).runningTransfer(parts);
   return {
     async *export(...args) {
       yield* (await load()).export(...args);

@@ -1,7 +1,9 @@
 /** Keep-alive connections to servers, direct or through the environment's proxy. No other file imports undici. */
+
 import { isIP } from "node:net";
 import type { Dispatcher } from "undici";
 import { MeshError } from "../../api/actor/errors.ts";
+import { trackImport } from "../lazy-imports.ts";
 import { untilAborted } from "../until-aborted.ts";
 import { basicLogin, requestHeaders } from "./http-headers.ts";
 import { bareHost, proxyFor } from "./http-proxy.ts";
@@ -99,8 +101,8 @@ export class HttpConnections {
 
   async #dispatcher(tunnel: URL | undefined): Promise<Dispatcher> {
     // Loaded lazily: main only validates options, and this import takes as long as starting Node.
-    const { Agent, Pool, ProxyAgent } = await import("undici");
-    const { maxHeaderSize } = await import("node:http");
+    const { Agent, Pool, ProxyAgent } = await trackImport(import("undici"));
+    const { maxHeaderSize } = await trackImport(import("node:http"));
     const key = tunnel?.href ?? NO_TUNNEL;
     const known = this.#dispatchers.get(key);
     if (known !== undefined) return known;

@@ -5,6 +5,7 @@ import type { Stream } from "openai/streaming";
 import { MeshError } from "../../api/actor/errors.ts";
 import { parseJson } from "../../coordination/primitives/values.ts";
 import { HttpPool } from "../http/http-pool.ts";
+import { trackImport } from "../lazy-imports.ts";
 import { LoopBatches } from "../loop-batches.ts";
 import { turnOfEventLoop } from "../scheduler.ts";
 import { EndpointError } from "./endpoint-error.ts";
@@ -105,8 +106,8 @@ export function openAiTransport(endpoint: Endpoint): ChatTransport & Pick<HttpPo
     await pool.prepare();
     await turnOfEventLoop();
     const [{ OpenAI, APIError }, { Stream }] = await Promise.all([
-      import("openai"),
-      import("openai/streaming"),
+      trackImport(import("openai")),
+      trackImport(import("openai/streaming")),
     ]);
     const { origin, pathname, search } = new URL(endpoint.url);
     const client = new OpenAI({

@@ -7,6 +7,7 @@ import type { Attributes, Context, Span, TimeInput } from "@opentelemetry/api";
 import { describeError } from "../../api/actor/error-details.ts";
 import { systemClock } from "../clock.ts";
 import { toDateMs } from "../dates.ts";
+import { trackImport } from "../lazy-imports.ts";
 
 export type { Attributes, Context, Span } from "@opentelemetry/api";
 
@@ -43,7 +44,9 @@ let opened: Telemetry | undefined;
 export async function openTelemetry(): Promise<Telemetry | undefined> {
   const registered = (globalThis as { [REGISTERED]?: { readonly trace?: unknown } })[REGISTERED];
   opened =
-    registered?.trace === undefined ? undefined : new Telemetry(await import("@opentelemetry/api"));
+    registered?.trace === undefined
+      ? undefined
+      : new Telemetry(await trackImport(import("@opentelemetry/api")));
   return opened;
 }
 

@@ -120,7 +120,11 @@ function parse(path) {
     if (typeof specifier === "string") {
       const isRelative = specifier.startsWith(".");
       const target = isRelative ? posix.join(posix.dirname(path), specifier) : undefined;
-      imports.push({ specifier, target, at });
+      const isLazy = node.type === "ImportExpression";
+      const isTracked = isLazy && /trackImport\(\s*$/.test(text.slice(0, node.start));
+      const isType =
+        (node.importKind ?? node.exportKind) === "type" || node.type === "TSImportType";
+      imports.push({ specifier, target, at, isLazy, isTracked, isType });
     } else if (node.type === "ImportExpression") {
       if (text.slice(node.start, node.end).includes("import.meta.url")) computedImports.push(at());
     } else if (node.type === "MemberExpression") names.push({ name: dottedName(node), at });
@@ -243,6 +247,20 @@ describe("imports", () => {
       product.flatMap(({ computedImports }) =>
         computedImports.map((at) => `${at}: use a literal path, which the compiler can check`),
       ),
+    );
+  });
+
+  test("a test mesh knows of each lazy import that it can reach", () => {
+    const importsOf = new Map(product.map(({ path, imports }) => [path, imports]));
+    const reached = new Set(["testing/options.ts", "testing/test-run.ts"]);
+    for (const path of reached)
+      for (const { target, isType } of importsOf.get(path) ?? [])
+        if (target !== undefined && !isType) reached.add(target);
+    assertNone(
+      [...reached]
+        .flatMap((path) => importsOf.get(path) ?? [])
+        .filter(({ isLazy, isTracked }) => isLazy && !isTracked)
+        .map(({ at }) => `${at()}: wrap it in trackImport, or virtual time passes while it loads`),
     );
   });
 

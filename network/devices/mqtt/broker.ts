@@ -6,6 +6,7 @@ import type { Socket } from "node:net";
 import type { MqttClient } from "mqtt";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { MqttOptions } from "../../../api/named/mqtt.ts";
+import { trackImport } from "../../../platform/lazy-imports.ts";
 
 /** The client replaces a connection after one and a half times this silence, s. */
 const KEEP_ALIVE_SECONDS = 10;
@@ -44,7 +45,7 @@ export async function connectBroker(
 ): Promise<Broker> {
   const failure = (text: string, cause: unknown): MeshError =>
     new MeshError("MESH_MQTT", `${at}: ${text}`, { cause });
-  const { connect } = await import("mqtt").catch((cause) => {
+  const { connect } = await trackImport(import("mqtt")).catch((cause) => {
     throw failure("the package mqtt is missing; run `npm install mqtt`", cause);
   });
   let client: MqttClient;
