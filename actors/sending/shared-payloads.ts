@@ -3,6 +3,7 @@ import { types } from "node:util";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { RoutingStrategy, Verb } from "../../api/actor/message.ts";
 import type { Trinary } from "../../api/actor/result.ts";
+import { fence } from "../../mailbox/fence.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { DIGEST_WORDS, OPERATION_DIGEST } from "../../mailbox/operation-frame.ts";
@@ -117,13 +118,9 @@ export class SharedPayloads {
     const held = view.custodyWords[thread];
     const bytes = view.custodyBytes[thread];
     const frame = slot + SLOT_FRAME;
-    // Main frees the slot when the operation ends, so a late reader finds a different hash.
-    if (Frame.hash(held, frame) !== hash) {
-      throw new MeshError(
-        "MESH_OPERATION_OVER",
-        "the operation's payload is gone: the operation ended before this agent's turn",
-      );
-    }
+    // The payload of an ended operation is readable until main reuses its slot.
+    const heldHash = Frame.hash(held, frame);
+    if (heldHash !== hash && heldHash !== ~hash) throw payloadGone();
     const from = Frame.dataByte(frame);
     const payload = bytes.subarray(from, from + Math.max(0, Frame.payload(held, frame)));
     const { length } = payload;
@@ -133,6 +130,9 @@ export class SharedPayloads {
     const at = word + OPERATION_DIGEST;
     const digest = digestOf(copy.subarray(0, length));
     if (digest.some((part, i) => part !== words[at + i])) {
+      // Main may have reused the slot during the copy, which is no corruption.
+      fence();
+      if (Frame.hash(held, frame) !== hash) throw payloadGone();
       const error = new HashMismatchError(hexOf(words.slice(at, at + DIGEST_WORDS)), hexOf(digest));
       return { slot, hash, message: undefined, encoded: undefined, facts: undefined, error };
     }
@@ -144,6 +144,19 @@ export class SharedPayloads {
     const encoded = deepFreeze(message) ? undefined : copy.subarray(0, length);
     return { slot, hash, message, encoded, facts, error: undefined };
   }
+}
+
+/** Inverts the hash of the payload in `slot`, so that readers know that its bytes may change. Call before freeing it. */
+export function markPayloadEnded(words: Int32Array, slot: number): void {
+  Frame.setHash(words, slot + SLOT_FRAME, ~Frame.hash(words, slot + SLOT_FRAME));
+  fence();
+}
+
+function payloadGone(): MeshError {
+  return new MeshError(
+    "MESH_OPERATION_OVER",
+    "the operation's payload is gone: the operation ended before this agent's turn",
+  );
 }
 
 /** SHA-256, as eight words. */

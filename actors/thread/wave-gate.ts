@@ -1,4 +1,5 @@
 import { mapWords, popCount } from "../../coordination/primitives/bitmap.ts";
+import { fence } from "../../mailbox/fence.ts";
 
 /**
  * Operation gates in shared memory: the state that all coordinators and the orchestrator must agree on during an
@@ -98,6 +99,8 @@ export class WaveGates {
     const at = (gate * this.#stride) >>> 1;
     const wasAborted = this.#doubles[at + ABORTED_F64] === this.#doubles[at];
     this.#doubles[at] = 0;
+    // A thread that sees the next operation's times must also see that this one has ended.
+    fence();
     // Such a gate is reused last, so that a busy thread still finds the abort.
     if (wasAborted) this.#free.unshift(gate);
     else this.#free.push(gate);
@@ -111,8 +114,9 @@ export class WaveGates {
   /** The state of an operation's gate; CANCELLED if the gate has been freed or reused. */
   state(gate: number, operation: number): number {
     const at = gate * this.#stride;
-    if (this.#doubles[at >>> 1] !== operation) return GateState.CANCELLED;
-    return Atomics.load(this.#words, at + STATE);
+    // The state first: if the gate still belongs to the operation afterwards, the state was not its successor's.
+    const state = Atomics.load(this.#words, at + STATE);
+    return this.#doubles[at >>> 1] === operation ? state : GateState.CANCELLED;
   }
 
   /** Records at `nowMs` that a sector has received the operation. True if that opened the gate. Idempotent. */
@@ -189,8 +193,10 @@ export class WaveGates {
     const arrivalMs = this.#doubles[at + ARRIVAL_F64];
     const closeMs = this.#doubles[at + CLOSE_F64];
     const deadlineMs = this.#doubles[at + DEADLINE_F64];
-    if (arrivalMs === 0 || this.#doubles[at] !== operation) return undefined;
-    return { arrivalMs, closeMs, deadlineMs };
+    if (arrivalMs === 0) return undefined;
+    // As in `state`, the owner is read last.
+    fence();
+    return this.#doubles[at] === operation ? { arrivalMs, closeMs, deadlineMs } : undefined;
   }
 
   /** Changes with every cancellation and every move, so that threads need not poll each gate. */

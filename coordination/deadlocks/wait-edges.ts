@@ -113,7 +113,8 @@ export abstract class WaitEdges {
     // The edge must be complete before its version marks it live, and live before the head points to it. The two atomic
     // writes order the plain ones.
     words[at + ASKER] = asker + 1;
-    words[at + TARGET] = target;
+    // Atomic, so that a reader cannot see the new target with the version of the edge's previous use.
+    Atomics.store(words, at + TARGET, target);
     const head = words[asker];
     if (head !== 0) this.#before[head - 1 - this.#firstEdge] = edge;
     this.#before[edge - this.#firstEdge] = NO_EDGE;

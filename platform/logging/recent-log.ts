@@ -6,6 +6,7 @@
  * slot whose stamp is the expected one before and after the copy. No thread ever waits.
  */
 import type { LogEntry, LogEntryLevel } from "../../api/services/log-api.ts";
+import { fence } from "../../mailbox/fence.ts";
 
 /** Lines that are kept. A power of two, so that tickets may wrap. */
 export const RECENT_LINES = 1_024;
@@ -37,6 +38,7 @@ export class RecentLog {
     const ticket = Atomics.add(this.#header, 0, 1);
     const slot = ticket & (RECENT_LINES - 1);
     Atomics.store(this.#header, 1 + 2 * slot, 0);
+    fence();
     const length = this.#slots.write(text, slot * SLOT_BYTES, SLOT_BYTES);
     Atomics.store(this.#header, 2 + 2 * slot, length);
     Atomics.store(this.#header, 1 + 2 * slot, ticket + 1);
@@ -53,6 +55,7 @@ export class RecentLog {
       const from = slot * SLOT_BYTES;
       const to = from + Atomics.load(this.#header, 2 + 2 * slot);
       const entry = entryOf(this.#slots.toString("utf8", from, to));
+      fence();
       if (entry !== undefined && Atomics.load(this.#header, 1 + 2 * slot) === stamp)
         entries.push(entry);
     }

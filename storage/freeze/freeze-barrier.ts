@@ -17,6 +17,11 @@ import {
 /** Work that is postponed while the thread is frozen, and run in order when it resumes. */
 type Continuation = () => void;
 
+/** Whether a thread has taken in all that it can during freeze `number`. If so, the caller sees its latest custody. */
+export function isQuiet(control: Int32Array, number: number): boolean {
+  return Math.abs(Atomics.load(control, CONTROL_QUIET)) === number;
+}
+
 /**
  * The freeze barrier of one thread. The thread reads main's command word at the start of each cycle, a boundary at
  * which no turn is running and everything is committed. While frozen it runs no turns, fires no timers and releases

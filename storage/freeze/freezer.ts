@@ -25,7 +25,6 @@ import {
   CONTROL_CYCLES,
   CONTROL_FREEZE,
   CONTROL_FROZEN,
-  CONTROL_QUIET,
   CONTROL_SINCE_F64,
   CONTROL_STATE,
   CONTROL_STOOD_F64,
@@ -40,6 +39,7 @@ import type { Scheduler } from "../../platform/scheduler.ts";
 import { type MainState, takeCut } from "./cut-capture.ts";
 import { assertReplaceable, frozenFile, writeCut } from "./cut-file.ts";
 import { countStates } from "./cut-states.ts";
+import { isQuiet } from "./freeze-barrier.ts";
 import type { OutsideActs } from "./outside-acts.ts";
 import { PausedParts, thawedTogether } from "./paused-parts.ts";
 
@@ -375,7 +375,7 @@ export class Freezer {
     const number = this.#number;
     const reached = await this.#waitForWorkers(
       timeoutMs,
-      (control) => control[CONTROL_FROZEN] === number,
+      (control) => Atomics.load(control, CONTROL_FROZEN) === number,
     );
     const barrierMs = this.#now() - startMs;
     const isQuiet = reached && (await this.#untilQuiet(number, startMs + timeoutMs));
@@ -441,7 +441,10 @@ export class Freezer {
       Atomics.compareExchange(control, CONTROL_COMMAND, Command.FREEZE, Command.RUN);
       ringDoorbell(control);
     }
-    await this.#waitForWorkers(WORKER_TIMEOUT_MS, (control) => control[CONTROL_FROZEN] === 0);
+    await this.#waitForWorkers(
+      WORKER_TIMEOUT_MS,
+      (control) => Atomics.load(control, CONTROL_FROZEN) === 0,
+    );
     this.#isResuming = false;
     if (this.isFrozen) this.#thawedMs = this.#now();
     this.#frozen = undefined;
@@ -478,10 +481,10 @@ export class Freezer {
     const marks = this.#threads().map(({ control }) => control[CONTROL_CYCLES]);
     const timeoutMs = Math.max(WORKER_TIMEOUT_MS / 10, endMs - this.#now());
     return this.#waitForWorkers(timeoutMs, (control, place) => {
-      const cycles = (control[CONTROL_CYCLES] - marks[place]) | 0;
+      const cycles = (Atomics.load(control, CONTROL_CYCLES) - marks[place]) | 0;
       // A sleeping thread runs no cycles; each doorbell causes one.
       if (cycles < QUIET_CYCLES) ringDoorbell(control);
-      return cycles >= QUIET_CYCLES && Math.abs(control[CONTROL_QUIET]) === number;
+      return cycles >= QUIET_CYCLES && isQuiet(control, number);
     });
   }
 

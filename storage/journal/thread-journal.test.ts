@@ -278,6 +278,17 @@ describe("a durable agent", () => {
     expect(stateOf(found(), 1)).toBe(5);
   });
 
+  test("is woken by its sync, although the writer spent its request on an earlier batch", async () => {
+    const { main, shard, settle } = await harness({ ...COUNTER, durable: true });
+    main.askSender.open(main.view.topology.orchestrator, 1, 5, undefined, undefined);
+    settle();
+    const ring = journalRing(main.plan.journal as JournalPlan, 1);
+    expect(ring.isWaitedFor()).toBe(true);
+    // The last check before the thread sleeps.
+    expect(shard.busy).toBe(false);
+    expect(ring.isWaitedFor()).toBe(true);
+  });
+
   test("whose answer cannot be encoded rejects its ask, like any other agent", async () => {
     const { main, settle } = await harness({
       ...COUNTER,

@@ -620,14 +620,16 @@ export class ThreadJournal implements JournalHooks {
     return this.#changed.size > 0;
   }
 
-  /** True when {@link poll} would find something. */
+  /** True when {@link poll} would find something. Otherwise the writer wakes this thread once it would. */
   get hasUpdates(): boolean {
+    if (!this.isWaiting) return false;
+    // The writer may have spent the last request on an earlier batch, which this thread had already seen.
+    this.#ring.wantRoom();
     return (
-      this.isWaiting &&
-      (this.#isFresh ||
-        (this.#isLockedOut && isRetryLockFree(this.#control)) ||
-        this.#ring.head !== this.#headSeen ||
-        Atomics.load(this.#control, JOURNAL_STATE) !== this.#stateSeen)
+      this.#isFresh ||
+      (this.#isLockedOut && isRetryLockFree(this.#control)) ||
+      this.#ring.head !== this.#headSeen ||
+      Atomics.load(this.#control, JOURNAL_STATE) !== this.#stateSeen
     );
   }
 

@@ -23,7 +23,7 @@ import {
 import { type FrameMemory, FULL } from "../../../mailbox/ring.ts";
 import type { CellTable } from "../../cell/cell-table.ts";
 import type { Outbox } from "../../sending/outbox.ts";
-import { digestOf } from "../../sending/shared-payloads.ts";
+import { digestOf, markPayloadEnded } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { idRange } from "../../thread/epoch-ids.ts";
 import { GateState, type OperationTimes } from "../../thread/wave-gate.ts";
@@ -466,6 +466,7 @@ export class ScatterGather {
     if (isFollowed) this.#before.set(gather.plan.root ?? gather.operation, { gather, about });
     entry.listener.onEnd(gather, end);
     view.gates.release(gather.gate);
+    markPayloadEnded(view.custody.words, gather.payload);
     this.#thread.giveBack(gather.payload);
   }
 

@@ -1,4 +1,5 @@
 import { mapWords, popCount } from "../../../coordination/primitives/bitmap.ts";
+import { fence } from "../../../mailbox/fence.ts";
 
 const HEADER_WORDS = 2;
 /** Order of a sector's progress bitmaps, both in custody and in a report. */
@@ -21,7 +22,8 @@ export function progressWords(agents: number): number {
  *        ├ cycle f64 (working) ──┼─ committed: done … acted ─┼─ working: done … acted ─┤
  *
  * The working bitmaps belong to the cycle stored with them and count only if that cycle was committed. A later cycle
- * copies them to the committed bitmaps before its first write (see `custody.ts` on cycles).
+ * copies them to the committed bitmaps before its first write (see `custody.ts` on cycles). During that copy the stored
+ * cycle is negative, so that readers use the working bitmaps, which are committed and do not change.
  */
 export class SectorProgress {
   readonly #words: Int32Array;
@@ -100,8 +102,16 @@ export class SectorProgress {
     const words = this.#words;
     const committed = this.#committed;
     const working = this.#working;
+    this.#publishCycle(-cycle);
     for (let i = 0; i < MAPS * this.#map; i++) words[committed + i] = words[working + i];
+    this.#publishCycle(cycle);
+  }
+
+  /** The cycle is the version of a seqlock, so no write to a bitmap may cross it in either direction. */
+  #publishCycle(cycle: number): void {
+    fence();
     this.#doubles[this.#at >>> 1] = cycle;
+    fence();
   }
 
   /**
@@ -114,7 +124,9 @@ export class SectorProgress {
     for (let attempt = 0; attempt < 4; attempt++) {
       const cycle = this.#doubles[this.#at >>> 1];
       const from = cycle > committedCycle ? this.#committed : this.#working;
+      fence();
       words.set(this.#words.subarray(from, from + MAPS * this.#map), copy.#working);
+      fence();
       // Retry if the writer opened another cycle meanwhile. It saves the previous bitmaps before doing so.
       if (this.#doubles[this.#at >>> 1] === cycle) break;
     }
