@@ -53,7 +53,7 @@ export {
   VERBS,
   type Verb,
 } from "./api/actor/message.ts";
-export type { AgentClock, Clock, Log, Random } from "./api/actor/ports.ts";
+export type { AgentClock, AgentLog, Clock, Log, Random } from "./api/actor/ports.ts";
 export type { Receipt, ReceiptStatus } from "./api/actor/receipt.ts";
 export type { ActorRef, RoleRef, Target } from "./api/actor/ref.ts";
 export { RefusalError, type RefusalReason, refuse } from "./api/actor/refusal.ts";

@@ -30,8 +30,8 @@ import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_EPOCH } from "../mailbox/layout.ts";
 import type { NodeEndpoint } from "../network/nodes/node-layer.ts";
 import { seededRandom, wallNowMs, wallOffsetMs } from "../platform/clock.ts";
-import { warnOfConversion } from "../platform/conversion-warning.ts";
 import { retentionDateMs, toDateMs, withDates } from "../platform/dates.ts";
+import { warnOnce } from "../platform/warnings.ts";
 import { restoreCut } from "../storage/freeze/cut-restorer.ts";
 import { Freezer } from "../storage/freeze/freezer.ts";
 import { isolatedIn } from "../storage/freeze/isolated-parts.ts";
@@ -120,7 +120,7 @@ export class MainServices {
     const view = viewMemory(plan, 0, epoch);
     const random = seededRandom(plan.seed);
     const session = outside.openSession?.(epoch);
-    const warn = (text: string): void => warnOfConversion(plan, text);
+    const warn = (text: string, code?: string): void => warnOnce(plan, text, code);
     const main = { clock, random, log, warn, sink: this.#sink(), ...(session && { session }) };
     const dispatcher = new Dispatcher(plan, view, main);
     const { thread, hooks, cells, outbox, asks } = dispatcher;

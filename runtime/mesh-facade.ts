@@ -2,6 +2,8 @@ import { rowOfChildPath } from "../actors/cell/child-paths.ts";
 import { resolve, resolveRef } from "../actors/cell/resolve.ts";
 import { datedTrace } from "../actors/inspection/dated-traces.ts";
 import { addressIn, isName } from "../actors/thread/addresses.ts";
+import type { ThreadPorts } from "../actors/thread/context.ts";
+import { warnOfEvent, warnOfOptions } from "../actors/thread/option-warnings.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../api/actor/errors.ts";
 import type { Log } from "../api/actor/ports.ts";
@@ -57,7 +59,6 @@ import type { Topology } from "../coordination/topology/topology.ts";
 import type { NamedClient } from "../named/client.ts";
 import { withNameCircuits } from "../supervisors/safeguards/name-circuits.ts";
 import type { MainServices } from "./main-services.ts";
-import { OperationOptionWarnings } from "./operation-options.ts";
 
 /** The members of `Mesh` that only pass a call on to main's services. Real and virtual meshes share them. */
 export abstract class MeshFacade {
@@ -65,7 +66,6 @@ export abstract class MeshFacade {
   abstract readonly named: NamedClient | undefined;
   #mainServices!: MainServices;
   #services!: MeshServices;
-  readonly #optionWarnings = new OperationOptionWarnings();
 
   /** The subclass calls this from its constructor, once it has built the services. */
   protected connect(mainServices: MainServices, services: MeshServices): void {
@@ -73,8 +73,12 @@ export abstract class MeshFacade {
     this.#services = services;
   }
 
+  get #ports(): ThreadPorts {
+    return this.#mainServices.dispatcher.ports;
+  }
+
   protected get log(): Log {
-    return this.#mainServices.dispatcher.ports.log;
+    return this.#ports.log;
   }
 
   async backup(): Promise<BackupResult> {
@@ -186,16 +190,19 @@ export abstract class MeshFacade {
   }
 
   on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void {
+    warnOfEvent(this.#ports, event);
     return this.#services.events.on(event, listener);
   }
 
   scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult> {
-    this.#optionWarnings.check("scatterGather", operation, options);
+    if (typeof options === "string") return Promise.reject(selectionError(options));
+    warnOfOptions(this.#ports, "scatterGather", options, operation);
     return this.#mainServices.ingress.scatterGather(operation, options);
   }
 
   cascade(operation: Operation, options?: CascadeOptions): Promise<CascadeResult> {
-    this.#optionWarnings.check("cascade", operation, options);
+    if (typeof options === "string") return Promise.reject(selectionError(options));
+    warnOfOptions(this.#ports, "cascade", options, operation);
     return this.#mainServices.ingress.cascade(operation, options);
   }
 
@@ -204,11 +211,12 @@ export abstract class MeshFacade {
     stages: readonly PipelineStage[],
     options?: PipelineOptions,
   ): Promise<PipelineResult<Value>> {
+    warnOfOptions(this.#ports, "pipeline", options);
     return this.#mainServices.ingress.pipeline(message, stages, options);
   }
 
   broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult> {
-    this.#optionWarnings.check("broadcast", options);
+    warnOfOptions(this.#ports, "broadcast", options);
     return this.#mainServices.ingress.broadcast(message, options);
   }
 
@@ -265,6 +273,7 @@ export abstract class MeshFacade {
   }
 
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
+    if (options !== undefined) warnOfOptions(this.#ports, "tell", options);
     return this.#services.actors.tell(target, message, options);
   }
 
@@ -279,10 +288,12 @@ export abstract class MeshFacade {
     message: unknown,
     options?: AskOptions,
   ): Promise<Answer | AskGroups> {
+    warnOfOptions(this.#ports, "ask", options, target);
     return this.#services.actors.ask(target, message, options);
   }
 
   forecast(operation: Operation, options?: ForecastOptions): Promise<Forecast> {
+    warnOfOptions(this.#ports, "forecast", options, operation);
     const forecast = this.#mainServices.orchestrator.forecast(operation, options);
     if (this.named === undefined) return forecast;
     return forecast.then((found) => ({
@@ -292,6 +303,7 @@ export abstract class MeshFacade {
   }
 
   delegate<Value>(task: unknown, options?: DelegateOptions): Promise<DelegationResult<Value>> {
+    warnOfOptions(this.#ports, "delegate", options);
     return this.#mainServices.ingress.delegate<Value>(task, options);
   }
 
@@ -356,4 +368,13 @@ export abstract class MeshFacade {
   async kill(target: string): Promise<void> {
     await this.#services.actors.kill(this.#withoutChildPath(target));
   }
+}
+
+/** The error for a selection that is given in place of an operation's options. */
+function selectionError(given: string): InvalidOptionError {
+  return new InvalidOptionError(
+    "options",
+    given,
+    `an object, such as { select: ${JSON.stringify(given)} }`,
+  );
 }

@@ -34,7 +34,7 @@ import type {
 } from "../../api/actor/context.ts";
 import type { DelegationResult } from "../../api/actor/delegation.ts";
 import { deadlineError, InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import type { AgentClock, Log, Random } from "../../api/actor/ports.ts";
+import type { AgentClock, AgentLog, Random } from "../../api/actor/ports.ts";
 import { ACCEPTED, type Receipt } from "../../api/actor/receipt.ts";
 import type { ActorRef, RoleRef, Target } from "../../api/actor/ref.ts";
 import type { RemoteSystem } from "../../api/actor/remote-system.ts";
@@ -49,7 +49,9 @@ import {
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { seededRandom } from "../../platform/clock.ts";
+import { namedLog } from "../thread/agent-log.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { warnOfOptions } from "../thread/option-warnings.ts";
 import { CellRemote, type QueueTime } from "./cell-remote.ts";
 import { CellTimers } from "./cell-timers.ts";
 import { ChildContext } from "./child-context.ts";
@@ -69,7 +71,7 @@ export class CellExtras {
   /** The timer that aborts `signal` at the message's deadline. */
   deadlineTimer = 0;
   stash: number[] | undefined = undefined;
-  log: Log | undefined = undefined;
+  log: AgentLog | undefined = undefined;
   random: Random | undefined = undefined;
   /** Stop when the current turn is over. */
   stopping = false;
@@ -293,7 +295,7 @@ export class AgentCell implements ActorContext {
     return more.random;
   }
 
-  get log(): Log {
+  get log(): AgentLog {
     const { more } = this;
     more.log ??= namedLog(this.host.thread.ports.log, this.label);
     return more.log;
@@ -425,12 +427,14 @@ export class AgentCell implements ActorContext {
       return this.host.tellLast(this, target, message, options);
     }
     if (options === undefined && this.host.tellNext(this, target, message)) return ACCEPTED;
+    if (options !== undefined) warnOfOptions(this.host.thread.ports, "tell", options);
     return this.host.tell(this, target, message, options);
   }
 
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>> {
     try {
       this.#assertMaySend();
+      if (options !== undefined) warnOfOptions(this.host.thread.ports, "ask", options);
       return this.host.ask(this, target, message, options) as Promise<Answer<A>>;
     } catch (error) {
       return Promise.reject(error);
@@ -450,6 +454,7 @@ export class AgentCell implements ActorContext {
     options?: AgentDelegateOptions<S, M, A>,
   ): Promise<DelegationResult<A>> {
     this.#assertAlive();
+    warnOfOptions(this.host.thread.ports, "delegate", options);
     return (await this.host.delegate(
       this,
       task,
@@ -562,14 +567,4 @@ export class AgentCell implements ActorContext {
 
 function endedError(cell: AgentCell): MeshError {
   return new MeshError("MESH_INCARNATION_ENDED", `this incarnation of ${cell.label} has ended`);
-}
-
-/** `log`, with an agent's name in every entry. */
-export function namedLog(log: Log, actor: string): Log {
-  return {
-    debug: (fields, text) => log.debug({ actor, ...fields }, text),
-    info: (fields, text) => log.info({ actor, ...fields }, text),
-    warn: (fields, text) => log.warn({ actor, ...fields }, text),
-    error: (fields, text) => log.error({ actor, ...fields }, text),
-  };
 }

@@ -82,7 +82,8 @@ export class RoleFinder {
     const { tree } = this.#topology;
     if (tree === undefined) return "a role, but this mesh has no tree";
     const roles = `a role of the tree: ${roleNamesOf(tree.layout).join(", ")}`;
-    if (!this.#unused.has(given)) return roles;
+    if (!this.#unused.has(given))
+      return `${roles} (to add one, export its behavior from the agent module, and list it in the agents of a group)`;
     return `${roles} (the module exports ${given}, but no group has it: add ${given}: 1 to the agents of a group)`;
   }
 }

@@ -6,6 +6,8 @@ const PRIORITIES: readonly unknown[] = [0, 1, 2, 3];
 /** Throws InvalidOptionError, naming the field, for an invalid priority or time. */
 export function checkSendOptions(options: AskOptions | SendOptions | undefined): void {
   if (options === undefined) return;
+  if (typeof options !== "object" || options === null)
+    throw new InvalidOptionError("options", options, "an object");
   const { priority } = options;
   if (priority !== undefined && !PRIORITIES.includes(priority))
     throw new InvalidOptionError("priority", priority, "a whole number from 0 to 3");

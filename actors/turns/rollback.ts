@@ -73,7 +73,7 @@ export class Rollback {
       const kind = view.custody.kindOf(slot);
       const isOperation = kind === FrameKind.OPERATION;
       if (kind !== FrameKind.SIGNAL && !isRefusal(returned) && !isLater(returned)) {
-        const result = asResult(returned);
+        const result = asResult(returned, isOperation && operations.isActing(slot, cell.self));
         const isAnswered = isOperation
           ? operations.respondentOf(slot, cell.self, result) >= 0
           : kind === FrameKind.ASK;

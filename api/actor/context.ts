@@ -2,7 +2,7 @@ import type { ImpedanceClass } from "../../coordination/topology/impedance-class
 import type { Behavior } from "./behavior.ts";
 import type { DelegateOptions, DelegationResult } from "./delegation.ts";
 import type { MeshMessage, Verb } from "./message.ts";
-import type { AgentClock, Log, Random } from "./ports.ts";
+import type { AgentClock, AgentLog, Random } from "./ports.ts";
 import type { Receipt } from "./receipt.ts";
 import type { ActorRef, RoleRef, Takes, Target, Uninferred } from "./ref.ts";
 import type { RemoteSystem } from "./remote-system.ts";
@@ -215,7 +215,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
   readonly signal: AbortSignal;
   readonly clock: AgentClock;
   readonly random: Random;
-  readonly log: Log;
+  readonly log: AgentLog;
   readonly timers: Timers<Message>;
   /** For an agent that stands for an external system: reports its clock, presence and queue, and when it acted. */
   readonly remote: RemoteSystem;

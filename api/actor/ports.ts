@@ -24,10 +24,26 @@ export interface Random {
   next(): number;
 }
 
-/** An actor's structured log: fields first, then the message. */
+/** A structured log: fields first, then the message. */
 export interface Log {
   debug(fields: object, message: string): void;
   info(fields: object, message: string): void;
   warn(fields: object, message: string): void;
   error(fields: object, message: string): void;
+}
+
+/**
+ * `ctx.log`. As in pino, a method takes a message, or first an object of fields or an Error, which is logged as `err`.
+ * Further values fill the message's placeholders, such as `%s`.
+ *
+ * @example
+ * ctx.log.warn("paper is low");
+ * ctx.log.info({ sheets: 3 }, "printed");
+ * ctx.log.error(new Error("paper jam"));
+ */
+export interface AgentLog extends Log {
+  debug(first: unknown, ...rest: unknown[]): void;
+  info(first: unknown, ...rest: unknown[]): void;
+  warn(first: unknown, ...rest: unknown[]): void;
+  error(first: unknown, ...rest: unknown[]): void;
 }

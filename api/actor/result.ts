@@ -59,13 +59,14 @@ export function isConflict(value: unknown): value is Conflict {
 }
 
 /** Converts a handler's return value to a result: undefined is READY without a value. TypeError if it is invalid. */
-export function asResult(returned: unknown): Result {
+export function asResult(returned: unknown, isOfAct = false): Result {
   if (returned === undefined) return ready();
-  const { state } = returned as Result;
+  const state = (returned as Result | null)?.state;
   if (state === 1) return returned as Result;
   if (state === -1) return { state, conflict: asDetail((returned as Conflict).conflict) };
+  const type = returned === null ? "null" : typeof returned;
   throw new TypeError(
-    `receive returned ${typeof returned}: expected ready(value), conflict(detail) or nothing`,
+    `${isOfAct ? "act" : "receive"} returned ${type}: expected ready(value), conflict(detail) or nothing`,
   );
 }
 

@@ -286,7 +286,10 @@ export class ValueRewriter {
       return keys.map((key) => this.#member(key, Reflect.get(value, key)));
     }
     // An object without a prototype, or a plain one from another realm, loses nothing.
-    if (classNameOf(value) !== "Object") this.#reportConversion("arrives as a plain object", value);
+    if (types.isPromise(value))
+      this.#reportConversion("a promise arrives as {}, so an await is probably missing");
+    else if (classNameOf(value) !== "Object")
+      this.#reportConversion("arrives as a plain object", value);
     return this.#record(value);
   }
 

@@ -1,8 +1,8 @@
 /** Evaluates a kind's `allow` rule. Every access check of an agent ends in {@link RuleScope.allows}. */
 
-import { namedLog } from "../../actors/cell/cell.ts";
+import { namedLog } from "../../actors/thread/agent-log.ts";
 import type { MeshError } from "../../api/actor/errors.ts";
-import type { AgentClock, Log } from "../../api/actor/ports.ts";
+import type { AgentClock, AgentLog } from "../../api/actor/ports.ts";
 import { actionOf, agentOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import type { AccessRequest, CallOrigin, RuleContext } from "../../api/named/kind-context.ts";
 import { isThenable } from "../../platform/promises.ts";
@@ -75,7 +75,7 @@ export class RuleScope implements RuleContext {
     return this.#thread.context.dateClock;
   }
 
-  get log(): Log {
+  get log(): AgentLog {
     return namedLog(this.#thread.ports.log, this.address);
   }
 

@@ -1,6 +1,6 @@
-import { namedLog } from "../../actors/cell/cell.ts";
+import { namedLog } from "../../actors/thread/agent-log.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { AgentClock, Log } from "../../api/actor/ports.ts";
+import type { AgentClock, AgentLog } from "../../api/actor/ports.ts";
 import type { CallOrigin, ReadContext } from "../../api/named/kind-context.ts";
 import { freeze } from "../../api/protocol/edits.ts";
 import type { Activation } from "../activation.ts";
@@ -109,7 +109,7 @@ export class CommittedContext implements ReadContext {
     throw readOnly(this.address, "use ctx.now", "use ctx.clock.dateMs() for the date");
   }
 
-  get log(): Log {
+  get log(): AgentLog {
     return namedLog(this.#parts.thread.ports.log, this.address);
   }
 

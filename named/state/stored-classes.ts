@@ -2,7 +2,6 @@
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
 import { isHandle } from "../../api/named/handle-display.ts";
 import type { ValuePolicy } from "../../mailbox/values/value-rewriter.ts";
-import { emitConversionWarning } from "../../platform/conversion-warning.ts";
 
 /** Maximum number of classes that a mesh warns about, because a program can create any number of classes. */
 const MAX_WARNINGS = 1000;
@@ -76,6 +75,6 @@ export function classWarner(): (warning: ClassWarning) => void {
     if (warned.has(className) || warned.size === MAX_WARNINGS) return;
     warned.add(className);
     const text = `${path}: an instance of ${className} is stored without its class, so later actions get its own properties and none of its methods. Store plain data.`;
-    emitConversionWarning(text);
+    process.emitWarning(text, { code: "MESH_VALUE_CONVERTED" });
   };
 }

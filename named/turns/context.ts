@@ -1,10 +1,10 @@
-import { namedLog } from "../../actors/cell/cell.ts";
 import { DURABLE_CALL, type PendingSend } from "../../actors/cell/commit.ts";
 import { DEFAULT_PRIORITY } from "../../actors/sending/fast-sender.ts";
 import { checkTellOptions } from "../../actors/sending/send-options.ts";
+import { namedLog } from "../../actors/thread/agent-log.ts";
 import type { AskOptions, Envelope, TellOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
-import type { AgentClock, Log, Random } from "../../api/actor/ports.ts";
+import type { AgentClock, AgentLog, Random } from "../../api/actor/ports.ts";
 import type { Target } from "../../api/actor/ref.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { AiPort } from "../../api/named/ai-port.ts";
@@ -191,7 +191,7 @@ export class ActionContext implements KindContext {
     return this.#transaction.cell.random;
   }
 
-  get log(): Log {
+  get log(): AgentLog {
     return namedLog(this.#parts.thread.ports.log, this.address);
   }
 

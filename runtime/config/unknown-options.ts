@@ -1,10 +1,10 @@
 /** Finds misspelled options of `createMesh`, which would otherwise be ignored silently. */
 
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import { nearest } from "../../coordination/nearest.ts";
+import { nearest, optionHint } from "../../coordination/nearest.ts";
 
 /** Every key of an options type, with its nested keys or `true`. A new option does not compile until it is listed. */
-export type Names<Options> = {
+type Names<Options> = {
   readonly [Name in keyof Options]-?: true | Names<Extract<Options[Name], object>>;
 };
 
@@ -118,13 +118,6 @@ function unknownIn(options: unknown, known: NameTree, prefix: string): string[] 
     const hint = optionHint(MEANT.get(prefix + name) ?? guess(name, known, prefix), known);
     return `createMesh ignores the unknown option ${JSON.stringify(prefix + name)}; ${hint}`;
   });
-}
-
-/** The end of a warning: the option that was probably `meant`, or else all keys of `known`. */
-export function optionHint(meant: string | undefined, known: object): string {
-  return meant === undefined
-    ? `known options: ${Object.keys(known).join(", ")}`
-    : `did you mean "${meant}"?`;
 }
 
 /** Suggests a similar sibling name, the same name one level down, or a prefix match in either direction. */

@@ -14,6 +14,7 @@ import { createLog } from "../../platform/logging/log.ts";
 import { loadErrorText } from "../../platform/modules/load-error.ts";
 import { importUserModule } from "../../platform/modules/user-module.ts";
 import type { AgentModules, ExportedRoles } from "../config/agent-modules.ts";
+import { misspelledHooks } from "./misspelled-hooks.ts";
 import type { TrialModule } from "./reload-preflight.ts";
 
 /** What a module gets of its thread, and for the module of a tree, the roles that it has to export. */
@@ -145,6 +146,13 @@ function roleBehaviorsOf(url: string, module: AgentModule, roles: ExportedRoles)
     return [role, behavior];
   };
   return new RoleBehaviors(new Map(Object.entries(roles).map(behaviorOfRole)), exported);
+}
+
+/** Warnings of misspelled hooks in the module's behavior, and in the others that it exports. */
+export function hookWarnings({ module, behavior }: Omit<MainModule, "shared">): string[] {
+  const exported = Object.entries(module).filter(([, value]) => isBehavior(value));
+  const isExported = exported.some(([, value]) => value === behavior);
+  return misspelledHooks(isExported ? exported : [...exported, ["default", behavior]]);
 }
 
 /** Whether a value has the hooks that every behavior needs. */

@@ -8,7 +8,8 @@ import { attempt } from "../../coordination/primitives/values.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { openTelemetry } from "../../platform/logging/telemetry.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
-import { readBehavior } from "./behavior-modules.ts";
+import { hookWarnings, readBehavior } from "./behavior-modules.ts";
+import { memberNames } from "./misspelled-hooks.ts";
 import type { ModuleOutline, Trial, TrialAnswer } from "./reload-preflight.ts";
 
 async function load({ modules, topology: shape, threads }: Trial): Promise<TrialAnswer> {
@@ -26,6 +27,7 @@ async function load({ modules, topology: shape, threads }: Trial): Promise<Trial
       sharedBytes: shared.byteLength,
       attends: module.attend !== undefined,
       registersTelemetry,
+      warnings: hookWarnings({ module, behavior }),
     }));
     return { outlines };
   } catch (thrown) {
@@ -45,17 +47,9 @@ function membersOfRoles({
 
 /** A behavior's settings and hooks, including those inherited from its class. */
 function membersOf(behavior: Behavior): Pick<ModuleOutline, "settings" | "hooks"> {
-  const names = new Set<string>();
-  for (
-    let each = behavior;
-    each !== null && each !== Object.prototype;
-    each = Object.getPrototypeOf(each)
-  )
-    for (const name of Object.getOwnPropertyNames(each)) names.add(name);
-  names.delete("constructor");
   const settings: Record<string, unknown> = {};
   const hooks: string[] = [];
-  for (const name of names) {
+  for (const name of memberNames(behavior)) {
     const value: unknown = Reflect.get(behavior, name);
     if (typeof value === "function") hooks.push(name);
     // Only what can be sent to main.

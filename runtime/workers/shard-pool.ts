@@ -19,9 +19,9 @@ import {
   ThreadState,
 } from "../../mailbox/layout.ts";
 import { backOffMs } from "../../platform/back-off.ts";
-import { warnOfConversion } from "../../platform/conversion-warning.ts";
 import type { LogOptions } from "../../platform/logging/log.ts";
 import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
+import { warnOnce } from "../../platform/warnings.ts";
 import type { PoolListener } from "../../supervisors/worker-host.ts";
 import type { ModuleVersions } from "../modules/module-versions.ts";
 import { serveAdapterServices } from "./main-thread-rpc.ts";
@@ -363,9 +363,12 @@ export class ShardPool {
     const exited = new Promise<void>((resolve) => port1.once("close", () => resolve()));
     const { threads, plan, versions, services, logOptions, openSession, call } = this.#parts;
     serveAdapterServices(port1, services, { call: (asked) => call(shard.thread, asked) });
-    port1.on("message", (said: { readonly kind: string; readonly text: string }) => {
-      if (said.kind === "converted") warnOfConversion(plan, said.text);
-    });
+    port1.on(
+      "message",
+      (said: { readonly kind: string; readonly text: string; readonly code?: string }) => {
+        if (said.kind === "warning") warnOnce(plan, said.text, said.code);
+      },
+    );
     shard.port = port1;
     // Pass the value to the successor and clear the word, so that any later value is the successor's own.
     const current = Atomics.exchange(shard.control, CONTROL_CURRENT, 0);

@@ -30,7 +30,7 @@ describe('values: "exact"', () => {
     await until("the broadcast", () => call(mesh, FIRST, { read: true }));
     deepStrictEqual(await call(mesh, FIRST, { read: true }), value);
     // Each agent has its own copy of a Set, which cannot be frozen.
-    const sample = { select: "sector-1/cluster-1", sample: 5, timeoutMs: 20_000 };
+    const sample = { select: "sector-1/cluster-1", sample: 5 };
     const { groups } = await mesh.ask(sample, { addTo: new Set() }, { timeoutMs: 20_000 });
     expect(groups).toMatchObject([{ outcome: { value: 1 } }]);
     const refused = { code: "MESH_UNSUPPORTED_VALUE", path: "message.value[0]" };
@@ -123,4 +123,17 @@ test("a misplaced or misspelled option of an operation causes one warning, with 
     'scatterGather ignores the option "select"; move it to the second argument',
     'broadcast ignores the option "selct"; did you mean "select"?',
   ]);
+});
+
+test("threads report a misspelled hook, an agent's option and a missing await once for the mesh", async () => {
+  const [warned, converted] = [warnings("MESH_UNKNOWN_OPTION"), warnings("MESH_VALUE_CONVERTED")];
+  await using mesh = await startMesh("mistaken");
+  for (const agent of [FIRST, OTHER_THREAD]) await call(mesh, agent, "pass");
+  await until("the warnings", () => warned.length > 1 && converted.length > 0);
+  await mesh.stop();
+  expect(warned).toEqual([
+    'the behavior has "action", which the mesh ignores; did you mean "act"?',
+    'tell ignores the option "ttl"; did you mean "ttlMs"?',
+  ]);
+  expect(converted).toEqual([expect.stringContaining("an await is probably missing")]);
 });

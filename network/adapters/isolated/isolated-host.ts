@@ -3,6 +3,7 @@
 
 import { Socket } from "node:net";
 import { checkTellOptions } from "../../../actors/sending/send-options.ts";
+import { logLineOf } from "../../../actors/thread/agent-log.ts";
 import type { Behavior, CleanupReason } from "../../../api/actor/behavior.ts";
 import type { ActorContext, TellOptions } from "../../../api/actor/context.ts";
 import { describeError, reviveError } from "../../../api/actor/error-details.ts";
@@ -154,7 +155,7 @@ async function turn(order: TurnOrder): Promise<void> {
         state = 0;
         value = reasonOf(returned);
       } else {
-        const result = asResult(returned);
+        const result = asResult(returned, order.kind === "act");
         state = result.state;
         value = result.state === 1 ? result.value : result.conflict;
       }
@@ -207,8 +208,8 @@ function contextOf(order: TurnOrder): ActorContext {
     say(childMessage);
     messagesLeft--;
   };
-  const log = (_: unknown, given = ""): void => {
-    const text = String(given).slice(0, MAX_TEXT);
+  const log = (...given: unknown[]): void => {
+    const text = logLineOf(given)[1].slice(0, MAX_TEXT);
     if (openTurns.has(number)) request({ kind: "log", turn: number, text });
     else logLate(who.self, text);
   };

@@ -1,0 +1,30 @@
+/** `ctx.log`, which takes its arguments as pino does. */
+import { format } from "node:util";
+import type { AgentLog, Log } from "../../api/actor/ports.ts";
+
+/** `log`, with an agent's name in every entry. */
+export function namedLog(log: Log, actor: string): AgentLog {
+  const method =
+    (level: keyof Log) =>
+    (...given: unknown[]): void => {
+      const [fields, text] = logLineOf(given);
+      log[level]({ actor, ...fields }, text);
+    };
+  return {
+    debug: method("debug"),
+    info: method("info"),
+    warn: method("warn"),
+    error: method("error"),
+  };
+}
+
+/** The fields and the message that the arguments of a `ctx.log` method stand for. */
+export function logLineOf(given: readonly unknown[]): [fields: object, message: string] {
+  const [first, ...rest] = given;
+  if (first instanceof Error)
+    return [{ err: first }, rest.length === 0 ? first.message : format(...rest)];
+  if (first !== undefined && typeof first !== "object") return [{}, format(...given)];
+  if (rest.some((each) => each !== undefined)) return [first ?? {}, format(...rest)];
+  const { msg, ...fields } = (first ?? {}) as { msg?: unknown; err?: unknown };
+  return [fields, format(msg ?? (fields.err instanceof Error ? fields.err.message : ""))];
+}
