@@ -1,5 +1,7 @@
 import type { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
+import { topologySize } from "../coordination/topology/topology.ts";
+import { hasSameAgents } from "../network/nodes/replication/other-shape.ts";
 import { whenFree } from "../platform/deploys.ts";
 import { withPendingRestore } from "../storage/pending-restore.ts";
 import { isReadyMade } from "./config/agent-modules.ts";
@@ -9,6 +11,7 @@ import { hasKinds } from "./config/remote-kinds.ts";
 import { warnOfStoreWithoutNodes } from "./config/store-warning.ts";
 import { withTree } from "./config/tree-option.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
+import { warnOfUnusedWorkers } from "./config/worker-warning.ts";
 import { endUnusedThreads, startThreads } from "./workers/thread-pool.ts";
 
 /** See `createMesh`. */
@@ -46,6 +49,18 @@ async function withStoredRows(options: MeshOptions): Promise<MeshOptions | undef
   return withRowsOf(stored, options);
 }
 
+/** The options with the named rows of the snapshot that the mesh starts from, if only `maxActive` differs. */
+function withRowsOfSnapshot(options: MeshOptions, { topology }: Settings): MeshOptions {
+  const stored = options.from?.topology;
+  if (stored?.named === undefined || options.topology === undefined) return options;
+  if (stored.named === topology.named || !hasSameAgents(stored, topologySize(topology)))
+    return options;
+  process.emitWarning("maxActive keeps the value of the mesh snapshot for this start", {
+    code: "MESH_MAX_ACTIVE_KEPT",
+  });
+  return withRowsOf(stored, options);
+}
+
 async function boot(given: MeshOptions): Promise<Mesh> {
   const settings = readOptions(given);
   const { dataDir, dataWaitMs } = settings;
@@ -53,7 +68,7 @@ async function boot(given: MeshOptions): Promise<Mesh> {
     // First, so that waiting starts no threads.
     if (dataDir !== undefined && dataWaitMs > 0)
       (await import("../storage/journal/journal.ts")).assertUnlocked(dataDir);
-    const options = await withPendingRestore(given);
+    const options = withRowsOfSnapshot(await withPendingRestore(given), settings);
     return start(options, options === given ? settings : readOptions(options));
   };
   return whenFree(attempt, "MESH_DATA_IN_USE", dataWaitMs, given.signal);
@@ -80,5 +95,6 @@ async function start(given: MeshOptions, settings: Settings): Promise<Mesh> {
     throw error;
   }
   warnOfStoreWithoutNodes(options);
+  warnOfUnusedWorkers(options, settings);
   return mesh;
 }

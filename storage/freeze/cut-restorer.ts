@@ -159,6 +159,13 @@ function checkTopology(plan: MeshPlan, cut: Cut): void {
         `${wanted}, as in the mesh snapshot that this mesh is to start from`,
       );
   }
+  // The named rows are in every sector, so their number decides the rows of the fixed agents too.
+  if (current.named !== stored.named)
+    throw new InvalidOptionError(
+      "maxActive",
+      `${current.named} rows for named agents`,
+      `${stored.named} rows, as in the mesh snapshot that this mesh is to start from`,
+    );
   const needed = spawnRowsNeeded(cut, stored.spawnBase);
   if (current.spawnCapacity < needed)
     throw new InvalidOptionError(
