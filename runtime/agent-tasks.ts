@@ -8,6 +8,7 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import { describeError } from "../api/actor/error-details.ts";
 import { InvalidOptionError, UndeliverableError } from "../api/actor/errors.ts";
 import { isRefusal, reasonOf } from "../api/actor/refusal.ts";
+import { isOver } from "../coordination/registry/agent-state.ts";
 import { RouteMark } from "../coordination/routing/routes.ts";
 import { answerPriority } from "../mailbox/frame.ts";
 import type { Ingress } from "./ingress.ts";
@@ -59,7 +60,10 @@ export class AgentTasks {
     const { thread, ingress } = this.#ports;
     try {
       // The agents of a pool may still be starting, or be between two incarnations.
-      const waitsForAgent = this.#allowedMembers(agent, options).length > 0;
+      const { state } = thread.view.registry;
+      const waitsForAgent = this.#allowedMembers(agent, options).some(
+        (row) => row !== agent && !isOver(state[row]),
+      );
       const result = await ingress.delegate(task, {
         ...options,
         signal,

@@ -1,7 +1,13 @@
 /** Finds a child by its path: the address of the fixed agent that it descends from, and its name, as in `office/reader/s1`. */
 import { UnknownActorError } from "../../api/actor/errors.ts";
-import { NOT_STARTED, STOPPED } from "../../coordination/registry/agent-state.ts";
-import { rowsInUse } from "../../coordination/registry/registry.ts";
+import {
+  NOT_STARTED,
+  OFFLINE,
+  QUARANTINED,
+  STARTING,
+  STOPPED,
+} from "../../coordination/registry/agent-state.ts";
+import { type Registry, rowsInUse } from "../../coordination/registry/registry.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadView } from "../thread/memory.ts";
@@ -11,7 +17,8 @@ const MAX_LISTED = 12;
 
 /**
  * The row of the child with this path; −1 if the text does not begin with a fixed agent's address. Visits all children of
- * this node. Throws UnknownActorError with the candidates unless exactly one has the name.
+ * this node. Throws UnknownActorError with the candidates unless exactly one has the name. A child that has failed
+ * gives way to its replacement.
  */
 export function rowOfChildPath(view: ThreadView, path: string): number {
   const { topology, registry, routes, childNames } = view;
@@ -25,9 +32,17 @@ export function rowOfChildPath(view: ThreadView, path: string): number {
   }
   const named = children.filter((row) => childNames.suffixOf(row) === path.slice(slash));
   if (named.length === 1) return named[0];
+  const working = named.filter((row) => !hasFailed(registry, row));
+  if (working.length === 1) return working[0];
   const candidates = named.length > 0 ? named : children;
   const listed = candidates.slice(0, MAX_LISTED).map((row) => addressIn(view, row));
   if (candidates.length > MAX_LISTED) listed.push(`${candidates.length - MAX_LISTED} more`);
   const expected = `a child of ${addressIn(view, home)}: ${listed.join(", ") || "it has none"}`;
   throw new UnknownActorError(path, expected);
+}
+
+/** Whether a child is quarantined, or is being restarted without ever having handled a message. */
+function hasFailed({ state, handled, restarts }: Registry, row: number): boolean {
+  const isRestarting = state[row] === OFFLINE || (state[row] === STARTING && restarts[row] > 0);
+  return state[row] === QUARANTINED || (isRestarting && handled[row] === 0);
 }

@@ -28,6 +28,7 @@ const STEPS = {
   findExport: (ctx, name) => ctx.find(roles[name] ?? role()),
   ref: (ctx, name) => ctx.ref(name),
   spawn: (ctx, name) => ctx.spawn(roles.crunch, { name }),
+  spawnBroken: (ctx, name) => ctx.spawn(role({ init: STEPS.fail }), { name }),
   fail() {
     throw new Error("failed");
   },
@@ -154,6 +155,32 @@ test("a child is found by its name below its fixed ancestor, unless two have tha
   );
   const twin = await run(mesh, "line-1/gateway", "spawn", "boiler");
   expect(() => mesh.ref(path)).toThrow(mesh.address(twin));
+});
+
+test("a child whose start has failed leaves its path to its replacement", async () => {
+  const mesh = await start();
+  await run(mesh, "line-1/gateway", "spawnBroken", "boiler");
+  const replacement = await run(mesh, "line-1/gateway", "spawn", "boiler");
+  expect(mesh.ref("line-1/gateway/boiler")).toBe(replacement);
+  await mesh.advance(600_000);
+  expect(mesh.agents({ children: true, state: "quarantined" })).toHaveLength(1);
+  expect(mesh.ref("line-1/gateway/boiler")).toBe(replacement);
+});
+
+test("a task for a pool that is all quarantined is rejected at once", async () => {
+  const pool = { clusters: 2, agents: { crunch: 1 }, intensity: { maxRestarts: 0 } };
+  const delegator = role({
+    receive: (_, task, ctx) =>
+      ctx.delegate(task, { to: "crunch" }).then(
+        ({ answer }) => ready(answer.state),
+        ({ code }) => ready(code),
+      ),
+  });
+  const mesh = await start({ agent: { ...roles, reader: delegator }, tree: { ...tree, pool } });
+  await run(mesh, "pool-1/crunch", "fail").catch(() => {});
+  expect(await run(mesh, "office/reader", "who")).toBe(1);
+  await run(mesh, "pool-2/crunch", "fail").catch(() => {});
+  expect(await run(mesh, "office/reader", "who")).toBe("MESH_NO_CAPABLE_AGENT");
 });
 
 test("a tree outlasts its workers and its process, next to named agents, and does not scale", async () => {
