@@ -37,14 +37,19 @@ const [FORBIDDEN, NOT_FOUND] = [403, 404];
 const PING = "/_ping";
 /** The restart policies of a container that is meant to run all the time. */
 const PERMANENT_POLICIES = ["always", "unless-stopped"];
-/** Docker's exit code for a check that it could not run or has timed out, and a shell's for a program that it cannot run. */
-const NOT_RUN_CODES = [-1, 126, 127];
-const TIMED_OUT = /^(Health check exceeded timeout|timed out starting health check)/;
+/** A shell's exit codes for a program that is not executable or is missing. */
+const NOT_RUN_CODES = [126, 127];
+/** What a container prints that has run out of processes, memory or files. A restart may fix that, whatever the exit code. */
+const EXHAUSTED =
+  /resource temporarily unavailable|cannot allocate memory|too many open files|(can't|cannot) fork/i;
 /** What a shell prints for a missing program. After `|| exit 1`, only this shows it. */
 const SHELL_NOT_FOUND = /^(\S*\/)?(ba)?sh: .*: (command )?not found$/m;
-/** What crun, runc and Podman print for a program that is missing or not executable. Podman records the exit code 1 for it. */
+/**
+ * What crun, runc and Podman print for a program that is missing or not executable. Podman records the exit code 1 for
+ * it, and Docker −1, as for any check that could not start.
+ */
 const RUNTIME_NOT_FOUND =
-  /executable file (`.*` )?not found|OCI runtime attempted to invoke a command|OCI (runtime )?permission denied/;
+  /executable file (`.*` )?not found|\bexec:? (\\?".*"|\/\S+): (stat .*: )?(no such file or directory|permission denied|is a directory)|open executable: (Permission denied|Operation not permitted)|OCI runtime attempted to invoke a command|OCI (runtime )?permission denied/;
 /** The heading and the rows of the progress meter that `curl` prints without `-s`. */
 const CURL_METER = /^ *% Total .*\n *Dload .*$|\r[ \d.:kMGTdh-]{70,80}/gm;
 const FIXES: Readonly<Record<string, string>> = {
@@ -80,7 +85,7 @@ export interface ContainerDetails extends Pick<ListedContainer, "state" | "healt
   /** The consecutive failures of its check, and the output of the last. */
   readonly failingStreak?: number;
   readonly checkOutput?: string;
-  /** The last check could not be run, as when the image lacks its program. */
+  /** The last check could not be run, because its program is missing or not executable. */
   readonly isCheckBroken?: boolean;
   /** Its restart policy is `always` or `unless-stopped`. */
   readonly isPermanent?: boolean;
@@ -171,7 +176,7 @@ export class DockerEngine {
       failingStreak,
       checkOutput: endOfText(String(output).replace(CURL_METER, " "), MAX_OUTPUT),
       isCheckBroken:
-        (NOT_RUN_CODES.includes(checkCode) && !TIMED_OUT.test(output)) ||
+        (NOT_RUN_CODES.includes(checkCode) && !EXHAUSTED.test(output)) ||
         SHELL_NOT_FOUND.test(output) ||
         RUNTIME_NOT_FOUND.test(output),
       stopSignal: signalNumber(config?.StopSignal),

@@ -252,8 +252,9 @@ test("a job of `compose run` has no agent, and is never restarted", async () => 
   expect([fleet.alerts, fleet.restarted()]).toEqual([[], []]);
 });
 
-test("a check that cannot be run only alerts, and one that times out restarts", async () => {
+test("a check whose program is missing or forbidden only alerts, and any other failure restarts", async () => {
   const engine = await mockEngine();
+  const unstarted = "OCI runtime exec failed: exec failed: unable to start container process: ";
   const checks = {
     exec: [
       -1,
@@ -263,7 +264,12 @@ test("a check that cannot be run only alerts, and one that times out restarts", 
     masked: [1, "/bin/sh: curl: not found\n"],
     crun: [1, "crun: executable file `curl` not found in $PATH: No such file or directory"],
     runc: [1, 'runc: exec failed: exec: "curl": executable file not found in $PATH'],
+    path: [-1, `${unstarted}exec: "/check": stat /check: no such file or directory: unknown`],
+    forbidden: [-1, `${unstarted}exec: "/check": permission denied: unknown`],
     hung: [-1, "Health check exceeded timeout (30s)"],
+    pids: [-1, `${unstarted}error executing setns process: exit status 1: unknown`],
+    cgroup: [-1, `${unstarted}open /sys/fs/cgroup/cgroup.procs: no such file or directory`],
+    fork: [126, "/bin/sh: /check: Resource temporarily unavailable"],
   };
   // With more than half of them down, none would be restarted.
   for (const name of Object.keys(checks)) engine.create(`beside-${name}`).start();
@@ -273,10 +279,10 @@ test("a check that cannot be run only alerts, and one that times out restarts", 
     const [checkCode, output] = checks[each.name];
     Object.assign(each, { checkCode }).check(output);
   }
-  await until("a restart", () => fleet.restarted().length > 0);
+  await until("the restarts", () => new Set(fleet.restarted()).size >= 4);
   await fleet.polls(8);
-  expect(fleet.restarted()).toEqual(["hung"]);
-  expect(fleet.alerts.filter((text) => text.includes("check cannot be run"))).toHaveLength(5);
+  expect(new Set(fleet.restarted())).toEqual(new Set(["hung", "pids", "cgroup", "fork"]));
+  expect(fleet.alerts.filter((text) => text.includes("check cannot be run"))).toHaveLength(7);
 });
 
 test("a restart waits for the container's time to stop, and the alert lasts even beyond it", async () => {
