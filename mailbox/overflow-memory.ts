@@ -4,6 +4,7 @@
  *   ├ by thread: BYTES  MESSAGES  FROZEN_MS (f64, a cache line each) ┼ rows of names (i32) ┼
  *   ┼ by row: delay (f64) ┼ credit (i32) ┼ call depth (u8) ┤
  */
+import { FRAME_BYTES } from "./frame.ts";
 import { OVERFLOW_CHUNK_BYTES } from "./overflow-space.ts";
 
 const MIB = 1024 * 1024;
@@ -18,6 +19,9 @@ const DISK_OVERFLOW_BYTES: number = 4096 * MIB;
 export const MAX_DISK_OVERFLOW_BYTES: number = 24 * 1024 * MIB;
 /** Messages at which the overflow is full whatever their size: each also takes about 100 bytes of memory. */
 const MAX_OVERFLOW_MESSAGES = 4_000_000;
+/** The defaults of a 32-bit process, in which the usual ones would reserve 820 MiB of addresses for each worker. */
+const SMALL_OVERFLOW_BYTES = 16 * MIB;
+const SMALL_OVERFLOW_MESSAGES = 250_000;
 /** Size of a message's record in the index, bytes. */
 export const OVERFLOW_RECORD_BYTES = 32;
 
@@ -41,6 +45,8 @@ const ROW_BYTES = 13;
 export interface OverflowOptions {
   /** Total of all threads at which the overflow is full, bytes of frames. The default depends on `files`. */
   readonly limitBytes?: number | undefined;
+  /** Total of all threads at which the overflow is full, messages. */
+  readonly limitMessages?: number | undefined;
   /** By worker: the descriptor of its file. Without them the overflow is in memory. */
   readonly files?: readonly number[] | undefined;
 }
@@ -48,6 +54,7 @@ export interface OverflowOptions {
 /** The overflow of all threads; cloneable. */
 export interface OverflowMemory extends OverflowOptions {
   readonly limitBytes: number;
+  readonly limitMessages: number;
   /** What one thread can store, bytes. */
   readonly capacityBytes: number;
   readonly gauge: SharedArrayBuffer;
@@ -56,11 +63,32 @@ export interface OverflowMemory extends OverflowOptions {
   readonly bodies: readonly SharedArrayBuffer[];
 }
 
+/** The same overflow within the addresses of a 32-bit process. It still holds the `restored` messages of a start. */
+export function smallOverflow(
+  { limitBytes, files }: OverflowOptions,
+  restored: number,
+): OverflowOptions {
+  const wanted = Math.max(
+    SMALL_OVERFLOW_MESSAGES,
+    restored,
+    Math.ceil((limitBytes ?? 0) / FRAME_BYTES),
+  );
+  return {
+    files,
+    limitBytes: limitBytes ?? (files ? undefined : SMALL_OVERFLOW_BYTES),
+    limitMessages: Math.min(MAX_OVERFLOW_MESSAGES, wanted),
+  };
+}
+
 /** Reserves the overflow's address space. Memory is taken only as messages overflow. Main has none. */
 export function createOverflowMemory(
   threads: number,
   rows: number,
-  { files, limitBytes = files ? DISK_OVERFLOW_BYTES : MEMORY_OVERFLOW_BYTES }: OverflowOptions = {},
+  {
+    files,
+    limitBytes = files ? DISK_OVERFLOW_BYTES : MEMORY_OVERFLOW_BYTES,
+    limitMessages = MAX_OVERFLOW_MESSAGES,
+  }: OverflowOptions = {},
 ): OverflowMemory {
   const chunks = Math.ceil((HEADROOM * limitBytes + SPARE_BYTES) / OVERFLOW_CHUNK_BYTES);
   const capacityBytes = chunks * OVERFLOW_CHUNK_BYTES;
@@ -72,11 +100,12 @@ export function createOverflowMemory(
   return {
     files,
     limitBytes,
+    limitMessages,
     capacityBytes,
     gauge: new SharedArrayBuffer(
       threads * THREAD_DOUBLES * 8 + NAME_ENTRIES * 4 + rows * ROW_BYTES,
     ),
-    indexes: growable(HEADROOM * MAX_OVERFLOW_MESSAGES * OVERFLOW_RECORD_BYTES),
+    indexes: growable(HEADROOM * limitMessages * OVERFLOW_RECORD_BYTES),
     bodies: growable(files === undefined ? capacityBytes : MEMORY_BEFORE_FILE_BYTES),
   };
 }
@@ -90,10 +119,12 @@ export class OverflowGauge {
   /** By row: how many agents await each other down to this one, as of its latest message. Kept only under pressure. */
   readonly callDepths: Uint8Array;
   readonly limitBytes: number;
+  readonly #limitMessages: number;
   readonly #threads: Float64Array;
   readonly #names: Int32Array;
 
-  constructor({ gauge, limitBytes, indexes }: OverflowMemory) {
+  constructor({ gauge, limitBytes, limitMessages, indexes }: OverflowMemory) {
+    this.#limitMessages = limitMessages;
     this.limitBytes = limitBytes;
     this.#threads = new Float64Array(gauge, 0, indexes.length * THREAD_DOUBLES);
     this.#names = new Int32Array(gauge, this.#threads.byteLength, NAME_ENTRIES);
@@ -114,7 +145,7 @@ export class OverflowGauge {
 
   /** The share of the limit that is used: 1 or more when the overflow is full. */
   get fill(): number {
-    return Math.max(this.bytes / this.limitBytes, this.messages / MAX_OVERFLOW_MESSAGES);
+    return Math.max(this.bytes / this.limitBytes, this.messages / this.#limitMessages);
   }
 
   /** For a row that gets another agent. */

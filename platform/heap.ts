@@ -19,10 +19,19 @@ const MIN_YOUNG_MIB = 12;
 /** Left to the system and the rest of the mesh, MiB. Young generations share a quarter of the memory beyond it. */
 const RESERVED_MIB = 768;
 
-/** The memory that this process may use, bytes: its container's limit, or else the machine's. */
+/** The addresses that a 32-bit process has free in large pieces, bytes. */
+const ADDRESS_BYTES_32_BIT = 2048 * MIB;
+
+/** Whether this is a 32-bit Node, whose addresses can run out before the machine's memory does. */
+export function is32Bit(): boolean {
+  return ["arm", "ia32", "mips", "mipsel", "ppc", "s390"].includes(process.arch);
+}
+
+/** The memory that this process may use, bytes: its container's limit, or else the machine's, as far as it has addresses. */
 export function memoryLimitBytes(): number {
   // Without a limit, Node reports nothing, 0, or more than the total.
-  return Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem());
+  const bytes = Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem());
+  return is32Bit() ? Math.min(bytes, ADDRESS_BYTES_32_BIT) : bytes;
 }
 
 /** What a mesh takes without any agent, MiB. */

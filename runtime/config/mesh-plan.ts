@@ -1,12 +1,16 @@
 import {
   createMemory,
   type JournalPlan,
+  type MeshMemory,
   type MeshPlan,
   planLanes,
 } from "../../actors/thread/memory.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { createRegistry } from "../../coordination/registry/registry.ts";
+import { smallOverflow } from "../../mailbox/overflow-memory.ts";
+import { is32Bit } from "../../platform/heap.ts";
 import type { TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { custodyBytesFor } from "./custody-size.ts";
@@ -20,7 +24,7 @@ export interface ModuleFacts {
   readonly memory: readonly SharedArrayBuffer[];
 }
 
-/** Builds the plan that every thread receives, and allocates the shared memory. */
+/** Builds the plan that every thread receives, and allocates the shared memory. InvalidOptionError if that does not fit. */
 export function planMesh(
   settings: Settings,
   options: MeshOptions,
@@ -35,7 +39,8 @@ export function planMesh(
   );
   const { topology, predictor } = settings;
   const { spawnCapacity, classOf } = topology;
-  const overflow = { limitBytes: settings.overflowBytes, files: journal?.overflowFiles };
+  const asked = { limitBytes: settings.overflowBytes, files: journal?.overflowFiles };
+  const overflow = is32Bit() ? smallOverflow(asked, options.from?.messages.length ?? 0) : asked;
   const custodyBytes = custodyBytesFor(
     settings,
     options.custodyBytes !== undefined,
@@ -70,10 +75,24 @@ export function planMesh(
       journal,
       trust,
     }),
-    memory: createMemory(topology, threads, lanes, custodyBytes, predictor, children, overflow),
+    memory: allocate(settings.workers, () =>
+      createMemory(topology, threads, lanes, custodyBytes, predictor, children, overflow),
+    ),
   };
   const registry = createRegistry(plan.memory.registry, topology.rows);
   markPrograms(registry, settings, options.agent, topologyFrom(options));
   markUnclassified(registry, settings, options.agent, topologyFrom(options));
   return plan;
+}
+
+function allocate(workers: number, create: () => MeshMemory): MeshMemory {
+  try {
+    return create();
+  } catch (error) {
+    // V8 has the second text for a size beyond what a buffer can have.
+    if (!/allocation failed|Invalid array buffer/.test((error as Error).message)) throw error;
+    const node = is32Bit() ? ", or a 64-bit Node" : "";
+    const expected = `fewer, or a smaller custodyBytes or overflowBytes${node}: the process has no room for their shared memory`;
+    throw new InvalidOptionError("workers", workers, expected);
+  }
 }

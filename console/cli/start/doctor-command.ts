@@ -73,9 +73,20 @@ export const doctorCommand: FrontEndCommand = frontEndCommand({
 
 /** Grades the facts about a machine. */
 export function diagnose(machine: Machine, ofServers: Diagnosis["checks"] = []): Diagnosis {
-  const runtime = [cores, memory, node, files, clock, sharing, codec, sqlite];
+  const runtime = [
+    cores,
+    memory,
+    addresses,
+    memoryLimit,
+    node,
+    files,
+    clock,
+    sharing,
+    codec,
+    sqlite,
+  ];
   const place = [folder, disk, port, socket];
-  const checks = [...[...runtime, ...place].map((grade) => grade(machine)), ...ofServers];
+  const checks = [...[...runtime, ...place].flatMap((grade) => grade(machine) ?? []), ...ofServers];
   const worst = (["fail", "warn"] as const).find((grade) =>
     checks.some((check) => check.grade === grade),
   );
@@ -114,6 +125,23 @@ function memory({ memoryBytes, freeBytes }: Machine): Check {
   const found = `${formatBytes(memoryBytes)}, of which ${formatBytes(freeBytes)} are free now`;
   const fix = `${formatNumber(DEFAULT_AGENTS)} agents need 2 GiB: start with fewer --sectors, or less --custody`;
   return checkLine("memory", grade, found, fix);
+}
+
+/** Absent on a 64-bit Node. */
+function addresses({ is32Bit }: Machine): Check | undefined {
+  if (!is32Bit) return undefined;
+  const found =
+    "a 32-bit Node has about 2 GiB, so a mesh gets a smaller overflow and at most 4 workers by default";
+  return checkLine("addresses", "warn", found, "install a 64-bit system and Node");
+}
+
+/** Absent unless the controller is known to be off. */
+function memoryLimit({ canLimitMemory }: Machine): Check | undefined {
+  if (canLimitMemory !== false) return undefined;
+  const found = "the memory cgroup is off, so MemoryMax and a container's limit have no effect";
+  const fix =
+    "add cgroup_enable=memory to the kernel's command line (on a Pi: /boot/firmware/cmdline.txt), and reboot";
+  return checkLine("memory limit", "warn", found, fix);
 }
 
 function node({ node: version }: Machine): Check {

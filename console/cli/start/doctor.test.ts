@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, assert, describe, test } from "vitest";
 import { Person } from "../../../test/support/person.ts";
 import { type Diagnosis, diagnose } from "./doctor-command.ts";
-import type { Machine } from "./machine.ts";
+import { hasMemoryController, type Machine } from "./machine.ts";
 
 const cwd = mkdtempSync(join(tmpdir(), "mesh-doctor-"));
 afterAll(() => rmSync(cwd, { recursive: true }));
@@ -15,6 +15,8 @@ const WELL: Machine = {
   cores: 4,
   memoryBytes: 8 * GIB,
   freeBytes: 4 * GIB,
+  is32Bit: false,
+  canLimitMemory: true,
   node: "20.20.2",
   openFiles: 4_096,
   clockStepMs: 0.001,
@@ -36,11 +38,26 @@ test("a healthy machine gets no suggested fixes", () => {
   }
 });
 
+test.each([
+  [{ "/sys/fs/cgroup/cgroup.controllers": "cpuset cpu io pids\n" }, false],
+  [{ "/sys/fs/cgroup/cgroup.controllers": "cpuset cpu io memory pids\n" }, true],
+  [{ "/proc/cgroups": "cpu\t2\t1\t1\nmemory\t0\t91\t0\npids\t3\t1\t1\n" }, false],
+  [{ "/proc/cgroups": "memory\t4\t91\t1\n" }, true],
+  [{}, undefined],
+])("the memory controller of %j is %s", (files, isOn) => {
+  assert.equal(
+    hasMemoryController((path) => files[path]),
+    isOn,
+  );
+});
+
 describe("each problem is reported with its fix", () => {
   const cases: [string, Partial<Machine>, "warn" | "fail", RegExp][] = [
     ["cores", { cores: 1 }, "warn", /two/],
     ["memory", { memoryBytes: GIB }, "warn", /--sectors/],
     ["memory", { memoryBytes: GIB / 8 }, "fail", /--sectors/],
+    ["addresses", { is32Bit: true }, "warn", /64-bit/],
+    ["memory limit", { canLimitMemory: false }, "warn", /cgroup_enable=memory/],
     ["node", { node: "18.20.4" }, "fail", /Node 20/],
     ["node", { node: "20.9.0" }, "fail", /Node 20\.19/],
     ["open files", { openFiles: 1_000 }, "warn", /ulimit -n 4096/],

@@ -4,6 +4,7 @@ import {
   accessSync,
   constants,
   existsSync,
+  readFileSync,
   statfsSync,
   statSync,
   unlinkSync,
@@ -16,7 +17,7 @@ import { dirname, join } from "node:path";
 import { attempt } from "../../../coordination/primitives/values.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { openFileLimit } from "../../../platform/files/open-files.ts";
-import { memoryLimitBytes } from "../../../platform/heap.ts";
+import { is32Bit, memoryLimitBytes } from "../../../platform/heap.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
 import { socketPath } from "../../process/socket-path.ts";
 import { errorMessageOf } from "../../terminal/exit.ts";
@@ -27,6 +28,9 @@ export interface Machine {
   /** Bytes of memory available to this process: the machine's total, or its container's limit. */
   readonly memoryBytes: number;
   readonly freeBytes: number;
+  readonly is32Bit: boolean;
+  /** Whether Linux can enforce a memory limit, such as systemd's `MemoryMax`; undefined if that is unknown. */
+  readonly canLimitMemory: boolean | undefined;
   /** `20.20.2` */
   readonly node: string;
   /** The open file limit; Infinity if there is none. */
@@ -67,7 +71,9 @@ export async function inspectMachine(
   return {
     cores: availableParallelism(),
     memoryBytes: memoryLimitBytes(),
-    freeBytes: freemem(),
+    freeBytes: Math.min(freemem(), memoryLimitBytes()),
+    is32Bit: is32Bit(),
+    canLimitMemory: hasMemoryController((path) => attempt(() => readFileSync(path, "utf8"))),
     node: process.versions.node,
     openFiles: openFileLimit(),
     clockStepMs: clockStepMs(),
@@ -79,6 +85,17 @@ export async function inspectMachine(
     port: { number: port, trouble: await portError(port) },
     socket: socketOf(data, frontEnd.env),
   };
+}
+
+/** Whether the kernel's cgroup controller for memory is on. `read` returns a file's text, or undefined without it. */
+export function hasMemoryController(
+  read: (path: string) => string | undefined,
+): boolean | undefined {
+  const unified = read("/sys/fs/cgroup/cgroup.controllers");
+  if (unified !== undefined) return /\bmemory\b/.test(unified);
+  // Version 1 has a row for each controller, whose last column says whether it is enabled.
+  const table = read("/proc/cgroups");
+  return table === undefined ? undefined : /^memory\s.*\s1$/m.test(table);
 }
 
 /** Measures the clock's resolution by reading it until it has advanced several times. */
