@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { mkdir, readdir, symlink, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readlink, rmdir, symlink, unlink, writeFile } from "node:fs/promises";
 import { dirname, join, parse, relative, sep } from "node:path";
 
 /** The entries that a module may need from a directory that cannot be listed. */
@@ -27,6 +27,34 @@ export async function mirrorFile(root: string, file: string, text: string): Prom
   await endPackages(root);
   await writeFile(mirror, text);
   return mirror;
+}
+
+/**
+ * Deletes what {@link mirrorFile} has made under `root` for one of `files`. Returns the paths of all other entries, which
+ * stay. Rejects with the file system's errors.
+ */
+export async function removeMirror(root: string, files: readonly string[]): Promise<string[]> {
+  const top = parse(files[0] ?? root).root;
+  const left: string[] = [];
+  const clear = async (directory: string): Promise<void> => {
+    const before = left.length;
+    const entries = await readdir(directory, { withFileTypes: true });
+    await Promise.all(
+      entries.map(async (entry) => {
+        const path = join(directory, entry.name);
+        const original = join(top, relative(root, path));
+        if (entry.isDirectory()) return clear(path);
+        const isMade = entry.isSymbolicLink()
+          ? (await readlink(path)) === original
+          : files.includes(original) || path === join(root, "package.json");
+        if (isMade) await unlink(path);
+        else left.push(path);
+      }),
+    );
+    if (left.length === before) await rmdir(directory);
+  };
+  await clear(root);
+  return left.sort();
 }
 
 /** Adds an empty package.json, so that a module without a package does not join one that happens to contain `root`. */

@@ -15,7 +15,7 @@ export class ModuleVersions {
 
   constructor(modules: readonly string[], dataDir: string | undefined, log: Log) {
     this.sources = [...modules];
-    this.copies = new ModuleCopies(modules.filter(isUsersFile), dataDir);
+    this.copies = new ModuleCopies(modules.filter(isUsersFile), dataDir, log);
     this.#modules = modules;
     this.#log = log;
   }
