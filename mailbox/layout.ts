@@ -91,7 +91,10 @@ export const CONTROL_SINCE_F64 = 21;
  * so their reader sees a value at least as high as their timestamps.
  */
 export const CONTROL_LAMPORT_F64 = 24;
-/** Index + 1 of the agent whose continuation runs now, while suspects of a death are traced; otherwise 0. */
+/**
+ * Index + 1 of the agent whose continuation runs now, while a death is traced; otherwise 0. Negative if the code was
+ * reached through a socket or the like, which other agents may share.
+ */
 export const CONTROL_TRACED = 50;
 /** The thread's `threadId`; 0 until it starts. */
 export const CONTROL_THREAD_ID = 47;
@@ -105,6 +108,8 @@ export const CONTROL_COMMAND = 64;
 export const CONTROL_FREEZE = 65;
 /** Float64 index: how long the mesh was frozen, ms. Written before COMMAND returns to RUN. */
 export const CONTROL_STOOD_F64 = 33;
+/** 1 while main waits for a terminated thread that has not ended, because it is in a native call. */
+export const CONTROL_STUCK = 68;
 /** Float64 index of the counters of even cycles; those of odd cycles are {@link COUNTS_STRIDE} further on. */
 export const CONTROL_COUNTS_F64 = 48;
 export const COUNTS_STRIDE = 16;

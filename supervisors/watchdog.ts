@@ -14,6 +14,7 @@ import {
   CONTROL_STATE,
   CONTROL_SYSTEM_THREAD_ID,
   CONTROL_THREAD_ID,
+  CONTROL_TRACED,
   CONTROL_TURNS,
   ThreadState,
 } from "../mailbox/layout.ts";
@@ -25,13 +26,19 @@ export interface Hang {
   readonly thread: number;
   /** Index of the agent whose turn hangs; −1 when the thread hangs outside any turn. */
   readonly agent: number;
-  /** False when the thread hangs in a continuation or callback, and `agent` is only the last one resumed. */
+  /** False when the thread hangs in an untraced continuation or callback, and `agent` is only the last one resumed. */
   readonly certain: boolean;
   /** True when the thread hangs in the agent's `init`, during startup. */
   readonly starting: boolean;
   readonly sinceMs: number;
   /** The option `watchdogMs`. */
   readonly watchdogMs: number;
+}
+
+/** The agent whose turn, `init` or traced continuation runs on a thread; −1 if there is none, or it is uncertain. */
+export function runningAgentOf(control: Int32Array): number {
+  const traced = Math.max(0, Atomics.load(control, CONTROL_TRACED));
+  return (Atomics.load(control, CONTROL_CURRENT) || traced) - 1;
 }
 
 /** What the machine can tell about a thread that makes no progress. A simulation has neither. */
@@ -194,10 +201,11 @@ export class Watchdog {
     seen.movedMs = nowMs;
     seen.pausedMs = 0;
     delete seen.firstCoreWaitMs;
+    const running = runningAgentOf(control);
     this.#onHang({
       thread,
-      agent: (current === 0 ? Atomics.load(control, CONTROL_RESUMED) : current) - 1,
-      certain: current !== 0,
+      agent: running >= 0 ? running : Atomics.load(control, CONTROL_RESUMED) - 1,
+      certain: running >= 0,
       starting,
       sinceMs: current === 0 ? nowMs - stillMs : sinceMs,
       watchdogMs: this.#limitMs,

@@ -3,6 +3,8 @@
 /** Receives the pool's worker events. */
 export interface PoolListener {
   onLost(thread: number, reason: string): void;
+  /** A terminated thread has not ended, so its successor must wait. `isAbandoned`: the mesh stops without it. */
+  onStuck(thread: number, isAbandoned: boolean): void;
   onBack(thread: number, afterMs: number): void;
   /** A shard failed to start several times in a row. It is retried in `retryMs`, or never when undefined. */
   onStartFailed(thread: number, error: Error, retryMs?: number): void;

@@ -7,9 +7,8 @@ import { MeshError } from "../api/actor/errors.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import { isUp, OFFLINE, QUARANTINED } from "../coordination/registry/agent-state.ts";
 import { controlOf } from "../mailbox/lanes.ts";
-import { CONTROL_CURRENT } from "../mailbox/layout.ts";
 import { failOverCoordinators } from "./coordinator-failover.ts";
-import type { Hang } from "./watchdog.ts";
+import { type Hang, runningAgentOf } from "./watchdog.ts";
 import type { PoolListener } from "./worker-host.ts";
 
 /** What main needs to handle lost workers. */
@@ -58,9 +57,23 @@ export class WorkerSupervisor implements PoolListener {
     listeners.emit("workerLost", { worker, reason });
   }
 
+  onStuck(threadId: number, isAbandoned: boolean): void {
+    const { plan, view, ports } = this.#ports.thread;
+    const agent = runningAgentOf(controlOf(plan.memory.control, threadId));
+    const fields = { worker: threadId, ...(agent >= 0 && { actor: addressIn(view, agent) }) };
+    const effect = isAbandoned
+      ? "the mesh stops without its agents' hooks and unsaved changes, and the process cannot exit"
+      : "its agents are offline";
+    ports.log.error(
+      fields,
+      `worker-${threadId} is blocked in a native call, such as execFileSync; ${effect} until the call returns`,
+    );
+    if (!isAbandoned) this.#vacate(threadId);
+  }
+
   /**
-   * Counts the death against the agent whose turn or `init` ran. One that keeps killing its worker is quarantined, like
-   * one that keeps throwing: each death costs its neighbours their turn, and their state if they have no snapshot.
+   * Counts the death against the agent whose code ran. One that keeps killing its worker is quarantined, like one that
+   * keeps throwing: each death costs its neighbours their turn, and their state if they have no snapshot.
    */
   #blame(thread: number): void {
     const { plan, view, ports } = this.#ports.thread;
@@ -68,7 +81,7 @@ export class WorkerSupervisor implements PoolListener {
     const formerSuspect = this.#suspects.get(thread);
     if (formerSuspect !== undefined) view.registry.state[formerSuspect.agent] = OFFLINE;
     this.#suspects.delete(thread);
-    const agent = Atomics.load(controlOf(plan.memory.control, thread), CONTROL_CURRENT) - 1;
+    const agent = runningAgentOf(controlOf(plan.memory.control, thread));
     if (agent < 0 || agent >= view.topology.agents) return;
     const atMs = ports.clock.nowMs();
     const { maxRestarts, withinMs } = plan.supervision.intensity;
@@ -161,7 +174,7 @@ export class WorkerSupervisor implements PoolListener {
 }
 
 /**
- * The agent whose turn hangs a thread, or −1 if unknown. A hang in a continuation cannot be attributed with certainty.
+ * The agent whose turn hangs a thread, or −1 if unknown. An untraced continuation cannot be attributed with certainty.
  * It is blamed on the agent resumed last if that turn is still open, or else on the thread's only open turn.
  */
 function hungAgentOf(hang: Hang, { registry, placement }: ThreadView): number {

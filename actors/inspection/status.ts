@@ -47,6 +47,7 @@ import {
   CONTROL_PARKED,
   CONTROL_SINCE_F64,
   CONTROL_STATE,
+  CONTROL_STUCK,
   CONTROL_TURNS,
   COUNT_COUNT,
   Count,
@@ -229,9 +230,11 @@ export class StatusReader {
     const control = controlOf(this.#plan.memory.control, thread);
     const current = Atomics.load(control, CONTROL_CURRENT);
     const sinceMs = this.#clock.nowMs() - this.#view.threadDoubles[thread][CONTROL_SINCE_F64];
+    const isStuck = Atomics.load(control, CONTROL_STUCK) === 1;
     return {
       name: `worker-${thread}`,
-      state: stateName(control, current !== 0 && sinceMs > BLOCKED_MS),
+      state: isStuck ? "blocked" : stateName(control, current !== 0 && sinceMs > BLOCKED_MS),
+      ...(isStuck && { isInNativeCall: true }),
       agents,
       turns: Atomics.load(control, CONTROL_TURNS) >>> 0,
       restarts: this.#workers.restartsOf(thread),

@@ -176,6 +176,8 @@ export interface WorkerStatus {
     | "frozen"
     | "restarting"
     | "stopped";
+  /** Present if the worker was terminated while `blocked` in a native call. Its successor starts when that returns. */
+  readonly isInNativeCall?: true;
   readonly agents: number;
   readonly turns: number;
   readonly restarts: number;
@@ -550,13 +552,15 @@ export interface Mesh extends AsyncDisposable {
    *
    * - A version is also refused when it ends its trial thread, takes over 20 s to load, or has a capability that the
    *   mesh lacks.
-   * - `configure` runs again, `become` ends, and spawned children keep their behavior. Timers continue unless `restore`
-   *   starts new ones. If a `restore` throws, all agents roll back.
+   * - The new version's `configure` runs, `become` ends, and spawned children keep their behavior. Timers continue
+   *   unless `restore` starts new ones. If a `restore` throws, all agents roll back.
+   * - When the window ends, the {@link ConfigureContext.signal} of the version that is not kept aborts.
    * - A rollback keeps the agents' current states where the old version can restore them, and otherwise returns to the
    *   states from before the reload. A worker that does not roll back is replaced; one that an operator kills causes no
    *   rollback.
    * - Running versions are copied to `.reloaded/` in the data directory, or to the temporary directory, so a replaced
-   *   worker gets the same version. New files that a module writes beside `import.meta.url` are deleted with the copy.
+   *   worker gets the same version. New files that a module writes next to `import.meta.url` are stored with that
+   *   copy. They outlast it, and a warning gives their paths.
    */
   reload(module?: string, options?: ReloadOptions): Promise<readonly ReloadResult[]>;
   /** The current leads and coordinators, and their terms. */

@@ -540,7 +540,12 @@ function workerLine(mesh: Mesh, nowMs: number): HealthLine {
     `${formatNumber(lost.length)} lost in the last day, ${formatNumber(restarts.workers)} since the start` +
     (last === undefined ? "" : `; last ${shownAddress(last.subject)}: ${firstLine(last.error)}`);
   if (blocked.length > 0) {
-    const { name, current } = blocked[0];
+    const { name, current, isInNativeCall } = blocked[0];
+    if (isInNativeCall) {
+      const caller = current === undefined ? "" : ` of ${shownAddress(current.address)}`;
+      const what = `${name} is blocked in a native call${caller}, and its agents are offline until that returns`;
+      return checkLine("workers", "critical", `${what}; ${found}`, "logs --level error");
+    }
     const fix = current === undefined ? `heal ${name}` : `why ${typedAddress(current.address)}`;
     return checkLine("workers", "critical", `${name} is blocked; ${found}`, fix);
   }

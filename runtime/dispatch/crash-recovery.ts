@@ -30,6 +30,8 @@ export interface Death {
   readonly blameless: boolean;
   /** Index + 1 of the agent whose turn or `init` ran at that moment; 0 for none. */
   readonly current: number;
+  /** A real thread died between turns. The cause may return with a new message, such as a timer's next one. */
+  readonly mayRecur?: boolean;
 }
 
 /** The recovered messages of a dead thread, to be delivered once its agents are up again. */
@@ -56,7 +58,7 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   const { messages, outgoing } = view.overflow.recover(committed, found);
   takeOverLanes(dispatcher, messages);
   countAccepted(dispatcher, messages);
-  const traced = Atomics.exchange(view.control, CONTROL_TRACED, 0);
+  const traced = Math.abs(Atomics.exchange(view.control, CONTROL_TRACED, 0));
   const suspects = death.blameless
     ? new Set<number>()
     : findSuspects(dispatcher, found.messages, death.current, traced);
@@ -74,7 +76,10 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
       const earlier = found.messages.filter((slot) => words[slot + SLOT_DEATHS] > 0);
       redeliver(dispatcher, messages, suspects, poison, death.current - 1);
       dispatcher.deathWatch.releaseSignals();
-      if (death.current === 0 && earlier.length > 0) traceSuspects(dispatcher, earlier);
+      // As long as another death would count as consecutive.
+      const leastMs = death.mayRecur ? dispatcher.plan.supervision.intensity.withinMs : 0;
+      if (death.current === 0 && (earlier.length > 0 || leastMs > 0))
+        traceSuspects(dispatcher, earlier, leastMs);
     },
   };
 }

@@ -6,10 +6,15 @@ const CHECK_MS = 1000;
 const MAX_TRACE_MS = 600_000;
 
 /**
- * After a death between turns, any suspended turn may have been executing. Until those turns have ended, this notes in
- * shared memory whose continuation runs, so that another death counts only against that turn.
+ * After a death between turns, any suspended turn may have been executing. Until the turns in `slots` have ended, and for
+ * at least `leastMs`, this notes in shared memory whose continuation runs, so that another death counts only against
+ * that turn and its agent.
  */
-export function traceSuspects(dispatcher: Dispatcher, slots: readonly number[]): void {
+export function traceSuspects(
+  dispatcher: Dispatcher,
+  slots: readonly number[],
+  leastMs: number,
+): void {
   const { view, ports, thread } = dispatcher;
   const { control, custody, registry } = view;
   const stop = ports.traceContinuations?.(
@@ -27,7 +32,8 @@ export function traceSuspects(dispatcher: Dispatcher, slots: readonly number[]):
   const startedMs = ports.clock.nowMs();
   const onTimer = (_: number, nowMs: number): void => {
     for (const agent of agents) if (!isSuspect(agent)) agents.delete(agent);
-    if (agents.size > 0 && nowMs - startedMs < MAX_TRACE_MS) {
+    const tracedMs = nowMs - startedMs;
+    if ((agents.size > 0 || tracedMs < leastMs) && tracedMs < MAX_TRACE_MS) {
       thread.wheel.schedule(nowMs + CHECK_MS, { onTimer }, 0);
       return;
     }

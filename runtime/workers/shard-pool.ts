@@ -14,12 +14,15 @@ import {
   CONTROL_FROZEN,
   CONTROL_QUIET,
   CONTROL_STATE,
+  CONTROL_STUCK,
   CONTROL_THREAD_ID,
+  CONTROL_TRACED,
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import type { LogOptions } from "../../platform/logging/log.ts";
+import { Deferred, withinMs } from "../../platform/promises.ts";
 import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
 import { warnOnce } from "../../platform/warnings.ts";
 import type { PoolListener } from "../../supervisors/worker-host.ts";
@@ -46,6 +49,10 @@ const SPARE_BEFORE_T_MS = 5_000;
 const MAX_SPARE_WAIT_MS = 10_000;
 /** Interval at which the agents are counted while they are too few for a warm-up, ms. */
 const COUNT_MS = 250;
+/** A terminated thread that has not ended after this long is in a native call, ms. */
+const EXIT_MS = 1_000;
+/** The control words that say whose code was running when a thread died. */
+const BLAME_WORDS = [CONTROL_CURRENT, CONTROL_TRACED];
 
 /** The dependencies of {@link ShardPool}. */
 export interface PoolParts {
@@ -98,7 +105,7 @@ const BACK_OFF = { firstMs: 2_000, mostMs: 10_000 };
 /**
  * Hosts the shards on a piscina pool, with one endless task per thread. A task that rejects (crash) or is aborted
  * (hang, kill) runs again on another worker, with the same memory and the next epoch, once the old thread has exited.
- * One spare thread has its modules preloaded and waits to take over.
+ * One spare thread has the runtime preloaded and waits to take over. It runs none of the user's code until then.
  */
 export class ShardPool {
   readonly #parts: PoolParts;
@@ -113,6 +120,8 @@ export class ShardPool {
   #loading: Promise<unknown> = Promise.resolve();
   #giveUpSpare = (): void => {};
   #stopping = false;
+  /** Resolves when the stop waits no longer for the workers. */
+  readonly #graceOver = new Deferred<void>();
 
   constructor(parts: PoolParts) {
     const { threads, plan, size, log } = parts;
@@ -179,7 +188,6 @@ export class ShardPool {
     clearTimeout(this.#spare);
     const make = async (): Promise<void> => {
       const { versions, plan, threads } = this.#parts;
-      await versions.pinChanged();
       const gate = this.#warmUpGate;
       const sources = [...versions.sources];
       const task: SpareTask = { spare: true, sources, warmUp: gate && { gate, plan } };
@@ -293,6 +301,7 @@ export class ShardPool {
         );
         shard.abort.abort(new Error("did not stop in time"));
       }
+      this.#graceOver.resolve();
     }, graceMs);
     await Promise.all(this.#shards.map((shard) => shard.running));
     clearTimeout(timer);
@@ -300,7 +309,7 @@ export class ShardPool {
     await this.#loading;
     const { threads, versions } = this.#parts;
     await (this.#shards.length === 0 ? endUnusedThreads(threads) : threads.destroy());
-    versions.copies.close();
+    await versions.copies.close();
   }
 
   /** Runs a shard and its successors until it stops cleanly, or its modules fail to load when the mesh starts. */
@@ -318,7 +327,7 @@ export class ShardPool {
         break;
       }
       // The agent that happened to be running is not to blame for a deliberate kill.
-      if (shard.blameless) Atomics.store(shard.control, CONTROL_CURRENT, 0);
+      if (shard.blameless) for (const word of BLAME_WORDS) Atomics.store(shard.control, word, 0);
       const backsOff = shard.failures >= MAX_BOOT_FAILURES;
       if (backsOff) {
         await this.#backOff(shard, end);
@@ -360,7 +369,7 @@ export class ShardPool {
   /** Runs one incarnation. Resolves once its thread has exited: to the error, or undefined for a clean stop. */
   async #runOnce(shard: Shard, lostMs: number): Promise<Error | undefined> {
     const { port1, port2 } = new MessageChannel();
-    const exited = new Promise<void>((resolve) => port1.once("close", () => resolve()));
+    const exited = new Promise<true>((resolve) => port1.once("close", () => resolve(true)));
     const { threads, plan, versions, services, logOptions, openSession, call } = this.#parts;
     serveAdapterServices(port1, services, { call: (asked) => call(shard.thread, asked) });
     port1.on(
@@ -379,6 +388,7 @@ export class ShardPool {
     Atomics.store(shard.control, CONTROL_FROZEN, 0);
     Atomics.store(shard.control, CONTROL_QUIET, 0);
     const session = openSession?.(shard.thread, epoch);
+    const { blameless, restarts } = shard;
     const task: ShardTask = {
       ...(session && { session }),
       plan,
@@ -386,8 +396,8 @@ export class ShardPool {
       epoch,
       sources: [...versions.sources],
       states: versions.states.get(shard.thread) ?? [],
-      first: shard.restarts === 0,
-      death: { blameless: shard.blameless, current },
+      first: restarts === 0,
+      death: { blameless, current, mayRecur: restarts > 0 && !blameless && current === 0 },
       log: logOptions,
       warmUpGate: this.#warmUpGate,
       lifeline: port2,
@@ -408,16 +418,34 @@ export class ShardPool {
         const { states } = versions;
         if (states.get(shard.thread) === task.states) states.delete(shard.thread);
       }
+      // Already before the thread has ended, or the watchdog would report it again.
+      Atomics.store(shard.control, CONTROL_STATE, ThreadState.LOST);
       const { signal } = shard.abort;
       return signal.aborted ? (signal.reason as Error) : (error as Error);
     } finally {
       clearInterval(watch);
       shard.port = undefined;
-      // A task that throws leaves its thread alive; the port then has to be closed from here.
-      const gone = setTimeout(() => port1.close(), 1000);
-      await exited;
-      clearTimeout(gone);
+      const hasExited = await withinMs(exited, EXIT_MS);
+      // No thread closes the port of a task that never began.
+      if (!hasExited && Atomics.load(shard.control, CONTROL_THREAD_ID) !== 0)
+        await this.#awaitStuck(shard, exited);
+      port1.close();
     }
+  }
+
+  /**
+   * Waits for a thread in a native call, which nothing can interrupt. It still has its sockets, and runs a few more
+   * statements when the call returns, so a successor must not use its memory yet.
+   */
+  async #awaitStuck({ thread, control }: Shard, exited: Promise<true>): Promise<void> {
+    const { listener } = this.#parts;
+    const blame = BLAME_WORDS.map((word) => Atomics.load(control, word));
+    Atomics.store(control, CONTROL_STUCK, 1);
+    if (!this.#stopping) listener.onStuck(thread, false);
+    if (!(await Promise.race([exited, this.#graceOver.promise]))) listener.onStuck(thread, true);
+    Atomics.store(control, CONTROL_STUCK, 0);
+    // Those statements may have ended the turn that is to blame.
+    for (const [i, word] of BLAME_WORDS.entries()) Atomics.store(control, word, blame[i]);
   }
 
   #watchReturn(shard: Shard, lostMs: number): NodeJS.Timeout {
