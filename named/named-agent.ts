@@ -5,7 +5,7 @@
 
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
-import type { AgentHost } from "../api/mesh/agent-api.ts";
+import type { AgentHost, ConfigureContext } from "../api/mesh/agent-api.ts";
 import { trackImport } from "../platform/lazy-imports.ts";
 import { loadErrorText } from "../platform/modules/load-error.ts";
 import { importUserModule } from "../platform/modules/user-module.ts";
@@ -20,24 +20,28 @@ let imported: object | undefined;
 let importedModel: ModelCode | undefined;
 
 /** Imports the kinds, and the model's client if there is a model; only workers do. */
-export async function configure(options: unknown): Promise<void> {
+export async function configure(options: unknown, context: ConfigureContext): Promise<void> {
   // Marks this thread as a worker. The mark is global, so `createMesh` sees it even if the kinds import another copy of
   // the package.
   Reflect.set(globalThis, Symbol.for("mesh-30k.worker"), true);
   const { kinds, llm, agentOptions } = options as NamedModuleOptions;
   if (llm !== undefined) importedModel = await trackImport(import("./llm/thread-model.ts"));
   if (kinds !== undefined) imported = await importUserModule(kinds, "kinds");
-  await configureKinds(imported, agentOptions);
+  await configureKinds(imported, agentOptions, context);
 }
 
 /**
  * Passes `agentOptions`, if given, to the function `configure` that the kinds' module exports. Rejects with
  * MESH_KINDS_MODULE.
  */
-export async function configureKinds(kinds: object | undefined, options: unknown): Promise<void> {
+export async function configureKinds(
+  kinds: object | undefined,
+  options: unknown,
+  context: ConfigureContext,
+): Promise<void> {
   const { configure: own } = Object(kinds);
   try {
-    if (options !== undefined && typeof own === "function") await own(options);
+    if (options !== undefined && typeof own === "function") await own(options, context);
   } catch (cause) {
     const text = `kinds: configure threw: ${loadErrorText(cause)}`;
     throw new MeshError("MESH_KINDS_MODULE", text, { cause });

@@ -64,6 +64,8 @@ export class TestRun {
   #process!: VirtualProcess;
   #starts = 0;
   #stopping: Promise<void> | undefined;
+  /** Ends what the latest `configure` has opened. */
+  #configured = new AbortController();
   #isEnded = false;
 
   /** Throws InvalidOptionError. */
@@ -168,8 +170,11 @@ export class TestRun {
 
   /** Starts the first process, or the next one after a clean stop. */
   async start(): Promise<void> {
-    await this.#code.agent?.configure?.(this.machine.options.agentOptions);
-    await configureKinds(this.#code.kinds, this.machine.options.agentOptions);
+    this.#configured.abort();
+    this.#configured = new AbortController();
+    const context = { signal: this.#configured.signal };
+    await this.#code.agent?.configure?.(this.machine.options.agentOptions, context);
+    await configureKinds(this.#code.kinds, this.machine.options.agentOptions, context);
     await this.#boot();
     await this.#checkStart();
   }
@@ -289,7 +294,7 @@ export class TestRun {
   async #end(deadlineMs: number = DRAIN_MS): Promise<void> {
     this.#isEnded = true;
     this.#watches.closeAll();
-    await this.#stop(deadlineMs);
+    await this.#stop(deadlineMs).finally(() => this.#configured.abort());
     this.#throwMistakes();
   }
 

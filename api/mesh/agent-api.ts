@@ -272,11 +272,20 @@ export interface HumanDecision {
   readonly decidedMs: number;
 }
 
+/** The second argument of a module's `configure`. */
+export interface ConfigureContext {
+  /**
+   * Aborts when this version of the module is retired: once a reload is kept or rolled back, or at a stop after the
+   * agents' hooks. Close the module's connections then. Its listeners are not awaited, and do not run if the thread dies.
+   */
+  readonly signal: AbortSignal;
+}
+
 /** What a module may export. */
 export interface AgentModule {
   readonly default?: Behavior;
-  /** Called once on each thread with the options, before any agent is created. */
-  readonly configure?: (options: unknown) => void | Promise<void>;
+  /** Called once on each worker for each version, before any agent uses that version. The mesh always passes `context`. */
+  configure?(options: unknown, context?: ConfigureContext): void | Promise<void>;
   /**
    * Creates the behavior from the options, instead of `default`. Called on each worker, and on the main thread, which
    * runs no agents, to validate the options. Throws InvalidOptionError.

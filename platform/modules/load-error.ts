@@ -15,6 +15,9 @@ const SOURCE_LINE = /^((?:file:|\/|[A-Z]:\\).*:\d+)\n/;
 const FRAME = /^\s+at (?:async )?(?:.*?\()?((?:file:|\/|[A-Z]:\\).*:\d+:\d+)\)?$/gm;
 const NOT_FOUND = /^Cannot find (?:module|package) '(.+?)' imported from (.+)/;
 
+const MAIN_THREAD_HINT =
+  "this native add-on cannot run on worker threads, so use it on the main thread: see docs/raspberry-pi.md#hardware";
+
 /** This package's root directory. This file is either a source below it or part of a chunk in its `dist`. */
 const ROOT = fileURLToPath(import.meta.url).replace(
   /^(.*[\\/])(?:dist[\\/].*\.js|platform[\\/].*\.ts)$/,
@@ -52,7 +55,8 @@ export function loadErrorText(error: unknown): string {
     frames.find((frame) => !frame.includes("node_modules")) ??
     // A loader such as tsx names the place in its message, and its frames are its own.
     (/:\d+:\d+/.test(message) ? undefined : frames[0]);
-  return place === undefined ? message : `${message} (at ${pathOf(place)})`;
+  const text = place === undefined ? message : `${message} (at ${pathOf(place)})`;
+  return message.includes("did not self-register") ? `${text}; ${MAIN_THREAD_HINT}` : text;
 }
 
 /**

@@ -19,10 +19,7 @@ export async function importUserModule(
   // Not on main, where the host program decides how its stack traces look.
   if (!isMainThread) enableSourceMaps();
   try {
-    if (/\.[mc]?ts$/.test(new URL(url).pathname)) {
-      registering ??= registerTsx();
-      await registering;
-    }
+    await prepareLoader(url);
     return exportsOf(await import(url)) as object;
   } catch (cause) {
     throw new MeshError(
@@ -31,6 +28,13 @@ export async function importUserModule(
       { cause },
     );
   }
+}
+
+/** Loads what this thread needs to import a module, but not the module. Rejects if it could not import it. */
+export async function prepareLoader(url: string): Promise<void> {
+  if (!/\.[mc]?ts$/.test(new URL(url).pathname)) return;
+  registering ??= registerTsx();
+  await registering;
 }
 
 /**

@@ -8,29 +8,18 @@ import { type Behavior, checkOnFailure } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
-import type { ModelPorts } from "../../named/llm/thread-model.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { createLog } from "../../platform/logging/log.ts";
 import { loadErrorText } from "../../platform/modules/load-error.ts";
-import { importUserModule } from "../../platform/modules/user-module.ts";
-import type { AgentModules, ExportedRoles } from "../config/agent-modules.ts";
+import { importUserModule, prepareLoader } from "../../platform/modules/user-module.ts";
+import { codeUrl } from "../../platform/package-files.ts";
+import { type ExportedRoles, isReadyMade } from "../config/agent-modules.ts";
 import { misspelledHooks } from "./misspelled-hooks.ts";
 import type { TrialModule } from "./reload-preflight.ts";
 
 /** What a module gets of its thread, and for the module of a tree, the roles that it has to export. */
 export interface ModuleHost extends AgentHost {
   readonly roles?: ExportedRoles | undefined;
-}
-
-/** Creates a thread's behaviors. Rejects with MeshError when a module cannot be imported or has no behavior. */
-export async function loadBehaviors(
-  { modules, moduleOptions }: Omit<AgentModules, "moduleOf">,
-  hostOf: (place: number) => ModuleHost,
-): Promise<readonly Behavior[]> {
-  const withOthers = (place: number): ModuleHost & ModelPorts => ({ ...hostOf(place), hostOf });
-  return Promise.all(
-    modules.map((url, place) => loadBehavior(url, moduleOptions[place], withOthers(place))),
-  );
 }
 
 /** A module as main sees it: its exports, its behavior's settings and its shared memory. */
@@ -58,15 +47,16 @@ export async function readBehavior(
 
 const MAIN_CALL_MESSAGE = "the main thread runs no agents and cannot call its own handlers";
 
-/** Imports and configures a module, and creates its behavior. */
+/** Imports and configures a module, and creates its behavior. Rejects with MeshError. */
 export async function loadBehavior(
   url: string,
   options: unknown,
   host: ModuleHost,
-): Promise<Behavior> {
+  signal: AbortSignal,
+): Promise<Omit<MainModule, "shared">> {
   const module = await importModule(url);
   try {
-    await module.configure?.(options);
+    await module.configure?.(options, { signal });
   } catch (cause) {
     if (cause instanceof MeshError) throw cause;
     const reason = loadErrorText(cause);
@@ -74,17 +64,10 @@ export async function loadBehavior(
       cause,
     });
   }
-  return behaviorOf(url, module, options, host);
+  return { module, behavior: behaviorOf(url, module, options, host) };
 }
 
 /** Catalogs every behavior that the modules export, so that a child can be recreated on another thread. */
-export async function loadCatalog(urls: readonly string[]): Promise<BehaviorCatalog> {
-  const modules: AgentModule[] = [];
-  for (const url of urls) modules.push(await importModule(url));
-  return catalogOf(modules);
-}
-
-/** The same, of modules that are loaded already. */
 export function catalogOf(modules: readonly AgentModule[]): BehaviorCatalog {
   const origins = new Map<Behavior, Origin>();
   const behaviors = new Map<string, Behavior>();
@@ -99,9 +82,10 @@ export function catalogOf(modules: readonly AgentModule[]): BehaviorCatalog {
   return { origins, behaviors };
 }
 
-/** Preloads modules. Import errors are ignored here; {@link loadBehaviors} reports them. */
-export async function importAhead(urls: readonly string[]): Promise<void> {
-  await Promise.allSettled(urls.map(importModule));
+/** Loads the package and the loaders that these modules need, but none of their code. {@link loadBehavior} reports errors. */
+export async function prepareImports(urls: readonly string[]): Promise<void> {
+  if (urls.every(isReadyMade)) return;
+  await Promise.allSettled([importModule(codeUrl("index.ts").href), ...urls.map(prepareLoader)]);
 }
 
 function importModule(url: string): Promise<AgentModule> {

@@ -62,6 +62,7 @@ export async function tryModules(
   signal?.throwIfAborted();
   const worker = new Worker(codeUrl("runtime/modules/preflight-thread.ts"), {
     workerData: { meshTrial: trial },
+    argv: process.argv.slice(2),
     execArgv: agentThreadFlags(),
   });
   const { length } = trial.modules;

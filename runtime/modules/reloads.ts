@@ -21,6 +21,8 @@ const LOAD_MS = 20_000;
 const ORDER_MS = 10_000;
 const WINDOW_MS = 2000;
 const MAX_WINDOW_MS = 3_600_000;
+const LISTEN_HINT =
+  "the old version still listens while the new one starts, so listen in a turn: see docs/fixed-reference.md#reload";
 
 /** The parts of the mesh that reloads use. */
 export interface ReloadPorts {
@@ -156,9 +158,9 @@ export class Reloads {
     }
     const { agents, why } = await this.#change(place, next, old, windowMs, agree);
     await copies.drop(why === undefined ? old : next);
-    return why === undefined
-      ? { outcome: "reloaded", agents }
-      : { outcome: "reverted", agents, why };
+    if (why === undefined) return { outcome: "reloaded", agents };
+    const hint = why.includes("EADDRINUSE") ? `; ${LISTEN_HINT}` : "";
+    return { outcome: "reverted", agents, why: why + hint };
   }
 
   /** Switches all workers to `next`. On failure it rolls back to `old` and returns the reason as `why`. */

@@ -27,6 +27,7 @@ export function startThreads(
   const pool = new Piscina({
     filename: codeUrl("runtime/workers/shard-entry.ts").href,
     workerData: { meshPreload: preload } satisfies ThreadData,
+    argv: process.argv.slice(2),
     execArgv: agentThreadFlags(),
     minThreads: workers,
     maxThreads: workers + 1,

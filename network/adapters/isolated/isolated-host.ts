@@ -100,7 +100,7 @@ function hear(order: Order | Setup): void {
 /** An agent module in this process: `createAgent` gets no host. */
 interface IsolatedModule {
   readonly default?: Behavior;
-  configure?(options: unknown): unknown;
+  configure?(options: unknown, context: { readonly signal: AbortSignal }): unknown;
   createAgent?(options: unknown): Behavior;
 }
 
@@ -109,7 +109,8 @@ async function load(url: string, options: unknown): Promise<void> {
   catchStrayErrors((error) => say({ kind: "stray", error: describeError(error) }));
   try {
     const module = exportsOf(await import(url)) as IsolatedModule;
-    await module.configure?.(options);
+    // It never aborts: the module ends with its process.
+    await module.configure?.(options, { signal: new AbortController().signal });
     behavior = (module.createAgent?.(options) ?? module.default) as Behavior;
     if (typeof behavior?.init !== "function" || typeof behavior.receive !== "function")
       throw new TypeError("its default export is not a behavior (defineAgent({ init, receive }))");

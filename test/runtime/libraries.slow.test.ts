@@ -1,0 +1,170 @@
+// What libraries in an agent module rely on: one run of their code, their files, their connections and their output.
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { call, createMesh, until } from "../support/mesh.ts";
+import { projectWith } from "../support/project.ts";
+import { fileOf } from "../support/snippets.ts";
+
+const TREE = { office: { agents: { clerk: 1 } } };
+const QUICK = { windowMs: 0 };
+
+async function start(source: string, options = {}) {
+  const { directory } = projectWith({ "agent.js": source });
+  const file = join(directory, "agent.js");
+  const mesh = await createMesh({ agent: file, tree: TREE, log: "warn", ...options });
+  onTestFinished(() => mesh.stop());
+  return { mesh, file };
+}
+
+const mainWith = (agents: string): string => `
+  import { createMesh } from "mesh-30k";
+  const mesh = await createMesh({ agent: "./agent.js", tree: { office: { agents: ${agents} } }, log: "silent" });
+  await mesh.stop();`;
+
+test("the spare thread does not import the module", async () => {
+  const { directory, node } = projectWith({
+    "agent.js": `
+      import { appendFileSync } from "node:fs";
+      appendFileSync("imports", "x");
+      export const clerk = { init: () => ({}), receive() {} };`,
+    "main.js": `
+      import { readFileSync } from "node:fs";
+      import { createMesh } from "mesh-30k";
+      const spare = new Promise((resolve) => process.on("worker", ({ threadId }) => threadId > 2 && resolve()));
+      const tree = { office: { clusters: 10, agents: { clerk: 100 } } };
+      const mesh = await createMesh({ agent: "./agent.js", tree, workers: 1, log: "silent" });
+      await spare;
+      // A stop waits until the spare has loaded.
+      await mesh.stop();`,
+  });
+  expect(await node("main.js")).toMatchObject({ code: 0, stderr: "" });
+  // The thread that tries the module, and the worker.
+  expect(readFileSync(join(directory, "imports"), "utf8")).toBe("xx");
+});
+
+test("workers get the program's arguments, and all that their hooks print appears", async () => {
+  const { node } = projectWith({
+    "agent.js": `
+      const [word] = process.argv.slice(2);
+      if (word === undefined) throw new Error("no argument");
+      const stopped = () => { for (let i = 0; i < 50; i++) console.log(word), console.error(word); };
+      export const clerk = { init: () => ({}), receive() {}, stopped };`,
+    "main.js": `${mainWith("{ clerk: 20 }")} process.exit();`,
+  });
+  const all = "hi\n".repeat(1000);
+  expect(await node("main.js", "hi")).toEqual({ code: 0, stdout: all, stderr: all });
+});
+
+test("a native add-on that cannot load on a worker points to the guide", async () => {
+  const source = `throw new Error("Module did not self-register: 'i2c.node'.");`;
+  await expect(start(source)).rejects.toThrow(/main thread: see docs\/raspberry-pi.md#hardware/);
+});
+
+test("a file that a reloaded module writes outlasts its copy and the next start, and is named", async () => {
+  const source = `
+    import { writeFileSync } from "node:fs";
+    export const clerk = { init: () => ({}), receive: (_, name) => void writeFileSync(new URL(name, import.meta.url), name) };`;
+  const dataDir = join(projectWith({}).directory, "data");
+  const { mesh, file } = await start(source, { dataDir });
+  const named = (of): string[] => of.logs().flatMap(({ fields }) => fields.files ?? []);
+  for (const name of ["monday", "tuesday"]) {
+    await mesh.reload(undefined, QUICK);
+    await call(mesh, "office/clerk", name);
+  }
+  await mesh.stop();
+  const files = named(mesh);
+  expect(files.map((path) => readFileSync(path, "utf8"))).toEqual(["monday", "tuesday"]);
+  // As if the process had been killed.
+  const copy = join(files[0], "../agent.js");
+  writeFileSync(copy, source);
+  const next = await createMesh({ agent: file, tree: TREE, dataDir, log: "warn" });
+  expect(await next.reload(undefined, QUICK)).toMatchObject([{ outcome: "reloaded" }]);
+  await next.stop();
+  expect([named(next), existsSync(copy)]).toEqual([files, false]);
+  const left = readdirSync(join(dataDir, ".reloaded"), { recursive: true, withFileTypes: true });
+  expect(left.filter((entry) => !entry.isDirectory())).toHaveLength(2);
+});
+
+const versioned = (name: string, { configure = "", restore = "" } = {}): string => `
+  import { appendFileSync } from "node:fs";
+  export function configure({ events }, { signal }) {
+    appendFileSync(events, "+${name} ");
+    signal.addEventListener("abort", () => appendFileSync(events, "-${name} "));
+    ${configure}
+  }
+  export const clerk = {
+    init: () => ({}),
+    receive(_, message) {
+      if (message === "fail") throw new Error("failed");
+      return { state: 1, value: "${name}" };
+    },
+    snapshot: () => 1,
+    restore() { ${restore}; return {}; },
+  };`;
+
+test("the signal of configure aborts when its version is replaced, rolled back or stopped", async () => {
+  const events = join(projectWith({}).directory, "events");
+  const { mesh, file } = await start(versioned("a"), { agentOptions: { events } });
+  const fails = "throw new Error('no')";
+  const reload = async (source: string, options = QUICK) => {
+    writeFileSync(file, source);
+    return (await mesh.reload(undefined, options))[0].outcome;
+  };
+  expect(await reload(versioned("b", { restore: fails }))).toBe("reverted");
+  expect(await reload(versioned("c", { configure: fails }))).toBe("reverted");
+  const failing = reload(versioned("d"), { windowMs: 600_000 });
+  await until("d runs", async () => (await call(mesh, "office/clerk", {})) === "d");
+  mesh.tell("office/clerk", "fail");
+  expect([await failing, await call(mesh, "office/clerk", {})]).toEqual(["reverted", "a"]);
+  expect(await reload(versioned("e"))).toBe("reloaded");
+  await mesh.stop();
+  expect(readFileSync(events, "utf8")).toBe("+a +b -b +c -c +d -d +e -a -e ");
+});
+
+test("an agent that listens reloads with the recipe, and is told of it otherwise", async () => {
+  const { text } = fileOf("docs/fixed-reference.md", "listener.js");
+  const path = join(projectWith({}).directory, "socket");
+  const source = text.replace("listen(7000)", `listen(${JSON.stringify(path)})`);
+  const { mesh, file } = await start(source, { tree: { office: { agents: { listener: 1 } } } });
+  await until("it listens", () => existsSync(path));
+  expect(await mesh.reload()).toMatchObject([{ outcome: "reloaded" }]);
+  await until("it listens again", () => existsSync(path));
+  expect(mesh.incidents()).toEqual([]);
+  writeFileSync(
+    file,
+    `import { once } from "node:events";
+    import { createServer } from "node:net";
+    const restore = () => once(createServer().listen(${JSON.stringify(`${path}-taken`)}), "listening");
+    createServer().on("error", () => {}).listen(${JSON.stringify(`${path}-taken`)});
+    export const listener = { init: () => ({}), receive() {}, snapshot: () => 0, restore };`,
+  );
+  const [{ why }] = await mesh.reload(undefined, { windowMs: 600_000 });
+  expect(why).toMatch(/EADDRINUSE.*docs\/fixed-reference.md#reload/s);
+});
+
+/** Stands in for the package: a port is a duplex stream, and only the main thread can load it. */
+const SERIALPORT = `
+  import { Duplex } from "node:stream";
+  import { isMainThread } from "node:worker_threads";
+  if (!isMainThread) process.abort();
+  export class SerialPort extends Duplex {
+    constructor() { super(); this.push("17.5\\r\\n"); }
+    _read() {}
+    _write(chunk, _, done) { process.stdout.write(chunk); done(); process.kill(process.pid, "SIGINT"); }
+    close() { this.destroy(); }
+  }`;
+
+test("the guide's hardware recipe passes a reading in and a command out", async () => {
+  const files = [
+    fileOf("docs/raspberry-pi.md", "thermostat.js"),
+    fileOf("docs/raspberry-pi.md", "serial.js"),
+  ];
+  const { node } = projectWith({
+    ...Object.fromEntries(files.map(({ name, text }) => [name, text])),
+    "node_modules/serialport/package.json": '{ "type": "module", "main": "index.js" }',
+    "node_modules/serialport/index.js": SERIALPORT,
+  });
+  const { code, stdout } = await node("serial.js");
+  expect([code, stdout]).toEqual([0, "heater on\n"]);
+});
