@@ -11,11 +11,13 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE_OR_CALL,
   PRIORITY,
+  type Printed,
   renderAnswer,
   SELECT,
   TTL,
   tellOptions,
   timeoutParameter,
+  withPrinted,
 } from "../command/message.ts";
 import { askNamed, isNameIn, messageFor } from "../command/named-call.ts";
 import { countOption, flagOption, textOption } from "../command/parameters.ts";
@@ -127,9 +129,10 @@ export const askCommand: MeshCommand = meshCommand({
     const select = /^[^:]+:\*$/.test(address ?? "") ? address : args.select;
     if (isNameIn(mesh, select)) {
       const call = messageFor(mesh, select, "ask", message);
-      return mesh.ask(selectionOf({ ...args, select }), call, options);
+      return printedGroups(await mesh.ask(selectionOf({ ...args, select }), call, options));
     }
-    if (address === undefined) return mesh.ask(selectionOf(args), message, options);
+    if (address === undefined)
+      return printedGroups(await mesh.ask(selectionOf(args), message, options));
     const startedMs = systemClock.nowMs();
     const answer = isNameIn(mesh, address)
       ? await withProgress(
@@ -142,7 +145,7 @@ export const askCommand: MeshCommand = meshCommand({
     // Only a hint, so a store that is down does not replace the result.
     const device =
       answer.state === 0 ? await absenceOf(mesh, address).catch(() => undefined) : undefined;
-    return { address, ...answer, elapsedMs, ...(device !== undefined && { device }) };
+    return { address, ...withPrinted(answer), elapsedMs, ...(device !== undefined && { device }) };
   },
   render: (outcome, style) =>
     "groups" in outcome
@@ -165,6 +168,11 @@ async function absenceOf(mesh: Mesh, address: string): Promise<Absence | undefin
   const enrolls = (http ?? mqtt ?? docker) === undefined;
   if (enrolls && (await devices.keys.get(address)) === undefined) return "unknown";
   return (await mesh.why(address)).state === "offline" ? "offline" : undefined;
+}
+
+function printedGroups(sample: AskGroups): AskGroups {
+  const groups = sample.groups.map((group) => ({ ...group, outcome: withPrinted(group.outcome) }));
+  return { ...sample, groups };
 }
 
 type AskTargets = { [Name in "select" | "capability" | "sample" | "oneTruth"]: AskSelection[Name] };
@@ -193,7 +201,10 @@ function quarantineLines({ quarantined }: AskGroups, style: Style): string[] {
   ];
 }
 
-function renderOutcome(outcome: AskGroups["groups"][number]["outcome"], style: Style): string {
+function renderOutcome(
+  outcome: AskGroups["groups"][number]["outcome"] & Printed,
+  style: Style,
+): string {
   if ("error" in outcome) {
     const { code, error } = outcome;
     if (code === undefined) return `${style.red("FAILED")} (${brief(error)})`;
@@ -201,7 +212,9 @@ function renderOutcome(outcome: AskGroups["groups"][number]["outcome"], style: S
   }
   switch (outcome.state) {
     case 1:
-      return outcome.value === undefined ? style.green("READY") : brief(outcome.value);
+      return outcome.value === undefined
+        ? style.green("READY")
+        : brief(outcome.printed ?? outcome.value);
     case 0:
       return `${style.yellow("TRANSIT")} (no answer in ${formatDuration(outcome.waitedMs)})`;
     case -1: {

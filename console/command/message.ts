@@ -1,5 +1,6 @@
 /** Parameters, parsing and rendering for commands that send a message. */
 
+import { inspect } from "node:util";
 import type { Priority, TellOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { attempt, defined } from "../../coordination/primitives/values.ts";
@@ -76,12 +77,38 @@ export function tellOptions(priority: number | undefined, ttlMs: number | undefi
   return defined({ priority: priority as Priority | undefined, ttlMs });
 }
 
+/** The addition to an answer whose value JSON cannot show. */
+export interface Printed {
+  /** The value as JavaScript, if it has NaN or an infinite number, which are null in JSON. */
+  readonly printed?: string;
+}
+
+/** An outcome with {@link Printed.printed}, if it needs that. */
+export function withPrinted<Outcome extends object>(outcome: Outcome): Outcome & Printed {
+  const { value } = outcome as { value?: unknown };
+  if (!hasNonFinite(value, new Set())) return outcome;
+  return {
+    ...outcome,
+    printed: inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null }),
+  };
+}
+
+function hasNonFinite(value: unknown, seen: Set<object>): boolean {
+  if (typeof value === "number") return !Number.isFinite(value);
+  if (typeof value !== "object" || value === null || ArrayBuffer.isView(value) || seen.has(value))
+    return false;
+  seen.add(value);
+  const members =
+    value instanceof Map || value instanceof Set ? [...value.values()] : Object.values(value);
+  return members.some((member) => hasNonFinite(member, seen));
+}
+
 /** Renders one answer: `READY {…} (12ms)`. */
-export function renderAnswer(answer: Answer, elapsedMs: number, style: Style): string {
+export function renderAnswer(answer: Answer & Printed, elapsedMs: number, style: Style): string {
   const after = style.dim(`(${formatDuration(elapsedMs)})`);
   switch (answer.state) {
     case 1:
-      return `${style.green("READY")} ${shown(answer.value)} ${after}`;
+      return `${style.green("READY")} ${shown(answer.printed ?? answer.value)} ${after}`;
     case 0:
       return `${style.yellow("TRANSIT")} no answer came in ${formatDuration(answer.waitedMs)}${answer.reason === undefined ? "" : `: ${shown(answer.reason)}`}`;
     case -1:

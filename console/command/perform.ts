@@ -11,6 +11,7 @@ import {
   exitCodeOf,
   NoMeshError,
   UsageError,
+  usageError,
 } from "../terminal/exit.ts";
 import { Ticker } from "../terminal/progress.ts";
 import { styleFor } from "../terminal/style.ts";
@@ -21,6 +22,7 @@ import { type FrontEnd, print, printJson, say, styleOf } from "./front-end.ts";
 import { helpOf, overview, usageOf } from "./help.ts";
 import { withInterruptionNotice } from "./interruption-notice.ts";
 import type { CommandStreams, MeshConnection } from "./mesh-connection.ts";
+import { mistypedJson } from "./mistyped-json.ts";
 import type { TypedLine } from "./typed-line.ts";
 
 /** Errors whose cause is in the user's own code, and is printed with its stack. */
@@ -64,6 +66,7 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
     const data = await command.run(frontEnd, invocation.args, what.words);
     return finish(frontEnd, command, data, what);
   }
+  checkMessage(frontEnd, what);
   const paths = command.streams?.(invocation.args);
   const notice = command.ifInterrupted?.(invocation.args);
   const call = (task: (streams?: CommandStreams) => Promise<unknown>): Promise<unknown> =>
@@ -105,6 +108,15 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
   // Wait for the mesh to exit, so that `stop && start` finds the data directory free.
   if (isEnding && line.pid !== process.pid && !line.gone.aborted) await once(line.gone, "abort");
   return code;
+}
+
+/** Refuses a person's message that only looks like JSON. A script may rely on its being sent as text, and gets a warning. */
+function checkMessage(frontEnd: FrontEnd, what: Performance): void {
+  const problem = mistypedJson(what);
+  if (problem === undefined) return;
+  if (frontEnd.stdin.isTTY === true && what.form === "page" && what.once !== true)
+    throw usageError(what.command.name, `nothing was sent: ${problem}`, "message");
+  say(frontEnd, `warning: the message is sent as text: ${problem}`);
 }
 
 async function untilInterrupted(running: Promise<unknown>, signal?: AbortSignal): Promise<number> {
