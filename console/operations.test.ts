@@ -129,7 +129,7 @@ describe("cascade and scatter", () => {
     assert.match(out, /clusters +6 of 6 confirmed after 20\.0ms\n/);
     assert.match(
       out,
-      /in conflict +sector-1\/cluster-1\/agent-1: HASH_MISMATCH\noperation +\S+\n$/,
+      /in conflict +sector-1\/cluster-1\/agent-1: HASH_MISMATCH\noperation +\S+\n.* left out .*cascade --resume\n$/,
     );
   });
 

@@ -36,12 +36,14 @@ import {
   OperationTally,
 } from "../reports/operation-report.ts";
 import { DAY_MS, formatNumber } from "../terminal/format.ts";
+import { agentsToResume, keepIfUnfinished, resumeCascade } from "./unfinished-cascade.ts";
 
 const STRATEGIES = ["wave", "parallel", "priority-first"] as const;
 /** Default number of skipped agents listed, few enough to leave the figures on screen. */
 const SKIPS_LISTED = 10;
 /** Minimum interval between progress updates, ms. */
 const PROGRESS_EVERY_MS = 100;
+const WITH_RESUME: readonly string[] = ["resume", "at", "timeout", "dryRun"];
 const REPORT_HELP =
   "p50Ms to p99Ms are percentiles of the time until the quorum was READY. With --count, counts are totals, and " +
   "errors across agents are the medians of the runs. Exit code 1 if a quorum was missed.";
@@ -166,7 +168,9 @@ export const scatterCommand: MeshCommand = meshCommand({
 export const cascadeCommand: MeshCommand = meshCommand({
   name: "cascade",
   help: "Run an operation down the tree, tier by tier, and report on its quorum.",
-  details: `${WORDS_HELP} ${REPORT_HELP}`,
+  details:
+    `${WORDS_HELP} ${REPORT_HELP} --resume retries the agents that were neither READY nor in CONFLICT, at once or at --at. ` +
+    "Agents that have acted are not asked again. It covers the cascades of all consoles of this process, but not those of a program.",
   parameters: {
     ...OPERATION,
     quorum: {
@@ -179,18 +183,35 @@ export const cascadeCommand: MeshCommand = meshCommand({
       "wave (default; tier by tier), parallel, or priority-first (class by class)",
     ),
     ...GATHER,
+    resume: flagOption("finish the last cascade that left agents out"),
   },
   examples: [
     "cascade sync --strategy wave --count 50",
     `cascade act '{"add": 1}' --at "in 500ms" --hold`,
     "cascade 'market closed early' --select sector-7 --quorum 90% --json",
+    "cascade --resume",
   ],
   changes: true,
   changed: () => true,
-  actsOnAll,
-  check: checkHold,
-  run: (session, { strategy = "wave", ...args }) =>
-    repeated(session, args, { command: "cascade", verb: args.verb ?? "sync", strategy }),
+  // The arguments of a resume do not say what it does.
+  actsOnAll: (args) => args.resume === true || actsOnAll(args),
+  touches: ({ resume, select = "all" }, mesh) => (resume ? agentsToResume(mesh) : select),
+  check: (args, refuse) => {
+    checkHold(args, refuse);
+    const other = Object.keys(args).find((name) => !WITH_RESUME.includes(name));
+    if (args.resume && other !== undefined)
+      refuse(
+        `--resume repeats the cascade as it was, and takes only --at and --timeout; leave out ${other}`,
+        other,
+      );
+  },
+  run: (session, { strategy = "wave", resume, ...args }) =>
+    resume
+      ? resumeCascade(session.mesh, {
+          ...defined({ at: args.at, timeoutMs: args.timeout }),
+          signal: session.signal,
+        })
+      : repeated(session, args, { command: "cascade", verb: args.verb ?? "sync", strategy }),
   render: renderOperation,
   failed: missed,
 });
@@ -230,22 +251,27 @@ async function repeated(
   const operation = operationOf(args);
   const tally = new OperationTally(head);
   let toldMs = Number.NEGATIVE_INFINITY;
+  let unfinished = {};
   for (let nth = 1; nth <= count; nth++) {
     signal.throwIfAborted();
+    // A resume calls this too, after this command has ended.
+    let hasEnded = false;
     const onProgress = (progress: OperationProgress): void => {
       const nowMs = systemClock.nowMs();
-      if (tell === undefined || nowMs - toldMs < PROGRESS_EVERY_MS) return;
+      if (hasEnded || tell === undefined || nowMs - toldMs < PROGRESS_EVERY_MS) return;
       toldMs = nowMs;
       tell(progressLine(head, nth, count, progress));
     };
     const options = defined({ select, quorum, quorumOf, windowMs, timeoutMs, signal, onProgress });
-    tally.add(
-      await (strategy === undefined
-        ? mesh.scatterGather(operation, options)
-        : mesh.cascade(operation, { ...options, strategy })),
-    );
+    const result = await (strategy === undefined
+      ? mesh.scatterGather(operation, options)
+      : mesh.cascade(operation, { ...options, strategy }));
+    hasEnded = true;
+    tally.add(result);
+    if (strategy !== undefined)
+      unfinished = { ...unfinished, ...keepIfUnfinished(mesh, head, result) };
   }
-  return tally.document();
+  return { ...tally.document(), ...unfinished };
 }
 
 function progressLine(

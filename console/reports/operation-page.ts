@@ -62,7 +62,20 @@ export function renderOperation(document: OperationDocument, style: Style): stri
   if (conflicts.length > 0) pairs.push(["in conflict", conflicts.map(escapeControls).join("\n")]);
   if (refusals.length > 0) pairs.push(["refused", refusals.map(escapeControls).join("\n")]);
   pairs.push(["operation", document.operationId]);
-  return `${headline(document, style)}\n${facts(pairs, style)}`;
+  return [headline(document, style), facts(pairs, style), ...resumeLines(document, style)].join(
+    "\n",
+  );
+}
+
+function resumeLines({ unfinished }: OperationDocument, style: Style): string[] {
+  if (unfinished === undefined) return [];
+  const { count, examples } = unfinished;
+  const names = [...examples.map(shownAddress), ...(count > examples.length ? ["…"] : [])].join(
+    ", ",
+  );
+  return [
+    `${style.yellow(`${formatCount(count, "agent")} left out`)} (${names}); to finish: cascade --resume`,
+  ];
 }
 
 /** The page of `forecast`. */
@@ -114,7 +127,7 @@ function coverageLine(document: OperationDocument, style: Style): string {
 function headline(document: OperationDocument, style: Style): string {
   const { count, achieved, quorum, addressed, verb, strategy, command } = document;
   const agents = formatCount(addressed, "agent");
-  const name = present([verb, strategy, command]).join(" ");
+  const name = present([document.isResumed && "resumed", verb, strategy, command]).join(" ");
   const what =
     count === 1 ? `${name} to ${agents}` : `${formatNumber(count)} ${name}s, ${agents} in all`;
   if (quorum.achieved) return `${style.green("READY")} ${what}`;

@@ -57,6 +57,10 @@ export interface OperationDocument
   readonly verb: Verb;
   /** Only for a cascade. */
   readonly strategy?: CascadeStrategy;
+  /** Set for `cascade --resume`, whose counts are of the agents that were left. */
+  readonly isResumed?: true;
+  /** The agents that `cascade --resume` would retry: their number, and the first few. Absent if there are none. */
+  readonly unfinished?: { readonly count: number; readonly examples: readonly string[] };
   /** Number of operations aggregated. */
   readonly count: number;
   /** How many of them reached their quorum. */
@@ -100,7 +104,7 @@ export interface OperationDocument
 }
 
 /** What the operations have in common. */
-export type OperationHead = Pick<OperationDocument, "command" | "verb" | "strategy">;
+export type OperationHead = Pick<OperationDocument, "command" | "verb" | "strategy" | "isResumed">;
 
 /** Accumulates operation results. */
 export class OperationTally {
