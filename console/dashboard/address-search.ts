@@ -36,6 +36,12 @@ export function findAddress(typed: string, size: MeshSize): SearchResult {
   if (OTHER_ADDRESS.test(text)) return { address: text };
   const numbers = numbersIn(text);
   if (numbers.length === 0) {
+    const names = namesOfPart(typed.trim(), size);
+    if (names.length > 0) return { address: names[0] };
+    if (size.tree !== undefined)
+      return {
+        error: `Not in the tree. Try one of ${size.tree.parts.slice(0, MAX_SUGGESTIONS).join(", ")}.`,
+      };
     return {
       error: "Not an address. Try sector-1/cluster-1/agent-1, 1/1/1, sector-1 or kind:key.",
     };
@@ -50,7 +56,9 @@ export function findAddress(typed: string, size: MeshSize): SearchResult {
 /** Completions for the text typed so far: its address, then the first addresses below it. */
 export function suggestAddresses(typed: string, size: MeshSize): string[] {
   if (isName(typed.trimStart())) return [];
-  const names = treeNamesAfter(typed.trim(), size);
+  const names = [
+    ...new Set([...treeNamesAfter(typed.trim(), size), ...namesOfPart(typed.trim(), size)]),
+  ].slice(0, MAX_SUGGESTIONS);
   if (names.length > 0) return names;
   // The name of a part that has no number yet, such as "sector-7/clu".
   const text = typed
@@ -81,6 +89,27 @@ function treeNamesAfter(text: string, { tree }: MeshSize): string[] {
   const agents = tree.agentNames[tree.groupOf[tree.clusterNames.indexOf(head)]] ?? [];
   const names = [...agents.map((agent) => `${head}/${agent}`), ...tree.clusterNames];
   return names.filter((name) => name.startsWith(text)).slice(0, MAX_SUGGESTIONS);
+}
+
+/** The first agents of a role, such as `pump` or `pump-2`, or the first clusters of a group. A whole name ranks before a beginning. */
+function namesOfPart(text: string, { tree }: MeshSize): string[] {
+  if (tree === undefined || text === "") return [];
+  const wanted = text.toLowerCase();
+  const matching = (isMatch: (name: string) => boolean): string[] => {
+    const agents = tree.agentNames.map((names) =>
+      names.filter((name) => isMatch(name.toLowerCase())).slice(0, MAX_SUGGESTIONS),
+    );
+    return tree.clusterNames.flatMap((cluster, index) =>
+      isMatch(cluster.toLowerCase())
+        ? cluster
+        : (agents[tree.groupOf[index]] ?? []).map((agent) => `${cluster}/${agent}`),
+    );
+  };
+  const whole = matching((name) => name === wanted || name.replace(/-\d+$/, "") === wanted);
+  return (whole.length > 0 ? whole : matching((name) => name.startsWith(wanted))).slice(
+    0,
+    MAX_SUGGESTIONS,
+  );
 }
 
 function numbersIn(text: string): number[] {

@@ -110,7 +110,10 @@ export function openFieldInput(field: Field, actions: FieldActions): () => void 
   }
 
   function moveCursor(dx: number, dy: number): void {
-    field.cursor = field.cursor < 0 ? 0 : neighbourOf(field.layout, field.cursor, dx, dy);
+    field.cursor =
+      field.cursor < 0
+        ? (field.layout.agents.find((agent) => agent >= 0) ?? 0)
+        : neighbourOf(field.layout, field.cursor, dx, dy);
     field.reveal(field.cursor);
     announce();
   }

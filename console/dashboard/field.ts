@@ -1,6 +1,14 @@
 /** The map of all agents: a bitmap with one pixel each, scaled up, with labels and outlines where they fit. */
 
-import { type CellLayout, cellOfAgent, layOut, type MeshSize, type Point } from "./layout.ts";
+import {
+  type CellLayout,
+  cellOfAgent,
+  isVacant,
+  layOut,
+  type MeshSize,
+  type Point,
+  treeNameOf,
+} from "./layout.ts";
 import type { Palette } from "./palette.ts";
 import type { Theme } from "./theme.ts";
 import { Viewport } from "./viewport.ts";
@@ -165,10 +173,11 @@ export class Field {
   }
 
   #fillImage(cells: Uint8Array): void {
-    const { places } = this.layout;
+    const { places, agents } = this.layout;
     const { table } = this.#palette;
     const pixels = new Uint32Array(this.#image.data.buffer);
-    for (let agent = 0; agent < places.length; agent++) pixels[places[agent]] = table[cells[agent]];
+    for (let agent = 0; agent < places.length; agent++)
+      if (agents[places[agent]] === agent) pixels[places[agent]] = table[cells[agent]];
     this.#bitmap.getContext("2d")?.putImageData(this.#image, 0, 0);
     this.#dirty = false;
   }
@@ -209,7 +218,7 @@ export class Field {
       context.fillText(name, px, py - Math.max(1, lift * scale));
     }
     if (scale / ratio >= CLUSTER_NAMES_FROM) this.#nameClusters();
-    if (scale / ratio >= AGENT_NAMES_FROM) this.#number();
+    if (scale / ratio >= AGENT_NAMES_FROM) this.#nameAgents();
   }
 
   /** Draws cluster names in the gaps above the clusters. */
@@ -219,6 +228,7 @@ export class Field {
     const context = this.#context;
     context.font = `${Math.min(11 * this.ratio, scale * 0.7)}px ui-monospace, monospace`;
     for (let agent = 0; agent < places.length; agent += agentsPerCluster) {
+      if (isVacant(this.layout, agent)) continue;
       const { x: px, y: py } = this.pointOf(agent);
       if (px < -scale * agentsPerCluster || px > this.#canvas.width) continue;
       if (py < 0 || py > this.#canvas.height) continue;
@@ -229,14 +239,16 @@ export class Field {
     }
   }
 
-  /** Draws agent numbers in the visible cells. */
-  #number(): void {
+  /** Draws in each visible cell the agent's number, or in a tree its role above its number. */
+  #nameAgents(): void {
     const { width, height, agents, agentsPerCluster } = this.layout;
     const { x, y, scale } = this.viewport;
     const context = this.#context;
     const from = this.viewport.cellAt(0, 0);
     const to = this.viewport.cellAt(this.#canvas.width, this.#canvas.height);
-    context.font = `${Math.min(12 * this.ratio, scale * 0.36)}px ui-monospace, monospace`;
+    const size = Math.min(12 * this.ratio, scale * (this.layout.tree ? 0.3 : 0.36));
+    context.font = `${size}px ui-monospace, monospace`;
+    const letters = Math.floor((scale - 2 * this.ratio) / context.measureText("m").width);
     context.textAlign = "center";
     context.textBaseline = "middle";
     for (let row = Math.max(0, from.y); row <= Math.min(height - 1, to.y); row++) {
@@ -245,8 +257,13 @@ export class Field {
         if (agent < 0) continue;
         const byte = this.#cells?.[agent] ?? 0;
         context.fillStyle = isBright(this.#palette.table[byte]) ? "#14191c" : "#f2f5f6";
-        const name = String((agent % agentsPerCluster) + 1);
-        context.fillText(name, x + (column + 0.5) * scale, y + (row + 0.5) * scale);
+        const name = treeNameOf(this.layout, agent) ?? String((agent % agentsPerCluster) + 1);
+        const lines = name.split(/-(?=\d+$)/);
+        for (const [nth, line] of lines.entries()) {
+          const text = line.length > letters ? `${line.slice(0, letters - 1)}…` : line;
+          const offset = (nth - (lines.length - 1) / 2) * size * 1.15;
+          context.fillText(text, x + (column + 0.5) * scale, y + (row + 0.5) * scale + offset);
+        }
       }
     }
     context.textAlign = "start";

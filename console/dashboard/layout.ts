@@ -23,7 +23,7 @@ export interface CellLayout extends MeshSize {
   readonly height: number;
   /** Each agent's position in the map: y × width + x. */
   readonly places: Uint32Array;
-  /** The agent at each position, or −1 in a gap. */
+  /** The agent at each position, or −1 in a gap and in a tree's vacant place. */
   readonly agents: Int32Array;
   readonly sectorWidth: number;
   readonly sectorHeight: number;
@@ -86,11 +86,29 @@ export function layOut(size: MeshSize, area: Extent): CellLayout {
       for (let nth = 0; nth < agentsPerCluster; nth++) {
         const place = (y + Math.floor(nth / across)) * width + x + (nth % across);
         places[agent] = place;
-        agents[place] = agent++;
+        if (!isVacant(size, agent)) agents[place] = agent;
+        agent++;
       }
     }
   }
   return { ...size, width, height, places, agents, sectorWidth, sectorHeight, cornerOf };
+}
+
+/** The last part of an agent's name in the tree, such as `pump-2`; undefined outside a tree. */
+export function treeNameOf(
+  { tree, agentsPerCluster }: MeshSize,
+  agent: number,
+): string | undefined {
+  return tree?.agentNames[tree.groupOf[Math.floor(agent / agentsPerCluster)]]?.[
+    agent % agentsPerCluster
+  ];
+}
+
+/** Whether a place only pads a tree to the shape of its topology. Those of named agents come after the starting clusters. */
+export function isVacant(size: MeshSize, agent: number): boolean {
+  const { tree, agentsPerCluster, clustersPerSector, startingClusters = clustersPerSector } = size;
+  const cluster = Math.floor(agent / agentsPerCluster) % clustersPerSector;
+  return tree !== undefined && cluster < startingClusters && treeNameOf(size, agent) === undefined;
 }
 
 /** The position of an agent on the map, in cells. */
@@ -114,9 +132,8 @@ export function neighbourOf(layout: CellLayout, agent: number, dx: number, dy: n
 /** Address of an agent by its index. */
 export function addressOfAgent(size: MeshSize, agent: number): string {
   const cluster = Math.floor(agent / size.agentsPerCluster);
-  const { tree } = size;
-  const name = tree?.agentNames[tree.groupOf[cluster]]?.[agent % size.agentsPerCluster];
-  if (name !== undefined) return `${tree?.clusterNames[cluster]}/${name}`;
+  const name = treeNameOf(size, agent);
+  if (name !== undefined) return `${size.tree?.clusterNames[cluster]}/${name}`;
   const sector = Math.floor(cluster / size.clustersPerSector);
   const inSector = cluster % size.clustersPerSector;
   return `sector-${sector + 1}/cluster-${inSector + 1}/agent-${(agent % size.agentsPerCluster) + 1}`;

@@ -12,6 +12,8 @@ export function openSearch(size: MeshSize, open: (address: string) => void): voi
     input.setAttribute("aria-invalid", String(error !== ""));
   };
   form.hidden = false;
+  if (size.tree !== undefined)
+    input.placeholder = `Open an agent or a role, such as ${size.tree.parts.at(-1)}`;
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     const found = findAddress(input.value, size);

@@ -258,7 +258,9 @@ export class KpiPeriod {
         this.#availableMs,
         this.#measuredMs,
       ),
-      cascadeLatencyP95: timeAtMost("cascade_latency_p95", CASCADE_TARGET_MS, cascadeMs, cascades),
+      cascadeLatencyP95: this.#withCause(
+        timeAtMost("cascade_latency_p95", CASCADE_TARGET_MS, cascadeMs, cascades),
+      ),
       recoveryTime: this.#recoveryTime(),
       arrivalErrorMs: {
         count: this.#errors?.count ?? 0,
@@ -270,15 +272,19 @@ export class KpiPeriod {
     };
   }
 
+  #withCause(latency: Kpi): Kpi {
+    const areCascadesSlow = this.#counts.slowCascades > (1 - CASCADE_QUANTILE) * latency.count;
+    return latency.met === false && !areCascadesSlow
+      ? { ...latency, isDueToChosenT: true }
+      : latency;
+  }
+
   /** The indicators, with the list of those that are missed. */
   judged(): LastHourKpis {
     const kpis = this.kpis();
     const { arrivalErrorMs: _, ...indicators } = kpis;
     const keys = Object.keys(indicators) as KpiKey[];
-    const areCascadesSlow =
-      this.#counts.slowCascades > (1 - CASCADE_QUANTILE) * kpis.cascadeLatencyP95.count;
-    const isMissed = (key: KpiKey): boolean =>
-      kpis[key].met === false && (key !== "cascadeLatencyP95" || areCascadesSlow);
+    const isMissed = (key: KpiKey): boolean => kpis[key].met === false && !kpis[key].isDueToChosenT;
     return { ...kpis, missed: keys.filter(isMissed) };
   }
 

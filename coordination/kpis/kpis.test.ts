@@ -329,7 +329,7 @@ describe("the last hour", () => {
     stats.addOperation(operation({ ...slow, plannedWaitMs: 1_500 }));
     stats.addOperation(operation({ ...slow, plannedWaitMs: 2_000 }));
     expect(stats.kpis(NOON).lastHour).toMatchObject({
-      cascadeLatencyP95: { met: false },
+      cascadeLatencyP95: { met: false, isDueToChosenT: true },
       missed: [],
     });
     stats.addOperation(operation({ ...slow, within50: 0 }));
