@@ -9,7 +9,7 @@ import { ConsoleError, errorMessageOf, usageError } from "../terminal/exit.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { listedDependency, ownDependency } from "./own-dependency.ts";
 import { linkInto, ownRoot, packInto } from "./own-package.ts";
-import { CHAT, PLAIN, REACT, type Starter, TYPESCRIPT } from "./starters.ts";
+import { CHAT, PLAIN, REACT, type Starter, TREE, TREE_TYPESCRIPT, TYPESCRIPT } from "./starters.ts";
 
 const IGNORE_FILES = [".gitignore", ".dockerignore"];
 const IGNORED = `node_modules
@@ -24,13 +24,13 @@ backups
 *.jsonl
 `;
 
-/** `init [DIRECTORY] [--typescript] [--react] [--chat]`. Fails with CONSOLE_INIT. */
+/** `init [DIRECTORY] [--tree] [--typescript] [--react] [--chat]`. Fails with CONSOLE_INIT. */
 export const initCommand: FrontEndCommand = frontEndCommand({
   name: "init",
-  help: "Write a small project: a stored agent, a server, a web page, a test and a Dockerfile.",
+  help: "Write a small project: a web app with a stored agent, or with --tree a plant under a supervision tree.",
   details:
     "Run it in a shell, not at the prompt. In a clone, type `node runtime init DIR`: the project then gets the package " +
-    "as a tarball, and runs at once through a link to the clone. Your agents are in the project's kinds.js. " +
+    "as a tarball, and runs at once through a link to the clone. Your agents are in the project's kinds.js, or with --tree in plant.js. " +
     "Overwrites no code, and downloads nothing. An existing package.json, Dockerfile, AGENTS.md or ignore file is kept as it is.",
   parameters: {
     directory: {
@@ -39,12 +39,16 @@ export const initCommand: FrontEndCommand = frontEndCommand({
       place: "positional",
       value: "dir",
     },
-    typescript: flagOption("write the plain project in TypeScript"),
+    tree: flagOption(
+      "write a plant of fixed agents: two roles, a mesh.yaml, a program that cascades, and a test",
+    ),
+    typescript: flagOption("write the plain project or the plant in TypeScript"),
     react: flagOption("write the page in React, built by Vite"),
     chat: flagOption("write a chat with a language model, in React and on the AI SDK"),
   },
   examples: [
     "init",
+    "init plant --tree",
     "init lamps",
     "init lamps --typescript",
     "init lamps --react",
@@ -74,16 +78,14 @@ export const initCommand: FrontEndCommand = frontEndCommand({
 });
 
 function chooseStarter(
-  flags: Partial<Record<"typescript" | "react" | "chat", boolean | undefined>>,
+  flags: Partial<Record<"tree" | "typescript" | "react" | "chat", boolean | undefined>>,
 ): Starter {
-  if (!flags.typescript) return flags.chat ? CHAT : flags.react ? REACT : PLAIN;
-  if (!flags.chat && !flags.react) return TYPESCRIPT;
+  if (!flags.typescript && !flags.tree) return flags.chat ? CHAT : flags.react ? REACT : PLAIN;
+  if (!flags.chat && !flags.react)
+    return flags.tree ? (flags.typescript ? TREE_TYPESCRIPT : TREE) : TYPESCRIPT;
+  const flag = flags.tree ? "tree" : "typescript";
   const other = flags.chat ? "--chat" : "--react";
-  throw usageError(
-    "init",
-    `--typescript does not combine with ${other}; leave one of them out`,
-    "typescript",
-  );
+  throw usageError("init", `--${flag} does not combine with ${other}; leave one of them out`, flag);
 }
 
 /** How a project gets mesh-30k. */
@@ -179,7 +181,7 @@ function warningsFor(directory: string, starter: Starter): string[] {
     .filter(([name, command]) => scripts?.[name] !== command)
     .map(([name, command]) => `"scripts.${name}=${command}"`);
   // The other starters' commands are short enough to type.
-  if (starter === TYPESCRIPT && missing.length > 0)
+  if ([TYPESCRIPT, TREE, TREE_TYPESCRIPT].includes(starter) && missing.length > 0)
     warnings.push(
       `package.json lacks the starter's scripts; to set them, run: npm pkg set ${missing.join(" ")}`,
     );

@@ -51,6 +51,39 @@ export const TYPESCRIPT: Starter = {
   firstCommands: [TYPESCRIPT_SCRIPTS.test, TYPESCRIPT_SCRIPTS.dev],
 };
 
+/** `init --tree`: a plant of fixed agents under a supervision tree. Its program reads the tree from mesh.yaml. */
+export const TREE: Starter = {
+  sources: inDirectory("starter-tree", ["plant.js", "plant.test.js", "main.js", "mesh.yaml"]),
+  optional: ["starter-tree/README.md"],
+  scripts: {
+    start: "mesh-30k start --config mesh.yaml",
+    main: "node main.js",
+    test: "node --test",
+  },
+  dependencies: { yaml: "^2.9.1" },
+  firstCommands: ["node --test", "npx mesh-30k start --config mesh.yaml"],
+};
+
+/** `init --tree --typescript`. */
+export const TREE_TYPESCRIPT: Starter = {
+  ...TYPESCRIPT,
+  ...TREE,
+  sources: inDirectory("starter-tree-typescript", [
+    "plant.ts",
+    "plant.test.ts",
+    "main.ts",
+    "mesh.yaml",
+  ]),
+  optional: ["starter-tree-typescript/README.md", "starter-typescript/tsconfig.json"],
+  scripts: {
+    ...TREE.scripts,
+    main: "node --import tsx main.ts",
+    test: TYPESCRIPT_SCRIPTS.test,
+    typecheck: TYPESCRIPT_SCRIPTS.typecheck,
+  },
+  firstCommands: [TYPESCRIPT_SCRIPTS.test, TREE.firstCommands[1]],
+};
+
 /** `init --react`: the lamps with a page in React. */
 export const REACT: Starter = {
   ...PLAIN,

@@ -4,9 +4,9 @@ import { hasOnlyKinds, type Settings } from "../../command/settings.ts";
 const DEMO = [
   "",
   "These are demo agents, which replay measured latencies. Three things to type:",
-  "  cascade sync              makes them act at one moment",
-  "  agents --slow --limit 5   lists the slowest",
-  "  help init                 shows how to start a project with your own agents",
+  "  cascade sync   makes them act at one moment",
+  "  tree           shows their supervision tree",
+  "  help init      shows how to start your own: `init --tree` writes a small supervised plant",
   "",
 ];
 

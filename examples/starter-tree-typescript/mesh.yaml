@@ -1,0 +1,11 @@
+# The supervision tree. `npm start` runs it with a prompt, and main.ts reads it too.
+agent: ./plant.ts
+tree:
+  line:
+    # line-1 and line-2. Raise this to add a line.
+    clusters: 2
+    # The pumps restart with their gateway, which comes first.
+    strategy: rest-for-one
+    agents:
+      gateway: 1
+      pump: 3

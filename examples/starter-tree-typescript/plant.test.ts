@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { testMesh } from "mesh-30k/testing";
+import * as plant from "./plant.js";
+
+// A test mesh runs in virtual time: `advance` takes none.
+const start = () => testMesh({ agent: plant, tree: { line: { agents: { gateway: 1, pump: 2 } } } });
+const setSpeed = { payload: { type: "set-speed", speed: 5 }, at: "in 2s" };
+
+test("all pumps change their speed at T, and not before", async () => {
+  const mesh = await start();
+  const speeds = async () => {
+    const answer = await mesh.ask("line/gateway", { type: "status" });
+    assert.ok(answer.state === 1);
+    return Object.values(answer.value.speeds);
+  };
+  const cascade = mesh.cascade(setSpeed, { select: "pump" });
+  await mesh.advance(1_900);
+  assert.deepEqual(await speeds(), [0, 0]);
+  await mesh.advance(2_000);
+  assert.equal((await cascade).ready, 2);
+  assert.deepEqual(await speeds(), [5, 5]);
+  await mesh.stop();
+});
+
+test("a pump keeps its speed when its supervisor restarts it", async () => {
+  const mesh = await start();
+  await mesh.cascade(setSpeed, { select: "pump" });
+  await mesh.kill("line/pump-1");
+  const answer = await mesh.ask("line/pump-1", { type: "status" });
+  assert.ok(answer.state === 1);
+  assert.equal(answer.value?.speed, 5);
+  await mesh.stop();
+});

@@ -1,0 +1,17 @@
+// Runs the plant in this program, and changes the speed of all pumps at one moment.
+// While it runs, `npx mesh-30k attach` opens a prompt on it.
+import { readFileSync } from "node:fs";
+import { createMesh } from "mesh-30k";
+import { parse } from "yaml";
+
+const { agent, tree } = parse(readFileSync("mesh.yaml", "utf8"));
+const mesh = await createMesh({ agent, tree, dataDir: ".mesh-30k", log: "warn" });
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => mesh.stop());
+
+const result = await mesh.cascade(
+  { payload: { type: "set-speed", speed: 5 }, at: "in 1s" },
+  { select: "pump" },
+);
+console.log(`${result.ready} of ${result.selected} pumps have changed their speed at T`);
+console.log("line-1/pump-1:", await mesh.ask("line-1/pump-1", { type: "status" }));
+console.log("The plant keeps running; Ctrl-C stops it.");
