@@ -15,7 +15,7 @@ import type {
   PipelineOptions,
 } from "../../api/mesh/operation-api.ts";
 import { nearest, optionHint } from "../../coordination/nearest.ts";
-import { MAX_WARNINGS } from "../../platform/warnings.ts";
+import { MAX_WARNINGS, warnOnce } from "../../platform/warnings.ts";
 
 /** Every key of a type. A new one does not compile until it is listed. */
 type Names<Options> = Readonly<Record<keyof Options, true>>;
@@ -192,6 +192,6 @@ function isNew(ports: Ports, mistake: string): boolean {
 function warn(ports: Ports, text: string): void {
   const code = "MESH_UNKNOWN_OPTION";
   // A mesh in virtual time has no such port.
-  if (ports.warn === undefined) process.emitWarning(text, { code });
+  if (ports.warn === undefined) warnOnce(ports, text, code);
   else ports.warn(text, code);
 }
