@@ -22,6 +22,7 @@ import type { WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
+import { fromUserRef, toUserRef } from "../coordination/topology/tree-refs.ts";
 import { retentionDateMs } from "../platform/dates.ts";
 import { trackImport } from "../platform/lazy-imports.ts";
 import { withinMs } from "../platform/promises.ts";
@@ -425,11 +426,12 @@ export class NamedClient implements NamedAgents {
   }
 
   rowOf(name: string): number {
-    return this.table.rowOf(name);
+    const row = this.table.rowOf(name);
+    return row < 0 ? row : toUserRef(this.#parts.main.thread.view.topology, row);
   }
 
   nameOf(row: number): string | undefined {
-    return this.table.nameOf(row);
+    return this.table.nameOf(fromUserRef(this.#parts.main.thread.view.topology, row));
   }
 
   stored(kind: string, { after, limit = 100 }: StoredQuery = {}): Promise<readonly string[]> {

@@ -1,5 +1,5 @@
 import { rowOfChildPath } from "../actors/cell/child-paths.ts";
-import { resolve, resolveRef } from "../actors/cell/resolve.ts";
+import { fromUser, resolve, resolveRef } from "../actors/cell/resolve.ts";
 import { datedTrace } from "../actors/inspection/dated-traces.ts";
 import { addressIn, isName } from "../actors/thread/addresses.ts";
 import type { ThreadPorts } from "../actors/thread/context.ts";
@@ -48,7 +48,7 @@ import type { RestartOptions, RestartResult } from "../api/services/restart-api.
 import type { Why } from "../api/services/why-api.ts";
 import type { Kpis } from "../coordination/kpis/kpis.ts";
 import type { AgentImpedance } from "../coordination/registry/agent-impedance.ts";
-import { refOf, rowOfRef } from "../coordination/registry/child-ref.ts";
+import { refOf, withoutTag } from "../coordination/registry/child-ref.ts";
 import type {
   ClusterSummary,
   GlobalStats,
@@ -151,7 +151,7 @@ export abstract class MeshFacade {
   async inspect(target: string | ActorRef): Promise<Inspection> {
     if (typeof target !== "number") return this.#services.actors.inspect(this.#named(target));
     const { thread, view } = this.#mainServices.dispatcher;
-    const row = resolve(thread, target);
+    const row = resolve(thread, fromUser(this.topology, target));
     if (refOf(this.topology, view.registry, row) !== target)
       throw new UnknownActorError(target, "the ref of a child that has not ended");
     return this.#services.actors.inspect(addressIn(view, row));
@@ -274,7 +274,7 @@ export abstract class MeshFacade {
 
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
     if (options !== undefined) warnOfOptions(this.#ports, "tell", options);
-    return this.#services.actors.tell(target, message, options);
+    return this.#services.actors.tell(fromUser(this.topology, target), message, options);
   }
 
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
@@ -289,7 +289,13 @@ export abstract class MeshFacade {
     options?: AskOptions,
   ): Promise<Answer | AskGroups> {
     warnOfOptions(this.#ports, "ask", options, target);
-    return this.#services.actors.ask(target, message, options);
+    let own: typeof target;
+    try {
+      own = fromUser(this.topology, target);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    return this.#services.actors.ask(own, message, options);
   }
 
   forecast(operation: Operation, options?: ForecastOptions): Promise<Forecast> {
@@ -327,7 +333,7 @@ export abstract class MeshFacade {
   /** The name of the agent in a row of this node, or else the address as it is. */
   #nameAt(address: string): string {
     const row = indexOfAddress(this.#mainServices.thread.view.topology, address);
-    return (row < 0 ? undefined : this.named?.nameOf(row)) ?? address;
+    return (row < 0 ? undefined : this.named?.table.nameOf(row)) ?? address;
   }
 
   get live(): Mesh["live"] {
@@ -351,7 +357,8 @@ export abstract class MeshFacade {
   }
 
   address(ref: ActorRef): string {
-    return addressIn(this.#mainServices.dispatcher.view, rowOfRef(this.topology, ref));
+    const row = withoutTag(this.topology, fromUser(this.topology, ref));
+    return addressIn(this.#mainServices.dispatcher.view, row);
   }
 
   async restart(address: string, options?: RestartOptions): Promise<RestartResult> {

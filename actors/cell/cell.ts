@@ -46,6 +46,7 @@ import {
   type ImpedanceClass,
   impedanceClassName,
 } from "../../coordination/topology/impedance-class.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { seededRandom } from "../../platform/clock.ts";
@@ -219,9 +220,9 @@ export const MAX_WAITS_FOR = 200;
  * sees. A restart makes a new cell, so a stale continuation of the old incarnation is recognised and refused.
  */
 export class AgentCell implements ActorContext {
-  /** Its registry row, which for a topology agent is also its ref. */
+  /** Its registry row, which for a topology agent is also its ref, unless the tree has changed. */
   readonly self: ActorRef;
-  /** What the behavior's hooks are given: the cell itself, unless it is a spawned child. */
+  /** What the behavior's hooks are given: the cell itself, unless its ref is not its row. */
   readonly context: ActorContext;
   readonly host: CellHost;
   behavior: Behavior;
@@ -249,7 +250,7 @@ export class AgentCell implements ActorContext {
     this.behavior = behavior;
     this.origin = behavior;
     const { topology, registry } = host.thread.view;
-    const ref = refOf(topology, registry, self);
+    const ref = isNamedRow(topology, self) ? self : refOf(topology, registry, self);
     this.context = ref === self ? this : new ChildContext(this, ref);
   }
 

@@ -1,13 +1,25 @@
 /** Turns refs and addresses into registry rows. */
 
 import { UnknownActorError } from "../../api/actor/errors.ts";
-import { refOf, rowOfRef } from "../../coordination/registry/child-ref.ts";
+import { refOf, withoutTag } from "../../coordination/registry/child-ref.ts";
 import { expectedAgent, indexOfAddress } from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
+import { fromUserRef } from "../../coordination/topology/tree-refs.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { rowOfChildPath } from "./child-paths.ts";
 
-/** Index of a ref or an address; UnknownActorError when the mesh has no such agent. */
+/** A target from a user's code, as {@link resolve} takes it. Throws UnknownActorError for a removed agent's ref. */
+export function fromUser<Target>(topology: Topology, target: Target): Target {
+  if (topology.refs === undefined || typeof target !== "number") return target;
+  const row = fromUserRef(topology, target);
+  if (row >= 0) return row as Target;
+  throw new UnknownActorError(
+    target,
+    "the ref of an agent that is still in the tree, or of a child",
+  );
+}
+
+/** Index of a row, a child's ref or an address; UnknownActorError when the mesh has no such agent. */
 export function resolve(thread: ThreadContext, target: number | string): number {
   const { topology } = thread.view;
   const isAgent = typeof target === "number" && target >>> 0 === target && target < topology.agents;
@@ -17,7 +29,7 @@ export function resolve(thread: ThreadContext, target: number | string): number 
 function resolveOther({ view }: ThreadContext, target: number | string): number {
   const { topology } = view;
   if (typeof target === "number") {
-    const row = rowOfRef(topology, target);
+    const row = withoutTag(topology, target);
     if (Number.isInteger(row) && row >= 0 && row < topology.rows && takesMessages(topology, row))
       return row;
     throw new UnknownActorError(
@@ -32,10 +44,10 @@ function resolveOther({ view }: ThreadContext, target: number | string): number 
   throw new UnknownActorError(target, expectedAgent(topology, target));
 }
 
-/** A ref as it is, or the ref of the actor that an address names now. Throws as {@link resolve} does. */
+/** A user's ref as it is, or the ref of the actor that an address names now. Throws as {@link resolve} does. */
 export function resolveRef(thread: ThreadContext, target: number | string): number {
-  const row = resolve(thread, target);
   const { topology, registry } = thread.view;
+  const row = resolve(thread, fromUser(topology, target));
   return typeof target === "number" ? target : refOf(topology, registry, row);
 }
 

@@ -12,8 +12,10 @@ import type { Receipt } from "../../api/actor/receipt.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
 import { tagOf } from "../../coordination/registry/child-ref.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { toUserRef } from "../../coordination/topology/tree-refs.ts";
 import type { AgentCell, CellHost } from "../cell/cell.ts";
-import { resolve, resolveRef } from "../cell/resolve.ts";
+import { fromUser, resolve, resolveRef } from "../cell/resolve.ts";
 import type { Hooks } from "../hooks.ts";
 import { delegateFor } from "../messaging/agent-delegations.ts";
 import { AgentEvents } from "../messaging/agent-events.ts";
@@ -57,10 +59,21 @@ export class ActorHost implements CellHost {
   constructor(parts: ActorHostParts) {
     this.#parts = parts;
     this.thread = parts.thread;
-    this.tellNext = parts.outbox.tellNext;
+    const { tellNext } = parts.outbox;
+    this.tellNext =
+      parts.thread.view.topology.refs === undefined
+        ? tellNext
+        : (cell, target, message) => tellNext(cell, this.#targetOf(cell, target), message);
     this.#outbox = parts.outbox;
     this.#askSender = parts.askSender;
     this.#events = new AgentEvents(parts.thread, parts.outbox.posts, parts.replyRouter);
+  }
+
+  /** The cell of a named agent is called by the runtime, with rows. Its own `ctx` translates the refs of its actions. */
+  #targetOf({ self }: AgentCell, target: number | string): number | string {
+    const { topology } = this.thread.view;
+    if (topology.refs === undefined || isNamedRow(topology, self)) return target;
+    return fromUser(topology, target);
   }
 
   isActing({ slot, self }: AgentCell): boolean {
@@ -79,7 +92,7 @@ export class ActorHost implements CellHost {
     options: TellOptions | undefined,
   ): Receipt {
     if (options !== undefined || !this.thread.isClockShared) this.thread.readClock();
-    const index = resolve(this.thread, target);
+    const index = resolve(this.thread, this.#targetOf(cell, target));
     const tag = tagOf(this.thread.view.topology, target);
     const receipt = isEnclosing(options)
       ? this.#parts.capabilityGuard.tell(cell.self, index, message, options, cell, tag)
@@ -98,7 +111,8 @@ export class ActorHost implements CellHost {
     const isMeshStopping = this.#parts.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING;
     if (!isMeshStopping || options?.durable === true)
       return this.tell(cell, target, message, options);
-    const receipt = this.#outbox.dropAtStop(cell.self, resolve(this.thread, target), message);
+    const index = resolve(this.thread, this.#targetOf(cell, target));
+    const receipt = this.#outbox.dropAtStop(cell.self, index, message);
     // The hook may clear what it takes for sent.
     cell.more.unsavedReason = "its message was dropped";
     // Once for each worker, because thousands of agents may have the same hook.
@@ -114,7 +128,7 @@ export class ActorHost implements CellHost {
     options: AskOptions | undefined,
   ): Promise<Answer> {
     this.thread.readClock();
-    const index = resolve(this.thread, target);
+    const index = resolve(this.thread, this.#targetOf(cell, target));
     const tag = tagOf(this.thread.view.topology, target);
     return this.#askSender.open(cell.self, index, message, options, cell, tag);
   }
@@ -132,7 +146,8 @@ export class ActorHost implements CellHost {
   }
 
   find(cell: AgentCell, role: Behavior | string): number {
-    return this.#parts.lifecycle.roleFinder.find(cell.identity, role);
+    const row = this.#parts.lifecycle.roleFinder.find(cell.identity, role);
+    return toUserRef(this.thread.view.topology, row);
   }
 
   ref(name: string): number {

@@ -2,6 +2,7 @@
  * Starts, restarts and stops the agents of one thread. Each start makes a cell, which is one incarnation on the agent's
  * mailbox. The supervisors decide when that happens, and `cell-terminator.ts` ends the cell before it.
  */
+
 import type { Behavior, CleanupReason } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import {
@@ -18,6 +19,7 @@ import { setCapabilities } from "../../coordination/registry/capability.ts";
 import { refOf, rowOfRef } from "../../coordination/registry/child-ref.ts";
 import { seedProfile } from "../../coordination/registry/profile.ts";
 import { FLAG_LOST, FLAG_UNRESTORED } from "../../coordination/registry/registry.ts";
+import { toUserRef } from "../../coordination/topology/tree-refs.ts";
 import { FrameFlag, frameFlags, framePriority } from "../../mailbox/frame.ts";
 import {
   CONTROL_BOOTED,
@@ -620,7 +622,8 @@ export class ActorLifecycle implements LifecycleHooks {
   /** Watchers hear of an end after the children's hooks, and after what `stopped` has sent. */
   #notifyWatchers(cell: AgentCell, reason: EndReason): void {
     const { deathWatch } = this.#parts;
-    const { self } = cell.context;
+    const self =
+      cell.parent < 0 ? toUserRef(this.#thread.view.topology, cell.self) : cell.context.self;
     const begin = this.#terminator.hooksBeginOf(cell);
     if (begin === undefined) deathWatch.ended(self, reason);
     else {

@@ -10,7 +10,7 @@ import type { OriginWaits } from "../cell/origin-waits.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ThreadView } from "../thread/memory.ts";
-import { causationIdOf, isOutside, messageIdOf } from "../thread/message-id.ts";
+import { causationIdOf, isOutside, messageIdOf, senderNameOf } from "../thread/message-id.ts";
 import type { CapabilityGuard } from "./capability-guard.ts";
 
 /** The `originId` of the tell or ask in `slot`. */
@@ -25,7 +25,7 @@ export function originIdIn(
   word: number,
 ): string {
   const [source, sequence, createdMs] = firstNameAt(memory, word);
-  return `${messageIdOf(topology, source, sequence)} ${createdMs}`;
+  return `${senderNameOf(topology, source)}#${sequence} ${createdMs}`;
 }
 
 /**
@@ -84,7 +84,7 @@ export class SlotEnvelope implements Envelope {
 
   get causationId(): string | undefined {
     const { view } = this.#thread;
-    const source = rowOfRef(view.topology, this.sender ?? view.topology.orchestrator);
+    const source = this.sender === undefined ? -1 : rowOfRef(view.topology, this.sender);
     return causationIdOf(view, source, this.sequence);
   }
 

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { toUserRef } from "../../coordination/topology/tree-refs.ts";
 import { keepResource, resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
@@ -75,7 +76,9 @@ export class SendDeduplicator {
     const shape = flags & (FrameFlag.NOTHING | FrameFlag.NUMBER);
     // Treat priority 3 as 2: the rate limit may lower it in one try and not in the next.
     const said = Math.min(priority, 2);
-    const hash = createHash("sha256").update(Float64Array.of(target, said, shape, release));
+    // The ref, because the turn may be repeated after a change of the tree has moved the target.
+    const ref = toUserRef(this.#thread.view.topology, target);
+    const hash = createHash("sha256").update(Float64Array.of(ref, said, shape, release));
     return hash.update(payload).digest().readUIntBE(0, DIGEST_BYTES);
   }
 

@@ -1,5 +1,6 @@
 import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
+import { formerSender } from "../../coordination/topology/tree-refs.ts";
 import type { TracedMessage } from "../../mailbox/message-trace.ts";
 import type { ThreadView } from "./memory.ts";
 
@@ -8,7 +9,13 @@ const OUTSIDE = "outside";
 
 /** A message id: the sender's address and the sequence number assigned by the sender's thread. */
 export function messageIdOf(topology: Topology, source: number, sequence: number): string {
-  return `${isOutside(topology, source) ? OUTSIDE : addressOf(topology, source)}#${sequence}`;
+  return `${senderNameOf(topology, source)}#${sequence}`;
+}
+
+/** The sender in a message's id. In an origin id, it may be an address from before the tree was changed. */
+export function senderNameOf(topology: Topology, source: number): string {
+  if (source < -1) return topology.refs?.table.senders[formerSender(source)] ?? OUTSIDE;
+  return isOutside(topology, source) ? OUTSIDE : addressOf(topology, source);
 }
 
 /** Whether a frame was sent from outside the mesh. */

@@ -1,7 +1,7 @@
 /**
  * A reference to an actor, typed by the messages it takes and the answers it gives. Refs are plain numbers so that they
- * cost nothing to keep, to compare and to send. An agent's ref is its index in the topology. A spawned child's ref is a
- * safe integer beyond 32 bits, and reaches no other child after that one has ended.
+ * cost nothing to keep, to compare and to send. An agent's ref is its index in the topology, and stays the same when a
+ * stored tree changes. A spawned child's ref is a safe integer beyond 32 bits, and reaches no other child after that one has ended.
  */
 export type ActorRef<Message = unknown, Answer = unknown> = number & ActorTypes<Message, Answer>;
 

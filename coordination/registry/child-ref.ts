@@ -4,11 +4,13 @@
  *
  *     ref = 2³² + tag × 2²⁵ + (row − spawnBase)
  *
- * Tag 0 is the bare row: the ref of every other actor, and of a child stored by 0.1.0.
+ * Tag 0 is the bare row: the ref of every other actor, and of a child stored by 0.1.0. In a changed tree, a table
+ * translates those: see `tree-refs.ts`.
  */
 
 import { fence } from "../../mailbox/fence.ts";
 import { MAX_SPAWN_CAPACITY, type Topology } from "../topology/topology.ts";
+import { fromUserRef, toUserRef } from "../topology/tree-refs.ts";
 import type { Registry } from "./registry.ts";
 
 /** Refs with a tag start here, above every row. */
@@ -41,7 +43,8 @@ export function refWithTag({ spawnBase }: Topology, row: number, tag: number): n
 
 /** The ref of the actor that is in a row now, or was last. */
 export function refOf(topology: Topology, registry: Registry, row: number): number {
-  return row < topology.spawnBase ? row : refWithTag(topology, row, registry.childTag[row]);
+  const ref = row < topology.spawnBase ? row : refWithTag(topology, row, registry.childTag[row]);
+  return toUserRef(topology, ref);
 }
 
 /** The ref of the actor in `row` that sent the message numbered `sequence`, even if the row has been reused since. */
@@ -51,15 +54,20 @@ export function senderRefOf(
   row: number,
   sequence: number,
 ): number {
-  if (row < topology.spawnBase) return row;
+  if (row < topology.spawnBase) return toUserRef(topology, row);
   const ref = refOf(topology, registry, row);
   // A spawn writes `bornAfter` and then the tag, so read them in reverse. Otherwise a later child could pass as the sender.
   fence();
   return sequence > registry.bornAfter[row] ? ref : refWithTag(topology, row, ENDED_TAG);
 }
 
-/** The row of a ref. An untagged or invalid number is returned unchanged. */
-export function rowOfRef({ spawnBase, spawnCapacity }: Topology, ref: number): number {
+/** The row of a ref, as {@link refOf} gives it. For any other number, it need not be a row. */
+export function rowOfRef(topology: Topology, ref: number): number {
+  return withoutTag(topology, fromUserRef(topology, ref));
+}
+
+/** The row of a child's ref. An untagged or invalid number is returned unchanged. */
+export function withoutTag({ spawnBase, spawnCapacity }: Topology, ref: number): number {
   if (ref < TAGGED || !Number.isSafeInteger(ref) || spawnCapacity === 0) return ref;
   const slot = ref & (SLOTS - 1);
   // A ref that a larger mesh stored is that of a child that has ended: any row with another tag will do.

@@ -11,11 +11,13 @@
  * A mesh that can grow reserves the last clusters of every sector. Their slots exist, vacant, from the start, so later
  * agents already have addresses and no address ever changes. The clusters of named agents come after those.
  */
+
 import { wholeNumber } from "../primitives/check.ts";
 import { assignClasses, type ClassShares, classCounts } from "./class-mix.ts";
 import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
 import { DEFAULT_SHAPE, MAX_AGENTS, MAX_SHAPE, type Shape, shapeFor } from "./shape.ts";
 import { type PlacedTree, placeTree, type RoleLayout, roleAt, type TreeLayout } from "./tree.ts";
+import { type PlacedRefs, placeRefs, type RefTable } from "./tree-refs.ts";
 
 /** The kind of actor at an index. */
 export type NodeKind = "agent" | "lead" | "coordinator" | "orchestrator" | "spawned";
@@ -50,13 +52,15 @@ export interface TopologyOptions {
   readonly classOf?: Uint8Array;
   /** The names and roles of the agents. `createMesh` sets it, and the size, from its own option `tree`. */
   readonly tree?: TreeLayout;
+  /** The refs of a tree that has changed. The mesh sets it from its stored data. */
+  readonly refs?: RefTable;
 }
 
 /** The options that reproduce a topology, apart from its classes. */
 export type TopologySize = Required<
-  Omit<TopologyOptions, "total" | "named" | "classes" | "classOf" | "tree">
+  Omit<TopologyOptions, "total" | "named" | "classes" | "classOf" | "tree" | "refs">
 > &
-  Pick<TopologyOptions, "named" | "tree">;
+  Pick<TopologyOptions, "named" | "tree" | "refs">;
 
 /** Size and index space of a mesh; frozen, the same on every thread. */
 export interface Topology {
@@ -89,6 +93,8 @@ export interface Topology {
   readonly classOf: Uint8Array;
   /** The names and roles of the agents; only in a mesh that was given a `tree`. */
   readonly tree?: PlacedTree | undefined;
+  /** Only in a mesh whose tree has changed. In any other, an agent's ref is its index. */
+  readonly refs?: PlacedRefs | undefined;
 }
 
 export { MAX_AGENTS };
@@ -150,6 +156,7 @@ export function createTopology(options: TopologyOptions = {}): Topology {
     rows: orchestrator + 1 + spawnCapacity,
     classOf,
     ...(tree && { tree }),
+    ...(options.refs && { refs: placeRefs(options.refs, tree, agents) }),
   });
 }
 
@@ -163,6 +170,7 @@ export function topologySize(topology: Topology): TopologySize {
     spawnCapacity,
     growth,
     ...(topology.tree && { tree: topology.tree.layout }),
+    ...(topology.refs && { refs: topology.refs.table }),
   };
   return named === 0 ? size : { ...size, named };
 }

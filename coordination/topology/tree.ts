@@ -174,6 +174,16 @@ export function rowOfAgentName(tree: PlacedTree, name: string): number {
   return place < 0 ? -1 : cluster * tree.agentsPerCluster + place;
 }
 
+/** The rows of all agents, in the order of their declaration: by group, cluster and place. */
+export function rowsOfTree(tree: PlacedTree | undefined): number[] {
+  if (tree === undefined) return [];
+  return tree.clustersOf.flatMap((clusters, group) =>
+    clusters.flatMap((cluster) =>
+      tree.roles[group].map((_, place) => cluster * tree.agentsPerCluster + place),
+    ),
+  );
+}
+
 /** The rows of a role in one cluster, ascending. */
 export function rowsOfRoleIn(tree: PlacedTree, cluster: number, role: string): number[] {
   const roles = tree.roles[tree.groupOf[cluster]] ?? [];

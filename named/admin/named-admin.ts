@@ -133,7 +133,7 @@ export function namedAdmin(
     }
     const row = rowIn(view, address);
     if (row < 0 || !isNamedRow(view.topology, row)) return undefined;
-    const name = client.nameOf(row);
+    const name = client.table.nameOf(row);
     if (name !== undefined) return name;
     throw new UnknownActorError(address, "an agent: this is an unused row for named agents");
   }

@@ -1,6 +1,7 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { coordinatorOf, sectorOf } from "../../coordination/topology/topology.ts";
+import { toUserRef } from "../../coordination/topology/tree-refs.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { type CallHeader, fieldsOf } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
@@ -214,7 +215,7 @@ export class SubscriptionActions {
     const coordinator = coordinatorOf(topology, sectorOf(topology, transaction.activation.row));
     const orphans = [...byId.values()].filter(({ hub }) => gone.includes(hub));
     for (const { id, hub } of orphans.slice(0, SWEPT_AT_ONCE))
-      ctx.tell(coordinator, [ctx.address, UNSUBSCRIBE, id, hub]);
+      ctx.tell(toUserRef(topology, coordinator), [ctx.address, UNSUBSCRIBE, id, hub]);
     if (orphans.length > SWEPT_AT_ONCE) this.#scheduleSweep(transaction, 0);
   }
 

@@ -1,4 +1,5 @@
 import { DURABLE_CALL, type PendingSend } from "../../actors/cell/commit.ts";
+import { fromUser } from "../../actors/cell/resolve.ts";
 import { DEFAULT_PRIORITY } from "../../actors/sending/fast-sender.ts";
 import { checkTellOptions } from "../../actors/sending/send-options.ts";
 import { namedLog } from "../../actors/thread/agent-log.ts";
@@ -261,8 +262,14 @@ export class ActionContext implements KindContext {
       const { cell } = this.#transaction;
       const run = runOf(this.#parts, this.#transaction);
       const copy = this.#parts.thread.replyRouter.copyOf(message, "message") as M;
+      const { topology } = this.#parts.thread.view;
+      // A replay that has the answer does not need the target, which may have been removed since.
       const send = (signal: AbortSignal | undefined): Promise<unknown> =>
-        cell.ask(target, copy, signal === undefined ? options : { ...options, signal });
+        cell.ask(
+          fromUser(topology, target),
+          copy,
+          signal === undefined ? options : { ...options, signal },
+        );
       // The entry's name leaves out the target, because a target's ref may differ after a restart.
       return perform(run, requesting(run, "ask", options?.signal, send)) as Promise<Answer<A>>;
     } catch (error) {
@@ -278,7 +285,10 @@ export class ActionContext implements KindContext {
     checkTellOptions(options);
     if (options.durable && journal === undefined)
       throw new InvalidOptionError("durable", true, "a mesh with a dataDir");
-    const ref = typeof target === "number" ? target : indexOfAddress(view.topology, target);
+    const ref =
+      typeof target === "number"
+        ? fromUser(view.topology, target)
+        : indexOfAddress(view.topology, target);
     if (!(Number.isSafeInteger(ref) && ref >= 0))
       throw new InvalidOptionError("target", target, "the ref or address of an agent");
     this.#transaction.addSend(pendingSend(this.#parts.thread, ref, message, options, false));

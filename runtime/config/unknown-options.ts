@@ -32,6 +32,7 @@ const NAMES: Names<MeshOptions> = {
     classes: true,
     classOf: true,
     tree: true,
+    refs: true,
   },
   // An unknown name in it is an error.
   tree: true,

@@ -24,6 +24,7 @@ import { FLAG_DEGRADED } from "../../../coordination/registry/registry.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { wallNowMs } from "../../../platform/clock.ts";
 import { toDateMs } from "../../../platform/dates.ts";
+import { fromUser } from "../../cell/resolve.ts";
 import { groupLoads } from "../../inspection/group-loads.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import {
@@ -168,6 +169,10 @@ export function liveMesh(
     return { sectors, expected, reached };
   }
 
+  function rowsOf(refs: readonly ActorRef[]): Int32Array {
+    return Int32Array.from(refs, (ref) => fromUser(view.topology, ref));
+  }
+
   return {
     get endedCount(): number {
       return endedCount;
@@ -194,11 +199,11 @@ export function liveMesh(
     },
 
     sinceCascadeMs(agents: readonly ActorRef[]): number | undefined {
-      const lastMs = scores.lastReadyMs(gathers.sharesOf(Int32Array.from(agents)).values());
+      const lastMs = scores.lastReadyMs(gathers.sharesOf(rowsOf(agents)).values());
       return lastMs === undefined ? undefined : clock.nowMs() - lastMs;
     },
     operationsOf(agents: readonly ActorRef[]): AgentOperations {
-      const theirs = [...gathers.sharesOf(Int32Array.from(agents)).values()];
+      const theirs = [...gathers.sharesOf(rowsOf(agents)).values()];
       const takesPart = ({ shares }: Gather): boolean =>
         theirs.some(({ sector, map }) => {
           const addressed = shares.get(sector)?.map;

@@ -11,6 +11,7 @@ import { agentOf, type Call } from "../../../api/named/call.ts";
 import type { KindContext } from "../../../api/named/kind-context.ts";
 import { applyEdits, type Edit, EditType } from "../../../api/protocol/edits.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
+import { fromUserRef, toUserRef } from "../../../coordination/topology/tree-refs.ts";
 import { storedArgumentsOf } from "../../arguments/worker-arguments.ts";
 import { SUBSCRIBER_TABLE } from "../../events/subscribers.ts";
 import { type ScheduleEntry, withCall } from "../../schedules/schedule-table.ts";
@@ -168,7 +169,12 @@ export function fingerprintOf(codec: StateCodec, change: StoredChange): string {
 }
 
 /** A queued one-way call or tell in the form that is stored. */
-export function storedSend({ largeArguments }: Transaction, send: PendingSend): StoredChange {
+export function storedSend(
+  { largeArguments, cell }: Transaction,
+  given: PendingSend,
+): StoredChange {
+  // A ref outlasts a change of the tree, and a row does not.
+  const send = { ...given, target: toUserRef(cell.host.thread.view.topology, given.target) };
   const id = send.isTuple ? storedArgumentsOf(send.message as Call) : undefined;
   return { type: "send", send, large: id === undefined ? undefined : largeArguments?.get(id) };
 }
@@ -326,7 +332,9 @@ function repeatSend(
   }
   // The row of a named agent's coordinator changes with `maxActive`.
   const { topology } = transaction.cell.host.thread.view;
-  const target = send.isTuple ? coordinatorOfName(topology, agentOf(call)) : send.target;
+  const target = send.isTuple
+    ? coordinatorOfName(topology, agentOf(call))
+    : fromUserRef(topology, send.target);
   transaction.addSend({ ...send, target });
 }
 

@@ -6,6 +6,7 @@ import type { CallOrigin, ClientPort } from "../../../api/named/client-port.ts";
 import type { DeviceLink, RemoteKind } from "../../../api/named/devices.ts";
 import { kindOfName } from "../../../api/named/name.ts";
 import type { NamedAgents } from "../../../api/named/named-agents.ts";
+import { fromUserRef } from "../../../coordination/topology/tree-refs.ts";
 import { streamNeedsReader } from "../../../named/calls/stream-reader.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { unavailable } from "../refusal.ts";
@@ -65,15 +66,19 @@ export function deviceCalls({ kinds, named, view, later }: DeviceCallsPorts): De
     }
   }
 
+  function rowOf(name: string): number {
+    return fromUserRef(view.topology, named.rowOf(name));
+  }
+
   /** The rows from `device` back to it. The wait graph lacks other devices' calls, so the search also follows those. */
   function findCycle(device: number, callee: string): number[] | undefined {
     const path = [device];
-    for (let row = named.rowOf(callee); row >= 0 && path.length < MAX_HOPS; ) {
+    for (let row = rowOf(callee); row >= 0 && path.length < MAX_HOPS; ) {
       const rest = view.waits.findCycle(device, row);
       if (rest !== undefined) return [...path, ...rest.slice(1), device];
       path.push(row);
       const wait = waits.get(row);
-      row = wait?.isWaiting() ? named.rowOf(wait.callee) : view.registry.waitsOn[row];
+      row = wait?.isWaiting() ? rowOf(wait.callee) : view.registry.waitsOn[row];
     }
     return undefined;
   }
@@ -95,7 +100,7 @@ export function deviceCalls({ kinds, named, view, later }: DeviceCallsPorts): De
       const settings = { ...(timeoutMs && { timeoutMs }), ...(signal && { signal }) };
       return named.port.call(kind, key, action, args, settings, origin);
     };
-    const row = isHandlerWaiting === undefined ? -1 : named.rowOf(address);
+    const row = isHandlerWaiting === undefined ? -1 : rowOf(address);
     // A `read` action and a signal do not wait for the agent's turn.
     if (isHandlerWaiting === undefined || row < 0 || outline?.reads || outline?.signal)
       return call();

@@ -9,6 +9,7 @@ import {
 } from "../../../coordination/topology/address.ts";
 import type { IndexRange } from "../../../coordination/topology/placement.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
+import { fromUserRef } from "../../../coordination/topology/tree-refs.ts";
 import { MAX_TOKEN_LINKS } from "../crypto/capability-token.ts";
 import type { Signer } from "../crypto/signatures.ts";
 import {
@@ -155,7 +156,8 @@ export class TokenIssuer {
     { to, capabilities }: TokenRequest,
     nowMs: number,
   ): Omit<TokenGrant, "from" | "to" | "notBeforeMs" | "notAfterMs"> {
-    const row = typeof to === "string" ? indexOfAddress(this.#topology, to) : to;
+    const row =
+      typeof to === "string" ? indexOfAddress(this.#topology, to) : fromUserRef(this.#topology, to);
     if (!Number.isInteger(row) || row < 0 || row >= this.#topology.agents)
       throw new InvalidOptionError("to", to, "an agent of the mesh that has an identity");
     if (!isNames(capabilities))
