@@ -24,6 +24,8 @@ export const SEGMENT_BYTES = 64;
 const BATCH_MAGIC = 0x424a334d;
 const SEGMENT_MAGIC = 0x534a334d;
 const VERSION = 1;
+/** The same layout, in a mesh with a table of refs. Releases that would ignore the table do not read it. */
+const VERSION_WITH_REFS = 2;
 
 const MAGIC = 0;
 const LENGTH = 1;
@@ -79,10 +81,10 @@ export function sealBatch(
 }
 
 /** Encodes a segment header. */
-export function segmentHeader(header: SegmentHeader): Uint8Array {
+export function segmentHeader(header: SegmentHeader, hasRefs = false): Uint8Array {
   const { words, doubles, bytes } = entryMemory(new ArrayBuffer(SEGMENT_BYTES));
   words[MAGIC] = SEGMENT_MAGIC;
-  words[LENGTH] = VERSION;
+  words[LENGTH] = hasRefs ? VERSION_WITH_REFS : VERSION;
   doubles[RUN_F64] = header.run;
   doubles[NUMBER_F64] = header.number;
   doubles[FIRST_SEQUENCE_F64] = header.sequence;
@@ -96,7 +98,8 @@ export function readSegmentHeader({ words, doubles, bytes }: EntryMemory): Segme
   if (bytes.length < SEGMENT_BYTES) return `${bytes.length} bytes, less than a header`;
   if (words[MAGIC] !== SEGMENT_MAGIC) return "it does not start with a journal segment header";
   if (words[SUM] !== sumOf(bytes, 0, SEGMENT_BYTES)) return "its header checksum is wrong";
-  if (words[LENGTH] !== VERSION) return `version ${words[LENGTH]}, this one reads ${VERSION}`;
+  if (words[LENGTH] !== VERSION && words[LENGTH] !== VERSION_WITH_REFS)
+    return `version ${words[LENGTH]}, this one reads ${VERSION} and ${VERSION_WITH_REFS}`;
   return {
     run: doubles[RUN_F64],
     number: doubles[NUMBER_F64],

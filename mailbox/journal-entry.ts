@@ -161,6 +161,15 @@ export function endedEntry(agent: number): Uint8Array {
   return bytes;
 }
 
+/** A DONE entry for one message or dead letter, in a dedicated buffer. */
+export function doneEntry(origin: number, sequence: number): Uint8Array {
+  const length = ENTRY_BYTES + ENTRY_ITEM_BYTES;
+  const { words, doubles, bytes } = entryMemory(new ArrayBuffer(length));
+  writeEntry(words, 0, length, EntryKind.DONE, 1, 0);
+  doubles.set([origin, sequence], ENTRY_DATA >>> 1);
+  return bytes;
+}
+
 /** Writes a SENT entry at `word` for the unfinished turn identified by `key` (origin, sequence). */
 export function writeSent(
   { words, doubles }: Pick<EntryMemory, "words" | "doubles">,

@@ -1,17 +1,22 @@
 /** The second step of a start, loaded while the workers load their own code. */
 
+import type { Behavior } from "../api/actor/behavior.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { createCapabilityTable } from "../coordination/registry/capability.ts";
+import { placeRefs } from "../coordination/topology/tree-refs.ts";
 import { systemClock } from "../platform/clock.ts";
 import { hasKeys } from "../platform/trust/keys/key-files.ts";
 import { topologyFrom } from "../storage/freeze/cut-topology.ts";
-import { openJournal } from "../storage/journal/journal.ts";
+import { type MeshJournal, openJournal, TreeChangedError } from "../storage/journal/journal.ts";
 import { beginLoadingRestore } from "../storage/pending-restore.ts";
+import type { MovedCut } from "../storage/tree-move/moved-cut.ts";
+import { withRefs } from "./config/named-topology.ts";
 import { type Settings, withRowsFor } from "./config/options.ts";
 import { hasKinds, listedCapabilities, readRemoteKinds } from "./config/remote-kinds.ts";
 import type { Signing, ThreadedMesh } from "./mesh.ts";
 import { surveyModules } from "./modules/module-survey.ts";
 import type { NamedParts } from "./named-agents.ts";
+import type { MoveSummary } from "./tree-move.ts";
 import type { ThreadPool } from "./workers/thread-pool.ts";
 
 /** Reads the modules, opens the journal and the store, and creates the mesh. Closes what it opened if it rejects. */
@@ -19,6 +24,7 @@ export async function assemble(
   given: Settings,
   options: MeshOptions,
   threads: ThreadPool,
+  moved?: MovedCut,
 ): Promise<ThreadedMesh> {
   const settings = await withDatabaseMark(given, options);
   const { spawnCapacity } = settings.topology;
@@ -38,11 +44,12 @@ export async function assemble(
       ? undefined
       : await import("../platform/trust/authority/trust-service.ts");
   if (settings.dataDir !== undefined) beginLoadingRestore(settings.dataDir, options);
-  const journal = openJournal(settings, options, behaviors);
+  const { journal, summary } = await openInTree(settings, options, behaviors);
   const from = journal?.cut ?? options.from;
-  const all = from === undefined ? options : { ...options, from };
+  const all = withRefs(from === undefined ? options : { ...options, from }, journal?.refs);
   let named: NamedParts | undefined;
   try {
+    const moveSummary = moved === undefined ? summary : await finishMove(moved, settings, options);
     // After opening the journal, whose lock guarantees that no other mesh is using the keys.
     const openKeys = signing && (await loadKeys(settings.dataDir));
     if (hasKinds(options)) {
@@ -50,7 +57,8 @@ export async function assemble(
       named = await whileLoadingMesh(openNamed(settings, options, modules, journal));
     }
     const { BackedUpMesh } = await import("./backups/backed-up-mesh.ts");
-    const mesh = new BackedUpMesh(withRowsFor(journal?.cut, settings, options), all, {
+    const final = withRowsFor(journal?.cut, withRefsOf(journal, settings), options);
+    const mesh = new BackedUpMesh(final, all, {
       threads,
       modules: named?.modules ?? modules,
       named,
@@ -59,12 +67,47 @@ export async function assemble(
       multiNode,
       signing: signing && { ...signing, openKeys },
     });
+    if (moveSummary !== undefined) mesh.logMove(moveSummary);
     return mesh;
   } catch (error) {
     await named?.store.close();
     await journal?.stop();
     throw error;
   }
+}
+
+/** Opens the journal. If it is that of another tree, moves it first. */
+async function openInTree(
+  settings: Settings,
+  options: MeshOptions,
+  behaviors: readonly Behavior[],
+): Promise<{ readonly journal: MeshJournal | undefined; readonly summary?: MoveSummary }> {
+  try {
+    return { journal: openJournal(settings, options, behaviors) };
+  } catch (error) {
+    if (!(error instanceof TreeChangedError)) throw error;
+    const { moveDirectory } = await import("./tree-move.ts");
+    const summary = await moveDirectory(settings.dataDir as string, settings, options, error);
+    return { journal: openJournal(settings, options, behaviors), summary };
+  }
+}
+
+/** Resets a single node's keys for a snapshot that has been moved. Nodes have copies of the same keys. */
+async function finishMove(
+  moved: MovedCut,
+  { dataDir }: Settings,
+  { nodes }: MeshOptions,
+): Promise<MoveSummary> {
+  const { prepareKeys, summaryOf } = await import("./tree-move.ts");
+  const resetKeys = await prepareKeys(nodes === undefined ? dataDir : undefined, moved.move);
+  return summaryOf(moved, { keys: await resetKeys() });
+}
+
+function withRefsOf(journal: MeshJournal | undefined, settings: Settings): Settings {
+  if (journal?.refs === undefined) return settings;
+  const { topology } = settings;
+  const refs = placeRefs(journal.refs, topology.tree, topology.agents);
+  return { ...settings, topology: Object.freeze({ ...topology, refs }) };
 }
 
 /** Gives the connections of a node with named agents one mark, by which they notice a restored database. */

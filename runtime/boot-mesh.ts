@@ -1,17 +1,17 @@
 import type { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
-import { topologySize } from "../coordination/topology/topology.ts";
-import { hasSameAgents } from "../network/nodes/replication/other-shape.ts";
+import type { RefsWantedError } from "../network/nodes/mesh-start.ts";
 import { whenFree } from "../platform/deploys.ts";
 import { withPendingRestore } from "../storage/pending-restore.ts";
 import { isReadyMade } from "./config/agent-modules.ts";
-import { withNamedRows, withRowsOf } from "./config/named-topology.ts";
+import { withNamedRows, withRefs, withRowsOf } from "./config/named-topology.ts";
 import { readOptions, type Settings } from "./config/options.ts";
 import { hasKinds } from "./config/remote-kinds.ts";
 import { warnOfStoreWithoutNodes } from "./config/store-warning.ts";
 import { withTree } from "./config/tree-option.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
 import { warnOfUnusedWorkers } from "./config/worker-warning.ts";
+import type { FittedStart } from "./starting-snapshot.ts";
 import { endUnusedThreads, startThreads } from "./workers/thread-pool.ts";
 
 /** See `createMesh`. */
@@ -49,18 +49,6 @@ async function withStoredRows(options: MeshOptions): Promise<MeshOptions | undef
   return withRowsOf(stored, options);
 }
 
-/** The options with the named rows of the snapshot that the mesh starts from, if only `maxActive` differs. */
-function withRowsOfSnapshot(options: MeshOptions, { topology }: Settings): MeshOptions {
-  const stored = options.from?.topology;
-  if (stored?.named === undefined || options.topology === undefined) return options;
-  if (stored.named === topology.named || !hasSameAgents(stored, topologySize(topology)))
-    return options;
-  process.emitWarning("maxActive keeps the value of the mesh snapshot for this start", {
-    code: "MESH_MAX_ACTIVE_KEPT",
-  });
-  return withRowsOf(stored, options);
-}
-
 async function boot(given: MeshOptions): Promise<Mesh> {
   const settings = readOptions(given);
   const { dataDir, dataWaitMs } = settings;
@@ -68,13 +56,22 @@ async function boot(given: MeshOptions): Promise<Mesh> {
     // First, so that waiting starts no threads.
     if (dataDir !== undefined && dataWaitMs > 0)
       (await import("../storage/journal/journal.ts")).assertUnlocked(dataDir);
-    const options = withRowsOfSnapshot(await withPendingRestore(given), settings);
-    return start(options, options === given ? settings : readOptions(options));
+    const restoring = await withPendingRestore(given);
+    if (restoring.from === undefined) return start({ options: given }, settings);
+    const fitted = await (await import("./starting-snapshot.ts")).fitSnapshot(restoring);
+    return start(fitted, readOptions(fitted.options));
   };
-  return whenFree(attempt, "MESH_DATA_IN_USE", dataWaitMs, given.signal);
+  try {
+    return await whenFree(attempt, "MESH_DATA_IN_USE", dataWaitMs, given.signal);
+  } catch (error) {
+    // A node learns only from the others that their tree has changed before.
+    const { refs } = Object(error) as Partial<RefsWantedError>;
+    if (refs === undefined || given.topology?.refs !== undefined) throw error;
+    return boot(withRefs(given, refs));
+  }
 }
 
-async function start(given: MeshOptions, settings: Settings): Promise<Mesh> {
+async function start({ options: given, moved }: FittedStart, settings: Settings): Promise<Mesh> {
   const options = withNamedRows(given);
   const threads = startThreads(
     settings.workers,
@@ -82,7 +79,7 @@ async function start(given: MeshOptions, settings: Settings): Promise<Mesh> {
     settings.topology.startingClusters > 0,
   );
   const mesh = await import("./assemble-mesh.ts")
-    .then(({ assemble }) => assemble(settings, options, threads))
+    .then(({ assemble }) => assemble(settings, options, threads, moved))
     .catch(async (error) => {
       await endUnusedThreads(threads);
       throw error;

@@ -119,7 +119,11 @@ async function earlierSize(
   return isResized(size, topologySize(topology)) ? size : undefined;
 }
 
-function isResized(one: TopologySize, other: TopologySize): boolean {
+/** A node gets the table of refs later, from its journal or from the other nodes. */
+function isResized(
+  { refs: _1, ...one }: TopologySize,
+  { refs: _2, ...other }: TopologySize,
+): boolean {
   return hasSameAgents(one, other) && !isSameSize(one, other);
 }
 

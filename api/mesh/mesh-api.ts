@@ -81,7 +81,7 @@ import type {
   SupervisionPolicy,
 } from "./supervision.ts";
 import type { TaskCounts, Tasks } from "./task-api.ts";
-import type { Tree, WithTree } from "./tree.ts";
+import type { Tree, TreeChanges, WithTree } from "./tree.ts";
 
 /** The status of a mesh, as the `status` command shows it. Read from shared memory, without involving agents. */
 export interface MeshStatus extends BacklogStatus {
@@ -706,9 +706,11 @@ export interface MeshOptions {
   readonly topology?: TopologyOptions;
   /** The fixed agents by name, instead of a `topology`, of which only `spawnCapacity` may then be given. */
   readonly tree?: Tree | undefined;
+  /** The renames and removals since the tree that the data directory, or `from`, was stored with. */
+  readonly treeChanges?: TreeChanges | undefined;
   /**
    * A mesh snapshot to start from, such as one from `readCut`. Restores its states, messages and learned timings. The
-   * topology must match; the number of workers may differ.
+   * topology must match; the number of workers and the `tree` may differ.
    */
   readonly from?: Cut;
   /**

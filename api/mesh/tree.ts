@@ -13,12 +13,23 @@ import type { RegionSupervisionOptions } from "./supervision.ts";
  * A supervision tree with names: its groups, by name. An agent is called `line-7/pump-2`, without a number where there is
  * only one: `office/reader`. A name has letters, digits, `_` and `-`, and no part of it begins with a digit.
  *
- * Stored states and messages belong to places in the tree. A start is refused if a change would give one to another agent.
+ * Stored states, messages, dead letters and refs follow the names when a later start has another tree: see {@link TreeChanges}.
  *
  * With the type of the `agent` module as `Roles`, only its exports are roles. Add any role that has its own `agent`, as in
  * `typeof plant & { edge: unknown }`.
  */
 export type Tree<Roles = object> = Readonly<Record<string, TreeGroup<Roles>>>;
+
+/**
+ * What has become of the names that a stored tree had. Adding and reordering need no entry. Data whose name is gone refuses
+ * the start with MESH_JOURNAL_MISMATCH, unless it is covered here. An entry that no longer applies does nothing.
+ */
+export interface TreeChanges {
+  /** New names of roles and groups, by their earlier names. An entry applies where the stored tree lacks the new name. */
+  readonly renamed?: Readonly<Record<string, string>> | undefined;
+  /** Roles, groups, clusters and agents of the stored tree. The data of their agents that are no longer in the tree is deleted. */
+  readonly removed?: readonly string[] | undefined;
+}
 
 /** Clusters that have the same agents and the same supervision policy. Omitted fields of the policy are the mesh's. */
 export interface TreeGroup<Roles = object> extends RegionSupervisionOptions {

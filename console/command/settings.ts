@@ -15,7 +15,7 @@ import {
   type SharedStoreKind,
 } from "../../api/mesh/node-api.ts";
 import type { RestartType, SupervisionOptions } from "../../api/mesh/supervision.ts";
-import type { Tree } from "../../api/mesh/tree.ts";
+import type { Tree, TreeChanges } from "../../api/mesh/tree.ts";
 import type { RemoteKindOptions } from "../../api/named/devices.ts";
 import type { AlertWebhook } from "../../api/services/alert-api.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../api/services/trust-api.ts";
@@ -59,6 +59,7 @@ export interface Settings {
   readonly classes: ClassShares | undefined;
   readonly growth: number | undefined;
   readonly tree: Tree | undefined;
+  readonly treeChanges: TreeChanges | undefined;
   readonly workers: number | undefined;
   /** Path or `file:` URL of the agent module, an agent kind, or agents by class. Undefined selects the trace agents. */
   readonly agent: string | AgentKind | AgentsByClass | undefined;
@@ -195,6 +196,11 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     ),
     path: "tree",
   },
+  treeChanges: setting(
+    'what has become of the names of the stored tree. As JSON: {"renamed":{"meter":"gauge"},"removed":["line-5"]}',
+    "changes",
+    optionsObject('renamed and removed names, such as { removed: ["line-5"] }'),
+  ),
   workers: count(1, 254, "number of worker threads (default: one per core, if the memory allows)"),
   agent: {
     ...setting(

@@ -1,4 +1,5 @@
 /** Node startup: joins the mesh found on the server if the shape matches, and changes the shape if that loses nothing. */
+
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { MeshError } from "../../api/actor/errors.ts";
@@ -14,6 +15,15 @@ import {
   describeMovedAgent,
   describeTreeChanges,
 } from "../../coordination/topology/tree-changes.ts";
+import {
+  hasSameNames,
+  hasSameRefs,
+  needsMove,
+  planMove,
+  refsAfter,
+} from "../../coordination/topology/tree-move.ts";
+import type { RefTable } from "../../coordination/topology/tree-refs.ts";
+import { BY_BACKUP } from "../../storage/journal/journal-recovery.ts";
 import { type LeaseRecord, leaseKey, MARGIN } from "./leases/lease-records.ts";
 import type { NodeParts } from "./node-parts.ts";
 import {
@@ -39,6 +49,16 @@ export interface MeshStartPorts extends StartPorts, StoreFencePorts, NodeParts<"
   readonly isFresh: boolean;
   /** Reports an incident to operators. `subject` is a sector or `nodes`. */
   readonly onLoss: (subject: string, text: string) => void;
+}
+
+/** The mesh's tree has a table of refs. The node starts again with it, because its threads are planned already. */
+export class RefsWantedError extends MeshError {
+  readonly refs: RefTable;
+
+  constructor(refs: RefTable) {
+    super("MESH_OTHER_SIZE", "tree: the other nodes have other refs for it; start again");
+    this.refs = refs;
+  }
 }
 
 /** The shape of a mesh: its size and a hash of its agents' classes. */
@@ -79,12 +99,27 @@ async function replace(theirs: MeshShape, ports: MeshStartPorts): Promise<void> 
   const { config, size, isFresh } = ports;
   const isStill = ({ size: stored }: SharedConfig): boolean => isDeepStrictEqual(stored, theirs);
   const isResize = !isFresh && hasSameAgents(theirs, size) && theirs.named !== size.named;
+  const [stored, current] = [theirs, size].map(({ classes, ...each }) => createTopology(each));
+  if (!isFresh && size.refs === undefined && hasSameNames(stored, current)) {
+    // Another `maxActive` gives the agents of a tree other rows.
+    const isMoved = isResize && describeMovedAgent(stored, current) !== undefined;
+    const refs = theirs.refs ?? (isMoved ? refsAfter(planMove(stored, current)) : undefined);
+    if (refs !== undefined) throw new RefsWantedError(refs);
+  }
   const [expected, local] = [theirs, size].map(sizeInWords);
   const got =
-    describeDifference(theirs, size) ?? (local === expected ? "other classes of agents" : local);
+    describeDifference(stored, current) ?? (local === expected ? "other classes of agents" : local);
   let hosts = await liveNodes(ports);
-  const hasData = hosts.length === 0 && !isFresh && (await wouldLoseData(theirs, isResize, ports));
+  const isNewTree = !hasSameNames(stored, current) && needsMove(stored, current);
+  // The states of named agents are not in a journal, and may contain refs.
+  const mayHaveRefs = isNewTree && stored.tree !== undefined && stored.named > 0;
+  const hasData =
+    hosts.length === 0 &&
+    !isFresh &&
+    (mayHaveRefs || (await wouldLoseData(theirs, isResize, ports)));
   if (!isStill(config.current)) return;
+  if (hasData && isNewTree)
+    throw new MeshError("MESH_OTHER_SIZE", `tree: this node has ${got}, and ${BY_BACKUP}`);
   if (hasData)
     throw new MeshError(
       "MESH_OTHER_SIZE",
@@ -105,11 +140,12 @@ async function replace(theirs: MeshShape, ports: MeshStartPorts): Promise<void> 
 }
 
 /** Undefined unless the two have different trees. */
-function describeDifference(theirs: MeshShape, own: MeshShape): string | undefined {
-  if (isDeepStrictEqual(theirs.tree, own.tree)) return undefined;
-  const [stored, current] = [theirs, own].map(({ classes, ...size }) => createTopology(size));
+function describeDifference(stored: Topology, current: Topology): string | undefined {
+  const [theirs, own] = [stored.tree?.layout, current.tree?.layout];
+  if (isDeepStrictEqual(theirs, own))
+    return hasSameRefs(stored, current) ? undefined : "the refs of another data directory";
   const moved = describeMovedAgent(stored, current);
-  const other = `another tree (${describeTreeChanges(theirs.tree, own.tree)})`;
+  const other = `another tree (${describeTreeChanges(theirs, own)})`;
   return moved === undefined ? other : `${other}, which lacks ${moved}`;
 }
 

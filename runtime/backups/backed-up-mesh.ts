@@ -4,6 +4,7 @@ import { systemClock } from "../../platform/clock.ts";
 import { endLoadingRestore } from "../../storage/pending-restore.ts";
 import type { Settings } from "../config/options.ts";
 import { type MeshParts, ThreadedMesh } from "../mesh.ts";
+import type { MoveSummary } from "../tree-move.ts";
 import { MeshBackups } from "./mesh-backups.ts";
 
 /** The mesh that `createMesh` returns: a {@link ThreadedMesh} with its backups. */
@@ -21,6 +22,11 @@ export class BackedUpMesh extends ThreadedMesh {
     // Several nodes store a restored backup's agents as they join. A single node's journal has done this already.
     endLoadingRestore(this.dataDir);
     await this.#backups.start();
+  }
+
+  /** Logs that the start has moved stored data to a changed tree. */
+  logMove({ level, fields, text }: MoveSummary): void {
+    this.log[level](fields, text);
   }
 
   override backup(options?: BackupOptions): Promise<BackupResult> {

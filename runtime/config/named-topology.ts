@@ -6,6 +6,8 @@ import {
   type TopologyOptions,
   type TopologySize,
 } from "../../coordination/topology/topology.ts";
+import type { RefTable } from "../../coordination/topology/tree-refs.ts";
+import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { hasKinds } from "./remote-kinds.ts";
 
 /** Default of `maxActive`, and its upper limit. */
@@ -78,4 +80,12 @@ export function namedTopology(
   const agentsPerCluster = Math.min(AGENTS_PER_CLUSTER, rows);
   const shape = fixed ?? { sectors, clustersPerSector: 0, agentsPerCluster, spawnCapacity: 0 };
   return { ...shape, named: rows * sectors };
+}
+
+/** The options with the table of refs of a tree that has changed; unchanged without one. */
+export function withRefs(options: MeshOptions, refs: RefTable | undefined): MeshOptions {
+  if (refs === undefined) return options;
+  // A mesh of named agents alone has its topology only now.
+  const topology = options.topology ?? topologyFrom(withNamedRows(options));
+  return { ...options, topology: { ...topology, refs } };
 }

@@ -1,7 +1,7 @@
 /** Checks the option `tree`, and resolves it into a topology. */
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import type { Tree, TreeGroup, TreeRole } from "../../api/mesh/tree.ts";
+import type { Tree, TreeChanges, TreeGroup, TreeRole } from "../../api/mesh/tree.ts";
 import { nearest } from "../../coordination/nearest.ts";
 import { defined, isRecord } from "../../coordination/primitives/values.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
@@ -39,6 +39,7 @@ const ROLE_FIELDS = ["count", "class", "agent"];
  * InvalidOptionError with the path of a mistake.
  */
 export function withTree(options: MeshOptions): MeshOptions {
+  if (options?.treeChanges !== undefined) checkTreeChanges(options.treeChanges);
   if (options?.tree === undefined || options.topology?.tree !== undefined) return options;
   const { spawnCapacity, ...others } = options.topology ?? {};
   const [other] = Object.keys(defined(others));
@@ -65,6 +66,45 @@ export function withTree(options: MeshOptions): MeshOptions {
     agent: options.agent ?? roles[0].agent,
     topology: { ...shapeOfTree(layout), ...defined({ spawnCapacity }), tree: layout },
   };
+}
+
+/** Throws InvalidOptionError. The names are not compared with a tree, because entries may outlast their change. */
+export function checkTreeChanges(changes: TreeChanges): void {
+  const example = '{ renamed: { meter: "gauge" }, removed: ["line-5"] }';
+  checkFields("treeChanges", changes, ["renamed", "removed"], `an object such as ${example}`);
+  const { renamed = {}, removed = [] } = changes;
+  if (!Array.isArray(removed) || removed.some((name) => typeof name !== "string"))
+    throw new InvalidOptionError(
+      "treeChanges.removed",
+      removed,
+      'a list of names, such as ["line-5"]',
+    );
+  if (!isRecord(renamed))
+    throw new InvalidOptionError(
+      "treeChanges.renamed",
+      renamed,
+      'new names by old, such as { meter: "gauge" }',
+    );
+  for (const [old, name] of Object.entries(renamed)) {
+    const wrong = [old, name].filter((each) => typeof each !== "string" || !NAME.test(each));
+    if (wrong.length > 0)
+      throw new InvalidOptionError(
+        "treeChanges.renamed",
+        wrong[0],
+        "the name of a role or a group, without a number",
+      );
+    const seen = new Set<string>();
+    for (let next = old; Object.hasOwn(renamed, next); next = renamed[next]) {
+      // A stored tree does not show whether two names have been swapped already.
+      if (seen.has(next))
+        throw new InvalidOptionError(
+          `treeChanges.renamed.${next}`,
+          renamed[next],
+          `no rename that leads back to ${next}; delete the earlier entry, or swap names through a third one in two starts`,
+        );
+      seen.add(next);
+    }
+  }
 }
 
 /** The options of a role, also if it was given as a number. */

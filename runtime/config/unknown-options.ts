@@ -36,6 +36,8 @@ const NAMES: Names<MeshOptions> = {
   },
   // An unknown name in it is an error.
   tree: true,
+  // An unknown name in it is an error.
+  treeChanges: true,
   from: true,
   workers: true,
   mailbox: { maxMessages: true, maxBytes: true, overflow: true },

@@ -30,6 +30,7 @@ import {
   describeMovedAgent,
   describeTreeChanges,
 } from "../../coordination/topology/tree-changes.ts";
+import { hasSameRefs } from "../../coordination/topology/tree-move.ts";
 import { type ActorResource, keepResource } from "../../mailbox/actor-resource.ts";
 import { type Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
@@ -165,6 +166,12 @@ function checkTopology(plan: MeshPlan, cut: Cut): void {
       "maxActive",
       `${current.named} rows for named agents`,
       `${stored.named} rows, as in the mesh snapshot that this mesh is to start from`,
+    );
+  if (!hasSameRefs(stored, current))
+    throw new InvalidOptionError(
+      "topology.refs",
+      "another table",
+      "none, because the mesh snapshot has its own",
     );
   const needed = spawnRowsNeeded(cut, stored.spawnBase);
   if (current.spawnCapacity < needed)

@@ -11,7 +11,7 @@ export function isolatedIn({ guards, topology, registry }: Cut): readonly Isolat
     const index = indexOfAddress(places, subject);
     const isIsolated =
       kind === "rogue_agent"
-        ? registry.columns.state[index] === QUARANTINED
+        ? registry.columns.state?.[index] === QUARANTINED
         : index >= 0 && sectorOf(places, index) >= 0;
     return isIsolated ? [{ kind, subject, evidence: evidence[0] }] : [];
   });

@@ -180,7 +180,8 @@ export class DamagedJournal {
       draft.clear();
     };
     try {
-      file.append(segmentHeader({ run: mesh.run, number: 1, sequence, previousBytes: -1 }));
+      const header = { run: mesh.run, number: 1, sequence, previousBytes: -1 };
+      file.append(segmentHeader(header, mesh.topology.refs !== undefined));
       for (const { memory, batch } of this.#batches.slice(this.#firstNeeded)) {
         visitEntries(memory, batch, (word) => {
           const isState = Frame.kind(memory.words, word) === EntryKind.STATE;

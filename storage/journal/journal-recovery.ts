@@ -10,10 +10,8 @@ import {
   sizeInWords,
   topologySize,
 } from "../../coordination/topology/topology.ts";
-import {
-  describeMovedAgent,
-  describeTreeChanges,
-} from "../../coordination/topology/tree-changes.ts";
+import { describeTreeChanges } from "../../coordination/topology/tree-changes.ts";
+import { canMove, hasSameRefs, needsMove } from "../../coordination/topology/tree-move.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
@@ -36,6 +34,11 @@ import { LiveEntries } from "./journal-live.ts";
 import { type ReadJournal, readJournal } from "./journal-segments.ts";
 import { offsetOfOrigin, type RunClocks } from "./run-clocks.ts";
 import { segmentPayloads } from "./segment-payloads.ts";
+
+/** How several nodes change their tree. */
+export const BY_BACKUP: string =
+  "several nodes cannot move their data to another tree. Take a backup with the earlier tree, stop all nodes, " +
+  "restore it into a new data directory for each, and start them with the new tree";
 
 /** Identifies the mesh that a journal belongs to; written in every segment. */
 export interface JournalMesh extends RunClocks {
@@ -264,45 +267,31 @@ function sendsOf({ sends, messages }: LiveEntries<Kept>): SentResource[] {
 /** Throws MESH_JOURNAL_MISMATCH, describing both meshes, when a non-empty journal belongs to a different mesh. */
 export function checkJournalMesh(
   folder: string,
-  { mesh, live }: RecoveredJournal,
+  { mesh }: RecoveredJournal,
   mine: JournalMesh,
 ): void {
   const written = mesh as JournalMesh;
   const theirs = createTopology(written.topology);
   const own = createTopology(mine.topology);
-  const hasTree = (theirs.tree ?? own.tree) !== undefined;
-  const moved = hasTree ? describeMovedAgent(theirs, own, rowsWithData(live)) : undefined;
   const changes = describeTreeChanges(theirs.tree?.layout, own.tree?.layout);
-  if (moved !== undefined)
-    throw treeMismatch(changes, `${folder} holds a state or message of ${moved}`);
-  const [size, ownSize] = [theirs, own].map((topology) => sizeInWords(topologySize(topology)));
-  if (size !== ownSize && changes !== "")
-    throw treeMismatch(
-      changes,
-      `that renumbers the places and refs of the agents whose data ${folder} holds`,
+  // A single node has moved its journal by now.
+  if (changes !== "" && needsMove(theirs, own))
+    throw new MeshError("MESH_JOURNAL_MISMATCH", `${changes}: ${BY_BACKUP}`);
+  if (changes !== "" && !canMove(theirs, own))
+    throw new MeshError(
+      "MESH_JOURNAL_MISMATCH",
+      `${changes}: ${folder} holds states or messages, and the agents of a topology have no names that those could follow; ` +
+        "start with the earlier settings, or set the journal aside and start empty (start --fresh, or fresh: true)",
     );
+  const [size, ownSize] = [theirs, own].map((topology) => sizeInWords(topologySize(topology)));
   if (size !== ownSize) throw mismatch(folder, `a mesh of ${size}`, `one of ${ownSize}`);
+  if (!hasSameRefs(theirs, own)) throw mismatch(folder, "a tree with other refs", "this one");
   // An agent of a tree is known by its name, whichever class and file it has.
   if (theirs.tree !== undefined && own.tree !== undefined) return;
   if (!isDeepStrictEqual(theirs.classOf, own.classOf))
     throw mismatch(folder, "a mesh with other classes of agents", "this one");
   if (!isDeepStrictEqual(written.modules, mine.modules) || written.moduleOf !== mine.moduleOf)
     throw mismatch(folder, `agents of ${written.modules.join(", ")}`, `${mine.modules.join(", ")}`);
-}
-
-/** The rows that have a state, a message or a dead letter. Undefined for all: an unfinished operation may address any. */
-function rowsWithData(live: LiveEntries<Kept>): number[] | undefined {
-  if (live.operations.size > 0) return undefined;
-  const targets = [...messagesOf(live), ...deadLettersOf(live)].map(({ target }) => target);
-  return [...live.states.keys(), ...targets];
-}
-
-function treeMismatch(changes: string, harm: string): MeshError {
-  return new MeshError(
-    "MESH_JOURNAL_MISMATCH",
-    `${changes || "tree"}: ${harm}; start with the earlier tree, ` +
-      "or set the journal aside and start empty (start --fresh, or fresh: true)",
-  );
 }
 
 function mismatch(folder: string, theirs: string, mine: string): MeshError {

@@ -61,6 +61,8 @@ export interface JournalStart {
   readonly storeCommits?: number;
   /** Initial entries, from the cut that the mesh starts from. */
   readonly inherited?: readonly Uint8Array[];
+  /** The mesh has a table of refs, which its segments' version must show. */
+  readonly hasRefs?: boolean;
 }
 
 /** A byte position in a journal. */
@@ -481,12 +483,15 @@ export class JournalWriter {
     const file = files.create(name);
     try {
       file.append(
-        segmentHeader({
-          run: this.#start.run,
-          number,
-          sequence: this.#sequence,
-          previousBytes: this.#bytes,
-        }),
+        segmentHeader(
+          {
+            run: this.#start.run,
+            number,
+            sequence: this.#sequence,
+            previousBytes: this.#bytes,
+          },
+          this.#start.hasRefs,
+        ),
       );
       this.#sync(file);
       this.#syncDirectory();

@@ -24,6 +24,8 @@ import type { Incident } from "../../api/services/incident-api.ts";
 import type { Journal, JournalRestored, JournalStatus } from "../../api/services/journal-api.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
+import { hasSameNames, needsMove } from "../../coordination/topology/tree-move.ts";
+import type { RefTable } from "../../coordination/topology/tree-refs.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { endedEntry } from "../../mailbox/journal-entry.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
@@ -116,6 +118,19 @@ export interface RunningJournal
   readonly status?: MeshJournal["status"];
 }
 
+/** A single node's journal must be moved to the mesh's tree before it is opened. */
+export class TreeChangedError extends MeshError {
+  readonly stored: Topology;
+  /** The code that the mesh runs. */
+  readonly wanted: Pick<JournalMesh, "modules" | "moduleOf">;
+
+  constructor(stored: Topology, { modules, moduleOf }: JournalMesh) {
+    super("MESH_JOURNAL_MISMATCH", "tree: the journal belongs to another tree; start again");
+    this.stored = stored;
+    this.wanted = { modules, moduleOf };
+  }
+}
+
 /** Main's side of a mesh's journal: recovers it, starts its writer and stops it. */
 export class MeshJournal implements Journal {
   /** The settings that the threads receive. */
@@ -153,8 +168,8 @@ export class MeshJournal implements Journal {
   #isOver = false;
 
   /**
-   * Locks the data directory and reads the journal. Throws MESH_DATA_IN_USE, MESH_JOURNAL_CORRUPT or
-   * MESH_JOURNAL_MISMATCH, in which case nothing has been changed.
+   * Locks the data directory and reads the journal. Throws MESH_DATA_IN_USE, MESH_JOURNAL_CORRUPT,
+   * MESH_JOURNAL_MISMATCH or TreeChangedError, in which case nothing has been changed.
    */
   constructor(
     dataDir: string,
@@ -183,7 +198,13 @@ export class MeshJournal implements Journal {
       this.#isUnchecked = read.segments.length > 0 && extent.read() === undefined;
       this.progress = recovered.progress;
       this.#recoveredCommits = recovered.progress.storeCommits;
-      this.#mesh = meshOf(settings, options, recovered);
+      const stored = mesh && options.from === undefined && createTopology(mesh.topology);
+      // The refs in the stored states are valid only with their table.
+      const refs = stored && hasSameNames(stored, settings.topology) && stored.refs?.table;
+      this.#mesh = meshOf(settings, options, recovered, refs || undefined);
+      const renames = options.treeChanges?.renamed;
+      if (stored && options.nodes === undefined && needsMove(stored, settings.topology, renames))
+        throw new TreeChangedError(stored, this.#mesh);
       if (mesh !== undefined && !live.isEmpty)
         checkJournalMesh(this.#directory, recovered, this.#mesh);
       if (!live.isEmpty && options.from !== undefined) throw notEmpty(this.#directory);
@@ -234,6 +255,11 @@ export class MeshJournal implements Journal {
     return new JournalTail(id.toString(36), files, this.#control, end, whileOpen);
   }
 
+  /** The table of refs, if the tree has ever changed. */
+  get refs(): RefTable | undefined {
+    return this.#mesh.topology.refs;
+  }
+
   /** The recovered snapshots of named agents, by row. Call it before {@link begin}. */
   namedSnapshots(): ReadonlyMap<number, Uint8Array> {
     return namedSnapshotsOf(this.#recovered);
@@ -268,6 +294,8 @@ export class MeshJournal implements Journal {
     const inherited = this.#inherits
       ? [...inheritedEntries(plan), ...this.#inheritedLetters.flatMap(entriesOfLetter)]
       : this.#droppedRows.map(endedEntry);
+    // Any entry has the table of refs written, which a store that was filled from the cut needs too.
+    if (this.#inherits && this.refs !== undefined) inherited.unshift(endedEntry(0));
     this.#inheritedLetters = [];
     const { run, ...mesh } = this.#mesh;
     const task: JournalTask = {
@@ -289,6 +317,7 @@ export class MeshJournal implements Journal {
         live: live.map(({ ordinal }) => ordinal),
         storeCommits: this.#recoveredCommits,
         inherited,
+        hasRefs: this.refs !== undefined,
       },
     };
     this.#worker = new Worker(codeUrl("storage/journal/journal-worker.ts"), {
@@ -466,6 +495,7 @@ function meshOf(
   settings: JournalSettings,
   options: MeshOptions,
   recovered: RecoveredJournal,
+  refs: RefTable | undefined,
 ): JournalMesh {
   const { moduleOf, modules } = settings;
   const given = topologyFrom(options);
@@ -477,6 +507,7 @@ function meshOf(
     epoch: recovered.epoch,
     ...carriedClocks(recovered.mesh, recovered.live.messages.keys()),
     topology: {
+      ...(refs && { refs }),
       ...topologySize(createTopology(given)),
       ...(classes !== undefined && { classes }),
     },

@@ -50,7 +50,8 @@ export function inheritedEntries(plan: MeshPlan): Uint8Array[] {
   return entries;
 }
 
-function stateEntry(agent: number, snapshot: Uint8Array): Uint8Array {
+/** A STATE entry in a dedicated buffer. */
+export function stateEntry(agent: number, snapshot: Uint8Array): Uint8Array {
   const { length } = snapshot;
   const entry = entryMemory(new ArrayBuffer(entryRoom(ENTRY_BYTES + length)));
   writeEntry(entry.words, 0, ENTRY_BYTES + length, EntryKind.STATE, agent, length);

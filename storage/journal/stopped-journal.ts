@@ -1,21 +1,14 @@
 import { join } from "node:path";
 import type { StoreProgress } from "../../actors/thread/store-progress.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import {
-  ENTRY_BYTES,
-  ENTRY_DATA,
-  ENTRY_ITEM_BYTES,
-  EntryKind,
-  endedEntry,
-  entryMemory,
-  writeEntry,
-} from "../../mailbox/journal-entry.ts";
+import { doneEntry, endedEntry } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
 import { SEGMENT_BYTES } from "./journal.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_DIRECTORY, type JournalFolder, openJournalFiles } from "./journal-files.ts";
 import {
   cutOfJournal,
+  type JournalMesh,
   namedSnapshotsOf,
   type RecoveredJournal,
   recoverJournal,
@@ -36,13 +29,13 @@ export class StoppedJournal {
   constructor(dataDir: string) {
     this.#dataDir = dataDir;
     this.#files = openJournalFiles(join(dataDir, JOURNAL_DIRECTORY));
-    this.progress = this.#recover().progress;
+    this.progress = this.recover().progress;
     this.#recordedCommits = this.progress.storeCommits;
   }
 
   /** The snapshots of named agents by row, and the number of dead letters. */
   read(): { readonly snapshots: ReadonlyMap<number, Uint8Array>; readonly deadLetters: number } {
-    const recovered = this.#recover();
+    const recovered = this.recover();
     return {
       snapshots: namedSnapshotsOf(recovered),
       deadLetters: [...recovered.live.letters.values()].reduce((sum, { size }) => sum + size, 0),
@@ -51,7 +44,7 @@ export class StoppedJournal {
 
   /** The first part of {@link read}. */
   namedSnapshots(): ReadonlyMap<number, Uint8Array> {
-    return namedSnapshotsOf(this.#recover());
+    return namedSnapshotsOf(this.recover());
   }
 
   /** Records that these rows have no snapshot any more. */
@@ -66,7 +59,7 @@ export class StoppedJournal {
 
   /** The waiting calls and the dead letters, by the name of their agent. */
   calls(): Map<string, StoredCall[]> {
-    const recovered = this.#recover();
+    const recovered = this.recover();
     return recovered.mesh === undefined
       ? new Map()
       : storedCalls(cutOfJournal(recovered, "arrival", 0));
@@ -74,13 +67,9 @@ export class StoppedJournal {
 
   /** Deletes these of its {@link calls}. */
   deleteCalls(calls: readonly StoredCall[]): void {
-    const length = ENTRY_BYTES + ENTRY_ITEM_BYTES;
-    const entries = calls.map(({ message: { origin, sequence } }) => {
-      const entry = entryMemory(new ArrayBuffer(length));
-      writeEntry(entry.words, 0, length, EntryKind.DONE, 1, 0);
-      entry.doubles.set([origin as number, sequence], ENTRY_DATA >>> 1);
-      return entry.bytes;
-    });
+    const entries = calls.map(({ message }) =>
+      doneEntry(message.origin as number, message.sequence),
+    );
     this.#write(entries, () => {});
   }
 
@@ -89,16 +78,30 @@ export class StoppedJournal {
     this.#write([], (writer) => writer.compactAll());
   }
 
-  #recover(): RecoveredJournal {
+  /**
+   * Gives the journal another mesh. One batch has that and the `entries` which replace the live ones, so a crash leaves all
+   * or nothing. The earlier segments are then deleted, so that a salvage cannot mix the rows of both.
+   */
+  replace(change: Partial<JournalMesh>, entries: readonly Uint8Array[]): void {
+    this.#write(entries, (writer) => writer.compactAll(), change);
+  }
+
+  /** Reads the journal. The payloads of its messages can be read until the next write. */
+  recover(): RecoveredJournal {
     const recovered = recoverJournal(this.#files, true);
     new ExtentFile(this.#dataDir).check(recovered.read, recovered.mesh?.id);
     return recovered;
   }
 
   /** Continues the journal as a run of the mesh that has no threads. */
-  #write(inherited: readonly Uint8Array[], begin: (writer: JournalWriter) => void): void {
-    const { mesh, read, live, shapes, epoch } = this.#recover();
-    if (mesh === undefined) return;
+  #write(
+    inherited: readonly Uint8Array[],
+    begin: (writer: JournalWriter) => void,
+    change: Partial<JournalMesh> = {},
+  ): void {
+    const { mesh: stored, read, live, shapes, epoch } = this.recover();
+    if (stored === undefined) return;
+    const mesh = { ...stored, ...change };
     if (read.headerless !== undefined) this.#files.remove(read.headerless);
     const extent = new ExtentFile(this.#dataDir);
     const run = mesh.run + 1;
@@ -122,6 +125,7 @@ export class StoppedJournal {
         live: live.map(({ ordinal }) => ordinal),
         storeCommits: this.#recordedCommits,
         inherited,
+        hasRefs: mesh.topology.refs !== undefined,
       },
     );
     this.#recordedCommits = this.progress.storeCommits;

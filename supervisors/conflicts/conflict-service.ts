@@ -192,14 +192,19 @@ export class ConflictService implements Conflicts {
 
   /** Holds the sources of unresolved conflicts again. Spawned children no longer exist, so they are skipped. */
   async #restoreHolds(): Promise<void> {
-    const { log, holds, topology } = this.#ports;
+    const { log, lines, holds, topology } = this.#ports;
     for (const state of ["review", "open"] as const) {
       const held = { type: "HASH_MISMATCH", state, own: true, limit: MAX_QUEUED } as const;
       for (const { record } of await log.list(held)) {
         if (!isDamaged(record)) continue;
         const index = indexOfAddress(topology, record.source);
-        if (index >= 0 && kindOf(topology, index) === "agent")
-          holds.hold(record.source, record.conflictId);
+        // After a change of the tree, a numeric address may be the place of another agent.
+        if (index < 0 || addressOf(topology, index) !== record.source)
+          lines.warn(
+            { conflictId: record.conflictId, source: record.source },
+            "the source of an open conflict no longer has that address, so it is not routed around",
+          );
+        else if (kindOf(topology, index) === "agent") holds.hold(record.source, record.conflictId);
       }
     }
   }

@@ -1,6 +1,9 @@
 // A tree with names on two nodes.
+import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
+import { readCut } from "../../dist/index.js";
 import { agentModule, call, createMesh, until } from "../support/mesh.ts";
+import { temporaryDirectory } from "../support/named.ts";
 import { NatsServer } from "../support/nats-server.ts";
 import { testWith } from "../support/programs.ts";
 
@@ -42,3 +45,43 @@ test("names, tasks and later answers cross nodes, and a node with another tree i
   await other.stop();
   await until("the takeover", async () => (await call(near, far, {}).catch(() => {}))?.sum === 1);
 }, 120_000);
+
+test("several nodes change their tree through a backup, and a later node gets the refs from them", async () => {
+  const server = await NatsServer.start();
+  onTestFinished(() => server.stop());
+  const start = async (name, ownTree, dataDir, more) => {
+    const nodes = {
+      join: server.url,
+      name,
+      leaseMs: 3000,
+      secret: "what the nodes of this test share",
+    };
+    const options = { agent: agentModule("ledger"), workers: 1, log: "silent", dataDir, ...more };
+    const mesh = await createMesh({ ...options, tree: ownTree, nodes });
+    onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
+    return mesh;
+  };
+  const first = { line: { clusters: 4, agents: { meter: 2 } } };
+  const grown = { line: { clusters: 6, agents: { door: 1, meter: 2 } } };
+  const earlierData = temporaryDirectory();
+  const earlier = await start("a", first, earlierData);
+  const { ref } = await call(earlier, "line-3/meter-2", { add: 7 });
+  const { backup } = await earlier.backup();
+  await earlier.stop();
+  await expect(start("a", grown, earlierData)).rejects.toThrow(
+    "Take a backup with the earlier tree",
+  );
+  await expect(start("b", grown, temporaryDirectory())).rejects.toThrow(
+    "Take a backup with the earlier tree",
+  );
+
+  const [dataDir, from] = [temporaryDirectory(), await readCut(join(backup.path, "state.mesh"))];
+  const restored = await start("a", grown, dataDir, { from });
+  const expected = { name: "line-3/meter-2", total: 7, self: ref, ref };
+  expect(await call(restored, ref, {})).toMatchObject(expected);
+  const joined = await start("b", grown, temporaryDirectory());
+  expect(await call(joined, ref, {})).toMatchObject(expected);
+  await restored.stop();
+  const again = await start("a", grown, dataDir);
+  expect(await call(again, ref, {})).toMatchObject(expected);
+}, 180_000);

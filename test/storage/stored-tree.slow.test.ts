@@ -1,4 +1,4 @@
-// What a mesh with a tree has stored opens with that tree, and never reaches an agent of another name.
+// What a mesh with a tree has stored opens with that tree, and follows the names into another.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
@@ -24,6 +24,10 @@ test.each([
   ["the same tree", { line, office }],
   ["another policy", { line: { ...line, strategy: "one-for-all" }, office }],
   ["another role where nothing is stored", { line, office: { agents: { reader: 1, crunch: 2 } } }],
+  ["reordered roles", { line: { ...line, agents: { crunch: 1, meter: 2 } }, office }],
+  ["a larger largest cluster", { line, office: { agents: { ...office.agents, crunch: 9 } } }],
+  ["more clusters", { line: { ...line, clusters: 4 }, office }],
+  ["without a group that stores nothing", { line }],
 ])("the journal opens with %s", async (_, tree) => {
   await using mesh = await start(tree, { dataDir: copyOfData("tree"), workers: 2 });
   expect([await sumOf(mesh, "line-2/meter-2"), await sumOf(mesh, "line-3/meter-1")]).toEqual([
@@ -32,23 +36,9 @@ test.each([
 });
 
 test.each([
-  [
-    "reordered roles",
-    { line: { ...line, agents: { crunch: 1, meter: 2 } }, office },
-    /line-\d\/meter-\d, whose place would go to line-\d\//,
-  ],
-  [
-    "a further role that makes the largest cluster larger",
-    { line, office: { agents: { ...office.agents, crunch: 9 } } },
-    /^tree.office.agents.crunch is new: .*; start with the earlier tree/,
-  ],
-  [
-    "more clusters",
-    { line: { ...line, clusters: 4 }, office },
-    /^tree.line.clusters was 3 and is 4: .*; start with the earlier tree/,
-  ],
-  ["a renamed group", { row: line, office }, /line-\d\/meter-\d, whose place would go to row-/],
-  ["fewer clusters", { line: { ...line, clusters: 2 }, office }, /line-\d\/meter-\d, whose place/],
+  ["a renamed group", { row: line, office }, /removed: \["line"\].*renamed: /],
+  ["fewer clusters", { line: { ...line, clusters: 2 }, office }, /removed: \["line-3"\]/],
+  ["no such role", { line: { ...line, agents: { crunch: 1 } }, office }, /removed: \["meter"\]/],
 ])("the journal is refused with %s, and stays whole", async (_, tree, message) => {
   const dataDir = copyOfData("tree");
   await expect(start(tree, { dataDir })).rejects.toMatchObject({
@@ -62,14 +52,18 @@ test.each([
 test("the journal is refused by a mesh of the same size without a tree", async () => {
   const topology = { sectors: 3, clustersPerSector: 2, agentsPerCluster: 3 };
   const options = { dataDir: copyOfData("tree"), agent: agentModule("bank"), topology };
-  await expect(start(undefined, options)).rejects.toThrow("whose place would go to sector-");
+  await expect(start(undefined, options)).rejects.toThrow("have no names that those could follow");
 });
 
-test("the frozen file opens with its named child, and only with its tree", async () => {
+test("the frozen file opens under another tree, and the log says what it could not keep", async () => {
   const swapped = { line: { ...line, agents: { crunch: 1, meter: 2 } }, office };
-  await expect(start(swapped, { from: await frozen() })).rejects.toThrow(
-    "line-1/meter-1, whose place would go to line-1/crunch",
-  );
+  const logFile = join(temporaryDirectory(), "log");
+  await using mesh = await start(swapped, { from: await frozen(), log: "warn", logFile });
+  expect(await sumOf(mesh, "line-2/meter-2")).toBe(7);
+  expect(JSON.stringify(mesh.logs())).toContain("children: 1");
+});
+
+test("the frozen file opens with its named child", async () => {
   await using mesh = await start({ line, office }, { from: await frozen() });
   expect(await sumOf(mesh, "line-2/meter-2")).toBe(7);
   const child = mesh.agents({ children: true }).find(({ agentId }) => agentId.endsWith("/boiler"));

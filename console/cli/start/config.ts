@@ -6,13 +6,13 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Tree } from "../../../api/mesh/tree.ts";
+import type { Tree, TreeChanges } from "../../../api/mesh/tree.ts";
 import { didYouMean } from "../../../coordination/nearest.ts";
 import { isRecord } from "../../../coordination/primitives/values.ts";
 import { MAX_AGENTS, shapeFor } from "../../../coordination/topology/shape.ts";
 import { shapeOfTree } from "../../../coordination/topology/tree.ts";
 import { namedTopology } from "../../../runtime/config/named-topology.ts";
-import { readTree } from "../../../runtime/config/tree-option.ts";
+import { checkTreeChanges, readTree } from "../../../runtime/config/tree-option.ts";
 import { TRACE_PATTERNS, traceFilesAmong } from "../../../testing/demo/trace-names.ts";
 import { briefly, rejectedValue } from "../../command/command.ts";
 import {
@@ -66,7 +66,7 @@ interface Draft {
 
 const KEYS = Object.keys(SETTINGS) as (keyof Settings)[];
 /** Their values are those of `createMesh`'s options, so a file may use those names too. */
-const ALSO_IN_CAMEL_CASE = ["agentOptions", "remoteKinds"];
+const ALSO_IN_CAMEL_CASE = ["agentOptions", "remoteKinds", "treeChanges"];
 const OF_TOPOLOGY = ["total", "sectors", "clusters", "agents", "classes", "growth", "traces"];
 
 /** Reads and checks all settings; ConfigError lists everything that is wrong. */
@@ -94,6 +94,7 @@ export function readConfig(from: ConfigSources): Config {
   applyDocker(draft);
   applyKinds(draft);
   applyTree(draft);
+  checkChanges(draft);
   if (from.beside === true)
     settings.remoteKinds &&= withoutRestarts(settings.remoteKinds as object);
   applyModel(draft, from.env);
@@ -281,6 +282,14 @@ function applyTree({ settings, sources, problems }: Draft): void {
     });
   } catch (error) {
     problems.push(`${errorMessageOf(error)} (${sources.tree})`);
+  }
+}
+
+function checkChanges({ settings, sources, problems }: Draft): void {
+  try {
+    if (settings.treeChanges !== undefined) checkTreeChanges(settings.treeChanges as TreeChanges);
+  } catch (error) {
+    problems.push(`${errorMessageOf(error)} (${sources.treeChanges})`);
   }
 }
 

@@ -43,6 +43,7 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
     ...(boot.fresh === true && { fresh: true }),
     ...defined({
       remoteKinds: settings.remoteKinds,
+      treeChanges: settings.treeChanges,
       llm: settings.llm,
       maxActive: settings.maxActive,
       from: boot.from,

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { KeyOrder } from "../../../api/services/trust-types.ts";
 import type { IndexRange } from "../../../coordination/topology/placement.ts";
@@ -240,6 +240,28 @@ export class KeyStore {
     const renewedMs = nextOrderMs(this.orders, nowMs);
     await this.#rotate(rows, progress, nowMs, () => this.#stayingRevoked(rows));
     this.keepOrders([[rows.from, rows.to, 0, renewedMs]]);
+  }
+
+  /**
+   * Replaces all identities by those of another shape, under the same root. Earlier identities and tokens are revoked, and
+   * earlier revocations are forgotten, because their rows are other agents' now. It can be repeated after a crash.
+   */
+  async reshape({ sectors, clustersPerSector, agentsPerCluster }: Shape): Promise<void> {
+    const shape = { sectors, clustersPerSector, agentsPerCluster };
+    await whileLocked(this.#paths.lock, async () => {
+      this.#reload();
+      const root = this.#root();
+      const { nextSerial: before, meshId, agents } = this.identities;
+      const rows = { from: 0, to: Math.max(agents.length, agentsOf(shape)) };
+      const atMs = nextOrderMs(this.orders, systemClock.dateMs());
+      const nextSerial = before + serialsOf(shape);
+      Object.assign(this.identities, { shape, nextSerial, sectors: [], agents: [] });
+      await this.#issue(root, allOf(shape), before);
+      rmSync(this.#paths.orders, { force: true });
+      this.revoked = { number: this.revoked.number + 1, entries: [{ ...rows, before, atMs }] };
+      replaceFile(this.#paths.revoked, writeRevocations(this.revoked, meshId, root));
+      this.keepOrders([[rows.from, rows.to, 0, atMs + 1]]);
+    });
   }
 
   /** All known revocations and renewals: local ones, and those received from nodes that have copies of the keys. */

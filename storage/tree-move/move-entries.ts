@@ -1,0 +1,27 @@
+import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
+import { doneEntry, endedEntry } from "../../mailbox/journal-entry.ts";
+import type { RecoveredJournal } from "../journal/journal-recovery.ts";
+import { entriesOfLetter, frameOfMessage } from "../journal/letter-entries.ts";
+import { stateEntry } from "../journal/seed-entries.ts";
+
+/**
+ * The entries that replace a journal's live ones by those of `moved`, which is its cut in a changed tree. A message keeps
+ * its id, so the records of what its unfinished turn has sent stay valid.
+ */
+export function moveEntries({ live }: RecoveredJournal, moved: Cut): Uint8Array[] {
+  const kept = new Set(moved.messages.map(({ origin, sequence }) => `${origin} ${sequence}`));
+  const entries = Array.from(live.states.keys(), endedEntry);
+  for (const [origin, messages] of [...live.messages, ...live.letters])
+    for (const [sequence] of messages)
+      if (!kept.has(`${origin} ${sequence}`)) entries.push(doneEntry(origin, sequence));
+  for (const { agent, bytes } of moved.snapshots) entries.push(stateEntry(agent, bytes));
+  for (const message of moved.messages) {
+    const origin = message.origin as number;
+    // The journal's own message has the deadline, where a cut has the time that is left.
+    const stored = live.messages.get(origin)?.get(message.sequence)?.value;
+    const { leftMs } = stored as CutMessage;
+    const deadlineMs = leftMs === Number.POSITIVE_INFINITY ? 0 : leftMs;
+    entries.push(frameOfMessage({ ...message, origin }, deadlineMs));
+  }
+  return [...entries, ...(moved.deadLetters ?? []).flatMap(entriesOfLetter)];
+}
