@@ -63,20 +63,24 @@ export interface OverflowMemory extends OverflowOptions {
   readonly bodies: readonly SharedArrayBuffer[];
 }
 
-/** The same overflow within the addresses of a 32-bit process. It still holds the `restored` messages of a start. */
+/** The same overflow within the addresses of a 32-bit process. It still holds the messages that a start restores. */
 export function smallOverflow(
   { limitBytes, files }: OverflowOptions,
-  restored: number,
+  restoredPayloadBytes: readonly number[],
 ): OverflowOptions {
-  const wanted = Math.max(
-    SMALL_OVERFLOW_MESSAGES,
-    restored,
+  const restoredBytes = restoredPayloadBytes.reduce((sum, bytes) => sum + FRAME_BYTES + bytes, 0);
+  const memoryBytes = Math.min(
+    MEMORY_OVERFLOW_BYTES,
+    Math.max(SMALL_OVERFLOW_BYTES, restoredBytes),
+  );
+  const messages = Math.max(
+    restoredPayloadBytes.length,
     Math.ceil((limitBytes ?? 0) / FRAME_BYTES),
   );
   return {
     files,
-    limitBytes: limitBytes ?? (files ? undefined : SMALL_OVERFLOW_BYTES),
-    limitMessages: Math.min(MAX_OVERFLOW_MESSAGES, wanted),
+    limitBytes: limitBytes ?? (files ? undefined : memoryBytes),
+    limitMessages: Math.min(MAX_OVERFLOW_MESSAGES, Math.max(SMALL_OVERFLOW_MESSAGES, messages)),
   };
 }
 

@@ -6,6 +6,7 @@ import {
   planLanes,
 } from "../../actors/thread/memory.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { createRegistry } from "../../coordination/registry/registry.ts";
@@ -40,7 +41,7 @@ export function planMesh(
   const { topology, predictor } = settings;
   const { spawnCapacity, classOf } = topology;
   const asked = { limitBytes: settings.overflowBytes, files: journal?.overflowFiles };
-  const overflow = is32Bit() ? smallOverflow(asked, options.from?.messages.length ?? 0) : asked;
+  const overflow = is32Bit() ? smallOverflow(asked, payloadSizesOf(options.from)) : asked;
   const custodyBytes = custodyBytesFor(
     settings,
     options.custodyBytes !== undefined,
@@ -83,6 +84,12 @@ export function planMesh(
   markPrograms(registry, settings, options.agent, topologyFrom(options));
   markUnclassified(registry, settings, options.agent, topologyFrom(options));
   return plan;
+}
+
+function payloadSizesOf(cut: Cut | undefined): number[] {
+  return (cut?.messages ?? []).map(({ payload }) =>
+    payload !== undefined && "bytes" in payload ? payload.bytes.length : 0,
+  );
 }
 
 function allocate(workers: number, create: () => MeshMemory): MeshMemory {

@@ -1,5 +1,6 @@
 // A mesh on a 32-bit Node, imitated: a growable buffer takes all of its addresses at once, and there are 1 GiB of them.
 import { expect, test } from "vitest";
+import { smallOverflow } from "../../mailbox/overflow-memory.ts";
 import { projectWith } from "../support/project.ts";
 
 const FILES = {
@@ -34,4 +35,10 @@ test.each([{}, { workers: 4, dataDir: "data" }])("a mesh starts with %j", async 
 test("options that do not fit are named", async () => {
   const { stderr } = await run({ workers: 4, overflowBytes: 2 ** 28 });
   expect(stderr).toMatch(/workers: expected fewer, or a smaller .*overflowBytes, or a 64-bit Node/);
+});
+
+test("the overflow is small, unless a start restores more", () => {
+  expect(smallOverflow({}, [])).toEqual({ limitBytes: 16 * 2 ** 20, limitMessages: 250_000 });
+  const restored = new Array(300_000).fill(36);
+  expect(smallOverflow({}, restored)).toEqual({ limitBytes: 30_000_000, limitMessages: 300_000 });
 });
