@@ -39,6 +39,7 @@ import type {
   PipelineResult,
   PipelineStage,
 } from "../api/mesh/operation-api.ts";
+import type { BrowsedPage, BrowseQuery } from "../api/named/browse.ts";
 import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
 import type { FreezeOptions, FreezeResult, ThawResult } from "../api/services/freeze-api.ts";
 import type { HealOptions, HealResult } from "../api/services/heal-api.ts";
@@ -159,6 +160,18 @@ export abstract class MeshFacade {
 
   why(address: string): Promise<Why> {
     return this.#services.actors.why(this.#named(address));
+  }
+
+  async browse(address: string, query: BrowseQuery = {}): Promise<BrowsedPage> {
+    if (address.includes(":")) return this.#namedFor("browse").browse(address, query);
+    return this.#mainServices.adminActions.browse(this.#named(address), query);
+  }
+
+  async countUnsaved(address: string): Promise<number | undefined> {
+    // Named agents are always saved, and a child of another node has no address here.
+    if (address.includes(":")) return 0;
+    if (/^[^/]+\/spawned-\d/.test(address)) return undefined;
+    return this.#mainServices.adminActions.countUnsaved(this.#named(address));
   }
 
   kpis(): Kpis {

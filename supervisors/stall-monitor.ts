@@ -8,6 +8,7 @@ import { ACTIVE, DEGRADED, operationalState } from "../coordination/registry/age
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { rowsInUse } from "../coordination/registry/registry.ts";
 import { isNamedRow, namedRowsOf } from "../coordination/topology/topology.ts";
+import { LagMonitor } from "./lag-monitor.ts";
 
 /** An agent is stalled when messages wait and none has finished for this long, ms. */
 const STALL_MS = 10_000;
@@ -48,10 +49,12 @@ export class StallMonitor {
   readonly #ports: StallMonitorPorts;
   /** By row: the agents that had waiting messages at the last tick. */
   readonly #watches = new Map<number, Watch>();
+  readonly #lags: LagMonitor;
   #isOverflowFull = false;
 
   constructor(ports: StallMonitorPorts) {
     this.#ports = ports;
+    this.#lags = new LagMonitor(ports.view);
   }
 
   /** Call about once a second. While something `isFrozen`, waiting is intended. */
@@ -59,6 +62,7 @@ export class StallMonitor {
     const { registry, placement } = this.#ports.view;
     const { queueDepth, presence } = registry;
     this.#checkOverflow(nowMs);
+    this.#lags.tick(nowMs, isFrozen);
     const queuing = this.#threadsWithQueuedTurns();
     const isWaiting = (row: number): boolean =>
       !isFrozen &&
@@ -82,6 +86,7 @@ export class StallMonitor {
     return {
       ...(messages > 0 && { overflow: { messages, bytes, limitBytes, isFull: fill >= 1 } }),
       ...(rows.length > 0 && { stalled: { count: rows.length, agents } }),
+      ...this.#lags.status(nowMs),
     };
   }
 

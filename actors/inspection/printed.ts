@@ -11,7 +11,7 @@ import { HEADER_VERB, KEYED_VERB } from "../thread/names.ts";
 /** Longest text of a state that is shown. */
 export const MAX_STATE_TEXT = 8192;
 
-/** A state or a message as an operator sees it: at most `limit` characters. */
+/** A state or a message as an operator sees it: at most `limit` characters, of which the last is `…` if it was cut. */
 export function printed(value: unknown, limit: number): string {
   const text = inspect(value, {
     depth: 3,
@@ -19,7 +19,7 @@ export function printed(value: unknown, limit: number): string {
     maxStringLength: 500,
     breakLength: 100,
   });
-  return text.slice(0, limit);
+  return text.length <= limit ? text : `${text.slice(0, limit - 1)}…`;
 }
 
 /** {@link printed} for a message in this thread's custody or overflow. Never throws. */

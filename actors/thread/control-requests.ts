@@ -1,8 +1,10 @@
 /** The control requests that threads send each other, and their replies. */
 
 import type { Children } from "../../api/mesh/supervision.ts";
+import type { BrowseQuery } from "../../api/named/browse.ts";
 import type { AccessRequest } from "../../api/named/kind-context.ts";
 import type { FailureClass } from "../../api/services/failure-api.ts";
+import type { Sender } from "../../api/services/why-api.ts";
 import type { RemoteClockReading } from "../../coordination/clocks/remote-clocks.ts";
 import type { IndexRange } from "../../coordination/topology/placement.ts";
 
@@ -204,7 +206,9 @@ export type NamedRequest =
 /** A control request from main to a shard, or from one thread to another. */
 export type Request =
   | DeathWatchRequest
-  | { readonly verb: "inspect" }
+  | { readonly verb: "inspect"; readonly withSenders?: boolean }
+  | ({ readonly verb: "browse" } & Pick<BrowseQuery, "path" | "from">)
+  | ({ readonly verb: "count-unsaved" } & IndexRange)
   | NamedRequest
   | LoadDevicesRequest
   | ListUnreachedRequest
@@ -248,6 +252,7 @@ export interface InspectReply {
   readonly clock?: RemoteClockReading;
   /** The next message in its mailbox. */
   readonly head?: string;
+  readonly senders?: readonly Sender[];
   /** See `NamedRouter.hasOnlyRepeats`. */
   readonly hasOnlyRepeats?: boolean;
 }

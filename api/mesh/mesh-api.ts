@@ -16,6 +16,7 @@ import type { Receipt } from "../actor/receipt.ts";
 import type { ActorRef, Target } from "../actor/ref.ts";
 import type { Answer } from "../actor/result.ts";
 import type { AllProgress } from "../named/all.ts";
+import type { BrowsedPage, BrowseQuery } from "../named/browse.ts";
 import type { Devices } from "../named/device-access.ts";
 import type { RemoteKindOptions } from "../named/devices.ts";
 import type { EventAccess } from "../named/events.ts";
@@ -503,6 +504,16 @@ export interface Mesh extends AsyncDisposable {
   inspect(address: string | ActorRef): Promise<Inspection>;
   /** What an agent is processing and what blocks it: its message, pending asks, and a blocked worker's stack. */
   why(address: string): Promise<Why>;
+  /**
+   * One level of an agent's state, at any path. Of a fixed agent or a child it is the live state, read between turns.
+   * Rejects with MESH_INVALID_OPTION for a path that does not exist, and with MESH_NO_ANSWER if its worker is blocked.
+   */
+  browse(address: string, query?: BrowseQuery): Promise<BrowsedPage>;
+  /**
+   * The number of fixed agents at or below an address that have a state but no `snapshot` hook, so that any restart loses
+   * that state. Undefined if a worker does not answer within 2 s.
+   */
+  countUnsaved(address: string): Promise<number | undefined>;
   agents(filter?: AgentFilter): readonly AgentImpedance[];
   /**
    * Like `agents`, with each agent's health: why it is down, since when, and its last error. On several nodes it also

@@ -10,6 +10,18 @@ export interface StalledAgent {
   readonly waitsFor: string;
 }
 
+/**
+ * An agent that works, but gets at least as many messages as it finishes, and has ten or more that need at least ten
+ * seconds. With five minutes of work, it is listed even while it catches up.
+ */
+export interface LaggingAgent {
+  readonly address: string;
+  /** Messages that wait. */
+  readonly messages: number;
+  /** The time that they need at its recent speed, ms. */
+  readonly waitMs: number;
+}
+
 /** The backlogs of this node. */
 export interface BacklogStatus {
   /** The messages that wait because their mailboxes are full; absent when there are none. */
@@ -23,4 +35,11 @@ export interface BacklogStatus {
   };
   /** Agents that make no progress: their number, and the first ten. Absent when there are none. */
   readonly stalled?: { readonly count: number; readonly agents: readonly StalledAgent[] };
+  /** Agents that fall behind: their number, and the ten with the most work. Absent when there are none. */
+  readonly lagging?: { readonly count: number; readonly agents: readonly LaggingAgent[] };
+  /** Turns that have awaited something for five seconds or more: their number, and the ten oldest. Absent when there are none. */
+  readonly longTurns?: {
+    readonly count: number;
+    readonly agents: readonly { readonly address: string; readonly sinceMs: number }[];
+  };
 }

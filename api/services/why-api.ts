@@ -2,6 +2,14 @@ import type { AgentHealth } from "../../coordination/registry/agent-health.ts";
 import type { OperationalState } from "../../coordination/registry/agent-state.ts";
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 
+/** A sender of messages that wait in a mailbox. */
+export interface Sender {
+  /** Absent for the program, a console and other senders outside the mesh. The agent's own for its timers. */
+  readonly address?: string;
+  /** Its share of the messages, 0 to 1. Of more than 1,000 messages, about that many are sampled. */
+  readonly share: number;
+}
+
 /** What an agent is processing, and what is blocking it. */
 export interface Why {
   readonly address: string;
@@ -38,6 +46,8 @@ export interface Why {
     readonly depth: number;
     /** The next message, as truncated text. */
     readonly head?: string;
+    /** From ten messages on: the three senders with the most. */
+    readonly senders?: readonly Sender[];
   };
   /** The agent whose turn is blocking the thread, if the thread does not answer. */
   readonly blockedBy?: { readonly address: string; readonly sinceMs: number };

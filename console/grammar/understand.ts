@@ -63,6 +63,7 @@ export function understand(sentence: string, table: readonly Command[]): Underst
   if (typed !== undefined) return typed;
   const said = tidied(sentence);
   if (said.length > LONGEST || TYPED.test(said)) return LOST;
+  if (WHAT_IS_STUCK.test(said)) return typedCommand("why", commands) ?? LOST;
   const tokens = reader().tokensOf(said);
   // A bare command name, even misspelled, is treated as that typed command.
   const alone = tokens.length === 1 && /^\p{L}+$/u.test(said) ? tokens[0].word : "";
@@ -71,6 +72,10 @@ export function understand(sentence: string, table: readonly Command[]): Underst
   const intents = intentsIn(said, tokens, commands);
   return clearest(intents) ?? { ...LOST, nearest: nearest(suggestible(said, intents), commands) };
 }
+
+/** A question for whatever is stuck, which names no place. */
+const WHAT_IS_STUCK =
+  /^(?:(?:what|which|who|is|are|s|there|any\w*|some\w+|show|me|list|find|the|agents?|turns?)\W+)*(?:stuck|hung|hanging|stalled)(?:\W+(?:right|now|here|agents?|turns?))*\W*$/i;
 
 /** Words that ask a restart to discard the agents' state. */
 const RESETTING =
@@ -163,6 +168,8 @@ function intentsIn(
       // Drop a candidate whose mood disagrees with whether its command changes anything.
       const isReadOnly = found?.command === COMPARING ? mood === "look" : found?.changes === false;
       if (found === undefined || isReadOnly === (mood === "order")) return [];
+      // The sentence is about an agent that it does not name, and that the conversation may supply.
+      if (meaning === "why" && mood !== "help" && filled.args.agents === undefined) return [];
       const isCut = mood === "order" && reader().isCut(meaning, filled);
       const hidesScope = SCOPED.test(found.command ?? "") && hintsAtScope(sentence, filled.said);
       const widens = isMeshWide(found) && (hidesScope || isCut || filled.isPartial);

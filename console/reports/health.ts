@@ -22,6 +22,7 @@ import {
   present,
 } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
+import { crashLines, lagLines } from "./agent-health.ts";
 import { backupLine } from "./backup-health.ts";
 import { trippedCircuits } from "./barriers.ts";
 import { clockLines } from "./clock-health.ts";
@@ -74,7 +75,7 @@ const SCALE = " (impedance, 0 to 1,000)";
  *
  * Critical: under 95% active, a stalled agent, a full overflow, an open threat, a blocked worker, a tripped sector, an
  * unresolved priority-4 conflict, a damaged agent, a state that the code cannot read.
- * Attention includes a KPI missed in the last hour, anything frozen, an agent offline or quarantined, a worker lost or
+ * Attention includes a KPI missed in the last hour, anything frozen, an agent that is offline, quarantined, crashing or behind, a worker lost or
  * no backup within a day, a waiting review, a high conflict rate and unusually slow agents. Both exit with 1.
  */
 export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport> {
@@ -89,6 +90,8 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     breakerLine(mesh),
     ...nodeLines(mesh),
     ...backlogLines(mesh),
+    ...crashLines(mesh.incidents(), nowMs),
+    ...lagLines(mesh.status()),
     ...(activity === undefined ? [] : [...actionLines(activity), ...unreadableLines(activity)]),
     ...(await failedRunLines(mesh).catch(unknownRuns)),
     ...modelLines(mesh),

@@ -15,6 +15,7 @@ import {
   formatNumber,
   formatRatio,
 } from "../terminal/format.ts";
+import { typedAddress } from "../terminal/names.ts";
 import { shownLatency, shownProcessing, shownState, stateOf } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { type Fact, facts } from "../terminal/table.ts";
@@ -217,7 +218,12 @@ function leadOf({ heldBy, term, adoptedBy, caresFor }: LeadReport): string {
   return `held by ${heldBy ?? "no agent"}, term ${formatNumber(term)}${adopted}${guests}`;
 }
 
-function ownState({ state }: Inspection, style: Style): string {
-  if ("value" in state) return escapeLines(state.value, "");
-  return style.red(`unavailable: ${escapeControls(state.unavailable)}`);
+/** How a printed state marks what it leaves out: `[Object]`, `... 5 more items`, or `…` at its end. */
+const CUT = /\[[A-Z]\w*(?:: null prototype)?\]|\.\.\. \d+ more|…$/;
+
+function ownState({ state, address }: Inspection, style: Style): string {
+  if (!("value" in state)) return style.red(`unavailable: ${escapeControls(state.unavailable)}`);
+  const text = escapeLines(state.value, "");
+  if (!CUT.test(state.value)) return text;
+  return `${text}\n${style.yellow(`parts are cut; to open them: browse ${typedAddress(address)} --path KEY --path KEY`)}`;
 }

@@ -1,6 +1,6 @@
 /** Shows a stored agent's state one level at a time, and its tables by pages. It neither loads nor creates the agent. */
 
-import { inspect } from "node:util";
+import { entryOf, membersPage, PAGE } from "../../actors/inspection/state-pages.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { BrowsedEntry, BrowsedPage, BrowseQuery } from "../../api/named/browse.ts";
@@ -20,9 +20,6 @@ import { PendingRows } from "../tables/pending-rows.ts";
 import { rowPages } from "../tables/row-pages.ts";
 import { rowKeyOf, splitRowKey } from "../transfer/row-keys.ts";
 
-const PAGE = 50;
-/** Maximum characters shown of a value (`MAX_TEXT`), and of a key or a row's preview (`MAX_LABEL`). */
-const [MAX_TEXT, MAX_LABEL] = [2000, 200];
 /** How long to wait for the agent's worker to write the agent to the store, ms. */
 const SAVE_MS = 5000;
 
@@ -103,79 +100,4 @@ async function rowsPage(
       entries.push(entryOf(key, key, codec.decode(value)));
     }
   return { entries };
-}
-
-function membersPage(
-  root: unknown,
-  path: readonly string[],
-  from: TableKey = 0,
-): Omit<BrowsedPage, "tables"> {
-  let value = root;
-  for (const [depth, step] of path.entries()) {
-    const member = membersOf(value).find((each) => each.step === step);
-    if (member === undefined)
-      throw new InvalidOptionError(
-        "path",
-        path.slice(0, depth + 1),
-        "a member that exists; the value may have changed",
-      );
-    value = member.value;
-  }
-  if (typeof from !== "number" || !Number.isInteger(from) || from < 0)
-    throw new InvalidOptionError("from", from, "the next of the previous page");
-  const members = membersOf(value);
-  return {
-    value: summaryOf(value),
-    entries: members
-      .slice(from, from + PAGE)
-      .map((each) => entryOf(each.step, each.key, each.value)),
-    ...(members.length > from + PAGE && { next: from + PAGE }),
-  };
-}
-
-/** The members of a Map or a Set are found by their position, because their keys may be any value. */
-function membersOf(value: unknown): { step: string; key: unknown; value: unknown }[] {
-  if (value instanceof Map)
-    return Array.from(value, ([key, item], i) => ({ step: String(i), key, value: item }));
-  if (value instanceof Set)
-    return Array.from(value, (item, i) => ({ step: String(i), key: i, value: item }));
-  return isContainer(value)
-    ? Object.entries(value).map(([key, item]) => ({ step: key, key, value: item }))
-    : [];
-}
-
-function isContainer(value: unknown): value is object {
-  if (typeof value !== "object" || value === null) return false;
-  return Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
-}
-
-function entryOf(step: TableKey, key: unknown, value: unknown): BrowsedEntry {
-  const label =
-    typeof key === "string"
-      ? key
-      : inspect(key, { depth: 0, breakLength: Number.POSITIVE_INFINITY });
-  const size =
-    value instanceof Map || value instanceof Set
-      ? value.size
-      : isContainer(value)
-        ? Object.keys(value).length
-        : 0;
-  return { step, label: shortened(label, MAX_LABEL), value: summaryOf(value), size };
-}
-
-function summaryOf(value: unknown): string {
-  const isOpenable = isContainer(value) || value instanceof Map || value instanceof Set;
-  const maxStringLength = isOpenable ? MAX_LABEL : MAX_TEXT;
-  const text = inspect(value, {
-    depth: 0,
-    maxArrayLength: 10,
-    maxStringLength,
-    breakLength: Number.POSITIVE_INFINITY,
-    compact: true,
-  });
-  return shortened(text, isOpenable ? MAX_LABEL : 2 * MAX_TEXT);
-}
-
-function shortened(text: string, length: number): string {
-  return text.length <= length ? text : `${text.slice(0, length)}…`;
 }

@@ -1,6 +1,8 @@
 import { inspect } from "node:util";
+import { mainSenders } from "../../actors/inspection/mailbox-senders.ts";
 import { MAX_STATE_TEXT, printed, printedMessage } from "../../actors/inspection/printed.ts";
 import { childrenOf } from "../../actors/inspection/restarts.ts";
+import { memberCount, membersPage } from "../../actors/inspection/state-pages.ts";
 import { GATEWAY_IDS } from "../../actors/messaging/gateway.ts";
 import { outsideAsk } from "../../actors/messaging/inbox.ts";
 import type {
@@ -9,6 +11,8 @@ import type {
   MoveRequest,
   Request,
 } from "../../actors/thread/control-requests.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { BrowseQuery } from "../../api/named/browse.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { OFFLINE, staysDown } from "../../coordination/registry/agent-state.ts";
@@ -16,6 +20,7 @@ import { rowOfRef } from "../../coordination/registry/child-ref.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import {
   clusterOf,
+  isNamedRow,
   kindOf,
   sectorOf,
   type Topology,
@@ -90,7 +95,14 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       case "give-up":
         return { adopted: failOverCluster(target) };
       case "inspect":
-        return inspectAgent(target);
+        return {
+          ...inspectAgent(target),
+          ...defined({ senders: request.withSenders ? mainSenders(thread, target) : undefined }),
+        };
+      case "browse":
+        return browse(target, request);
+      case "count-unsaved":
+        return { unsaved: countUnsaved(request.from, request.to) };
       case "restart":
       case "restart-keeping-state":
       case "undo-restart":
@@ -257,6 +269,35 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       ...(head !== EMPTY && { head: messageIn(head) }),
       ...(hooks.named?.hasOnlyRepeats(agent) && { hasOnlyRepeats: true }),
     };
+  }
+
+  /** A wrong path is the user's mistake, and no failure of the request. */
+  function browse(agent: number, { path = [], from }: BrowseQuery): unknown {
+    const cell = cells.cellOf(agent);
+    if (cell?.alive !== true) return {};
+    try {
+      return { page: membersPage(cell.state, path, from) };
+    } catch (error) {
+      if (error instanceof InvalidOptionError) return { invalid: error.message };
+      throw error;
+    }
+  }
+
+  function countUnsaved(from: number, to: number): number {
+    let count = 0;
+    for (let agent = from; agent < to; agent++) {
+      const cell = cells.cellOf(agent);
+      if (
+        cell?.alive !== true ||
+        cell.behavior.snapshot !== undefined ||
+        isNamedRow(view.topology, agent)
+      )
+        continue;
+      const { state } = cell;
+      // Stateless agents usually have `{}`.
+      if (state != null && (state.constructor !== Object || memberCount(state) > 0)) count++;
+    }
+    return count;
   }
 
   function messageIn(entry: MessageEntry): string {

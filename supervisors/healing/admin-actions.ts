@@ -5,6 +5,7 @@ import { selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import type { InspectReply } from "../../actors/thread/control-requests.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Inspection } from "../../api/mesh/mesh-api.ts";
+import type { BrowsedPage, BrowseQuery } from "../../api/named/browse.ts";
 import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
 import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
 import type { RestartOptions, RestartResult } from "../../api/services/restart-api.ts";
@@ -23,6 +24,8 @@ import { type HealPorts, heal } from "./healer.ts";
 
 /** How long `inspect` waits for the agent's shard to print its state, ms. */
 const INSPECT_MS = 250;
+/** How long other reads of states wait for it, ms. */
+const READ_MS = 2_000;
 
 /** The parts of the mesh that administrative actions use. */
 export interface InterventionPorts extends HealPorts {
@@ -90,9 +93,55 @@ export class AdminActions {
   }
 
   /** The shard's report on an agent; undefined when it does not answer within `INSPECT_MS`. */
-  async requestReport(index: number): Promise<InspectReply | undefined> {
-    const reply = await this.#ports.requests.ask(index, { verb: "inspect" }, INSPECT_MS);
+  async requestReport(index: number, withSenders = false): Promise<InspectReply | undefined> {
+    const reply = await this.#ports.requests.ask(
+      index,
+      { verb: "inspect", withSenders },
+      INSPECT_MS,
+    );
     return reply as InspectReply | undefined;
+  }
+
+  /** See `Mesh.browse`. */
+  async browse(address: string, { table, path, from }: BrowseQuery = {}): Promise<BrowsedPage> {
+    const { thread, status, requests } = this.#ports;
+    if (table !== undefined)
+      throw new InvalidOptionError("table", table, "none: only named agents have tables");
+    const row = resolve(thread, address);
+    const reply = (await requests.ask(row, { verb: "browse", path, from }, READ_MS)) as
+      | { readonly page?: Omit<BrowsedPage, "tables">; readonly invalid?: string }
+      | undefined;
+    if (reply === undefined)
+      throw new MeshError(
+        "MESH_NO_ANSWER",
+        `${status.workerOf(row)} does not answer: it is blocked or restarting`,
+      );
+    if (reply.invalid !== undefined) throw new MeshError("MESH_INVALID_OPTION", reply.invalid);
+    if (reply.page === undefined)
+      throw new UnknownActorError(
+        address,
+        "an agent that is running; inspect shows why this one has no state",
+      );
+    return { ...reply.page, tables: [] };
+  }
+
+  /** See `Mesh.countUnsaved`. */
+  async countUnsaved(address: string): Promise<number | undefined> {
+    const counts = await Promise.all(
+      selectRange(this.topology, address).map(async (range) => {
+        const request = { verb: "count-unsaved", ...range } as const;
+        const reply = await this.#ports.requests
+          .ask(range.from, request, READ_MS)
+          .catch((error) => {
+            // A node of release 0.8.0 does not know the request.
+            if (error.code !== "MESH_REQUEST") throw error;
+          });
+        return (reply as { readonly unsaved: number } | undefined)?.unsaved;
+      }),
+    );
+    return counts.every((count) => count !== undefined)
+      ? counts.reduce((sum, count) => sum + count, 0)
+      : undefined;
   }
 
   #rolesOf(index: number): { lead?: LeadReport; coordinator?: CoordinatorReport } {

@@ -34,7 +34,7 @@ export async function readWhy(
   if (kind !== "agent" && kind !== "spawned")
     throw new UnknownActorError(address, "the address of an agent");
   // One request can also time out because this thread was busy, or because the machine is overloaded.
-  const reply = (await admin.requestReport(index)) ?? (await admin.requestReport(index));
+  const reply = (await admin.requestReport(index, true)) ?? (await admin.requestReport(index));
   const current = status.running(index);
   const thread = placement[index];
   const worker = status.worker(thread);
@@ -62,7 +62,10 @@ export async function readWhy(
       },
     }),
     ...defined({ waitedFor: reply?.waitedFor, unreadableState: reply?.unreadableState }),
-    queue: { depth: registry.queueDepth[index], ...defined({ head: reply?.head }) },
+    queue: {
+      depth: registry.queueDepth[index],
+      ...defined({ head: reply?.head, senders: reply?.senders }),
+    },
     ...(!answers && worker.current !== undefined && { blockedBy: worker.current }),
     ...(stack !== undefined && { stack }),
   };

@@ -448,6 +448,10 @@ export class FakeMesh {
     return { quorum, ...made, strategy: options.strategy ?? "wave" };
   }
 
+  async countUnsaved(): Promise<number> {
+    return 0;
+  }
+
   async restart(address: string): Promise<{ restarted: number }> {
     this.#place(address);
     this.calls.push(`restart ${address}`);

@@ -1,5 +1,4 @@
-/** `browse`: opens a named agent's state level by level, and lists its tables by pages. */
-import { MeshError } from "../../../api/actor/errors.ts";
+/** `browse`: opens an agent's state level by level, and lists a named agent's tables by pages. */
 import type { BrowsedPage } from "../../../api/named/browse.ts";
 import type { TableKey } from "../../../api/named/tables.ts";
 import { parseJson } from "../../../coordination/primitives/values.ts";
@@ -18,15 +17,16 @@ interface Page extends Omit<BrowsedPage, "entries" | "next"> {
   readonly next?: string;
 }
 
-/** `browse KIND:KEY [--table NAME [--row KEY]] [--path STEP…] [--from NEXT]`. */
+/** `browse AGENT [--table NAME [--row KEY]] [--path STEP…] [--from NEXT]`. */
 export const browseCommand: MeshCommand = meshCommand({
   name: "browse",
-  help: "Show one level of a named agent's state, or a page of one of its tables.",
+  help: "Show one level of an agent's state, or a page of a named agent's table.",
   details:
-    "For what is too large for inspect. It shows what is committed, and does not load the agent. A key or step " +
+    "For what is too large for inspect. Of a fixed agent it shows the live state. Of a named agent it shows what is committed, and does not load it. " +
+    "Open a member of a Map by its position or by a key that is text. A key or step " +
     "that looks like a number is one; write text as JSON to keep it text, as in --row '\"7\"'.",
   parameters: {
-    agent: addressArgument(text("a name such as room:lobby"), "a named agent"),
+    agent: addressArgument(text("an agent such as line-1/pump-2 or room:lobby"), "an agent"),
     table: textOption("name", "the name of a table", "list this table's rows instead of the state"),
     row: textOption("key", "the key of a row", "with --table: open this row"),
     path: {
@@ -36,6 +36,7 @@ export const browseCommand: MeshCommand = meshCommand({
     from: textOption("next", "the next of the previous page", "continue here"),
   },
   examples: [
+    "browse line-1/gateway --path heard --path 0",
     "browse room:lobby",
     "browse room:lobby --path members --path 0",
     "browse room:lobby --table lines",
@@ -47,9 +48,7 @@ export const browseCommand: MeshCommand = meshCommand({
   },
   changes: false,
   run: async ({ mesh }, { agent, table, row, path, from }): Promise<Page> => {
-    if (mesh.named === undefined)
-      throw new MeshError("MESH_UNKNOWN_KIND", "this mesh has no kinds; use inspect");
-    const { entries, next, ...page } = await mesh.named.browse(agent, {
+    const { entries, next, ...page } = await mesh.browse(agent, {
       table,
       row: row === undefined ? row : keyOf(row),
       path: path?.map((step) => (step.startsWith('"') ? String(keyOf(step)) : step)),
@@ -64,6 +63,9 @@ export const browseCommand: MeshCommand = meshCommand({
   render: ({ value, entries, next }, style) =>
     present([
       tableOf(entries, escapeControls(value), style, {
+        POSITION:
+          entries.some(({ step, label }) => /^"\d+"$/.test(step) && step !== wordOf(label)) &&
+          (({ step }) => String(keyOf(step))),
         KEY: ({ label }) => escapeControls(label),
         VALUE: (entry) => escapeControls(entry.value),
       }),

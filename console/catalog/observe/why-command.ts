@@ -5,7 +5,7 @@ import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
 import type { ClassRecord, Misassignment, OpenTask } from "../../../api/mesh/task-api.ts";
 import type { Frozen } from "../../../api/services/freeze-api.ts";
-import type { Why } from "../../../api/services/why-api.ts";
+import type { Sender, Why } from "../../../api/services/why-api.ts";
 import type { AgentHealth } from "../../../coordination/registry/agent-health.ts";
 import { withoutTreeName } from "../../../coordination/topology/address.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
@@ -13,6 +13,7 @@ import { addressArgument } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";
 import { freezesOf, frozenLine } from "../../reports/barriers.ts";
 import { describePause, describeRestart } from "../../reports/concerns.ts";
+import { codeOf } from "../../terminal/exit.ts";
 import {
   formatCount,
   formatDuration,
@@ -37,6 +38,8 @@ interface AgentWhy extends Why {
 /** `why` as JSON prints it. */
 export interface WhyReport {
   readonly agents: readonly AgentWhy[];
+  /** Without an address: more agents are stuck than are listed. */
+  readonly isPartial?: true;
   /** Classes of these agents that are assigned work which they do not finish. */
   readonly rootCauses: readonly Misassignment[];
   /** Their delegated tasks that are overdue; absent if there are none. */
@@ -47,41 +50,52 @@ export interface WhyReport {
   readonly avoided?: readonly AvoidedRoute[];
 }
 
-/** `why <agent[,agent…]>`. */
+/** `why [agent[,agent…]]`. */
 export const whyCommand: MeshCommand = meshCommand({
   name: "why",
   help: "Show what agents are doing and what blocks them: message, what they wait for, a blocked worker's stack.",
   details:
+    "Without an address, shows the agents of this node that block a worker, have awaited something for 5 s, or fall behind. " +
+    "Of a mailbox with ten messages or more, it names the main senders. " +
     "An agent can report what it waits for with `ctx.waitsFor`; this is also shown for a message that timed out " +
     "while waiting. If a worker does not respond, shows the turn that blocks it, with a stack sample. If agents " +
     "have delegated tasks that their class never finishes and another class is suited to, reports that as the " +
     "root cause; reassign moves such tasks to other agents.",
   parameters: {
     agents: addressArgument(
-      addresses(MAX_AGENTS),
-      "addresses such as sector-7/cluster-4/agent-12 or lamp:porch, separated by commas",
+      addresses(MAX_AGENTS).optional(),
+      "addresses such as sector-7/cluster-4/agent-12 or lamp:porch, separated by commas (default: those that are stuck)",
     ),
   },
-  examples: ["why sector-7/cluster-4/agent-12", "why lamp:porch"],
+  examples: ["why", "why sector-7/cluster-4/agent-12", "why lamp:porch"],
   changes: false,
   run: async ({ mesh }, { agents: given }): Promise<WhyReport> => {
-    const agents = rejoined(mesh, given);
+    const reports =
+      given === undefined
+        ? await stuckAgents(mesh)
+        : await Promise.all(rejoined(mesh, given).map((address) => whyOf(mesh, address)));
+    const agents =
+      given === undefined ? reports.map(({ address }) => address) : rejoined(mesh, given);
+    const { longTurns, stalled, lagging } = mesh.status();
+    const isPartial =
+      given === undefined &&
+      [longTurns, stalled, lagging].some((found) => found && found.count > found.agents.length);
     const causes = mesh.tasks.misassigned();
     const overdue = mesh.tasks.list().filter((task) => task.overdue && agents.includes(task.agent));
     const paused = mesh.tasks.paused().filter(({ agent }) => agents.includes(agent));
-    const reports = await Promise.all(agents.map((address) => whyOf(mesh, address)));
     const avoided = mesh.route.list().filter((route) => reports.some((why) => covers(route, why)));
     return {
       ...(overdue.length > 0 && { overdue }),
       ...(paused.length > 0 && { paused }),
       ...(avoided.length > 0 && { avoided }),
+      ...(isPartial && { isPartial }),
       agents: reports,
       rootCauses: causes
         .map((cause) => ({ ...cause, agents: cause.agents.filter((one) => agents.includes(one)) }))
         .filter((cause) => cause.agents.length > 0),
     };
   },
-  render: ({ agents, rootCauses, paused = [], avoided = [] }, style) =>
+  render: ({ agents, rootCauses, paused = [], avoided = [], isPartial }, style) =>
     [
       ...agents.flatMap((why) => [
         renderWhy(why, style),
@@ -91,8 +105,26 @@ export const whyCommand: MeshCommand = meshCommand({
         ...avoided.filter((route) => covers(route, why)).map(routeLine),
       ]),
       ...rootCauses.map((cause) => renderCause(cause, style)),
-    ].join("\n"),
+      ...(isPartial ? ["More agents wait; these have waited longest. See top --sort queue."] : []),
+    ].join("\n") ||
+    "Nothing is stuck: no worker is blocked, no turn has waited 5 s, and no agent falls behind.",
 });
+
+async function stuckAgents(mesh: Mesh): Promise<AgentWhy[]> {
+  const { workers, longTurns, stalled, lagging } = mesh.status();
+  const found = [
+    ...workers.flatMap(({ state, current }) => (state === "blocked" ? (current ?? []) : [])),
+    ...[longTurns, stalled, lagging].flatMap<{ address: string }>((each) => each?.agents ?? []),
+  ];
+  const reports = [...new Set(found.map(({ address }) => address))].map((address) =>
+    whyOf(mesh, address).catch((error: unknown) => {
+      // A child may have ended since, and a stalled sector is no agent.
+      if (codeOf(error) === "MESH_UNKNOWN_ACTOR") return [];
+      throw error;
+    }),
+  );
+  return (await Promise.all(reports)).flat();
+}
 
 async function whyOf(mesh: Mesh, address: string): Promise<AgentWhy> {
   const found = await mesh.why(address);
@@ -168,6 +200,11 @@ function healthLines(health: AgentHealth): string[] {
   ]);
 }
 
+function senderOf({ address, share }: Sender, why: Why): string {
+  const name = address === why.address ? "itself and its timers" : (address ?? "outside the mesh");
+  return `${escapeControls(name)} (${Math.round(share * 100)}%)`;
+}
+
 function renderWhy(why: AgentWhy, style: Style): string {
   const { current, waitedFor, queue, blockedBy, frozen = [] } = why;
   const freezes = frozen.map((part) => `- ${frozenLine(part)}`);
@@ -200,6 +237,8 @@ function renderWhy(why: AgentWhy, style: Style): string {
     const head = queue.head === undefined ? "" : `, next: ${escapeControls(queue.head)}`;
     lines.push(`- Queue: ${formatCount(queue.depth, "message")}${head}`);
   }
+  if (queue.senders !== undefined)
+    lines.push(`- Main senders: ${queue.senders.map((each) => senderOf(each, why)).join(", ")}`);
   if (!why.workerAnswers) {
     const by =
       blockedBy === undefined
