@@ -29,7 +29,7 @@ export const attachCommand: FrontEndCommand = frontEndCommand({
   help: "Open a REPL on a running mesh. The mesh keeps running when you leave.",
   details:
     "Reads one command per line from stdin, which may be a pipe. Each command finishes before the next starts. " +
-    "With --json, each prints one line of JSON. Alerts are printed on stderr. Exit code 1 if any command failed.",
+    "With --json, each prints one line of JSON. Alerts are printed on stderr, and at a terminal incidents too. Exit code 1 if any command failed.",
   parameters: { ...ATTACH_PARAMETERS, ...MODEL_PARAMETERS },
   examples: [
     "attach",
@@ -44,6 +44,7 @@ export const attachCommand: FrontEndCommand = frontEndCommand({
     if (role !== undefined) line.narrow("socket", role);
     const repl = new Repl({ ...frontEnd, data: directory }, line, model);
     line.followAlerts((alert) => repl.noticeAlert(alert));
+    if (repl.interactive) line.followNotices((notice) => repl.notice(notice));
     try {
       if (repl.interactive)
         say(

@@ -340,10 +340,10 @@ export class Dialogue {
     for (const call of calls) {
       const radius = await ask({ ...call, args: { ...call.args, dryRun: true } });
       this.#undoTarget = undoTargetOf(radius) ?? this.#undoTarget;
-      if (call === calls[0]) print(reason);
-      print(`  ${style.bold(writtenCommand(call.command, call.args))}`);
       // Let the command render its dry run, because some commands have their own plan format.
       const shown = call.command.render(radius, style).replaceAll("\n", "\n    ");
+      if (call === calls[0] && !shown.includes(reason)) print(reason);
+      print(`  ${style.bold(writtenCommand(call.command, call.args))}`);
       print(`    ${shown}`);
     }
     print(`${question} (yes or no)`);

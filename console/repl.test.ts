@@ -172,7 +172,7 @@ describe("a session at a terminal", () => {
     });
     const person = new Person({ cwd, terminal: true });
     const running = session(person).run();
-    person.type(`restart ${AGENT}`);
+    person.type(`restart ${AGENT} --yes`);
     await restarting;
     person.stdin.write("\u0003");
     await person.hears(/cancelled/);

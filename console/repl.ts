@@ -45,6 +45,8 @@ export interface ReplOutcome {
 const MAX_WAITING = 100;
 /** Lines that one method call may span. */
 const MAX_CALL_LINES = 20;
+/** Maximum notices that are kept during a full-screen command. */
+const MAX_HELD = 20;
 const LEAVE: readonly string[] = [".exit", "exit", "quit", ".quit"];
 
 /** One REPL session. */
@@ -68,6 +70,8 @@ export class Repl {
   #hasStoppedMesh = false;
   /** The typed command that waits for a yes. */
   #unconfirmed: string | undefined;
+  /** Set while a full-screen command runs: the newest notices, which wait for its end, and the count of all. */
+  #held: { notices: readonly string[]; count: number } | undefined;
 
   /** `model` handles sentences that the grammar does not understand. */
   constructor(frontEnd: FrontEnd, line: MeshConnection, model?: LanguageModel) {
@@ -133,11 +137,29 @@ export class Repl {
 
   /** Prints a message above the line being typed. */
   notice(sentence: string): void {
-    const typing = this.#reader !== undefined && this.#running === undefined && this.interactive;
+    const reader = this.#running === undefined && this.interactive ? this.#reader : undefined;
     const { stderr } = this.#frontEnd;
+    if (this.#held !== undefined) {
+      this.#held.notices = [...this.#held.notices.slice(1 - MAX_HELD), sentence];
+      this.#held.count++;
+      return;
+    }
+    // A long input wraps over several rows.
+    const rows = reader?.getCursorPos().rows ?? 0;
+    if (reader !== undefined) stderr.write(`${rows > 0 ? `\x1b[${rows}A` : ""}\r\x1b[J`);
     // While a command runs, the line may show its progress.
-    stderr.write(`${typing || stderr.isTTY ? "\r\x1b[K" : ""}${escapePage(sentence)}\n`);
-    if (typing) this.#reader?.prompt(true);
+    else if (stderr.isTTY) stderr.write("\r\x1b[K");
+    stderr.write(`${escapePage(sentence)}\n`);
+    // Otherwise readline would move up by those rows again, and erase the message.
+    if (reader !== undefined) Object.assign(reader, { prevRows: 0 }).prompt(true);
+  }
+
+  #releaseNotices(): void {
+    const { notices = [], count = 0 } = this.#held ?? {};
+    this.#held = undefined;
+    if (count > notices.length)
+      this.notice(`${count - notices.length} earlier notices are left out; see logs`);
+    for (const sentence of notices) this.notice(sentence);
   }
 
   async #next(): Promise<string | undefined> {
@@ -251,6 +273,7 @@ export class Repl {
       // A lost mesh is reported once, at the end of the session.
       if (!this.#line.gone.aborted) this.#tell(line, error);
     } finally {
+      this.#releaseNotices();
       this.#running = undefined;
     }
   }
@@ -275,6 +298,7 @@ export class Repl {
     // A full-screen command needs exclusive use of the terminal.
     const alone = command.needs === "mesh" && command.show !== undefined && !invocation.help;
     if (alone) this.#closeReader();
+    if (alone && this.interactive) this.#held = { notices: [], count: 0 };
     const form: Form = this.#frontEnd.json ? "named-json" : invocation.json ? "json" : "page";
     const reach = (): MeshConnection => this.#line;
     const configured: FrontEnd = { ...this.#frontEnd, json: form !== "page" };
@@ -282,11 +306,11 @@ export class Repl {
       this.#noteStop(asked);
       this.#dialogue.noted(asked, data);
     };
-    // A program that reads JSON types commands, and cannot answer questions.
-    const reason = this.#frontEnd.json
-      ? undefined
-      : (reasonToConfirm(typed, line) ?? this.#questionOf(typed));
     try {
+      // A program that reads JSON types commands, and cannot answer questions.
+      const reason = this.#frontEnd.json
+        ? undefined
+        : (reasonToConfirm(typed, line) ?? (await this.#questionOf(typed)));
       if (reason !== undefined) return await this.#confirm(asked, line, reason);
       return await perform(configured, { ...typed, form, signal, reach, onData });
     } catch (error) {
@@ -300,11 +324,12 @@ export class Repl {
     }
   }
 
-  #questionOf({ command, invocation: { args, help } }: TypedLine): string | undefined {
+  async #questionOf({
+    command,
+    invocation: { args, help },
+  }: TypedLine): Promise<string | undefined> {
     const mayAsk = this.interactive && command.needs === "mesh" && !help;
-    return mayAsk && command.changesWith(args)
-      ? command.question?.(args, this.#line.size)
-      : undefined;
+    return mayAsk && command.changesWith(args) ? command.question?.(args, this.#line) : undefined;
   }
 
   /** Parses a typed command. Returns undefined for natural language; throws UsageError if the line is neither. */

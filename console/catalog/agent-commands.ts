@@ -8,7 +8,7 @@ import {
   IMPEDANCE_CLASSES,
   type ImpedanceClass,
 } from "../../coordination/topology/impedance-class.ts";
-import { workersOf } from "../command/blast-radius.ts";
+import { type BlastRadius, workersOf } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand, type Parameter } from "../command/command.ts";
 import { isNameIn } from "../command/named-call.ts";
 import { choiceOption, countOption, flagOption, textOption } from "../command/parameters.ts";
@@ -27,6 +27,7 @@ import { escapeControls } from "../terminal/text-width.ts";
 
 const STATES = ["active", "degraded", "offline", "quarantined"] as const;
 const WHOLE_KIND = /^[^:]+:\*$/;
+const NO_SNAPSHOT = "without a snapshot hook";
 const CLASSES = IMPEDANCE_CLASSES.map((known) => known.name);
 /** `CLASS_D_GPU`, `D_GPU`, `GPU` and `D` name the same class. */
 const CLASS_OF_WORD: ReadonlyMap<string, ImpedanceClass> = new Map(
@@ -189,8 +190,8 @@ export const restartCommand: MeshCommand = meshCommand({
   help: "Restart an agent, a cluster or a sector: new state, same mailbox.",
   details:
     "Resets stored states unless --keep-state is given. `undo` restores them as long as their workers are still " +
-    "running, and those of named agents in a data directory for a day. At a terminal, a reset of named agents asks " +
-    "first. A named agent is reset by its name, which deletes its state and schedule, and `lamp:*` restarts the " +
+    "running, and those of named agents in a data directory for a day. An agent without a snapshot hook loses its state either way. " +
+    "At a terminal, a restart that deletes a state asks first. A named agent is reset by its name, which deletes its state and schedule, and `lamp:*` restarts the " +
     "active agents of a kind, which without --keep-state requires the admin role and a step-up. In a cluster or a " +
     "sector, named agents keep their states.",
   parameters: {
@@ -212,12 +213,27 @@ export const restartCommand: MeshCommand = meshCommand({
     "restart lamp:porch",
   ],
   changes: true,
-  question: ({ address, keepState, restore, yes }, { kinds = [], remoteKinds = [] }) => {
-    const kind = address.includes(":") ? kindOfName(address) : "";
-    if (keepState || yes || restore !== undefined) return undefined;
+  question: async ({ address, keepState, restore, yes }, mesh) => {
+    if (yes || restore !== undefined) return undefined;
+    if (!address.includes(":")) {
+      const plan = await mesh.call("restart", { address, ...defined({ keepState }), dryRun: true });
+      const loss = (plan as BlastRadius).notes.find((note) => note.includes(NO_SNAPSHOT));
+      if (keepState) return loss;
+      const advice = loss ?? "With --keep-state, it stays.";
+      return `This resets the state of ${escapeControls(address)}, and deletes what is stored. ${advice}`;
+    }
+    const { kinds = [], remoteKinds = [] } = mesh.size;
+    const kind = kindOfName(address);
+    if (keepState) return undefined;
     if (!kinds.includes(kind) || remoteKinds.includes(kind)) return undefined;
     const agents = WHOLE_KIND.test(address) ? `all active agents of ${kind}` : address;
     return `This deletes the state, rows, schedule and runs of ${escapeControls(agents)}. With --keep-state, they stay.`;
+  },
+  warnings: async ({ address, restore }, mesh) => {
+    const unsaved = restore === undefined ? await mesh.countUnsaved(address) : 0;
+    if (unsaved === 0) return [];
+    const agents = unsaved === undefined ? "any agent" : formatCount(unsaved, "agent");
+    return [`The state of ${agents} ${NO_SNAPSHOT} is lost permanently, even with --keep-state.`];
   },
   // Not `destroys`, which would hide the dashboard's restart button from the role operate.
   need: (args) =>
@@ -236,11 +252,30 @@ export const restartCommand: MeshCommand = meshCommand({
       ...((restoresNamed || skipChanged) && { skipChanged: skipChanged === true }),
     };
     const isRemote = isNameIn(mesh, address) && mesh.devices?.kinds.has(kindOfName(address));
-    return { address, ...(await mesh.restart(address, options)), ...(isRemote && { isRemote }) };
+    const statesLost = restore === undefined ? await mesh.countUnsaved(address) : 0;
+    const result = await mesh.restart(address, options);
+    return {
+      address,
+      ...result,
+      ...(statesLost ? { statesLost } : {}),
+      ...(isRemote && { isRemote }),
+    };
   },
   render: (result, style) => {
-    const { address, restarted, statesReset = 0, statesRestored, resetId, isRemote } = result;
-    const done = `${address}: ${style.green(`${formatCount(restarted, "agent")} restarted`)}`;
+    const {
+      address,
+      restarted,
+      statesReset = 0,
+      statesRestored,
+      statesLost,
+      resetId,
+      isRemote,
+    } = result;
+    const done = present([
+      `${address}: ${style.green(`${formatCount(restarted, "agent")} restarted`)}`,
+      statesLost !== undefined &&
+        style.yellow(`the state of ${formatCount(statesLost, "agent")} ${NO_SNAPSHOT} is lost`),
+    ]).join(", ");
     if (isRemote)
       return `${done} in the mesh only. This cannot restart a device or service itself; heal ${typedAddress(address)} runs the restart command of a service that is down`;
     if (statesRestored !== undefined)

@@ -113,7 +113,7 @@ async function runLine(
     }
     const isPerson = frontEnd.stdin.isTTY === true && !json;
     if (isPerson && command.needs === "mesh" && !help && command.changesWith(args)) {
-      const question = command.question?.(args, (await reach()).size);
+      const question = await command.question?.(args, await reach());
       if (question !== undefined && !(await isConfirmed(frontEnd, question))) return EXIT.failure;
     }
     return await run(configured, args, json ? "json" : "page");

@@ -30,7 +30,7 @@ import {
   targetOf,
 } from "./blast-radius.ts";
 import type { FrontEnd } from "./front-end.ts";
-import type { CommandStreams, MeshConnection, Size } from "./mesh-connection.ts";
+import type { CommandStreams, MeshConnection } from "./mesh-connection.ts";
 import { forNamedAgents } from "./named-arguments.ts";
 import { flagOption } from "./parameters.ts";
 import { schemaOf, type ValueType } from "./values.ts";
@@ -153,7 +153,10 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
   /** So does the command line. Both run it at once with its argument `yes`. It needs its own `dryRun`. */
   readonly needsYes?: boolean;
   /** What a person at a terminal has to confirm, as a sentence; undefined if nothing. A script is never asked. */
-  readonly question?: (args: Arguments<P>, size: Size) => string | undefined;
+  readonly question?: (
+    args: Arguments<P>,
+    mesh: Pick<MeshConnection, "size" | "call">,
+  ) => Promise<string | undefined>;
   /** The mesh stops after it; a console in another process waits for that. */
   readonly endsMesh?: (args: Record<string, unknown>) => boolean;
   /** For a read-only command that shows more than the role observe may see. */
@@ -166,7 +169,10 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
    */
   readonly touches?: (args: Arguments<P>, mesh: Mesh) => string | readonly string[] | Drawn | null;
   /** Risks that `--dry-run` and a confirmation warn of, one line each. */
-  readonly warnings?: (args: Arguments<P>, mesh: Mesh) => readonly string[];
+  readonly warnings?: (
+    args: Arguments<P>,
+    mesh: Mesh,
+  ) => readonly string[] | Promise<readonly string[]>;
   /** Looks up the record to change, for `--dry-run`. Throws the same error as the command if it does not exist. */
   readonly find?: (mesh: Mesh, args: Arguments<P>) => unknown;
   /**
@@ -289,14 +295,13 @@ export function meshCommand<const P extends Parameters, Data>(
       const args = forNamedAgents(mesh, spec.name, given);
       if (!isPlanned(args)) return spec.run(session, args);
       await spec.find?.(mesh, args);
-      if (touches !== undefined) {
-        const radius = blastRadius(mesh, spec.name, touches(args, mesh));
-        return { ...radius, notes: [...radius.notes, ...(spec.warnings?.(args, mesh) ?? [])] };
-      }
-      const target = targetOf(args);
       // Reject a target that the command itself would reject, such as a worker.
-      mesh.select(target);
-      return blastRadius(mesh, spec.name, target);
+      if (touches === undefined) mesh.select(targetOf(args));
+      const radius = blastRadius(mesh, spec.name, touches ? touches(args, mesh) : targetOf(args));
+      return {
+        ...radius,
+        notes: [...radius.notes, ...((await spec.warnings?.(args, mesh)) ?? [])],
+      };
     },
     withoutMesh: (dataDir, args, session) =>
       isPlanned(args) ? undefined : spec.withoutMesh?.(dataDir, args, session),

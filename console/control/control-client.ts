@@ -37,6 +37,8 @@ export class ControlClient implements MeshConnection {
   size!: Size;
   pid!: number;
   #sendsAlerts = false;
+  #sendsNotices = false;
+  #onNotice: ((line: string) => void) | undefined;
   #onAlert: ((alert: Alert) => void) | undefined;
 
   private constructor(socket: Socket) {
@@ -63,6 +65,12 @@ export class ControlClient implements MeshConnection {
   followAlerts(listener: (alert: Alert) => void): void {
     this.#onAlert = listener;
     if (this.#sendsAlerts) this.#send({ alerts: true });
+  }
+
+  /** Passes a line for each incident to `listener` from now on. A mesh of version 0.8.0 or earlier sends none. */
+  followNotices(listener: (line: string) => void): void {
+    this.#onNotice = listener;
+    if (this.#sendsNotices) this.#send({ notices: true });
   }
 
   get gone(): AbortSignal {
@@ -153,11 +161,14 @@ export class ControlClient implements MeshConnection {
       this.size = size;
       this.pid = pid;
       this.#sendsAlerts = response.hello.sendsAlerts === true;
+      this.#sendsNotices = response.hello.sendsNotices === true;
       const message =
         `the mesh is version ${version} and uses a different control protocol ` +
         `(${protocol}, expected ${PROTOCOL})`;
       if (protocol === PROTOCOL) this.#greeted.resolve();
       else this.#greeted.reject(new ConsoleError("CONSOLE_PROTOCOL", message));
+    } else if ("notice" in response) {
+      this.#onNotice?.(response.notice);
     } else if ("alert" in response) {
       this.#onAlert?.(response.alert);
     } else if ("error" in response) {

@@ -2,12 +2,14 @@
 
 import type { Socket } from "node:net";
 import type { ErrorDetails } from "../../api/actor/error-details.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import { packageVersion } from "../../platform/version.ts";
 import { repeat, runOnMesh } from "../command/line.ts";
 import type { CommandStreams } from "../command/mesh-connection.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";
 import { type Caller, includes, ownerOf, RefusedError } from "../operator/role.ts";
+import { followIncidents } from "../reports/incident-notices.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
 import type { ControlOptions } from "./control.ts";
@@ -41,6 +43,7 @@ export function serveConnection(
   const awaitedReplies = new Map<number, (bytes: string | undefined) => void>();
   let caller: Caller = ownerOf("socket", authorizer?.options.socketRole);
   let stopAlerts: Promise<() => void> | undefined;
+  let stopNotices: Promise<() => void> | undefined;
   const lines = new LineReader(MAX_REQUEST_BYTES, onLine, () => {
     fail(null, "CONSOLE_REQUEST", `a request is longer than ${MAX_REQUEST_BYTES} bytes`);
     socket.end();
@@ -49,7 +52,7 @@ export function serveConnection(
   socket.on("close", () => {
     lines.close();
     endAll();
-    void stopAlerts?.then((stop) => stop());
+    for (const following of [stopAlerts, stopNotices]) void following?.then((stop) => stop());
   });
   send({
     hello: {
@@ -58,6 +61,7 @@ export function serveConnection(
       pid: process.pid,
       size,
       sendsAlerts: true,
+      sendsNotices: true,
     },
   });
 
@@ -67,13 +71,16 @@ export function serveConnection(
     else if ("cancel" in request) end(request.cancel);
     else if ("as" in request) become(request);
     else if ("reply" in request) awaitedReplies.get(request.reply)?.(request.bytes);
-    else if ("alerts" in request) stopAlerts ??= followAlerts();
+    else if ("alerts" in request)
+      stopAlerts ??= follow((started) => started.on("alert", (alert) => send({ alert })));
+    else if ("notices" in request)
+      stopNotices ??= follow((started) => followIncidents(started, (notice) => send({ notice })));
     else take(request);
   }
 
-  function followAlerts(): Promise<() => void> {
+  function follow(listen: (started: Mesh) => () => void): Promise<() => void> {
     return mesh.then(
-      (started) => started.on("alert", (alert) => send({ alert })),
+      listen,
       // The client's calls report a start that has failed.
       () => () => {},
     );

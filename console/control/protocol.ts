@@ -21,6 +21,9 @@
  *   client  {"alerts":true}                              only if the greeting has "sendsAlerts":true
  *   server  {"alert":{…}}                                for each alert from then on
  *
+ *   client  {"notices":true}                             only if the greeting has "sendsNotices":true
+ *   server  {"notice":"…"}                               a line for each incident from then on, rate-limited
+ *
  * An unparsable request gets an error with a null id. A client can do nothing beyond what the commands offer.
  */
 
@@ -47,6 +50,8 @@ export interface Hello {
   readonly size: Size;
   /** Absent in version 0.6.0 and earlier. */
   readonly sendsAlerts?: true;
+  /** Absent in version 0.8.0 and earlier. */
+  readonly sendsNotices?: true;
 }
 
 /** A line from the client. */
@@ -55,7 +60,8 @@ export type Request =
   | CancelRequest
   | AsRequest
   | StreamReply
-  | { readonly alerts: true };
+  | { readonly alerts: true }
+  | { readonly notices: true };
 
 /** Runs a command, once or (with `everyMs`) until it is cancelled. */
 export interface CallRequest {
@@ -91,6 +97,7 @@ export interface AsRequest {
 export type Response =
   | { readonly hello: Hello }
   | { readonly alert: Alert }
+  | { readonly notice: string }
   | { readonly id: number; readonly data: unknown; readonly more?: boolean }
   | { readonly id: number; readonly progress: string }
   | { readonly id: number; readonly output: string }
@@ -125,6 +132,7 @@ function requestOf(document: unknown): Request | undefined {
   if ("as" in document) return asOf(document);
   if ("reply" in document) return replyOf(document);
   if (document.alerts === true && Object.keys(document).length === 1) return { alerts: true };
+  if (document.notices === true && Object.keys(document).length === 1) return { notices: true };
   const { cancel, ...fields } = document;
   if (cancel !== undefined)
     return isCount(cancel) && Object.keys(fields).length === 0 ? { cancel } : undefined;

@@ -29,6 +29,7 @@ import { keepMemberReload, type MemberReload } from "../../process/member-source
 import { keepVariables, type Variables } from "../../process/start-variables.ts";
 import { onStopRequest } from "../../process/stop-requests.ts";
 import { Repl } from "../../repl.ts";
+import { followIncidents } from "../../reports/incident-notices.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
 import { describeOutage } from "../../reports/silent-nodes.ts";
 import { type StatusDocument, statusDocument } from "../../reports/status.ts";
@@ -45,6 +46,7 @@ import { Progress } from "../../terminal/progress.ts";
 import { createStyle } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 import { AuditLog } from "../audit/audit-log.ts";
+import { captureAgentOutput } from "./agent-output.ts";
 import type { ClientPlan, ClientServer } from "./client-server.ts";
 import { firstScreen } from "./first-screen.ts";
 import { joinLines } from "./join-lines.ts";
@@ -83,7 +85,12 @@ export async function runMesh(
   /** The REPL is interactive, so leaving it stops the mesh. */
   const typed = settings.repl && frontEnd.stdin.isTTY === true;
 
+  // An interactive session logs to a file, because log lines would garble the prompt.
+  const logFile = settings.logFile ?? (typed ? join(settings.data, "mesh.log") : undefined);
+  let repl: Repl | undefined;
+
   const tell = (message: string): void => say(frontEnd, message);
+  const notice = (message: string): void => (repl ? repl.notice(message) : tell(message));
 
   function outcomeOf(exitCode: number, status: StatusDocument | undefined): StartOutcome {
     return { exitCode, status, seen: typed, ran: plan.lines.length > 0, restarts: false };
@@ -129,7 +136,7 @@ export async function runMesh(
   }
 
   async function boot(signal: AbortSignal): Promise<Mesh> {
-    const { sectors, clusters, agents, kinds, remoteKinds, logFile, data } = settings;
+    const { sectors, clusters, agents, kinds, remoteKinds } = settings;
     const [s, c, a, total] = [sectors, clusters, agents, sectors * clusters * agents].map(
       formatNumber,
     );
@@ -147,8 +154,7 @@ export async function runMesh(
     signal.addEventListener("abort", onStop, { once: true });
     const options = meshOptions(settings, {
       fresh: plan.fresh,
-      // An interactive session logs to a file, because log lines would garble the prompt.
-      logFile: logFile ?? (typed ? join(data, "mesh.log") : undefined),
+      logFile,
       from: plan.from,
       signal: abort.signal,
       onProgress: ({ ready, total: all }) =>
@@ -194,6 +200,9 @@ export async function runMesh(
     );
     const lines = present([
       restoredLine(mesh),
+      typed &&
+        settings.log !== "silent" &&
+        escapeControls(`log: ${logFile}; logs shows its newest lines`),
       plan.from && thawMessage(plan.from),
       http?.announce(),
       clients && escapeControls(clients.sentence),
@@ -210,11 +219,12 @@ export async function runMesh(
   ): Promise<StartOutcome> {
     const lineFor = (face: FrontEndName) =>
       localLine(mesh, frontEnd.commands, { authorizer, caller: ownerOf(face) });
-    const repl = settings.repl
+    repl = settings.repl
       ? new Repl({ ...frontEnd, data: settings.data }, lineFor("repl"), model)
       : undefined;
-    const forget = reportEvents(mesh, (message) => (repl ? repl.notice(message) : tell(message)));
-    const forgetAlerts = repl && mesh.on("alert", (alert) => repl.noticeAlert(alert));
+    const forget = reportEvents(mesh, notice);
+    const forgetIncidents = typed ? followIncidents(mesh, notice) : undefined;
+    const forgetAlerts = repl && mesh.on("alert", (alert) => repl?.noticeAlert(alert));
     const over = new AbortController();
     const ran = runLines(frontEnd, lineFor("run"), plan.lines, over.signal);
     const failed = await untilEnd(mesh, repl, ran, stop).catch((error: unknown) => error);
@@ -225,6 +235,7 @@ export async function runMesh(
     repl?.close();
     forget();
     forgetAlerts?.();
+    forgetIncidents?.();
     const status = statusDocument(mesh.status(), await kindsOf(mesh));
     await drainMesh(mesh);
     if (failed !== undefined) throw failed;
@@ -298,6 +309,7 @@ export async function runMesh(
   }
 
   using stops = new StopSignals(frontEnd);
+  using _ = typed ? captureAgentOutput(notice) : undefined;
   const ready = new Deferred<Mesh>();
   // Consoles that connect during the boot await this promise. Avoid an unhandled rejection if none does.
   ready.promise.catch(() => {});
