@@ -36,9 +36,8 @@ import { isOfNodes, openLocalStore } from "./agent-store.ts";
 import { writeBackup } from "./backups/backup-files.ts";
 import type { Settings } from "./config/options.ts";
 
-/** The line that the mesh logs about a move. */
+/** The warning that the mesh logs about a move. */
 export interface MoveSummary {
-  readonly level: "info" | "warn";
   readonly fields: object;
   readonly text: string;
 }
@@ -141,7 +140,7 @@ export async function prepareKeys(
   };
 }
 
-/** Describes a move. It is a warning if anything was dropped or reset. */
+/** Describes a move, and what it has dropped or reset. */
 export function summaryOf(
   { cut, move, dropped }: MovedCut,
   { backup, keys }: { readonly backup?: string | undefined; readonly keys: string | undefined },
@@ -165,7 +164,6 @@ export function summaryOf(
     ? ". Places have moved, so a numeric address such as sector-1/cluster-1/agent-1 may name another agent now"
     : "";
   return {
-    level: dropped.length > 0 || keys !== undefined ? "warn" : "info",
     fields,
     text: `the tree has changed, and its data has followed the names${places}`,
   };

@@ -25,8 +25,8 @@ export class BackedUpMesh extends ThreadedMesh {
   }
 
   /** Logs that the start has moved stored data to a changed tree. */
-  logMove({ level, fields, text }: MoveSummary): void {
-    this.log[level](fields, text);
+  logMove({ fields, text }: MoveSummary): void {
+    this.log.warn(fields, text);
   }
 
   override backup(options?: BackupOptions): Promise<BackupResult> {

@@ -23,6 +23,8 @@ import { type StoredCall, storedCalls } from "./stored-calls.ts";
 export class StoppedJournal {
   readonly progress: StoreProgress;
   #recordedCommits: number;
+  /** What was read since the last write. */
+  #recovered: RecoveredJournal | undefined;
   readonly #dataDir: string;
   readonly #files: JournalFolder;
 
@@ -88,8 +90,10 @@ export class StoppedJournal {
 
   /** Reads the journal. The payloads of its messages can be read until the next write. */
   recover(): RecoveredJournal {
+    if (this.#recovered !== undefined) return this.#recovered;
     const recovered = recoverJournal(this.#files, true);
     new ExtentFile(this.#dataDir).check(recovered.read, recovered.mesh?.id);
+    this.#recovered = recovered;
     return recovered;
   }
 
@@ -101,6 +105,7 @@ export class StoppedJournal {
   ): void {
     const { mesh: stored, read, live, shapes, epoch } = this.recover();
     if (stored === undefined) return;
+    this.#recovered = undefined;
     const mesh = { ...stored, ...change };
     if (read.headerless !== undefined) this.#files.remove(read.headerless);
     const extent = new ExtentFile(this.#dataDir);

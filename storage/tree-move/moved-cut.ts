@@ -217,8 +217,11 @@ function withOrigin(
 function droppedOf(cut: Cut, from: Topology, isGone: (row: number) => boolean): string[] {
   const countOf = <Entry>(entries: readonly Entry[], test: (entry: Entry) => boolean): number =>
     entries.reduce((sum, entry) => sum + Number(test(entry)), 0);
+  const isVacant = (row: number): boolean =>
+    row < from.agents && !isNamedRow(from, row) && roleAt(from.tree, row) === undefined;
   const counts = {
     "states of removed agents": countOf(cut.snapshots, ({ agent }) => isGone(agent)),
+    "states in vacant places": countOf(cut.snapshots, ({ agent }) => isVacant(agent)),
     "messages to removed agents": countOf(cut.messages, ({ target }) => isGone(target)),
     "dead letters of removed agents": countOf(cut.deadLetters ?? [], ({ target }) =>
       isGone(target),

@@ -142,6 +142,23 @@ test("mesh.yaml takes a tree, and commands take and show its names", async () =>
   expect(out).toMatch(/WARN .*line-3\/meter-1: restart/);
 });
 
+test("mesh.yaml takes treeChanges", async () => {
+  const cwd = temporaryDirectory();
+  const agent = agentModule("tree").pathname;
+  const run = (group, more) => {
+    const lines = [`agent: ${agent}`, `tree: { ${group}: { agents: { meter: 1 } } }`, ...more];
+    writeFileSync(join(cwd, "mesh.yaml"), lines.join("\r\n"));
+    const input = `ask ${group}/meter '{"add": 7}'\n`;
+    return new Program(cwd, ["start", "--config", "mesh.yaml", "--no-http"], input).ended;
+  };
+  await run("line", []);
+  expect(JSON.stringify(await run("row", ["tree-changes: { removed: line }"]))).toMatch(
+    /treeChanges.removed.*mesh.yaml:3/,
+  );
+  const { out } = await run("row", ["treeChanges:", "  renamed:", "    line: row"]);
+  expect(out).toContain('"sum": 14');
+});
+
 test("a stop waits for the tasks of later, also for those that are delegated while it drains", async () => {
   const mesh = await start();
   const events = [];

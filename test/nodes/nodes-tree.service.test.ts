@@ -5,6 +5,7 @@ import { readCut } from "../../dist/index.js";
 import { agentModule, call, createMesh, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { NatsServer } from "../support/nats-server.ts";
+import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
@@ -85,3 +86,41 @@ test("several nodes change their tree through a backup, and a later node gets th
   const again = await start("a", grown, dataDir);
   expect(await call(again, ref, {})).toMatchObject(expected);
 }, 180_000);
+
+testWith("postgresql")(
+  "another maxActive on a node keeps the refs, and another tree is refused",
+  async () => {
+    const server = await PostgresServer.start({ durable: false });
+    onTestFinished(() => server.stop());
+    const dataDir = temporaryDirectory();
+    const start = async (maxActive, agents = { crunch: 2 }) => {
+      const mesh = await createMesh({
+        ...{ agent: agentModule("tree"), kinds: agentModule("ledger"), workers: 1, log: "silent" },
+        ...{
+          tree: { line: { clusters: 3, agents } },
+          maxActive,
+          dataDir,
+          nodes: { leaseMs: 3000 },
+        },
+        store: { url: server.url(), password: OWNER_PASSWORD },
+      });
+      onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
+      return mesh;
+    };
+    const first = await start(30);
+    const ref = first.ref("line-3/crunch-2");
+    await first.get("tenant", "ada").add(1);
+    await first.stop();
+    await expect(start(30, { crunch: 3 })).rejects.toThrow("Take a backup with the earlier tree");
+    for (const maxActive of [300, 300, 600]) {
+      const mesh = await start(maxActive);
+      expect(mesh.topology.named).toBeGreaterThan(maxActive);
+      expect([mesh.address(ref), await mesh.get("tenant", "ada").add(0)]).toEqual([
+        "line-3/crunch-2",
+        1,
+      ]);
+      await mesh.stop();
+    }
+  },
+  180_000,
+);

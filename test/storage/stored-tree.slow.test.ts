@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { readCut } from "../../storage/freeze/cut-file.ts";
+import { commandLine } from "../support/embedded.ts";
 import { copyOfData, fixturePath } from "../support/fixtures.ts";
 import { agentModule, call, createMesh } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
@@ -27,7 +28,7 @@ test.each([
   ["reordered roles", { line: { ...line, agents: { crunch: 1, meter: 2 } }, office }],
   ["a larger largest cluster", { line, office: { agents: { ...office.agents, crunch: 9 } } }],
   ["more clusters", { line: { ...line, clusters: 4 }, office }],
-  ["without a group that stores nothing", { line }],
+  ["no group that stores nothing", { line }],
 ])("the journal opens with %s", async (_, tree) => {
   await using mesh = await start(tree, { dataDir: copyOfData("tree"), workers: 2 });
   expect([await sumOf(mesh, "line-2/meter-2"), await sumOf(mesh, "line-3/meter-1")]).toEqual([
@@ -68,4 +69,34 @@ test("the frozen file opens with its named child", async () => {
   expect(await sumOf(mesh, "line-2/meter-2")).toBe(7);
   const child = mesh.agents({ children: true }).find(({ agentId }) => agentId.endsWith("/boiler"));
   expect(await call(mesh, child.agentId, {})).toMatchObject({ name: "boiler", sum: 3 });
+});
+
+const moved = {
+  lobby: { agents: { door: 2 } },
+  line: { clusters: 4, agents: { siren: 1, gauge: 3 } },
+};
+const expected = JSON.parse(readFileSync(fixturePath("moved-tree/expected.json"), "utf8"));
+
+test.each([
+  ["directory", "its tree", moved],
+  [
+    "directory",
+    "another tree",
+    { line: { clusters: 5, agents: { gauge: 4, door: 1, siren: 1 } }, lobby: moved.lobby },
+  ],
+  ["backup", "its tree", moved],
+  ["backup", "another tree", { line: moved.line, lobby: { agents: { door: 7 } } }],
+])("a moved %s opens with %s", async (source, _, tree) => {
+  const dataDir = source === "backup" ? temporaryDirectory() : copyOfData("moved-tree");
+  if (source === "backup") {
+    const restored = await commandLine(
+      dataDir,
+      `restore ${join(copyOfData("moved-tree"), "backups")} --latest`,
+    );
+    expect(restored.code).toBe(0);
+  }
+  await using mesh = await start(tree, { agent: agentModule("ledger"), dataDir });
+  for (const { ref, ...state } of expected.agents)
+    expect(await call(mesh, ref, {})).toMatchObject({ ...state, ref, self: ref });
+  await expect(mesh.ask(expected.removedRef, {})).rejects.toThrow("still in the tree");
 });
