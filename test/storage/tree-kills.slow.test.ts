@@ -7,7 +7,7 @@ import { sizeOf } from "../support/release-check.ts";
 
 const ROUNDS = sizeOf({ usual: 8, release: 40 });
 /** About as many writes as the main thread makes for a move. */
-const WRITES = 24;
+const WRITES = 34;
 
 test("states, refs and waiting messages follow their names, and each payment is made once", async () => {
   const random = randomOf(printedSeed());
