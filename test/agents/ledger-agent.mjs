@@ -1,72 +1,69 @@
-// Roles that all keep a total and some refs, for trees that change between starts.
-import { defineAgent, defineKind, ready, UnknownActorError } from "../../dist/index.js";
+// Agents that record every message in a state that survives the death of their worker.
+//
+//   { from, id }          a counted message: `id` counts from 0 for each pair of sender and target
+//   { do: "drive", … }    a driver: sends counted messages to its targets; with `on`, until told to halt
+import { defineAgent, ready } from "../../dist/index.js";
 
-let round;
-
-export function configure(options) {
-  round = options?.round;
+/** Records a counted message, and any reordering, gap or duplicate. */
+function note(books, from, id) {
+  const next = books.next[from] ?? 0;
+  if (id < next) books.twice++;
+  else if (id > next) books.gaps++;
+  books.next[from] = Math.max(next, id + 1);
+  books.total++;
 }
 
-const account = () =>
-  defineAgent({
-    durable: true,
-    init: (ctx) => ({ total: 0, self: ctx.self, origins: [], ended: [] }),
-    async receive(state, { add = 0, pay, holdIn, relay, find, watch, stop }, ctx) {
-      if (relay !== undefined) return ctx.ask(relay, {});
-      if (find !== undefined) return ready([ctx.find(find), ctx.ref(ctx.name)]);
-      if (watch !== undefined) ctx.watch(watch);
-      if (stop) ctx.stop();
-      if (pay !== undefined) await payOnce(ctx, pay);
-      if (holdIn !== undefined) {
-        const { originId } = ctx.envelope;
-        if (holdIn === round) {
-          report(originId);
-          await ctx.timers.sleep(600_000);
-        }
-        state.origins.push(originId);
-      }
-      state.total += add;
-      return ready({ ...state, name: ctx.name, ref: ctx.self, sender: ctx.envelope.sender });
-    },
-    signal: (state, { actor }) => void state.ended.push(actor),
-    snapshot: (state) => state,
-    restore: (state) => state,
-  });
-
-/** An event would leave only when its turn ends. */
-function report(value) {
-  const channel = new BroadcastChannel("holding");
-  channel.postMessage(value);
-  channel.close();
-}
-
-async function payOnce(ctx, { to, message }) {
-  try {
-    await ctx.tell(to, message, { durable: true });
-  } catch (error) {
-    if (!(error instanceof UnknownActorError)) throw error;
+function drive(books, message, ctx) {
+  if (books.halted) return;
+  books.drives++;
+  for (const target of message.targets) {
+    for (let i = 0; i < message.each; i++) {
+      const id = books.sent[target] ?? 0;
+      if (ctx.tell(target, { from: ctx.self, id }).status !== "accepted") books.held++;
+      books.sent[target] = id + 1;
+    }
   }
+  if (message.on) ctx.tell(ctx.self, message);
 }
 
-export const [meter, gauge, pump, valve, door, siren] = Array.from({ length: 6 }, account);
-
-export const tenant = defineKind({
-  state: () => ({ total: 0, runs: 0 }),
-  actions: {
-    add: (ctx, amount) => (ctx.state.total += amount),
-    ask: async (ctx, ref) => (await ctx.ask(ref, {})).value,
-    tell: (ctx, target, message) => ctx.tell(target, message),
-    forward: (ctx, key) => ctx.get(tenant, key, { oneWay: true }).hold(round),
-    async hold(ctx, holdIn) {
-      const drawn = await ctx.step("draw", () => round);
-      await ctx.step("wait", () => {
-        if (holdIn !== round) return;
-        report(ctx.key);
-        return new Promise(() => {});
-      });
-      ctx.state.runs++;
-      ctx.state.total += drawn;
-    },
-    read: (ctx) => ctx.state,
+export default defineAgent({
+  init: () => ({
+    next: {},
+    twice: 0,
+    gaps: 0,
+    total: 0,
+    sent: {},
+    drives: 0,
+    held: 0,
+    halted: false,
+    operations: {},
+  }),
+  snapshot: (books) => books,
+  restore: (books) => books,
+  receive(books, message, ctx) {
+    if (message.id !== undefined) {
+      // Every second agent is slow, so it may die mid-turn.
+      if (ctx.self % 2 === 0) return note(books, message.from, message.id);
+      return ctx.timers.sleep(0).then(() => note(books, message.from, message.id));
+    }
+    switch (message.do) {
+      case "drive":
+        return drive(books, message, ctx);
+      case "halt":
+        books.halted = true;
+        return ready(books.sent);
+      case "books":
+        return ready(books);
+      case "operation":
+        if (message.slow && ctx.self % 3 === 0) {
+          return ctx.timers.sleep(ctx.self % 20).then(() => {
+            books.operations[message.number] = (books.operations[message.number] ?? 0) + 1;
+          });
+        }
+        books.operations[message.number] = (books.operations[message.number] ?? 0) + 1;
+        return ready();
+      default:
+        throw new Error(`unknown message ${JSON.stringify(message)}`);
+    }
   },
 });

@@ -57,7 +57,7 @@ test("several nodes change their tree through a backup, and a later node gets th
       leaseMs: 3000,
       secret: "what the nodes of this test share",
     };
-    const options = { agent: agentModule("ledger"), workers: 1, log: "silent", dataDir, ...more };
+    const options = { agent: agentModule("moving"), workers: 1, log: "silent", dataDir, ...more };
     const mesh = await createMesh({ ...options, tree: ownTree, nodes });
     onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
     return mesh;
@@ -95,7 +95,7 @@ testWith("postgresql")(
     const dataDir = temporaryDirectory();
     const start = async (maxActive, agents = { crunch: 2 }) => {
       const mesh = await createMesh({
-        ...{ agent: agentModule("tree"), kinds: agentModule("ledger"), workers: 1, log: "silent" },
+        ...{ agent: agentModule("tree"), kinds: agentModule("moving"), workers: 1, log: "silent" },
         ...{
           tree: { line: { clusters: 3, agents } },
           maxActive,

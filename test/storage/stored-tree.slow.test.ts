@@ -75,7 +75,7 @@ const moved = {
   lobby: { agents: { door: 2 } },
   line: { clusters: 4, agents: { siren: 1, gauge: 3 } },
 };
-const expected = JSON.parse(readFileSync(fixturePath("moved-tree/expected.json"), "utf8"));
+const expected = JSON.parse(readFileSync(fixturePath("moved-tree/agents.json"), "utf8"));
 
 test.each([
   ["directory", "its tree", moved],
@@ -95,7 +95,7 @@ test.each([
     );
     expect(restored.code).toBe(0);
   }
-  await using mesh = await start(tree, { agent: agentModule("ledger"), dataDir });
+  await using mesh = await start(tree, { agent: agentModule("moving"), dataDir });
   for (const { ref, ...state } of expected.agents)
     expect(await call(mesh, ref, {})).toMatchObject({ ...state, ref, self: ref });
   await expect(mesh.ask(expected.removedRef, {})).rejects.toThrow("still in the tree");

@@ -9,7 +9,7 @@ import { commandLine } from "../support/embedded.ts";
 import { agentModule, call, createMesh, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 
-const agent = agentModule("ledger");
+const agent = agentModule("moving");
 const first = { line: { clusters: 3, agents: { meter: 2, siren: 1 } } };
 const grown = {
   lobby: { agents: { door: 2 } },

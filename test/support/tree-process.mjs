@@ -1,4 +1,4 @@
-// node tree-process.mjs JSON: starts a mesh of `ledger-agent.mjs`, prints what its agents have, gives them work, and is
+// node tree-process.mjs JSON: starts a mesh of `moving-agent.mjs`, prints what its agents have, gives them work, and is
 // killed. With `killAt`, it is killed instead at that write of the main thread, which is where a tree is moved.
 import { once } from "node:events";
 import fs from "node:fs";
@@ -35,7 +35,7 @@ if (killAt !== undefined) {
 }
 
 const { createMesh } = await import("../../dist/index.js");
-const module = new URL("../agents/ledger-agent.mjs", import.meta.url);
+const module = new URL("../agents/moving-agent.mjs", import.meta.url);
 const { hasKinds, ...given } = options;
 const mesh = await createMesh({
   ...(given.tree && { agent: module }),
