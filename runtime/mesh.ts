@@ -1,4 +1,3 @@
-import { availableParallelism } from "node:os";
 import { resolve } from "../actors/cell/resolve.ts";
 import { countFreeNamedRows } from "../actors/inspection/agent-counts.ts";
 import { withOpenCircuits } from "../actors/inspection/open-circuits.ts";
@@ -20,6 +19,7 @@ import type { LocalDevices } from "../network/devices/hub/hub.ts";
 import type * as MultiNode from "../network/nodes/node-layer.ts";
 import { systemClock, WallStepDetector } from "../platform/clock.ts";
 import { coreWaitMs } from "../platform/core-waits.ts";
+import { usableCores } from "../platform/cpu-quota.ts";
 import { createLog, droppedLinesCounter } from "../platform/logging/log.ts";
 import { RecentLog, recentLogMemory } from "../platform/logging/recent-log.ts";
 import { openTelemetry } from "../platform/logging/telemetry.ts";
@@ -138,7 +138,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     const memory = modules.map(({ shared }) => shared);
     this.#plan = {
       ...planMesh(settings, options, { capabilities, memory }, journal?.plan, trust?.plan),
-      cores: availableParallelism(),
+      cores: usableCores(),
     };
     const shared = { dropped: this.#droppedLines, recent: this.#recentLog };
     const { log: level, logBodies: bodies } = settings;

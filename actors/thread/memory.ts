@@ -91,7 +91,7 @@ export interface MeshPlan {
   readonly topology: TopologyOptions;
   /** Threads, main included. */
   readonly threads: number;
-  /** The cores that they share. Absent in virtual time. */
+  /** The cores that they share; a CPU quota can make it a fraction. Absent in virtual time. */
   readonly cores?: number;
   readonly lanes: LaneSizes;
   readonly bounds: MailboxBounds;
