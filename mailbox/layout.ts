@@ -128,6 +128,8 @@ export const CONTROL_ARRIVAL_F64 = 83;
 export const CONTROL_START_MS_F64 = 84;
 /** Float64 index, on the main thread: the time that other processes add to the workers' work, as a multiple of it. */
 export const CONTROL_CONTENTION_F64 = 85;
+/** Float64 index, on the main thread: the workers' slowdown that a missed operation has shown; 0 without one. */
+export const CONTROL_SEEN_SLOWDOWN_F64 = 86;
 /** Float64 indices, on the main thread: start and end of the last debugger pause, ms of the mesh clock. */
 export const CONTROL_DEBUG_FROM_F64 = 88;
 export const CONTROL_DEBUG_UNTIL_F64 = 89;

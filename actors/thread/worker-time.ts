@@ -1,6 +1,10 @@
 /** How long this node's workers need for an operation (`coordination/planning/worker-speed.ts`), from shared memory. */
 import { firstWorkMs } from "../../coordination/planning/worker-speed.ts";
-import { CONTROL_CONTENTION_F64, CONTROL_START_MS_F64 } from "../../mailbox/layout.ts";
+import {
+  CONTROL_CONTENTION_F64,
+  CONTROL_SEEN_SLOWDOWN_F64,
+  CONTROL_START_MS_F64,
+} from "../../mailbox/layout.ts";
 import type { MeshPlan, ThreadView } from "./memory.ts";
 
 type Controls = Pick<ThreadView, "threadDoubles">;
@@ -12,7 +16,12 @@ export function contentionOf({ threadDoubles }: Controls): number {
 }
 
 /** The time in which a worker gets a ms of processor time, ms. It shares the cores with workers and other processes. */
-export function slowdownOf({ threads, cores = threads }: Machine, view: Controls): number {
+export function slowdownOf(machine: Machine, view: Controls): number {
+  return Math.max(knownSlowdownOf(machine, view), view.threadDoubles[0][CONTROL_SEEN_SLOWDOWN_F64]);
+}
+
+/** {@link slowdownOf} as far as the system reports its causes. */
+export function knownSlowdownOf({ threads, cores = threads }: Machine, view: Controls): number {
   return Math.max(1, (threads - 1) / cores) * (1 + contentionOf(view));
 }
 

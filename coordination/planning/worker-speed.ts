@@ -3,8 +3,17 @@
  * record its answer. That number gives the work before T, the rate of sends, and a wave's time to confirm.
  */
 
-/** The work is planned to take this many times as long as it was measured to. */
+/** The work is planned to take at least this many times as long as it was measured to. */
 export const WORK_MARGIN = 1.35;
+/** An agent that holds loses nothing by an early message, so its send gets this many times its work, if T leaves that time. */
+export const HOLD_MARGIN = 4;
+/** A chosen T leaves time for {@link HOLD_MARGIN} as far as it stays this close to the call, ms. */
+const MAX_SPARE_WAIT_MS = 500;
+
+/** The time that a chosen T allows for `workMs` of work before agents hold, if they need `leadMs` besides, ms. */
+export function timeForHeldWorkMs(workMs: number, leadMs: number): number {
+  return Math.max(WORK_MARGIN * workMs, Math.min(HOLD_MARGIN * workMs, MAX_SPARE_WAIT_MS - leadMs));
+}
 
 /** The share of the way down to a lower measurement that an estimate goes in one operation. */
 const FALL = 0.6;

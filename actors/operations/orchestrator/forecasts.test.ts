@@ -1,5 +1,5 @@
 import { assert, describe, test } from "vitest";
-import { WORK_MARGIN } from "../../../coordination/planning/worker-speed.ts";
+import { HOLD_MARGIN, WORK_MARGIN } from "../../../coordination/planning/worker-speed.ts";
 import { FLAG_PROCESSING_MEASURED } from "../../../coordination/registry/registry.ts";
 import { CONTROL_CONTENTION_F64, CONTROL_START_MS_F64 } from "../../../mailbox/layout.ts";
 import { planThreads } from "../../../test/support/two-threads.ts";
@@ -77,14 +77,22 @@ describe("the earliest T of 19,200 agents on two workers", () => {
   test("allows for the slowest worker's measured time, with the margin", () => {
     const { view, workMs, question } = fleet();
     view.workMs.fill(0.01);
-    assert.closeTo(workMs(), WORK_MARGIN * 96, 3);
+    assert.closeTo(workMs(), HOLD_MARGIN * 96, 3);
+    assert.closeTo(workMs({ hold: false }), WORK_MARGIN * 96, 3);
     view.workMs.fill(0.1, 9600);
     assert.closeTo(workMs(), WORK_MARGIN * 960, 3);
-    assert.closeTo(workMs({ agents: question.agents.subarray(0, 100) }), WORK_MARGIN, 0.1);
+    assert.closeTo(workMs({ agents: question.agents.subarray(0, 100) }), HOLD_MARGIN, 0.2);
+  });
+
+  test("leaves agents that hold their wider margin only within 500 ms", () => {
+    const { view, earliestMs } = fleet();
+    view.workMs.fill(0.02);
+    assert.closeTo(earliestMs(), 500, 1);
   });
 
   test("is later if the workers share a core, or other processes take it", () => {
     const [own, shared] = [fleet(2), fleet(1)];
+    for (const { view } of [own, shared]) view.workMs.fill(0.1);
     assert.closeTo(shared.workMs(), 2 * own.workMs(), 3);
     own.view.threadDoubles[0][CONTROL_CONTENTION_F64] = 1;
     assert.closeTo(own.workMs(), shared.workMs(), 12);
@@ -94,7 +102,7 @@ describe("the earliest T of 19,200 agents on two workers", () => {
     const { view, workMs } = fleet();
     const [fastMs, slowMs] = [100, 500].map((startMs) => {
       view.threadDoubles[1][CONTROL_START_MS_F64] = startMs;
-      return workMs();
+      return workMs({ hold: false });
     });
     assert.closeTo(slowMs / fastMs, 5, 0.1);
   });

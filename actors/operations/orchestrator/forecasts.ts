@@ -12,7 +12,7 @@ import {
   expectedReady,
   quorumProbability,
 } from "../../../coordination/planning/schedule.ts";
-import { WORK_MARGIN } from "../../../coordination/planning/worker-speed.ts";
+import { timeForHeldWorkMs, WORK_MARGIN } from "../../../coordination/planning/worker-speed.ts";
 import { probabilityAt } from "../../../coordination/prediction/margin-curve.ts";
 import type { Load, Predictor } from "../../../coordination/prediction/prediction.ts";
 import { PRESENT, UNCONFIRMED } from "../../../coordination/registry/presence.ts";
@@ -349,8 +349,9 @@ export class Forecasts {
     // that skips as many agents as it allows would leave no room for one that is late.
     const share = isOfSelected ? 1 : Math.max(quorum, 1 / counted.length);
     const readyMs = earliestArrivalMs(nowMs, counted, share) + sendMs;
+    const bareMs = workerTimeMs(this.#plan, this.#view, agents);
     const workMs =
-      WORK_MARGIN * workerTimeMs(this.#plan, this.#view, agents) +
+      (question.hold === true ? timeForHeldWorkMs(bareMs, readyMs - nowMs) : WORK_MARGIN * bareMs) +
       WAKE_MS * contentionOf(this.#view);
     const disk = question.isStored === true ? diskTimesOf(this.#plan) : undefined;
     const storedMs = nowMs + SYNCS_TO_STORE * (disk?.syncMs(nowMs) ?? 0);

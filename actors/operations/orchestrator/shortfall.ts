@@ -1,4 +1,5 @@
 /** Says what was too slow in an operation that missed its quorum, and how much time it needs. */
+
 import type { GatherResult } from "../../../api/mesh/operation-api.ts";
 import type { QuorumDecision, QuorumOf } from "../../../coordination/planning/quorum.ts";
 import { MARK_READY, markIn } from "../../../coordination/registry/operation-mark.ts";
@@ -9,6 +10,7 @@ import { diskTimesOf } from "../../thread/disk-times.ts";
 import { stalledMs } from "../../thread/stalls.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import type { Gather } from "./gather.ts";
+import { learnFromMiss } from "./seen-slowdown.ts";
 
 /** A worker that had a backlog for this share of the time in which agents were overdue has held them up. */
 const STALLED_SHARE = 0.8;
@@ -24,6 +26,7 @@ const CAUSES = {
 /** The operation whose result is explained. */
 interface Judged {
   readonly gather: Gather;
+  readonly agents: Int32Array;
   readonly quorumOf: QuorumOf | undefined;
   /** The whole mesh was frozen while its agents were due. */
   readonly wasFrozen: boolean;
@@ -35,7 +38,7 @@ interface Judged {
  */
 export function withShortfall(
   result: GatherResult,
-  { gather, quorumOf, wasFrozen }: Judged,
+  { gather, agents, quorumOf, wasFrozen }: Judged,
   thread: ThreadContext,
   forecastMs: () => number,
 ): QuorumDecision {
@@ -65,6 +68,8 @@ export function withShortfall(
   const doneShare = 1 - silent / addressed;
   const diskMs = doneShare < MIN_DONE_SHARE ? Number.NaN : hadMs / doneShare;
   const isGuess = cause === "workers" && doneShare < MIN_DONE_SHARE;
+  if (cause === "workers")
+    learnFromMiss(thread, gather, agents, Math.max(MIN_DONE_SHARE, doneShare));
   const needMs = cause === "disk" ? diskMs : forecastMs();
   // An agent or a worker that never answered has not shown how long it needs.
   const isKnown =
