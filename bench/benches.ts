@@ -31,6 +31,7 @@ import { firstCascade, firstCascadeBusy } from "./operations/first-cascade.ts";
 import { operations } from "./operations/operations.ts";
 import { punctuality } from "./operations/punctuality.ts";
 import { release } from "./operations/release.ts";
+import { workingDay } from "./operations/working-day.ts";
 import { STORED_ACTORS } from "./stored-actors/index.ts";
 import { WORKLOADS } from "./workloads/index.ts";
 
@@ -49,6 +50,7 @@ export const BENCHES: readonly Bench[] = [
   linkTell,
   trust,
   values,
+  workingDay,
   tellingActAtT,
   computingActAtT,
   fixedActAtT,

@@ -6,8 +6,8 @@ cd "$(dirname "$0")/.."
 status=0
 bench() { npm run --silent bench -- --runs 3 "$@"; }
 
-bench act-at-t-tells act-at-t-computes workload.heartbeats --without nact --without "bare loop" "$@" || status=1
-taskset -c 0 npm run --silent bench -- act-at-t-tells --runs 3 --without Erlang "$@" || status=1
+bench working-day act-at-t-computes workload.heartbeats --without nact --without "bare loop" "$@" || status=1
+taskset -c 0 npm run --silent bench -- working-day --runs 3 "$@" || status=1
 bench timer-heartbeats "$@" || status=1
 
 # Separate from the others, because PostgreSQL cannot start in the peers' user namespace.

@@ -1,0 +1,95 @@
+%% The bench working-day, which operations/working-day.ts describes. Compiled and run by peer-erlang.ts:
+%%   erl -noshell -pa DIRECTORY -run erlang_day main day LINES GAP_MS SETTLE_MS
+%% Prints one line a metric, `NAME VALUE`.
+-module(erlang_day).
+-export([main/1]).
+
+-define(VALVES, 29).
+-define(BEAT_MS, 5000).
+-define(READINGS_MS, 500).
+-define(READINGS, 5).
+-define(SECOND_PHASE_MS, 150).
+-define(QUIET_MS, 500).
+-define(TOLERANCE_MS, 50).
+-define(NEIGHBOURS, 3).
+-define(COMPUTING, "console.log(); for (const end = Date.now() + 20_000; Date.now() < end; );").
+
+main(["day" | Sizes]) ->
+    [Lines, GapMs, SettleMs] = [list_to_integer(Size) || Size <- Sizes],
+    {Gateways, OfLines} = lists:unzip([line() || _ <- lists:seq(1, Lines)]),
+    Valves = lists:append(OfLines),
+    After = fun(Ms, Neighbours) -> timer:sleep(Ms), cascade(Gateways, Valves, Neighbours) end,
+    First = After(SettleMs, 0),
+    Warm = lists:last([After(GapMs, 0) || _ <- lists:seq(1, 5)]),
+    [erlang:garbage_collect(Process) || Process <- processes()],
+    Paused = After(SettleMs, 0),
+    After(GapMs, 0),
+    Busy = After(GapMs, ?NEIGHBOURS),
+    [io:format("~s.~s ~.3f~n", [Round, Name, Value * 1.0])
+     || {Round, Metrics} <- [{first, First}, {warm, Warm}, {paused, Paused}, {busy, Busy}], {Name, Value} <- Metrics],
+    halt(0).
+
+cascade(Gateways, Valves, NeighbourCount) ->
+    Neighbours = start_neighbours(NeighbourCount),
+    CalledMs = erlang:monotonic_time(millisecond),
+    [Valve ! {prepare, self()} || Valve <- Valves],
+    [receive ready -> ok end || _ <- Valves],
+    T = erlang:monotonic_time(millisecond) + ?SECOND_PHASE_MS,
+    [Valve ! {at, T} || Valve <- Valves],
+    timer:sleep(max(0, T - erlang:monotonic_time(millisecond)) + ?QUIET_MS),
+    LateMs = lists:sort(reports(Valves)),
+    ArrivedMs = lists:max(reports(Gateways)),
+    [os:cmd("kill " ++ integer_to_list(Pid)) || Pid <- Neighbours],
+    Count = length(Valves),
+    [{acted, 100 * length(LateMs) / Count},
+     {median, lists:nth((Count + 1) div 2, LateMs)},
+     {within50, 100 * length([Ms || Ms <- LateMs, Ms =< ?TOLERANCE_MS]) / Count},
+     {wait, T - CalledMs},
+     {arrived, ArrivedMs}].
+
+reports(Agents) ->
+    [Agent ! {report, self()} || Agent <- Agents],
+    [receive {late, Ms} -> Ms end || _ <- Agents].
+
+%% Returns their process ids when they have all begun to compute.
+start_neighbours(Count) ->
+    Ports = [open_port({spawn_executable, os:find_executable("node")}, [{args, ["-e", ?COMPUTING]}])
+             || _ <- lists:seq(1, Count)],
+    [receive {Port, {data, _}} -> element(2, erlang:port_info(Port, os_pid)) end || Port <- Ports].
+
+line() ->
+    Gateway = spawn(fun() -> receive {valves, All} -> start(?READINGS_MS), gateway(All, 0, #{}, 0) end end),
+    Valves = [spawn(fun() -> start(?BEAT_MS), valve(Gateway, 0.5, none) end) || _ <- lists:seq(1, ?VALVES)],
+    Gateway ! {valves, list_to_tuple(Valves)},
+    {Gateway, Valves}.
+
+start(PeriodMs) ->
+    due_at(erlang:monotonic_time(millisecond) + rand:uniform(PeriodMs)).
+
+due_at(DueMs) ->
+    erlang:send_after(DueMs, self(), {due, DueMs}, [{abs, true}]).
+
+since(T) ->
+    erlang:monotonic_time(microsecond) / 1000 - T.
+
+gateway(Valves, Sent, Pressures, LateMs) ->
+    receive
+        {beat, From, Bar} -> gateway(Valves, Sent, Pressures#{From => Bar}, LateMs);
+        {due, DueMs} ->
+            due_at(DueMs + ?READINGS_MS),
+            [element((Sent + I) rem ?VALVES + 1, Valves) ! {reading, rand:uniform()} || I <- lists:seq(1, ?READINGS)],
+            gateway(Valves, Sent + ?READINGS, Pressures, LateMs);
+        {opened, T} -> gateway(Valves, Sent, Pressures, since(T));
+        {report, To} -> To ! {late, LateMs}, gateway(Valves, Sent, Pressures, LateMs)
+    end.
+
+%% A valve reports only once it has acted.
+valve(Gateway, Bar, LateMs) ->
+    receive
+        {reading, Next} -> valve(Gateway, Next, LateMs);
+        {due, DueMs} -> due_at(DueMs + ?BEAT_MS), Gateway ! {beat, self(), Bar}, valve(Gateway, Bar, LateMs);
+        {prepare, From} -> From ! ready, valve(Gateway, Bar, none);
+        {at, T} -> erlang:send_after(T, self(), {act, T}, [{abs, true}]), valve(Gateway, Bar, LateMs);
+        {act, T} -> Ms = since(T), Gateway ! {opened, T}, valve(Gateway, Bar, Ms);
+        {report, To} when LateMs =/= none -> To ! {late, LateMs}, valve(Gateway, Bar, LateMs)
+    end.
