@@ -6,6 +6,7 @@ import {
   type PresenceCode,
   UNCONFIRMED,
 } from "../../coordination/registry/presence.ts";
+import type { HiddenClasses } from "../thread/hidden-classes.ts";
 import type { RemoteSystems } from "../thread/remote-systems.ts";
 
 const CODES: ReadonlyMap<Presence, PresenceCode> = new Map<Presence, PresenceCode>([
@@ -37,6 +38,7 @@ interface Cell {
   readonly alive: boolean;
   readonly slot: number;
   readonly clock: Clock;
+  readonly host: { readonly thread: { readonly hiddenClasses: HiddenClasses } };
   readonly more: {
     actedMs: number | undefined;
     readyMs: number | undefined;
@@ -87,9 +89,9 @@ export class CellRemote implements RemoteSystem {
   }
 
   setQueued(isQueued: boolean): void {
-    const { alive, slot, more, clock } = this.#cell;
+    const { alive, slot, more, clock, host } = this.#cell;
     if (!alive || slot === 0) return;
-    more.queue ??= new QueueTime();
+    more.queue ??= host.thread.hiddenClasses.keep("queue time", new QueueTime());
     more.queue.setQueued(isQueued, clock.nowMs());
   }
 

@@ -4,6 +4,7 @@ import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_PARKED, CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { BLANK } from "../thread/hidden-classes.ts";
 import { NO_TIMER, type TimerId, type TimerTarget } from "../thread/timer-wheel.ts";
 import type { AgentCell } from "./cell.ts";
 
@@ -93,6 +94,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
 
   constructor(cell: AgentCell) {
     this.cell = cell;
+    cell.host.thread.hiddenClasses.keep("sleep", new Sleep(BLANK, BLANK));
   }
 
   // A message is copied and validated now: when the timer fires, no caller is left to get the error.

@@ -206,7 +206,7 @@ export function hasTurnFields(extras: CellExtras): boolean {
   const { controller, stash, measured, actedMs, waitsFor, waitedFor, sends, nextBehavior } = extras;
   const isSet =
     (controller ?? measured ?? actedMs ?? waitsFor ?? waitedFor ?? sends ?? nextBehavior) !==
-      undefined || (extras.queue ?? extras.readyMs) !== undefined;
+      undefined || (extras.queue ?? extras.readyMs ?? extras.effects) !== undefined;
   return (
     isSet || extras.stopping || extras.hasWaitsOrEvents || (stash !== undefined && stash.length > 0)
   );

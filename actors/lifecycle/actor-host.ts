@@ -8,13 +8,14 @@ import type {
 } from "../../api/actor/context.ts";
 import type { DelegationResult } from "../../api/actor/delegation.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Receipt } from "../../api/actor/receipt.ts";
+import { ACCEPTED, type Receipt } from "../../api/actor/receipt.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
 import { tagOf } from "../../coordination/registry/child-ref.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { toUserRef } from "../../coordination/topology/tree-refs.ts";
 import type { AgentCell, CellHost } from "../cell/cell.ts";
+import type { CellTable } from "../cell/cell-table.ts";
 import { fromUser, resolve, resolveRef } from "../cell/resolve.ts";
 import type { Hooks } from "../hooks.ts";
 import { delegateFor } from "../messaging/agent-delegations.ts";
@@ -38,6 +39,7 @@ const NO_KEYS = "tokens are passed on by the keys of the mesh, which this thread
 export interface ActorHostParts {
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "journal" | "operations">;
+  readonly cells: CellTable;
   readonly outbox: Outbox;
   readonly replyRouter: ReplyRouter;
   readonly capabilityGuard: CapabilityGuard;
@@ -82,7 +84,8 @@ export class ActorHost implements CellHost {
   }
 
   envelopeOf(cell: AgentCell): Envelope {
-    return new SlotEnvelope(this.thread, this.#parts.hooks, this.#parts.capabilityGuard, cell);
+    const { hooks, capabilityGuard, cells } = this.#parts;
+    return new SlotEnvelope(this.thread, hooks, capabilityGuard, cells, cell);
   }
 
   tell(
@@ -91,8 +94,13 @@ export class ActorHost implements CellHost {
     message: unknown,
     options: TellOptions | undefined,
   ): Receipt {
-    if (options !== undefined || !this.thread.isClockShared) this.thread.readClock();
     const index = resolve(this.thread, this.#targetOf(cell, target));
+    const { staged } = this.#outbox;
+    if (staged.isOpen) {
+      if (options === undefined && staged.stage(cell, index, message)) return ACCEPTED;
+      staged.flush(cell);
+    }
+    if (options !== undefined || !this.thread.isClockShared) this.thread.readClock();
     const tag = tagOf(this.thread.view.topology, target);
     const receipt = isEnclosing(options)
       ? this.#parts.capabilityGuard.tell(cell.self, index, message, options, cell, tag)
@@ -127,6 +135,7 @@ export class ActorHost implements CellHost {
     message: unknown,
     options: AskOptions | undefined,
   ): Promise<Answer> {
+    this.#outbox.staged.flush(cell);
     this.thread.readClock();
     const index = resolve(this.thread, this.#targetOf(cell, target));
     const tag = tagOf(this.thread.view.topology, target);

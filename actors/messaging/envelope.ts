@@ -6,6 +6,7 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { AgentCell } from "../cell/cell.ts";
+import type { CellTable } from "../cell/cell-table.ts";
 import type { OriginWaits } from "../cell/origin-waits.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -46,13 +47,16 @@ export class SlotEnvelope implements Envelope {
   readonly #thread: ThreadContext;
   readonly #capabilityGuard: CapabilityGuard;
   readonly #slot: number;
-  readonly #cell: AgentCell;
+  readonly #agent: number;
+  /** Not the cell itself, whose state a kept envelope must not hold. */
+  readonly #cells: CellTable;
   readonly #origins: OriginWaits | undefined;
 
   constructor(
     thread: ThreadContext,
     hooks: Pick<Hooks, "journal" | "operations">,
     capabilityGuard: CapabilityGuard,
+    cells: CellTable,
     cell: AgentCell,
   ) {
     const { slot, self } = cell;
@@ -78,8 +82,10 @@ export class SlotEnvelope implements Envelope {
     this.#thread = thread;
     this.#capabilityGuard = capabilityGuard;
     this.#slot = slot;
-    this.#cell = cell;
+    this.#agent = self;
+    this.#cells = cells;
     this.#origins = hooks.journal?.origins;
+    thread.hiddenClasses.keep(operation === undefined ? "envelope" : "operation envelope", this);
   }
 
   get causationId(): string | undefined {
@@ -89,11 +95,12 @@ export class SlotEnvelope implements Envelope {
   }
 
   get originId(): string {
-    this.#origins?.noteRead(this.#cell.extras?.code ?? this.#cell.behavior.receive);
+    const cell = this.#cells.cellOf(this.#agent);
+    if (cell !== undefined) this.#origins?.noteRead(cell.extras?.code ?? cell.behavior.receive);
     return this.operation?.id ?? originIdAt(this.#thread.view, this.#slot);
   }
 
   get granted(): readonly string[] {
-    return this.#capabilityGuard.granted(this.#cell.self, this.#slot);
+    return this.#capabilityGuard.granted(this.#agent, this.#slot);
   }
 }

@@ -40,6 +40,9 @@ export class HashMismatchError extends MeshError {
 /** Decoded payloads that a thread caches; with more running operations, some are decoded again. */
 const MAX_KEPT = 256;
 
+/** A decoded payload of up to this many encoded bytes stays in memory until the next operation, for its shape. */
+const MAX_SHAPE_BYTES = 4096;
+
 /** A string field of up to this many characters may be a tag. */
 const LONGEST_TAG = 32;
 
@@ -112,7 +115,7 @@ export class SharedPayloads {
   }
 
   #decode(words: Int32Array, word: number, slot: number): Kept {
-    const { view, codec } = this.#thread;
+    const { view, codec, hiddenClasses } = this.#thread;
     const thread = view.placement[Frame.source(words, word)];
     const hash = Frame.hash(words, word);
     const held = view.custodyWords[thread];
@@ -142,7 +145,13 @@ export class SharedPayloads {
     ];
     internTags(message);
     const encoded = deepFreeze(message) ? undefined : copy.subarray(0, length);
-    return { slot, hash, message, encoded, facts, error: undefined };
+    const decoded = { slot, hash, message, encoded, facts, error: undefined };
+    const isSmall = length <= MAX_SHAPE_BYTES;
+    hiddenClasses.keep(
+      "payload",
+      isSmall ? decoded : { ...decoded, message: {}, encoded: undefined },
+    );
+    return decoded;
   }
 }
 

@@ -19,6 +19,7 @@ import { agentClock, dateClock } from "../../platform/dates.ts";
 import { ThreadTrust } from "../../platform/trust/lanes/thread-trust.ts";
 import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
 import { SEQUENCES_AN_EPOCH, sequenceBase } from "./epoch-ids.ts";
+import { HiddenClasses } from "./hidden-classes.ts";
 import type { MainSink } from "./main-sink.ts";
 import type { MeshPlan, ThreadView } from "./memory.ts";
 import { RemoteSystems } from "./remote-systems.ts";
@@ -31,11 +32,12 @@ const RELEASE_TICKS_PER_MS = 4;
 
 /**
  * Points at which a thread's death leaves shared memory in a distinct state: after a frame is taken into custody, after
- * a handler returns but before its commit, and at each step of a commit.
+ * a handler returns but before its commit, after an act's staged tells are sent, and at each step of a commit.
  */
 export type Failpoint =
   | "frame-taken"
   | "turn-returned"
+  | "staged-tells-sent"
   | "commit-begun"
   | "commit-prepared"
   | "commit-done"
@@ -88,6 +90,7 @@ export class ThreadContext {
   readonly runQueue: RunQueue;
   readonly runNext: RunNextQueue;
   readonly remotes: RemoteSystems;
+  readonly hiddenClasses: HiddenClasses = new HiddenClasses();
   /** Undefined when signing is off. */
   readonly trust: ThreadTrust | undefined;
   /** Logs when this worker falls behind. Undefined on main, whose pauses the watchdog logs. */

@@ -154,13 +154,12 @@ export class HandlerCalls {
     return cell.behavior.signal?.(cell.state, withoutWatchId(signal), cell.context);
   }
 
-  /** Whether a turn that has returned leaves nothing to do: no snapshot, no waiting send, and no per-turn fields. */
+  /** Whether a turn that has returned leaves nothing to do but its snapshot: no waiting send, and no per-turn fields. */
   leavesNothing(cell: AgentCell): boolean {
     return (
       cell.alive &&
       (cell.extras === undefined || !hasTurnFields(cell.extras)) &&
       cell.sendsWaiting === 0 &&
-      cell.behavior.snapshot === undefined &&
       (this.#routes.isClear || !isRevoked(this.#marks, cell, FrameKind.TELL))
     );
   }

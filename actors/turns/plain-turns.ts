@@ -8,6 +8,7 @@ import { WorkClass } from "../../mailbox/run-queue.ts";
 import { UNREAD } from "../../mailbox/values/small-reader.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
+import type { Checkpoints } from "../cell/checkpoints.ts";
 import type { Hooks } from "../hooks.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import { isTraced } from "../sending/spans.ts";
@@ -34,6 +35,7 @@ export interface PlainTurnsParts {
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "cycle" | "operations">;
   readonly cells: CellTable;
+  readonly checkpoints: Checkpoints;
   readonly outbox: Outbox;
   readonly calls: HandlerCalls;
   readonly open: OpenTurns;
@@ -74,7 +76,7 @@ export function isPlain(
 
 /** A closure, so that V8 compiles the thread's memory into it: see `ThreadPorts.isWarmUp`. */
 export function createPlainTurns(parts: PlainTurnsParts): PlainTurns {
-  const { thread, hooks, cells, outbox, calls, open, times } = parts;
+  const { thread, hooks, cells, checkpoints, outbox, calls, open, times } = parts;
   const { view, mailboxes, runQueue, runNext, counters } = thread;
   const { custody, registry, routes } = view;
   const { words, doubles } = custody;
@@ -122,6 +124,15 @@ export function createPlainTurns(parts: PlainTurnsParts): PlainTurns {
         outbox.closeRunNext();
         open.returned(cell, result);
         return turns;
+      }
+      if (behavior.snapshot !== undefined && (isTell || !hooks.operations.isReadOnly(slot))) {
+        try {
+          checkpoints.take(cell);
+        } catch (error) {
+          outbox.closeRunNext();
+          open.threw(cell, error);
+          return turns;
+        }
       }
       times.end(cell.self, true);
       observeOutcome(registry, cell.self, true);

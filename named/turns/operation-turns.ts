@@ -1,6 +1,8 @@
 import type { AgentCell } from "../../actors/cell/cell.ts";
-import { DeferredEnd } from "../../actors/cell/turn-end.ts";
+import { Commit } from "../../actors/cell/commit.ts";
+import { DeferredEnd, TurnEnd } from "../../actors/cell/turn-end.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
+import { BLANK } from "../../actors/thread/hidden-classes.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { actionOf, agentOf, type Call } from "../../api/named/call.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
@@ -32,11 +34,6 @@ const STANDS_IN = OperationFlag.HEDGE | OperationFlag.LOOKS;
  */
 export class OperationTurns {
   readonly #parts: ContextParts;
-  /**
-   * For each operation, what `prepare` returned, by row. If a worker's death loses these values, `prepare` runs again
-   * at T.
-   */
-  readonly #prepared = new WeakMap<SectorOperation, Map<number, unknown>>();
   #latest: SharedCall | undefined;
 
   constructor(parts: ContextParts) {
@@ -106,8 +103,22 @@ export class OperationTurns {
   }
 
   #shared(payload: Call): SharedCall {
-    if (this.#latest?.payload !== payload) this.#latest = sharedCall(payload);
+    if (this.#latest?.payload === payload) return this.#latest;
+    this.#keepHiddenClasses();
+    this.#latest = sharedCall(payload);
     return this.#latest;
+  }
+
+  /** Keeps blanks of the objects that each action allocates, because the real ones refer to its state. */
+  #keepHiddenClasses(): void {
+    const transaction = new Transaction(BLANK, BLANK, BLANK);
+    this.#parts.thread.context.hiddenClasses.keep("named action", [
+      transaction.waits,
+      new ActionContext(this.#parts, transaction),
+      new DeferredCommit(BLANK, transaction),
+      new Commit(BLANK, BLANK, BLANK, false, BLANK),
+      new TurnEnd(),
+    ]);
   }
 
   /** Gives a transaction the header in an operation's payload, and returns the plain call. */
@@ -169,11 +180,11 @@ export class OperationTurns {
       if (phases === undefined) return undefined;
       return steps.runStep(transaction, call, async () => {
         const value = await phases.prepare(new ActionContext(this.#parts, transaction), ...args);
-        const values = this.#prepared.get(part) ?? new Map();
-        this.#prepared.set(part, values.set(activation.row, value));
+        part.prepared ??= new Map();
+        part.prepared.set(activation.row, value);
       });
     }
-    const values = this.#prepared.get(part);
+    const values = part.prepared;
     if (phases !== undefined && values?.has(activation.row) === true) {
       const act: Action = (ctx, value) => phases.act(ctx, value);
       const header = fieldsOf(transaction.header);

@@ -228,6 +228,7 @@ export class ThreadComponents {
       cellHost: new ActorHost({
         thread,
         hooks,
+        cells,
         outbox,
         replyRouter,
         capabilityGuard,

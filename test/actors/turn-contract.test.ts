@@ -1,5 +1,7 @@
 // What holds for a turn, whichever way it is run.
+
 import { describe, expect, test } from "vitest";
+import { refuse } from "../../api/actor/refusal.ts";
 import { RouteMark } from "../../coordination/routing/routes.ts";
 import { CONTROL_CURRENT, Count } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
@@ -7,6 +9,8 @@ import { operationPlan, twoThreads } from "../support/two-threads.ts";
 
 const AGENT = 1;
 const SENDER = 2;
+const RECEIVER = 5;
+const UNENCODABLE = { id: Symbol("local") };
 
 function operate({ gathers, clock }, fields = {}) {
   const plan = operationPlan(clock.nowMs, "work", 60_000, fields);
@@ -51,27 +55,36 @@ const WAYS = {
 
 describe.each(Object.keys(WAYS))("%s", (way) => {
   /** `work` is the handler of that turn. */
-  async function prepared(work = (_state) => {}, more = {}) {
+  async function prepared(work = (_state, _ctx) => {}, more = {}) {
     const log = [];
     let release: () => void;
-    const turn = (state) => {
+    const turn = (state, _message, ctx) => {
       log.push("work");
-      return work(state);
+      return work(state, ctx);
     };
-    const threads = await twoThreads({
-      init(ctx) {
-        if (ctx.self === AGENT) log.push("init");
-        return { count: 0 };
+    const threads = await twoThreads(
+      {
+        init(ctx) {
+          if (ctx.self === AGENT) log.push("init");
+          return { count: 0 };
+        },
+        receive(state, message, ctx) {
+          if (message === "work") return turn(state, message, ctx);
+          if (message === "hang") return new Promise((resolve) => (release = resolve));
+          if (message === "other") log.push("other");
+          if (message?.got !== undefined) log.push(message.got);
+          if (message.pass) ctx.tell(AGENT, message.pass);
+        },
+        act: turn,
+        ...more,
       },
-      receive(state, message, ctx) {
-        if (message === "work") return turn(state);
-        if (message === "hang") return new Promise((resolve) => (release = resolve));
-        if (message === "other") log.push("other");
-        if (message.pass) ctx.tell(AGENT, message.pass);
-      },
-      act: turn,
-      ...more,
-    });
+      {},
+      1,
+      undefined,
+      undefined,
+      undefined,
+      { values: "exact" },
+    );
     const { main, shard, clock } = threads;
     for (const { ports } of [main, shard]) ports.clock.nowMs = () => (clock.nowMs += 0.001);
     const begin = WAYS[way](threads);
@@ -146,10 +159,103 @@ describe.each(Object.keys(WAYS))("%s", (way) => {
     expect(shard.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
   });
 
+  test("sends copies, in order whatever their options, and gives true receipts", async () => {
+    const statuses = [];
+    const { log, run } = await prepared((_state, ctx) => {
+      const message = { got: 0 };
+      for (const options of [undefined, undefined, { ttlMs: 60_000 }, undefined]) {
+        message.got++;
+        statuses.push(ctx.tell(RECEIVER, message, options).status);
+      }
+      message.got = "changed";
+    });
+    await run();
+    expect([log, statuses]).toEqual([["work", 1, 2, 3, 4], Array(4).fill("accepted")]);
+  });
+
+  test.each([
+    ["asks", (ctx) => void ctx.ask(RECEIVER, { got: 2 }), [1, 2]],
+    ["awaits", (ctx) => Promise.resolve().then(() => void ctx.tell(RECEIVER, { got: 2 })), [1, 2]],
+    ["stops", (ctx) => ctx.stop(), [1]],
+    ["throws", () => JSON.parse("{"), [1]],
+  ])("has sent its tell before it %s", async (_name, next, expected) => {
+    const { log, run } = await prepared((_state, ctx) => {
+      ctx.tell(RECEIVER, { got: 1 });
+      return next(ctx);
+    });
+    await run();
+    expect(log.filter(Number.isInteger)).toEqual(expected);
+  });
+
+  test("gets the error of a message that cannot be sent at the call", async () => {
+    const codes = [];
+    const { run } = await prepared((_state, ctx) => {
+      for (const message of [UNENCODABLE, { text: "x".repeat(2 ** 21) }])
+        try {
+          ctx.tell(RECEIVER, message);
+        } catch ({ code }) {
+          codes.push(code);
+        }
+    });
+    await run();
+    expect(codes).toEqual(["MESH_UNSUPPORTED_VALUE", "MESH_PAYLOAD_TOO_LARGE"]);
+  });
+
+  const saved = { snapshot: ({ count }) => count, restore: (count) => ({ count }) };
+
+  test("keeps the earlier state if its snapshot cannot be encoded, without a restart", async () => {
+    const snapshot = ({ count }) => (count === 0 ? count : UNENCODABLE);
+    const { shard, log, run, tell } = await prepared((state) => void state.count++, {
+      ...saved,
+      snapshot,
+    });
+    tell("nothing");
+    await run();
+    expect([log, shard.cells.cellOf(AGENT).state]).toEqual([["work"], { count: 0 }]);
+    expect(shard.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
+  });
+
+  test("restarts the agent if its snapshot throws", async () => {
+    const snapshot = ({ count }) => (count === 0 ? count : JSON.parse("{"));
+    const { shard, log, run } = await prepared((state) => void state.count++, {
+      ...saved,
+      snapshot,
+    });
+    await run();
+    expect(log).toEqual(["work", "init"]);
+    expect(shard.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
+  });
+
+  test("keeps its timer when a later turn is rolled back", async () => {
+    const refuses = (_state, message, ctx) => {
+      if (message === "work") ctx.timers.once(60_000, "due");
+      if (message === "refuse") throw refuse("NO", "no");
+      if (message.pass) ctx.tell(AGENT, message.pass);
+    };
+    const act = (state, _message, ctx) => refuses(state, "work", ctx);
+    const { shard, run, tell } = await prepared(undefined, { ...saved, receive: refuses, act });
+    await run();
+    tell("refuse");
+    expect(shard.cells.cellOf(AGENT).timers.waiting()).toMatchObject([{ message: "due" }]);
+  });
+
   test("saves the state that it has changed", async () => {
-    const saved = { snapshot: ({ count }) => count, restore: (count) => ({ count }) };
     const { shard, run } = await prepared((state) => void state.count++, saved);
     await run();
     expect(shard.checkpoints.statesOf(AGENT, AGENT + 1)).toEqual([[AGENT, 1]]);
   });
+});
+
+test("a read-only operation saves nothing", async () => {
+  const threads = await twoThreads({
+    init: () => ({ count: 0 }),
+    receive: (state) => void state.count++,
+    snapshot: ({ count }) => count,
+    restore: (count) => ({ count }),
+  });
+  const before = threads.shard.checkpoints.statesOf(AGENT, AGENT + 1);
+  operate(threads, { flags: OperationFlag.ROWS | OperationFlag.LOOKS });
+  threads.settle();
+  expect(threads.shard.cells.cellOf(AGENT).state).toEqual({ count: 1 });
+  expect(threads.shard.checkpoints.statesOf(AGENT, AGENT + 1)).toEqual(before);
 });

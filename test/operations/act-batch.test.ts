@@ -11,9 +11,10 @@ import { operationPlan, twoThreads } from "../support/two-threads.ts";
 const SAVED = { snapshot: (state) => state, restore: (snapshot) => snapshot };
 
 /** Makes `count` agents READY, and sets the clock to T. Each reading moves it by a microsecond. */
-async function atT(behavior, count = 8, payload = undefined) {
+async function atT(behavior, count = 8, payload = undefined, plan = {}) {
   const threads = await twoThreads(behavior, {}, 1, undefined, 8 * 1024 * 1024, count / 4, {
     values: "exact",
+    ...plan,
   });
   const { gathers, clock, shard } = threads;
   shard.ports.clock.nowMs = () => (clock.nowMs += 0.001);
@@ -21,11 +22,11 @@ async function atT(behavior, count = 8, payload = undefined) {
   for (const agent of agents)
     for (let i = 0; i < 20; i++) shard.arrivalPlanner.observe(agent, 1000, 1, 0);
   const arrivalMs = clock.nowMs + 5000;
-  const plan = operationPlan(clock.nowMs, payload, 10_000, {
+  const operation = operationPlan(clock.nowMs, payload, 10_000, {
     flags: OperationFlag.ROWS | OperationFlag.HOLD | OperationFlag.LARGE,
     arrivalMs,
   });
-  const gather = gathers.scatter(gathers.nextOperation(), plan, gathers.sharesOf(agents), {
+  const gather = gathers.scatter(gathers.nextOperation(), operation, gathers.sharesOf(agents), {
     onEnd() {},
   });
   threads.settle();
@@ -44,6 +45,51 @@ test("all acts run before the first snapshot", async () => {
   settle();
   expect(log).toEqual([...Array(8).fill("act"), ...Array(8).fill("snapshot")]);
   expect(gather.counts).toMatchObject({ ready: 8, acted: 8 });
+});
+
+test("acts that tell stay in the batch", async () => {
+  const log = [];
+  const { settle } = await atT({
+    ...SAVED,
+    snapshot: () => void log.push("snapshot"),
+    act: (_state, _message, ctx) => void log.push(ctx.tell(0, "opened").status),
+  });
+  log.length = 0;
+  settle();
+  expect(log.slice(0, 9)).toEqual([...Array(8).fill("accepted"), "snapshot"]);
+});
+
+test.each(["block", "reject", "drop-newest"])(
+  "a full mailbox with the policy %s gets exactly the tells that were not refused",
+  async (policy) => {
+    const [sent, got] = [[], []];
+    const behavior = {
+      receive: (_state, message) => void (message?.from >= 0 && got.push(message.from)),
+      act(_state, _message, ctx) {
+        const { status } = ctx.tell(0, { from: ctx.self });
+        if (status === "accepted" || status === "waiting") sent.push(ctx.self);
+      },
+    };
+    const bounds = { maxMessages: 16, maxBytes: 2 ** 20, overflow: Array(4).fill(policy) };
+    const { settle, clock } = await atT(behavior, 400, undefined, { bounds });
+    for (let i = 0; i < 50; i++, clock.nowMs += 5) settle();
+    expect(sent.length).toBe(policy === "block" ? 400 : 16);
+    expect(got).toEqual(sent);
+  },
+);
+
+test("tells beyond the space for staging keep their order", async () => {
+  const got = [];
+  const text = "x".repeat(50_000);
+  const behavior = {
+    receive: (_state, message) => void (message?.text && got.push(message.n)),
+    act(_state, _message, ctx) {
+      for (let n = 0; n < 90 && ctx.self === 1; n++) ctx.tell(0, { n, text });
+    },
+  };
+  const { settle, clock } = await atT(behavior);
+  for (let i = 0; i < 50; i++, clock.nowMs += 5) settle();
+  expect(got).toEqual(Array.from({ length: 90 }, (_, n) => n));
 });
 
 test("each agent gets its own copy of a payload that cannot be frozen", async () => {
@@ -145,6 +191,8 @@ test.each([8, 2000])(
 const DEATHS = [
   ["turn-returned", 700],
   ["turn-returned", 1900],
+  ["staged-tells-sent", 1],
+  ["staged-tells-sent", 400],
   ...["commit-begun", "commit-done", "commit-published"].flatMap((point) =>
     [1, 2, 3, 4].map((times) => [point, times]),
   ),

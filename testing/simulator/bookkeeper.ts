@@ -116,13 +116,17 @@ export function bookkeeper(oracle: Oracle, agentFaults: AgentFaults): Behavior<B
       if (signal.type === "terminated") noteTerminated(books, signal.actor, self, oracle);
     },
 
-    act(books, _message, { self, envelope }) {
+    act(books, _message, ctx) {
+      const { self, envelope } = ctx;
       const { operation } = envelope;
       if (operation === undefined || operation.verb === "observe") return;
       if (books.acted.includes(operation.id))
         oracle.accuse("once", `agent ${self} acts on ${operation.id} twice`);
       remember(books.acted, operation.id);
       oracle.acted(self);
+      // A tell that a batch of acts stages, in the same stream as the agent's others.
+      const [partner = self] = books.sent.keys();
+      passOn(books, { pass: [partner] }, ctx);
     },
   });
 }
@@ -147,7 +151,7 @@ async function prepare(
   return ready();
 }
 
-function passOn(books: Books, { pass = [] }: Entry, ctx: ActorContext): void {
+function passOn(books: Books, { pass = [] }: Pick<Entry, "pass">, ctx: ActorContext): void {
   const [next, ...rest] = pass;
   if (next === undefined) return;
   const n = (books.sent.get(next) ?? 0) + 1;

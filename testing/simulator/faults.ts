@@ -184,6 +184,7 @@ export type Fault =
 export const FAILPOINTS: readonly Failpoint[] = [
   "frame-taken",
   "turn-returned",
+  "staged-tells-sent",
   "commit-begun",
   "commit-prepared",
   "commit-done",

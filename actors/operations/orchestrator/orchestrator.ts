@@ -56,6 +56,7 @@ import { type OnCounting, withProgressReports } from "./progress-reports.ts";
 import { readCarried } from "./resumed-operation.ts";
 import type { GatherAbout } from "./scatter-gather.ts";
 import { limitSectorTier, sectorTierMs } from "./sector-tier.ts";
+import { learnFromSuccess } from "./seen-slowdown.ts";
 import { withShortfall } from "./shortfall.ts";
 import { skipStreakLog } from "./skip-streaks.ts";
 import { countSkips, type Skip, skippedBySectors, unroutable } from "./skips.ts";
@@ -456,7 +457,10 @@ export class Orchestrator {
     const forecastMs = (): number => this.#neededMs(attempt);
     const { quorumOf } = attempt.settings.thresholds;
     const wasFrozen = wasFrozenSince(gather.plan.arrivalMs || gather.plan.createdMs);
-    const quorum = withShortfall(outcome, { gather, quorumOf, wasFrozen }, thread, forecastMs);
+    const { agents } = attempt;
+    if (outcome.quorum.achieved) learnFromSuccess(thread, gather, agents);
+    const judged = { gather, agents, quorumOf, wasFrozen };
+    const quorum = withShortfall(outcome, judged, thread, forecastMs);
     return Object.assign(outcome, { quorum });
   }
 
@@ -552,7 +556,9 @@ export class Orchestrator {
 
   #earliestMs({ plan, settings, agents }: Attempt, nowMs: number): number {
     const { forecasts, thread } = this.#ports;
-    const earliestMs = forecasts.earliestQuorumMs(questionOf(plan, settings, agents, nowMs));
+    const question = questionOf(plan, settings, agents, nowMs);
+    const earliestMs = forecasts.earliestQuorumMs(question);
+    thread.hiddenClasses.keep("question", Object.assign(question, { payload: undefined }));
     // No message has left yet. For thousands of agents and code that is not compiled, choosing takes a while.
     return earliestMs + (thread.refreshClock() - nowMs);
   }

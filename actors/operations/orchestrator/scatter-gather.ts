@@ -215,6 +215,7 @@ export class ScatterGather {
     const values = wantsValues ? new AgentValues(view.topology.agentsPerSector) : undefined;
     const gather = new Gather(operation, plan, shares, held, gate, values);
     this.#gathers.set(operation, { gather, listener });
+    this.#keepHiddenClasses(gather, held);
     this.#setTimeout(gather, 0);
     for (const share of shares.values())
       if (!share.final && !share.sent) this.#waiting.push({ gather, share });
@@ -226,6 +227,14 @@ export class ScatterGather {
     if (gather.complete)
       wheel.schedule(this.#thread.nowMs, { onTimer: () => this.#finish(gather, "reported") }, 0);
     return gather;
+  }
+
+  /** Keeps a blank of the gather, because the real one has the payload and will have the answers. */
+  #keepHiddenClasses(gather: Gather, held: { slot: number; digest: Int32Array }): void {
+    const { operation, plan, shares, gate } = gather;
+    const blankPlan = { ...plan, payload: undefined };
+    const blank = new Gather(operation, blankPlan, shares, held, gate, new AgentValues(1));
+    this.#thread.hiddenClasses.keep("gather", blank);
   }
 
   /** `leastMs` is the earliest time at which the sectors can close. */

@@ -36,7 +36,7 @@ interface Due {
 
 /**
  * Runs the acts of a thread's idle agents back to back at T, ahead of all other turns and without their mailboxes.
- * Snapshots, answers and reports take several times as long, and follow the last act. No other code runs in between, so
+ * Their tells (`staged-tells.ts`), snapshots, answers and reports take several times as long, and follow the last act. No other code runs in between, so
  * work that an act has left behind cannot change a state before its snapshot.
  *
  * A turn whose end is deferred has changed nothing that a commit publishes, so the thread may commit at any point. If
@@ -75,7 +75,7 @@ export class ActBatch {
     const { thread, turnRunner } = this.#parts;
     if (this.#due.length === 0) this.#untilMs = thread.nowMs + LONGEST_MS;
     part.isInBatch = true;
-    this.#due.push({ part, agents });
+    this.#due.push(thread.hiddenClasses.keep("due", { part, agents }));
     turnRunner.runFirst(this.#work);
   }
 
@@ -141,10 +141,11 @@ export class ActBatch {
     const results = this.#results.splice(from);
     for (let i = 0; i < cells.length; i++) {
       const { alive, self } = cells[i];
-      if (!alive) continue;
-      this.actedMs = currentSinceMs[self];
-      // The other agents' acts must not be learned as this one's processing time.
-      currentSinceMs[self] = thread.nowMs;
+      if (alive) {
+        this.actedMs = currentSinceMs[self];
+        // The other agents' acts must not be learned as this one's processing time.
+        currentSinceMs[self] = thread.nowMs;
+      }
       turnRunner.finishAct(cells[i], results[i]);
       if (mayCommit) this.#countEnd();
     }

@@ -7,7 +7,7 @@ import {
 } from "../../../coordination/planning/device-traffic.ts";
 import { ReleaseCalendar } from "../../../coordination/planning/release-calendar.ts";
 import { StallAllowance } from "../../../coordination/planning/stall-allowance.ts";
-import { WORK_MARGIN } from "../../../coordination/planning/worker-speed.ts";
+import { HOLD_MARGIN, WORK_MARGIN } from "../../../coordination/planning/worker-speed.ts";
 import type { Load, Observation } from "../../../coordination/prediction/prediction.ts";
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
@@ -38,9 +38,6 @@ import { WorkMeter } from "./work-meter.ts";
 
 /** How much earlier a large operation's messages are sent, ms. A short stall then delays no act. */
 const LARGE_MARGIN_MS = 50;
-
-/** Until an agent has been measured, its send gets this many times its expected work, if T allows it. */
-const UNMEASURED_SPACING = 3;
 
 /** Sends that find no time leave within this share of the time until they are due, so that slow agents are still first. */
 const OVERBOOKED_SHARE = 0.05;
@@ -113,7 +110,7 @@ export class ArrivalPlanner implements TurnTimings {
       this.#meters.get(part.operation) ?? new WorkMeter(this.#thread, this.#turnRunner.times);
     this.#meters.set(part.operation, meter);
     meter.parts++;
-    part.meter = meter;
+    part.meter = this.#thread.hiddenClasses.keep("meter", meter);
   }
 
   /** The number of the agent's timing samples. */
@@ -208,8 +205,8 @@ export class ArrivalPlanner implements TurnTimings {
       const socketMs = (plan.threads - 1) / DEVICES_PER_MS;
       return this.#deviceCalendar.reserve(earlyMs, socketMs, nowMs, Math.min(dueMs, nowMs));
     }
-    const spacing = part.holds && view.workMs[agent] === 0 ? UNMEASURED_SPACING : 1;
-    const workMs = spacing * WORK_MARGIN * slowdown * (part.meter as WorkMeter).expectedMs(agent);
+    const margin = part.holds ? HOLD_MARGIN : WORK_MARGIN;
+    const workMs = margin * slowdown * (part.meter as WorkMeter).expectedMs(agent);
     const overbookedMs = Math.min(dueMs, nowMs + OVERBOOKED_SHARE * dueInMs);
     return this.#calendar.reserve(dueMs, workMs, nowMs, overbookedMs);
   }

@@ -894,7 +894,10 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#attempts.end(part, this.#thread.nowMs);
     this.#deduplicator.forgetOperation(part.root);
     this.#last = undefined;
-    const { counters, releases } = this.#thread;
+    const { counters, releases, hiddenClasses } = this.#thread;
+    part.prepared = undefined;
+    hiddenClasses.keep("part", part);
+    if (part.action) hiddenClasses.keep("action", part.action);
     if (part.arrivalTimer !== 0) releases.cancel(part.arrivalTimer);
     if (part.late && !part.hasLeft) this.#reports.send(part, ReportFlag.FINAL | ReportFlag.LATE);
     counters.counts[Count.HANDLED]++;

@@ -81,6 +81,8 @@ export class SectorOperation {
   readonly weights: Map<object, number> = new Map();
   /** The action that the payload calls at named agents; null if there is none, undefined until it is read. */
   action: TimedAction | null | undefined;
+  /** By row: what that action's `prepare` has returned. If a worker's death loses these, `prepare` runs again at T. */
+  prepared: Map<number, unknown> | undefined = undefined;
   /** Measures the thread's work for the operation, from the planning of a part with a T until it closes. */
   meter: WorkMeter | undefined = undefined;
   /** The outcomes of all attempts; undefined while there is only one. */
