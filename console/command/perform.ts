@@ -110,7 +110,7 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
   return code;
 }
 
-/** Refuses a person's message that only looks like JSON. A script may rely on its being sent as text, and gets a warning. */
+/** Refuses a person's message that is invalid JSON. A script may rely on its being sent as text, and gets a warning. */
 function checkMessage(frontEnd: FrontEnd, what: Performance): void {
   const problem = mistypedJson(what);
   if (problem === undefined) return;

@@ -4,7 +4,7 @@ tree:
   line:
     # line-1 and line-2. Raise this to add a line.
     clusters: 2
-    # The pumps restart with their gateway, which comes first.
+    # A crash also restarts the agents that are listed later, so all pumps restart with their gateway.
     strategy: rest-for-one
     agents:
       gateway: 1
