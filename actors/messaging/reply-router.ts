@@ -9,6 +9,7 @@ import type { Hooks, JournalHooks } from "../hooks.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { Spans } from "../sending/spans.ts";
 import { addressIn } from "../thread/addresses.ts";
+import { threadOfAsker } from "../thread/answer-route.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { extendedDeadline } from "../thread/debugger-pauses.ts";
 import { failureError } from "./failure-text.ts";
@@ -108,8 +109,8 @@ export class ReplyRouter implements AskEnd {
     // Read it now: by the time of the write, the slot holds another message.
     const beganMs = this.#spans.beganMs(slot);
     const deadlineMs = Frame.deadlineMs(doubles, at);
-    const { placement, thread, topology, waits } = this.#thread.view;
-    if (asker < 0 || placement[asker] === thread) {
+    const { thread, topology, waits } = this.#thread.view;
+    if (asker < 0 || threadOfAsker(this.#thread.view, asker) === thread) {
       // This asker does not outlive the thread.
       const copy = this.copyOf(value);
       const hold = this.#outbox.posts.answerHolds?.take(agent, deadlineMs);
@@ -201,7 +202,7 @@ export class ReplyRouter implements AskEnd {
     if (asker < 0) return;
     // Remove the wait edge now, so that cycle detection does not find it while the answer is in transit.
     if (asker !== view.topology.orchestrator) view.waits.settle(asker, agent, edge);
-    if (view.placement[asker] === view.thread) {
+    if (threadOfAsker(view, asker) === view.thread) {
       if (flag !== 0) this.asks.reject(id, this.#refusal(agent, flag, value));
       else this.#settle(id, trinary, this.copyOf(value));
       return;

@@ -10,6 +10,7 @@ import { FULL } from "../../mailbox/ring.ts";
 import { bytesOfSends } from "../../mailbox/sent-digests.ts";
 import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
 import type { Hooks } from "../hooks.ts";
+import { GONE, threadOfAsker } from "../thread/answer-route.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
 /** By kind of frame: what errors and warnings call its value. */
@@ -122,7 +123,9 @@ export class FrameRouter {
   /** Writes the header and `length` bytes of the body. False when there is no space. */
   place(header: Header, length: number, body: FrameBody = this.#thread.codec): boolean {
     const { view, counters } = this.#thread;
-    const thread = view.placement[header.target];
+    const { kind, target } = header;
+    const thread = kind === FrameKind.ANSWER ? threadOfAsker(view, target) : view.placement[target];
+    if (thread === GONE) return true;
     if (thread === view.thread) {
       const slot = this.#hooks.inbox.allocate(FRAME_BYTES + length, header.priority === 3);
       if (slot === FULL) return false;

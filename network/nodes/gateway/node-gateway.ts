@@ -125,7 +125,7 @@ export class NodeGateway implements Gateway {
       const held = this.#named.get(...name);
       if (held !== undefined) this.#drop(held.id, held.slot);
     };
-    this.#answers = new RemoteReplies(parts, map, this.#pendingAcks, (node, message, agent) => {
+    this.#answers = new RemoteReplies(parts, this.#pendingAcks, (node, message, agent) => {
       const losses = isNamedRow(thread.view.topology, agent) ? ports.losses() : undefined;
       if (losses === undefined) this.send(node, message);
       // Send no answer if a sector was lost meanwhile. The caller's node then fails the call as uncertain.

@@ -3,7 +3,6 @@ import type { PendingAsks } from "../../../actors/messaging/pending-asks.ts";
 import type { ReplyRouter, ReplyRouterParts } from "../../../actors/messaging/reply-router.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { ErrorReply } from "../../../api/named/call.ts";
-import { sectorOf } from "../../../coordination/topology/topology.ts";
 import {
   FrameFlag,
   FrameKind,
@@ -13,12 +12,11 @@ import {
 } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
-import { type FrameMemory, FULL } from "../../../mailbox/ring.ts";
+import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { errorReply } from "../../../named/calls/calls.ts";
 import { MAX_MESSAGE_BYTES, NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import type { PendingAcks } from "./pending-acks.ts";
-import type { SectorMap } from "./sector-map.ts";
 
 /** The collaborators of {@link RemoteReplies}. */
 export interface RemoteRepliesParts
@@ -30,19 +28,16 @@ export interface RemoteRepliesParts
 /** Routes replies between local and remote agents, in both directions. */
 export class RemoteReplies {
   readonly #parts: RemoteRepliesParts;
-  readonly #map: SectorMap;
   readonly #pendingAcks: PendingAcks;
   readonly #send: (node: string, message: NodeMessage, agent: number) => void;
   readonly #wire = PayloadCodec.forwarding();
 
   constructor(
     parts: RemoteRepliesParts,
-    map: SectorMap,
     pendingAcks: PendingAcks,
     send: (node: string, message: NodeMessage, agent: number) => void,
   ) {
     this.#parts = parts;
-    this.#map = map;
     this.#pendingAcks = pendingAcks;
     this.#send = send;
   }
@@ -83,14 +78,11 @@ export class RemoteReplies {
     else this.#parts.outbox.posts.replyControl(Frame.target(words, at), asker, id, value);
   }
 
-  /**
-   * Handles a reply on one of main's lanes. Returns false if the asker is neither on another node nor in a sector that
-   * is leaving this one.
-   */
+  /** Handles a reply on one of main's lanes. Returns false unless the asker is on another node. */
   give(ring: FrameMemory, word: number): boolean {
     const { words, doubles } = ring;
     const number = Frame.operation(doubles, word);
-    if (number < GATEWAY_IDS) return this.#forwardToLeaving(ring, word);
+    if (number < GATEWAY_IDS) return false;
     const owed = this.#pendingAcks.answered(number);
     if (owed === undefined) return true;
     const type = Frame.type(words, word);
@@ -109,24 +101,6 @@ export class RemoteReplies {
     const value = this.#wire.bytes.slice(0, length);
     const answer: NodeMessage = [NodeKind.ANSWER, owed.id, frameTrinary(type), flags, value];
     this.#send(owed.node, answer, Frame.source(words, word));
-    return true;
-  }
-
-  /** Forwards a reply to an agent whose sector is leaving. Main treats it as remote, but it still waits here. */
-  #forwardToLeaving(ring: FrameMemory, word: number): boolean {
-    const { view } = this.#parts.thread;
-    const target = Frame.target(ring.words, word);
-    const sector = sectorOf(view.topology, target);
-    if (sector < 0) return false;
-    const { lanes } = view;
-    const lane = lanes.bulkTo[this.#map.homeOf(sector)];
-    const length = Frame.length(ring.words, word);
-    const to = lane?.tryClaim(length) ?? FULL;
-    // Drop the reply if there is no room. Replies may be lost.
-    if (lane === undefined || to === FULL) return true;
-    const from = word * 4;
-    lane.draft.bytes.set(ring.bytes.subarray(from, from + length), to * 4);
-    this.#parts.thread.dirty = true;
     return true;
   }
 }
