@@ -36,6 +36,7 @@ export function haltMain(mainServices: MainServices): void {
   dispatcher.asks.abandon();
   gathers.abandon();
   mainServices.operations.delegations.abandon();
+  mainServices.logLosses();
   mainServices.halted = true;
   dispatcher.thread.nudge();
 }

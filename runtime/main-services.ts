@@ -1,5 +1,6 @@
 import { resolve } from "../actors/cell/resolve.ts";
 import { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
+import { readDroppedAtStop } from "../actors/inspection/dropped-at-stop.ts";
 import { Incidents } from "../actors/inspection/incidents.ts";
 import { StatusReader } from "../actors/inspection/status.ts";
 import type { DelegationRequest } from "../actors/messaging/agent-delegations.ts";
@@ -22,6 +23,7 @@ import type { EmittedEvent, MeshStatus } from "../api/mesh/mesh-api.ts";
 import { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { ActorAccess, MeshFreezer } from "../api/mesh/mesh-services.ts";
 import { NO_PEERS, type Peers } from "../api/mesh/peers.ts";
+import type { DroppedMessages } from "../api/services/backlog-api.ts";
 import type { Kpis } from "../coordination/kpis/kpis.ts";
 import { tagOf } from "../coordination/registry/child-ref.ts";
 import { type GlobalStats, readGlobalStats } from "../coordination/registry/summary.ts";
@@ -55,6 +57,11 @@ import { MainOperations } from "./main-operations.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
 import { type MeshReader, meshReader } from "./mesh-reader.ts";
 import { type StatusMonitor, statusMonitor } from "./status-monitor.ts";
+
+const UNHEARD =
+  'events of ctx.emit were dropped, because the app has no listener: call mesh.on("emit")';
+const NO_LISTENER =
+  'events of ctx.emit have no listener; the first 1,000 are kept until the app calls mesh.on("emit")';
 
 /** What many of the services take, under the same names. */
 interface CommonParts
@@ -92,7 +99,10 @@ export class MainServices {
   readonly nodes: NodeEndpoint | undefined;
   /** Entry point for outside work, subject to the operating mode. */
   readonly ingress: Ingress;
-  readonly listeners: MeshListeners = new MeshListeners();
+  readonly listeners: MeshListeners = new MeshListeners(({ agent }) =>
+    this.thread.drops.note(UNHEARD, agent),
+  );
+  #droppedAtStop: DroppedMessages | undefined;
   readonly statusReader: StatusReader;
   /** True once main's duty cycle has stopped. */
   halted = false;
@@ -440,6 +450,8 @@ export class MainServices {
   tick(): void {
     this.operations.followWallClock();
     this.deadLetterStore.tick();
+    const unheard = this.listeners.checkUnheard();
+    if (unheard !== undefined) this.thread.ports.log.warn({ actor: unheard.agent }, NO_LISTENER);
     this.conflicts.tick();
     void this.route.names?.locateElsewhere();
     this.#monitor.tick();
@@ -455,7 +467,20 @@ export class MainServices {
   }
 
   status(): MeshStatus {
-    return this.#monitor.status();
+    const droppedAtStop = this.#droppedAtStop;
+    return { ...this.#monitor.status(), ...(droppedAtStop && { droppedAtStop }) };
+  }
+
+  /** Call when the workers have ended: logs the messages and events that end with the mesh. */
+  logLosses(): void {
+    const { view, ports, drops } = this.thread;
+    this.listeners.dropUnheard();
+    drops.flush();
+    // The messages of a frozen mesh are in its frozen file.
+    this.#droppedAtStop = this.freezer.isPaused ? undefined : readDroppedAtStop(view);
+    if (this.#droppedAtStop === undefined) return;
+    const { text, ...fields } = this.#droppedAtStop;
+    ports.log.warn(fields, text);
   }
 
   kpis(): Kpis {

@@ -6,6 +6,7 @@ import { CONTROL_PARKED, CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layou
 import type { ThreadContext } from "../thread/context.ts";
 import { BLANK } from "../thread/hidden-classes.ts";
 import { NO_TIMER, type TimerId, type TimerTarget } from "../thread/timer-wheel.ts";
+import { type Caller, callerOf, logUndone, runningLater } from "./callers.ts";
 import type { AgentCell } from "./cell.ts";
 
 /** A timer that is this late is still on time, because the wheel is no more exact, ms. */
@@ -14,6 +15,9 @@ const WHEEL_TICK_MS = 1;
 /** From this period on, a timer fires at a multiple of `SHARED_WAKEUP_MS`. Waking a thread costs more than many turns. */
 const LONG_PERIOD_MS = 2_000;
 const SHARED_WAKEUP_MS = 16;
+
+const REPLACED =
+  "timers of a callback or of later() were cancelled, because init or restore has set new ones for a rollback or a reload";
 
 /** What an incarnation that has ended gets for a timer. */
 const ENDED_TIMER: Timer = Object.freeze({ cancel() {} });
@@ -26,6 +30,7 @@ interface Entry {
   dueMs: number;
   /** The turn that started it ({@link AgentCell.turn}); NaN when none did. */
   readonly turn: number;
+  readonly caller: Caller;
   /** The sequence number of its latest message; NaN before the first. */
   sequence: number;
   /** That message has not had its turn yet, or is stashed. */
@@ -110,8 +115,8 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
   sleep(delayMs: number): Promise<void> {
     const delay = checkDuration("delayMs", delayMs, 0);
     if (delay <= YIELD_MS) this.#countSlice();
-    const { deadlineMs, clock } = this.cell;
-    const nowMs = clock.nowMs();
+    const { deadlineMs } = runningLater(this.cell) ?? this.cell;
+    const nowMs = this.cell.clock.nowMs();
     const endMs = nowMs + delay;
     // A sleep that would outlast the message's deadline rejects at the deadline.
     const dueMs = Math.min(endMs, Math.max(nowMs, deadlineMs));
@@ -221,7 +226,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
 
   /** Restores a saved timer; its message is already known to be encodable. */
   resume(leftMs: number, periodMs: number, message: unknown): void {
-    this.#start(Math.max(0, leftMs), periodMs, message);
+    this.#start(Math.max(0, leftMs), periodMs, message, "handler");
   }
 
   /** The number of the latest timer; 0 before the first. */
@@ -234,10 +239,32 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     for (const key of this.#entries?.keys() ?? []) if (key > last) this.#cancel(key);
   }
 
-  /** If any timer was started after `last`, cancels all timers up to `last`. */
+  /** Cancels the timers of a turn that is rolled back. `last` is the number of the latest timer before its first. */
+  rollBack(last: number): void {
+    const ofTurn = this.#cancelWhere((key, { turn }) => key > last && !Number.isNaN(turn));
+    logUndone(this.cell, "timers", ofTurn.filter(({ caller }) => caller === "awaited").length);
+  }
+
+  /**
+   * If a hook that replaces the state has started a timer after `last`, cancels the earlier ones. The one-shot timers of
+   * `later` stay, because they are of messages that have been handled.
+   */
   replace(last: number): void {
     if (this.#key === last) return;
-    for (const key of this.#entries?.keys() ?? []) if (key <= last) this.#cancel(key);
+    const replaced = this.#cancelWhere(
+      (key, { caller, periodMs }) => key <= last && (caller !== "later" || periodMs > 0),
+    );
+    const count = replaced.filter(
+      ({ caller }) => caller === "later" || caller === "callback",
+    ).length;
+    if (count > 0) this.cell.log.warn({ count }, REPLACED);
+  }
+
+  /** Returns those that had yet to deliver a message. */
+  #cancelWhere(isMeant: (key: number, entry: Entry) => boolean): Entry[] {
+    const entries = [...(this.#entries ?? [])].filter(([key, entry]) => isMeant(key, entry));
+    for (const [key] of entries) this.#cancel(key);
+    return entries.map(([, entry]) => entry).filter((entry) => !isSpent(entry));
   }
 
   /** Cancels all timers, but no sleep. */
@@ -294,17 +321,32 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     else settle(receipt.status);
   }
 
-  #start(delayMs: number, periodMs: number, message: unknown): Timer {
+  #start(
+    delayMs: number,
+    periodMs: number,
+    message: unknown,
+    caller: Caller = callerOf(this.cell),
+  ): Timer {
     if (!this.cell.alive) return ENDED_TIMER;
     const { wheel, ports } = this.cell.host.thread;
-    this.cell.recordEffects();
+    const isOfTurn = caller === "handler" || caller === "awaited";
+    if (isOfTurn) this.cell.recordEffects();
     const key = ++this.#key;
     const dueMs = ports.clock.nowMs() + delayMs;
     this.#entries ??= new Map();
     const id = wheel.schedule(wakeupMs(dueMs, periodMs), this, key);
-    const { turn } = this.cell;
+    const turn = isOfTurn ? this.cell.turn : Number.NaN;
     const sequence = Number.NaN;
-    this.#entries.set(key, { id, message, periodMs, dueMs, turn, sequence, isWaiting: false });
+    this.#entries.set(key, {
+      id,
+      message,
+      periodMs,
+      dueMs,
+      turn,
+      caller,
+      sequence,
+      isWaiting: false,
+    });
     this.cell.host.thread.nudge();
     return { cancel: () => this.#cancel(key) };
   }

@@ -49,14 +49,17 @@ import {
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { runInScope } from "../../platform/async-context.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { namedLog } from "../thread/agent-log.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { warnOfOptions } from "../thread/option-warnings.ts";
+import { besideTurn, isBesideTurn, logUndone, runningLater } from "./callers.ts";
 import { CellRemote, type QueueTime } from "./cell-remote.ts";
 import { CellTimers } from "./cell-timers.ts";
 import { ChildContext } from "./child-context.ts";
 import { deadlineOf } from "./current-message.ts";
+import type { OpenLaters, TurnScope } from "./open-laters.ts";
 import { stashRunning, unstashAll } from "./stashes.ts";
 import type { TurnSends } from "./turn-sends.ts";
 
@@ -99,10 +102,13 @@ export class CellExtras {
   hasWaitsOrEvents = false;
   /** What the open turn has emitted. */
   events: EmittedEvent[] | undefined = undefined;
-  /** The asks whose turns have returned `later`, and that are not answered yet. */
-  owedAnswers: Set<OwedAnswer> | undefined = undefined;
-  /** Promises of `later` that have not settled, also those that nobody awaits. */
-  openLaters = 0;
+  /** How many of those, and of its durable sends, came after an `await`, where a callback may have made them. */
+  awaitedEvents = 0;
+  awaitedSends = 0;
+  /** Undefined while no promise of `later` is open. */
+  laters: OpenLaters | undefined = undefined;
+  /** The async scope of the open turn, if it has one. */
+  scope: TurnScope | undefined = undefined;
   /** The name that a child was spawned with. */
   childName: string | undefined = undefined;
   /** What the last turn was waiting for when its message timed out; cleared when a later turn ends in time. */
@@ -120,10 +126,10 @@ export class CellExtras {
   code: object | undefined = undefined;
 }
 
-/** An answer that an agent gives after the ask's turn. */
-export interface OwedAnswer {
-  /** Gives the asker this error instead, because the incarnation has ended. */
-  abandon(error: MeshError): void;
+/** An envelope that reads its message in custody. */
+export interface TurnEnvelope extends Envelope {
+  /** Copies the message, so that the envelope stays valid after the turn. */
+  detach(): void;
 }
 
 /** What a rollback of the open turn has to undo besides the state. */
@@ -141,7 +147,9 @@ export interface CellHost {
   /** Whether the cell's open turn is the `act` of an operation. */
   isActing(cell: AgentCell): boolean;
   /** Creates the envelope of the cell's current message. */
-  envelopeOf(cell: AgentCell): Envelope;
+  envelopeOf(cell: AgentCell): TurnEnvelope;
+  /** Call before a rollback or a reload replaces the state, while promises of `later` are open. */
+  beforeReplacement(cell: AgentCell): void;
   /** The fastest path of a tell without options; false if it does not apply. */
   readonly tellNext: (cell: AgentCell, target: number | string, message: unknown) => boolean;
   tell(
@@ -189,6 +197,8 @@ export function forgetTurn(extras: CellExtras): void {
   extras.deadlineTimer = 0;
   extras.controller = undefined;
   extras.effects = undefined;
+  extras.scope = undefined;
+  extras.awaitedSends = 0;
   extras.onAbort = undefined;
   extras.code = undefined;
   extras.measured = undefined;
@@ -206,7 +216,7 @@ export function hasTurnFields(extras: CellExtras): boolean {
   const { controller, stash, measured, actedMs, waitsFor, waitedFor, sends, nextBehavior } = extras;
   const isSet =
     (controller ?? measured ?? actedMs ?? waitsFor ?? waitedFor ?? sends ?? nextBehavior) !==
-      undefined || (extras.queue ?? extras.readyMs ?? extras.effects) !== undefined;
+      undefined || (extras.queue ?? extras.readyMs ?? extras.effects ?? extras.scope) !== undefined;
   return (
     isSet || extras.stopping || extras.hasWaitsOrEvents || (stash !== undefined && stash.length > 0)
   );
@@ -230,7 +240,7 @@ export class AgentCell implements ActorContext {
   /** Slot of the message of the current turn; 0 between turns. */
   slot = 0;
   /** The envelope of the current turn, once it has been read. */
-  turnEnvelope: Envelope | undefined = undefined;
+  turnEnvelope: TurnEnvelope | undefined = undefined;
   /** A turn is suspended: it awaits a promise, or its sends wait for the journal or a thaw. */
   busy = false;
   alive = true;
@@ -315,6 +325,17 @@ export class AgentCell implements ActorContext {
   }
 
   get envelope(): Envelope {
+    return runningLater(this)?.envelope ?? this.#envelopeOfTurn();
+  }
+
+  /** The open turn's envelope, for use after that turn. */
+  detachEnvelope(): Envelope {
+    const envelope = this.#envelopeOfTurn();
+    envelope.detach();
+    return envelope;
+  }
+
+  #envelopeOfTurn(): TurnEnvelope {
     if (this.slot === 0)
       throw new MeshError("MESH_NO_MESSAGE", `${this.label} is not handling a message`);
     this.turnEnvelope ??= this.host.envelopeOf(this);
@@ -322,7 +343,9 @@ export class AgentCell implements ActorContext {
   }
 
   get signal(): AbortSignal {
-    return this.slot === 0 ? this.#lifetimeSignal() : this.#turnSignal();
+    const later = runningLater(this);
+    if (later !== undefined) return later.signal;
+    return this.slot === 0 ? this.#lifetimeSignal() : this.turnSignal();
   }
 
   #lifetimeSignal(): AbortSignal {
@@ -337,6 +360,13 @@ export class AgentCell implements ActorContext {
    * again, so the earlier signal aborts. Otherwise that work continues, as timers do.
    */
   replaceState<State>(hook: () => State): State {
+    if (this.extras?.laters === undefined) return this.#withNewLifetime(hook);
+    this.host.beforeReplacement(this);
+    // A scope of its own, or its code would be taken for a continuation of `later`.
+    return runInScope({}, () => this.#withNewLifetime(hook));
+  }
+
+  #withNewLifetime<State>(hook: () => State): State {
     const earlier = this.extras?.lifetime;
     if (earlier === undefined) return hook();
     const { more } = this;
@@ -349,7 +379,8 @@ export class AgentCell implements ActorContext {
     }
   }
 
-  #turnSignal(): AbortSignal {
+  /** The signal of the open turn, whatever code is running. */
+  turnSignal(): AbortSignal {
     const { more } = this;
     const { thread } = this.host;
     if (more.controller === undefined) {
@@ -429,17 +460,42 @@ export class AgentCell implements ActorContext {
     }
     if (options === undefined && this.host.tellNext(this, target, message)) return ACCEPTED;
     if (options !== undefined) warnOfOptions(this.host.thread.ports, "tell", options);
-    return this.host.tell(this, target, message, options);
+    return this.busy
+      ? this.#tellWhileSuspended(target, message, options)
+      : this.host.tell(this, target, message, options);
+  }
+
+  /** Apart from {@link tell}, where the closure would cost every message an allocation. */
+  #tellWhileSuspended(target: Target, message: unknown, options: TellOptions | undefined): Receipt {
+    if (options?.durable === true && this.slot !== 0 && !isBesideTurn(this))
+      this.more.awaitedSends++;
+    return this.#forCaller(() => this.host.tell(this, target, message, options));
+  }
+
+  /** Runs `work` for the message whose code is calling, which may not be that of the open turn. */
+  #forCaller<Result>(work: () => Result): Result {
+    return isBesideTurn(this) ? besideTurn(this, work) : work();
   }
 
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>> {
     try {
       this.#assertMaySend();
       if (options !== undefined) warnOfOptions(this.host.thread.ports, "ask", options);
-      return this.host.ask(this, target, message, options) as Promise<Answer<A>>;
+      const answer = isBesideTurn(this)
+        ? this.#askBesideTurn(target, message, options)
+        : this.host.ask(this, target, message, options);
+      return answer as Promise<Answer<A>>;
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  #askBesideTurn(
+    target: Target,
+    message: unknown,
+    options: AskOptions | undefined,
+  ): Promise<Answer> {
+    return besideTurn(this, () => this.host.ask(this, target, message, options));
   }
 
   find<S, M, A>(role: Behavior<S, M, A> | string): RoleRef<M, A> {
@@ -465,7 +521,7 @@ export class AgentCell implements ActorContext {
 
   emit(name: string, value?: unknown): void {
     this.#assertMaySend();
-    this.host.emit(this, name, value);
+    this.#forCaller(() => this.host.emit(this, name, value));
   }
 
   spawn<S, M, A>(behavior: Behavior<S, M, A>, options?: SpawnOptions): ActorRef<M, A> {
@@ -473,7 +529,8 @@ export class AgentCell implements ActorContext {
     const name = options?.name;
     if (name !== undefined && typeof name !== "string")
       throw new InvalidOptionError("name", name, "a string");
-    return this.host.spawn(this, behavior as Behavior, name) as ActorRef<M, A>;
+    const child = this.#forCaller(() => this.host.spawn(this, behavior as Behavior, name));
+    return child as ActorRef<M, A>;
   }
 
   stop(child?: ActorRef): void {
@@ -492,7 +549,7 @@ export class AgentCell implements ActorContext {
   }
 
   stash(): void {
-    stashRunning(this);
+    this.#forCaller(() => stashRunning(this));
   }
 
   unstashAll(): void {
@@ -501,7 +558,7 @@ export class AgentCell implements ActorContext {
 
   become(behavior: Pick<Behavior<never, never, unknown>, "receive">): void {
     const receive = behavior.receive as Behavior["receive"];
-    this.recordEffects();
+    this.#forCaller(() => this.recordEffects());
     this.behavior = {
       ...this.behavior,
       receive: (state, message, ctx) => receive.call(behavior, state, message, ctx),
@@ -509,7 +566,7 @@ export class AgentCell implements ActorContext {
   }
 
   waitsFor(what: string, options?: { readonly isQueued?: boolean }): void {
-    if (this.slot === 0) return;
+    if (this.slot === 0 || isBesideTurn(this)) return;
     this.more.waitsFor = String(what).slice(0, MAX_WAITS_FOR);
     this.host.thread.view.registry.isQueued[this.self] = options?.isQueued === true ? 1 : 0;
   }
@@ -539,13 +596,17 @@ export class AgentCell implements ActorContext {
     waits.endAll(this.self);
     registry.waitsOn[this.self] = -1;
     const { events } = this.extras;
-    this.dropEvents();
+    this.extras.events = undefined;
+    this.extras.awaitedEvents = 0;
     if (events !== undefined) this.host.sendEvents(this, events);
   }
 
   /** Call before the end of a turn that does not commit. */
   dropEvents(): void {
-    if (this.extras !== undefined) this.extras.events = undefined;
+    if (this.extras === undefined) return;
+    logUndone(this, "events", this.extras.awaitedEvents);
+    this.extras.events = undefined;
+    this.extras.awaitedEvents = 0;
   }
 
   /** Call before the open turn starts a timer, spawns or changes behavior. Undefined where nothing is rolled back. */

@@ -5,6 +5,7 @@ import { equalBytes } from "../../mailbox/copy.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { binaryHeadBytes, binaryIn, writeBinaryHead } from "../../mailbox/values/binary.ts";
+import { isThenable } from "../../platform/promises.ts";
 import type { Hooks } from "../hooks.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -135,6 +136,12 @@ export class Checkpoints {
 
   #write(agent: number, snapshot: unknown): number {
     const { codec, plan } = this.#thread;
+    if (isThenable(snapshot)) {
+      snapshot.then(undefined, () => {});
+      const problem =
+        "is a promise: snapshot() must return the value itself, so it cannot be async";
+      throw this.#error("MESH_SNAPSHOT_UNENCODABLE", agent, problem);
+    }
     let length: number;
     try {
       length = codec.encode(snapshot, "snapshot");

@@ -1,41 +1,122 @@
 /**
- * Counts the promises of `later` that have not settled. They exist only in their worker's heap, so a stop waits for them, and
- * their loss is logged. Each thread's total is in shared memory, where main and the thread's successor read it.
+ * The promises of `later` that have not settled. They exist only in their worker's heap, so a stop waits for them, and
+ * their loss is logged. Their numbers are in shared memory, where main and the thread's successor read them.
  */
+import { deadlineError, type MeshError } from "../../api/actor/errors.ts";
 import { CONTROL_OPEN_LATERS } from "../../mailbox/layout.ts";
+import type { OriginId } from "../../mailbox/origin-id.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import type { AgentCell } from "./cell.ts";
 
 const LOST = "their results are lost, and their messages are not redelivered";
 
-/** Counts a promise until it settles, or its incarnation ends. */
-export function countLater(cell: AgentCell, promise: Promise<unknown>): void {
-  const { more } = cell;
-  const { control } = cell.host.thread.view;
-  const onSettled = (): void => {
-    if (!cell.alive) return;
-    more.openLaters--;
-    Atomics.sub(control, CONTROL_OPEN_LATERS, 1);
-  };
-  more.openLaters++;
-  Atomics.add(control, CONTROL_OPEN_LATERS, 1);
-  promise.then(onSettled, onSettled);
+/** The async scope of a turn that has begun while a `later` was open. See `callers.ts`. */
+export interface TurnScope {
+  /** What the turn has returned, until that has settled. */
+  later: OpenLater | undefined;
+  /** Continuations may have changed the state since its last snapshot, without this turn's knowledge. */
+  mayHoldChanges: boolean;
 }
 
-/** Logs the open promises of an incarnation that has ended, and no longer counts them. */
-export function abandonLaters(cell: AgentCell, ending: string): void {
-  const count = cell.extras?.openLaters ?? 0;
-  if (count === 0) return;
-  cell.more.openLaters = 0;
-  Atomics.sub(cell.host.thread.view.control, CONTROL_OPEN_LATERS, count);
-  cell.log.warn({ count }, `the agent was ${ending} with promises of later() open; ${LOST}`);
+/** A message whose turn has returned `later`, with what its continuations get from `ctx`. */
+export class OpenLater {
+  readonly cell: AgentCell;
+  readonly envelope: AgentCell["envelope"];
+  /** In ms of the mesh clock; Infinity without one. */
+  readonly deadlineMs: number;
+  /** For an ask: its sender, sequence number and creation time, by which an abort names it. */
+  readonly ask: OriginId | undefined;
+  readonly scope: TurnScope | undefined;
+  /** Gives the asker an error, if it still waits. */
+  fail: ((error: unknown) => void) | undefined = undefined;
+  /** Set once a rollback or reload has replaced the state that it began with: whether that has lost a change of its own. */
+  hasLostChange: (() => boolean) | undefined = undefined;
+  #controller: AbortController | undefined;
+  #abortReason: MeshError | undefined;
+
+  /** Call while its turn is still open. */
+  constructor(cell: AgentCell, ask: OriginId | undefined) {
+    this.cell = cell;
+    this.envelope = cell.detachEnvelope();
+    this.deadlineMs = cell.deadlineMs;
+    this.ask = ask;
+    this.scope = cell.more.scope;
+    this.#controller = cell.more.controller;
+  }
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#abortReason !== undefined) this.#controller.abort(this.#abortReason);
+    return this.#controller.signal;
+  }
+
+  /** Aborts {@link signal}; by default for its deadline. */
+  abort(reason: MeshError = deadlineError()): void {
+    this.#abortReason ??= reason;
+    this.#controller?.abort(reason);
+  }
+}
+
+/** The open laters of one incarnation. It has this object only while there are any. */
+export class OpenLaters {
+  readonly all: Set<OpenLater> = new Set();
+  /** The one whose turn had no scope. */
+  unscoped: OpenLater | undefined = undefined;
+  /** The number of them whose asker waits. */
+  owed = 0;
+  /** What continues when the agent's suspended turn has ended. */
+  afterTurn: (() => void)[] = [];
+}
+
+/** Attributes continuations to a `later` and counts it, until {@link closeLater} or the end of its incarnation. */
+export function openLater(later: OpenLater): OpenLaters {
+  const { cell, scope } = later;
+  const { more } = cell;
+  more.laters ??= new OpenLaters();
+  more.laters.all.add(later);
+  if (scope === undefined) more.laters.unscoped = later;
+  else scope.later = later;
+  count(cell, 1);
+  return more.laters;
+}
+
+/** Call when a `later` has settled, and its changes are saved. */
+export function closeLater(later: OpenLater): void {
+  const { cell, scope } = later;
+  const { laters } = cell.more;
+  if (laters?.all.delete(later) !== true) return;
+  if (scope === undefined) laters.unscoped = undefined;
+  else scope.later = undefined;
+  if (laters.all.size === 0) cell.more.laters = undefined;
+  count(cell, -1);
+}
+
+function count({ host, self }: AgentCell, change: number): void {
+  const { control, openLaters } = host.thread.view;
+  openLaters[self] += change;
+  Atomics.add(control, CONTROL_OPEN_LATERS, change);
+}
+
+/** Aborts and logs the open promises of an incarnation that has ended. Their askers get `error`. */
+export function abandonLaters(cell: AgentCell, ending: string, error: MeshError): void {
+  const all = [...(cell.extras?.laters?.all ?? [])];
+  if (all.length === 0) return;
+  for (const later of all) {
+    later.abort(error);
+    later.fail?.(error);
+    closeLater(later);
+  }
+  const text = `the agent was ${ending} with promises of later() open; ${LOST}`;
+  cell.log.warn({ count: all.length }, text);
 }
 
 /** The same for the promises of a thread's dead predecessor. */
 export function abandonPredecessorLaters({ view, ports }: ThreadContext): void {
   const count = Atomics.exchange(view.control, CONTROL_OPEN_LATERS, 0);
   if (count === 0) return;
+  for (let row = 0; row < view.openLaters.length; row++)
+    if (view.placement[row] === view.thread) view.openLaters[row] = 0;
   const fields = { worker: view.thread, count };
   ports.log.warn(fields, `the worker died with promises of later() open; ${LOST}`);
 }

@@ -2,19 +2,18 @@ import type { Behavior } from "../../api/actor/behavior.ts";
 import type {
   AgentDelegateOptions,
   AskOptions,
-  Envelope,
   TellOptions,
   TokenRequest,
 } from "../../api/actor/context.ts";
 import type { DelegationResult } from "../../api/actor/delegation.ts";
-import { MeshError } from "../../api/actor/errors.ts";
+import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { ACCEPTED, type Receipt } from "../../api/actor/receipt.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
 import { tagOf } from "../../coordination/registry/child-ref.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { toUserRef } from "../../coordination/topology/tree-refs.ts";
-import type { AgentCell, CellHost } from "../cell/cell.ts";
+import type { AgentCell, CellHost, TurnEnvelope } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import { fromUser, resolve, resolveRef } from "../cell/resolve.ts";
 import type { Hooks } from "../hooks.ts";
@@ -27,6 +26,7 @@ import type { ReplyRouter } from "../messaging/reply-router.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { watchOldState } from "../turns/later-states.ts";
 import type { ActorLifecycle } from "./actor-lifecycle.ts";
 import type { DeathWatch } from "./death-watch.ts";
 
@@ -83,7 +83,11 @@ export class ActorHost implements CellHost {
     return operations.has(slot) && operations.isActing(slot, self);
   }
 
-  envelopeOf(cell: AgentCell): Envelope {
+  beforeReplacement(cell: AgentCell): void {
+    watchOldState(this.thread, cell);
+  }
+
+  envelopeOf(cell: AgentCell): TurnEnvelope {
     const { hooks, capabilityGuard, cells } = this.#parts;
     return new SlotEnvelope(this.thread, hooks, capabilityGuard, cells, cell);
   }
@@ -116,9 +120,16 @@ export class ActorHost implements CellHost {
     message: unknown,
     options: TellOptions | undefined,
   ): Receipt {
-    const isMeshStopping = this.#parts.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING;
-    if (!isMeshStopping || options?.durable === true)
+    if (!this.#isMeshStopping || options?.durable === true)
       return this.tell(cell, target, message, options);
+    return this.#dropAtStop(cell, target, message);
+  }
+
+  get #isMeshStopping(): boolean {
+    return this.#parts.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING;
+  }
+
+  #dropAtStop(cell: AgentCell, target: number | string, message: unknown): Receipt {
     const index = resolve(this.thread, this.#targetOf(cell, target));
     const receipt = this.#outbox.dropAtStop(cell.self, index, message);
     // The hook may clear what it takes for sent.
@@ -135,6 +146,10 @@ export class ActorHost implements CellHost {
     message: unknown,
     options: AskOptions | undefined,
   ): Promise<Answer> {
+    if (!cell.alive && this.#isMeshStopping) {
+      this.#dropAtStop(cell, target, message);
+      return Promise.reject(new MeshStoppedError());
+    }
     this.#outbox.staged.flush(cell);
     this.thread.readClock();
     const index = resolve(this.thread, this.#targetOf(cell, target));

@@ -687,6 +687,7 @@ export class ActorLifecycle implements LifecycleHooks {
     const { stopHooks, checkpoints } = this.#parts;
     const cells = [...this.#cells.reversed()];
     for (const cell of cells) this.stop(cell, "stopped");
+    this.#thread.drops.flush();
     this.#hooks.cycle.commitCycle();
     // Twice, because a hook that hangs must not keep the other agents' states from the disk.
     await this.#journalStoppedStates();

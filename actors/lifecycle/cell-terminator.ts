@@ -177,7 +177,7 @@ export class CellTerminator {
     const { extras } = cell;
     // Only when something waits for it: an error's stack trace costs more than all the rest of a stop.
     if (
-      (controller ?? extras?.lifetime ?? extras?.owedAnswers) !== undefined ||
+      (controller ?? extras?.lifetime ?? extras?.laters) !== undefined ||
       extras?.timers?.isSleeping === true
     ) {
       const error = new MeshError(
@@ -186,10 +186,9 @@ export class CellTerminator {
       );
       controller?.abort(error);
       extras?.lifetime?.abort(error);
-      for (const answer of extras?.owedAnswers ?? []) answer.abandon(error);
+      abandonLaters(cell, reason === "failed" ? "ended by a failure" : reason, error);
       extras?.timers?.rejectSleeps(error);
     }
-    abandonLaters(cell, reason === "failed" ? "ended by a failure" : reason);
     extras?.timers?.cancelAll();
     unstashAll(cell);
     if (cell.behavior.cleanup === undefined) return;

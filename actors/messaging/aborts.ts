@@ -78,6 +78,12 @@ export class Aborts {
       return name?.[1] === sequence && name[2] === createdMs && name[0] === asker;
     };
     const { named } = this.#parts.hooks;
+    for (const later of this.#parts.cells.cellOf(target)?.extras?.laters?.all ?? []) {
+      if (later.ask?.[1] !== sequence || later.ask[2] !== createdMs || later.ask[0] !== asker)
+        continue;
+      if (!sparesTurn) later.abort(abortError());
+      return;
+    }
     for (const agent of named?.rowsBehind(target) ?? [target])
       if (this.#abortAt(agent, isIt, sparesTurn)) return;
     // End it now: a remembered abort would be lost with this worker, whereas the ask would survive in custody.
@@ -168,5 +174,5 @@ function abortError(): MeshError {
 export function abortTurn(cell: AgentCell): void {
   if (cell.extras?.onAbort !== undefined) cell.extras.onAbort();
   // Reading `signal` creates it, for a turn that reads it only later.
-  else if (!cell.signal.aborted) cell.more.controller?.abort(abortError());
+  else if (!cell.turnSignal().aborted) cell.more.controller?.abort(abortError());
 }

@@ -7,16 +7,16 @@ import type { ReplyRouter } from "./reply-router.ts";
 
 /** Events that one turn may hold back until its end. */
 const MAX_EVENTS_A_TURN = 100_000;
-/** Least time between two warnings of dropped events, ms. */
-const WARNING_MS = 60_000;
+
+const TOO_MANY = `events of ctx.emit were dropped, because one turn may emit at most ${MAX_EVENTS_A_TURN}`;
+const BEHIND =
+  "events of ctx.emit were dropped, because the main thread does not keep up with them";
 
 /** Sends the events of `ctx.emit` to main. They are posted in the cycle that ends their turn, and so commit with it. */
 export class AgentEvents {
   readonly #thread: ThreadContext;
   readonly #posts: Posts;
   readonly #replyRouter: ReplyRouter;
-  #dropped = 0;
-  #warnedMs = Number.NEGATIVE_INFINITY;
 
   constructor(thread: ThreadContext, posts: Posts, replyRouter: ReplyRouter) {
     this.#thread = thread;
@@ -38,8 +38,12 @@ export class AgentEvents {
     const { more } = cell;
     more.hasWaitsOrEvents = true;
     more.events ??= [];
-    if (more.events.length < MAX_EVENTS_A_TURN) more.events.push(copy);
-    else this.#drop(cell);
+    if (more.events.length === MAX_EVENTS_A_TURN) {
+      this.#thread.drops.note(TOO_MANY, cell.label);
+      return;
+    }
+    more.events.push(copy);
+    if (cell.busy) more.awaitedEvents++;
   }
 
   /** Sends the events of a turn that has ended. */
@@ -48,17 +52,6 @@ export class AgentEvents {
   }
 
   #post(cell: AgentCell, event: EmittedEvent): void {
-    if (!this.#posts.event(cell.self, event)) this.#drop(cell);
-  }
-
-  #drop(cell: AgentCell): void {
-    const { nowMs } = this.#thread;
-    this.#dropped++;
-    if (nowMs - this.#warnedMs < WARNING_MS) return;
-    this.#warnedMs = nowMs;
-    cell.log.warn(
-      { dropped: this.#dropped },
-      "events of ctx.emit are dropped, because they come faster than the app takes them",
-    );
+    if (!this.#posts.event(cell.self, event)) this.#thread.drops.note(BEHIND, cell.label);
   }
 }

@@ -93,7 +93,7 @@ export class AskSender {
       cell !== undefined &&
       options?.detached !== true &&
       (cell.slot !== 0 || view.registry.state[asker] === STARTING);
-    if (mayWait && !hasEnded && !mayBeOfLater(cell)) {
+    if (mayWait && !hasEnded) {
       edge = view.waits.add(asker, target);
       cycle = view.waits.findCycle(asker, target);
       if (cycle !== undefined && edge === NO_EDGE)
@@ -152,11 +152,6 @@ export class AskSender {
   #expireAt(expiresMs: number, id: number, target: number, sequence: number): void {
     this.#asks.expireAt(id, expiresMs, () => isAtMessage(this.#thread, target, sequence));
   }
-}
-
-/** While a turn is suspended, its asks cannot be told from those of a promise that an earlier turn gave to `later`. */
-function mayBeOfLater({ busy, extras }: AgentCell): boolean {
-  return busy && extras !== undefined && extras.openLaters > 0;
 }
 
 function cycleError(view: AddressView, agents: readonly number[]): AskCycleError {

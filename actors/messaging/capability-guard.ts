@@ -9,7 +9,9 @@ import {
   MAX_CAPABILITIES,
 } from "../../coordination/registry/capability.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
-import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { Count } from "../../mailbox/layout.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
 import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
 import { toDateMs } from "../../platform/dates.ts";
 import {
@@ -126,11 +128,9 @@ export class CapabilityGuard {
   }
 
   /** The capabilities that the sender of the message in `slot` is granted at this agent. */
-  granted(self: number, slot: number): readonly string[] {
-    const { view } = this.#thread;
-    const { words, bytes } = view.custody;
-    const source = this.#thread.view.custody.sourceOf(slot);
-    const message = this.#parts.payloadReader.decodeWhole(words, bytes, slot + SLOT_FRAME);
+  granted(self: number, { words, bytes }: FrameMemory, word: number): readonly string[] {
+    const source = Frame.source(words, word);
+    const message = this.#parts.payloadReader.decodeWhole(words, bytes, word);
     if (this.#isTrustedWithAll(source, self)) {
       const guarded = this.#parts.cells.cellOf(self)?.behavior.guarded;
       return guardedOf(guarded, AuthorizedMessage.contentOf(message));

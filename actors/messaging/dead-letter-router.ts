@@ -1,5 +1,5 @@
 import { attempt } from "../../coordination/primitives/values.ts";
-import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { type Header, writeHeader } from "../../mailbox/header.ts";
 import { type DeadMark, entryMemory, entryRoom } from "../../mailbox/journal-entry.ts";
@@ -120,8 +120,11 @@ export class DeadLetterRouter implements DeadLetterSink {
       return;
     }
     counters.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
-    // A durable message that a shutdown cuts off stays in the journal for the next start.
-    if (code === DeadLetterCode.MESH_STOPPING) Frame.clearFlags(words, at, FrameFlag.DURABLE);
+    if (code === DeadLetterCode.MESH_STOPPING) {
+      this.countDropped(Frame.type(words, at), Frame.target(words, at));
+      // A durable message that a shutdown cuts off stays in the journal for the next start.
+      Frame.clearFlags(words, at, FrameFlag.DURABLE);
+    }
     const mark = this.#markOf(view.custody, at, code);
     this.#sendDeadLetter(view.custody, at, code, mark !== undefined);
     if (mark !== undefined) this.#parts.hooks.journal?.deadIn(slot, mark);
@@ -151,6 +154,8 @@ export class DeadLetterRouter implements DeadLetterSink {
       return;
     }
     counters.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
+    if (code === DeadLetterCode.MESH_STOPPING)
+      this.countDropped(Frame.type(frame.words, 0), header.target);
     const isLeftToNextStart = isJournaled && code === DeadLetterCode.MESH_STOPPING;
     const mark = isLeftToNextStart ? undefined : this.#markOf(frame, 0, code);
     if (mark !== undefined)
@@ -166,12 +171,21 @@ export class DeadLetterRouter implements DeadLetterSink {
   abandon(ref: number): void {
     const { view, counters } = this.#thread;
     const code = DeadLetterCode.MESH_STOPPING;
+    this.countDropped(view.overflow.typeOf(ref), view.overflow.targetOf(ref));
     const copy = this.#abandoned++ < MAX_LISTED_AT_STOP ? view.overflow.tryRead(ref) : undefined;
     if (copy === undefined) this.#unlisted.set(code, (this.#unlisted.get(code) ?? 0) + 1);
     else this.#sendDeadLetter(copy, SLOT_FRAME, code, false);
     counters.counts[Count.DEAD_LETTERED]++;
     view.overflow.end(ref, counters.cycle);
     this.#thread.touch();
+  }
+
+  /** At shutdown: counts a message that will not be handled, by its frame's type word, unless it is kept or void. */
+  countDropped(type: number, target: number): void {
+    const isKeptOrTimer =
+      (frameFlags(type) & (FrameFlag.DURABLE | FrameFlag.TIMER | FrameFlag.PROBE)) !== 0;
+    if (isKeptOrTimer || frameKind(type) === FrameKind.SIGNAL) return;
+    Atomics.add(this.#thread.view.droppedAtStop, target, 1);
   }
 
   get waiting(): number {

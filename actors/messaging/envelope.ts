@@ -2,10 +2,11 @@ import type { Envelope, OperationEnvelope, Priority } from "../../api/actor/cont
 import { rowOfRef, senderRefOf } from "../../coordination/registry/child-ref.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
+import { entryMemory, entryRoom } from "../../mailbox/journal-entry.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { AgentCell } from "../cell/cell.ts";
+import type { AgentCell, TurnEnvelope } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { OriginWaits } from "../cell/origin-waits.ts";
 import type { Hooks } from "../hooks.ts";
@@ -33,7 +34,7 @@ export function originIdIn(
  * The envelope of the message in `slot`. Rarely used fields are getters on the class, because defining accessors on
  * each object costs twenty times as much.
  */
-export class SlotEnvelope implements Envelope {
+export class SlotEnvelope implements TurnEnvelope {
   readonly sender: Envelope["sender"];
   readonly sequence: number;
   readonly priority: Priority;
@@ -46,7 +47,9 @@ export class SlotEnvelope implements Envelope {
   declare readonly isTask?: true;
   readonly #thread: ThreadContext;
   readonly #capabilityGuard: CapabilityGuard;
-  readonly #slot: number;
+  /** Where the frame is: in custody, or in a copy. */
+  #memory: FrameMemory;
+  #word: number;
   readonly #agent: number;
   /** Not the cell itself, whose state a kept envelope must not hold. */
   readonly #cells: CellTable;
@@ -81,11 +84,21 @@ export class SlotEnvelope implements Envelope {
       this.isTask = true;
     this.#thread = thread;
     this.#capabilityGuard = capabilityGuard;
-    this.#slot = slot;
+    this.#memory = custody;
+    this.#word = word;
     this.#agent = self;
     this.#cells = cells;
     this.#origins = hooks.journal?.origins;
-    thread.hiddenClasses.keep(operation === undefined ? "envelope" : "operation envelope", this);
+    if (isOperation) thread.hiddenClasses.keep("envelope", this);
+  }
+
+  detach(): void {
+    const { words, bytes } = this.#memory;
+    const length = Frame.length(words, this.#word);
+    const copy = entryMemory(new ArrayBuffer(entryRoom(length)));
+    copy.bytes.set(bytes.subarray(4 * this.#word, 4 * this.#word + length));
+    this.#memory = copy;
+    this.#word = 0;
   }
 
   get causationId(): string | undefined {
@@ -97,10 +110,10 @@ export class SlotEnvelope implements Envelope {
   get originId(): string {
     const cell = this.#cells.cellOf(this.#agent);
     if (cell !== undefined) this.#origins?.noteRead(cell.extras?.code ?? cell.behavior.receive);
-    return this.operation?.id ?? originIdAt(this.#thread.view, this.#slot);
+    return this.operation?.id ?? originIdIn(this.#thread.view.topology, this.#memory, this.#word);
   }
 
   get granted(): readonly string[] {
-    return this.#capabilityGuard.granted(this.#agent, this.#slot);
+    return this.#capabilityGuard.granted(this.#agent, this.#memory, this.#word);
   }
 }

@@ -3,6 +3,7 @@ import { DROPPED, REJECTED, type Receipt, WaitingReceipt } from "../../api/actor
 import { FrameKind, ttlPausesWhenFrozen } from "../../mailbox/frame.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
+import { logUndone } from "../cell/callers.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { TurnSends } from "../cell/turn-sends.ts";
 import type { Hooks } from "../hooks.ts";
@@ -177,15 +178,21 @@ export class UnsentMessages implements TimerTarget {
     const turn = cell.extras?.sends;
     if (turn === undefined) return;
     const isDropped = (entry: WaitingSend): boolean => entry.turn === turn;
+    let dropped = 0;
+    const drop = ({ receipt }: WaitingSend): void => {
+      dropped++;
+      receipt?.settle("dropped");
+    };
     for (const entry of cell.sendsWaiting > 0 ? this.#backlog.entries.filter(isDropped) : []) {
       this.#backlog.remove(entry);
       this.#release(entry);
-      entry.receipt?.settle("dropped");
+      drop(entry);
     }
     for (const entry of this.#deferred.take(turn)) {
-      if (isDropped(entry)) entry.receipt?.settle("dropped");
+      if (isDropped(entry)) drop(entry);
       else this.#send(entry);
     }
+    logUndone(cell, "durable messages", Math.min(dropped, cell.more.awaitedSends));
   }
 
   /** Dead-letters the prepared message. A durable one may first have to wait for space in the journal. */

@@ -18,6 +18,7 @@ import type { ContinuationTracer } from "../../platform/continuation-tracer.ts";
 import { agentClock, dateClock } from "../../platform/dates.ts";
 import { ThreadTrust } from "../../platform/trust/lanes/thread-trust.ts";
 import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
+import { DropLog } from "./drop-log.ts";
 import { SEQUENCES_AN_EPOCH, sequenceBase } from "./epoch-ids.ts";
 import { HiddenClasses } from "./hidden-classes.ts";
 import type { MainSink } from "./main-sink.ts";
@@ -55,8 +56,8 @@ export interface ThreadPorts {
   readonly call?: (request: unknown) => Promise<unknown>;
   /** Called with each message that an agent receives; absent unless requested. */
   readonly overhear?: ((actor: string, message: unknown) => void) | undefined;
-  /** Gets the warning about this thread's first lossy conversion of a value. */
-  readonly warn?: ((text: string) => void) | undefined;
+  /** Gets warnings about the program: a lossy conversion of a value, or with its `code` a misspelt option. */
+  readonly warn?: ((text: string, code?: string) => void) | undefined;
   /** Calls `then` when no promise can continue without the event loop. Without it, the next cycle counts as that. */
   readonly afterMicrotasks?: ((then: () => void) => void) | undefined;
   /** Finds out which suspended turn kills the thread. Without it, all of them are suspects. */
@@ -90,6 +91,10 @@ export class ThreadContext {
   readonly runQueue: RunQueue;
   readonly runNext: RunNextQueue;
   readonly remotes: RemoteSystems;
+  readonly drops: DropLog = new DropLog(
+    () => this.ports.log,
+    (delayMs, onTimer) => this.wheel.schedule(this.nowMs + delayMs, { onTimer }, 0),
+  );
   readonly hiddenClasses: HiddenClasses = new HiddenClasses();
   /** Undefined when signing is off. */
   readonly trust: ThreadTrust | undefined;

@@ -143,6 +143,10 @@ export interface MeshMemory {
   readonly childNames: SharedArrayBuffer;
   /** By row: the time for which its agent has occupied its worker, ms (Float64). Unlike the registry, it is never stored. */
   readonly processorMs: SharedArrayBuffer;
+  /** By row: its agent's open promises of `later` (Int32). */
+  readonly openLaters: SharedArrayBuffer;
+  /** By row: the messages for it that the mesh's stop has dropped (Int32). */
+  readonly droppedAtStop: SharedArrayBuffer;
   /** By row: its worker's time for it in an operation, ms; 0 until measured. See `coordination/planning/worker-speed.ts`. */
   readonly workMs: SharedArrayBuffer;
   /** By thread: the bytes in use in a worker's heap, as of the last heartbeat period (Float64). */
@@ -216,6 +220,8 @@ export function createMemory(
     lastErrors: new SharedArrayBuffer(lastErrorsBytes(agents)),
     childNames: new SharedArrayBuffer(childNamesBytes(topology)),
     processorMs: new SharedArrayBuffer(topology.rows * Float64Array.BYTES_PER_ELEMENT),
+    openLaters: new SharedArrayBuffer(topology.rows * Int32Array.BYTES_PER_ELEMENT),
+    droppedAtStop: new SharedArrayBuffer(topology.rows * Int32Array.BYTES_PER_ELEMENT),
     workMs: new SharedArrayBuffer(topology.rows * Float32Array.BYTES_PER_ELEMENT),
     heapBytes: new SharedArrayBuffer(threads * Float64Array.BYTES_PER_ELEMENT),
     clusters: new SharedArrayBuffer(clusterSummariesBytes(topology)),
@@ -265,6 +271,8 @@ export interface ThreadView {
   readonly lastErrors: LastErrors;
   readonly childNames: ChildNames;
   readonly processorMs: Float64Array;
+  readonly openLaters: Int32Array;
+  readonly droppedAtStop: Int32Array;
   readonly workMs: Float32Array;
   readonly heapBytes: Float64Array;
   readonly clusters: ClusterSummaries;
@@ -320,6 +328,8 @@ export function viewMemory(plan: MeshPlan, thread: number, epoch: number): Threa
     lastErrors: new LastErrors(memory.lastErrors, topology.agents),
     childNames: new ChildNames(memory.childNames, topology),
     processorMs: new Float64Array(memory.processorMs),
+    openLaters: new Int32Array(memory.openLaters),
+    droppedAtStop: new Int32Array(memory.droppedAtStop),
     workMs: new Float32Array(memory.workMs),
     heapBytes: new Float64Array(memory.heapBytes),
     clusters: createClusterSummaries(memory.clusters, topology),

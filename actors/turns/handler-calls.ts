@@ -11,8 +11,10 @@ import {
   SLOT_FRAME,
 } from "../../mailbox/layout.ts";
 import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
+import { runInScope } from "../../platform/async-context.ts";
 import { isThenable } from "../../platform/promises.ts";
 import { type AgentCell, hasTurnFields } from "../cell/cell.ts";
+import type { Checkpoints } from "../cell/checkpoints.ts";
 import type { Hooks } from "../hooks.ts";
 import { withoutWatchId } from "../lifecycle/death-watch.ts";
 import type { CapabilityGuard } from "../messaging/capability-guard.ts";
@@ -20,8 +22,9 @@ import type { DeadLetterRouter } from "../messaging/dead-letter-router.ts";
 import type { PayloadReader } from "../messaging/payload-reader.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
-import type { Spans } from "../sending/spans.ts";
+import { isTraced, type Spans } from "../sending/spans.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { saveBeforeTurn } from "./later-states.ts";
 import { isRevoked, NO_BAR, PROBE, skipReason } from "./turn-guards.ts";
 import { UNMEASURED } from "./turn-outcomes.ts";
 import type { TurnTimes } from "./turn-times.ts";
@@ -33,6 +36,7 @@ export const UNDECODABLE: unique symbol = Symbol("undecodable");
 export interface HandlerCallsParts {
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "named" | "operations">;
+  readonly checkpoints: Checkpoints;
   readonly payloadReader: PayloadReader;
   readonly spans: Spans;
   readonly capabilityGuard: CapabilityGuard;
@@ -44,6 +48,7 @@ export interface HandlerCallsParts {
 export class HandlerCalls {
   readonly #thread: ThreadContext;
   readonly #hooks: HandlerCallsParts["hooks"];
+  readonly #checkpoints: Checkpoints;
   readonly #payloadReader: PayloadReader;
   readonly #spans: Spans;
   readonly #capabilityGuard: CapabilityGuard;
@@ -61,6 +66,7 @@ export class HandlerCalls {
     const { view } = parts.thread;
     this.#thread = parts.thread;
     this.#hooks = parts.hooks;
+    this.#checkpoints = parts.checkpoints;
     this.#payloadReader = parts.payloadReader;
     this.#spans = parts.spans;
     this.#capabilityGuard = parts.capabilityGuard;
@@ -120,6 +126,17 @@ export class HandlerCalls {
   /** Apart from {@link handle}, where the closure would cost every turn an allocation. */
   handleTraced(cell: AgentCell, slot: number, type: number, message: unknown): unknown {
     return this.#spans.turn(cell, slot, () => this.handle(cell, slot, type, message));
+  }
+
+  /** The handler of a turn that begins while a promise of `later` is open: see `callers.ts`. */
+  handleInScope(cell: AgentCell, slot: number, type: number, message: unknown): unknown {
+    const scope = { later: undefined, mayHoldChanges: !saveBeforeTurn(this.#checkpoints, cell) };
+    cell.more.scope = scope;
+    return runInScope(scope, () =>
+      isTraced(type)
+        ? this.handleTraced(cell, slot, type, message)
+        : this.handle(cell, slot, type, message),
+    );
   }
 
   /** Passes the message to the right hook of the behavior. */

@@ -1,101 +1,160 @@
 import { describeError, summaryOf, thrownMessage } from "../../api/actor/error-details.ts";
-import { deadlineError, type MeshError } from "../../api/actor/errors.ts";
 import type { Later, LaterOutcome } from "../../api/actor/later.ts";
 import { isRefusal, type RefusalError, reasonOf, refuse } from "../../api/actor/refusal.ts";
 import { asResult, isConflict, type Result } from "../../api/actor/result.ts";
-import { FrameFlag } from "../../mailbox/frame.ts";
-import { Count } from "../../mailbox/layout.ts";
-import type { AgentCell, OwedAnswer } from "../cell/cell.ts";
-import { countLater } from "../cell/open-laters.ts";
+import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { firstNameAt } from "../../mailbox/origin-id.ts";
+import type { AgentCell } from "../cell/cell.ts";
+import { closeLater, OpenLater, openLater } from "../cell/open-laters.ts";
 import type { Hooks } from "../hooks.ts";
 import { failureText, MAX_REASON } from "../messaging/failure-text.ts";
 import type { Asker, ReplyRouter } from "../messaging/reply-router.ts";
-import type { ThreadContext } from "../thread/context.ts";
+import { type LaterStatesParts, saveChanges } from "./later-states.ts";
 
 /** The collaborators of {@link LaterAnswers}. */
-export interface LaterAnswersParts {
-  readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "conflicts" | "freezeGate" | "journal">;
+export interface LaterAnswersParts extends LaterStatesParts {
+  readonly hooks: Pick<Hooks, "conflicts" | "freezeGate" | "journal" | "supervisor">;
   readonly replyRouter: ReplyRouter;
 }
 
+/** What a message's sender gets from a `later`. Only the first call counts. */
+interface Recipient {
+  /** Takes the outcome, and returns what delivers it. */
+  prepare(outcome: LaterOutcome): () => void;
+  fail(error: unknown): void;
+  /** Called at the message's deadline. */
+  expire(): void;
+}
+
 /**
- * Answers the asks whose turns have returned `later`. Such a turn has committed and its message is finished, so the duty to
- * answer is only in this heap, and dies with the worker.
+ * Follows the promises that turns have returned with `later`: saves their changes, and answers their asks. Such a turn has
+ * committed and its message is finished, so the duty to answer is only in this heap, and dies with the worker.
  */
 export class LaterAnswers {
   readonly #parts: LaterAnswersParts;
+  /** The results of `later` whose promises their turns have awaited. */
+  readonly #awaited = new WeakSet<Later>();
 
   constructor(parts: LaterAnswersParts) {
     this.#parts = parts;
   }
 
-  /** The refusal for a further ask, if the agent owes as many answers as its mailbox holds messages. */
-  refusalFor(cell: AgentCell): RefusalError | undefined {
-    const { maxMessages } = this.#parts.thread.plan.bounds;
-    if ((cell.extras?.owedAnswers?.size ?? 0) < maxMessages) return undefined;
-    const text = `${cell.label} owes ${maxMessages} answers of later() already, its limit (mailbox.maxMessages)`;
-    return refuse("MESH_LATER_LIMIT", text);
+  /**
+   * If the agent owes as many answers as its mailbox holds messages: what the turn has to await, which then gives `later`
+   * again. Its work has begun, so it cannot be refused.
+   */
+  waitAtLimit(cell: AgentCell, later: Later): Promise<Later> | undefined {
+    const isFull = (cell.extras?.laters?.owed ?? 0) >= this.#parts.thread.plan.bounds.maxMessages;
+    if (!isFull || this.#awaited.has(later)) return undefined;
+    this.#awaited.add(later);
+    const same = (): Later => later;
+    return later.promise.then(same, same);
   }
 
-  /** For a message that nobody awaits: a failure would otherwise go unnoticed. */
-  watch(cell: AgentCell, { promise }: Later): void {
-    const warn = (error: unknown): void => {
-      const exception = describeError(error);
-      if (cell.alive)
-        cell.log.warn({ error: summaryOf(exception), exception }, "the promise of later() failed");
-    };
-    countLater(cell, promise);
-    promise.then((outcome) => isRefusal(outcome) && warn(outcome), warn);
-  }
-
-  /** Takes over the ask of the cell's open turn. With `isDurable`, the answer waits until that turn is on disk. */
-  owe(cell: AgentCell, { promise }: Later, isDurable: boolean): void {
-    const { thread, hooks, replyRouter } = this.#parts;
-    const { more, deadlineMs } = cell;
-    const { controller } = more;
-    const asker = replyRouter.askerOf(cell.slot);
-    more.owedAnswers ??= new Set();
-    const owed = more.owedAnswers;
+  /** Takes over the message of the cell's open turn. With `isDurable`, an answer waits until its changes are on disk. */
+  follow(cell: AgentCell, { promise }: Later, isDurable: boolean): void {
+    const { thread, hooks } = this.#parts;
+    const { wheel, view } = thread;
+    const isAsk = view.custody.kindOf(cell.slot) === FrameKind.ASK;
+    const [, sequence, createdMs] = firstNameAt(view.custody, cell.slot + SLOT_FRAME);
+    const source = view.custody.sourceOf(cell.slot);
+    const later = new OpenLater(cell, isAsk ? [source, sequence, createdMs] : undefined);
+    const laters = openLater(later);
+    const recipient = isAsk ? this.#asker(cell, laters) : this.#teller(cell, source);
+    if (isAsk) later.fail = recipient.fail;
     const onTimer = (): void => {
-      owed.delete(answer);
-      controller?.abort(deadlineError());
-      // The asker's timeout may be later than the message's TTL.
-      replyRouter.answerAsker(asker, 0, 0, undefined);
+      later.abort();
+      recipient.expire();
     };
-    const timer = Number.isFinite(deadlineMs)
-      ? thread.wheel.schedule(deadlineMs, { onTimer }, 0)
-      : 0;
-    const settle = (send: () => void): void => {
-      if (!owed.delete(answer)) return;
-      if (timer !== 0) thread.wheel.cancel(timer);
+    const { deadlineMs } = later;
+    const timer = Number.isFinite(deadlineMs) ? wheel.schedule(deadlineMs, { onTimer }, 0) : 0;
+    const settle = (deliver: () => void): void => {
+      const close = (): void => {
+        if (timer !== 0) wheel.cancel(timer);
+        closeLater(later);
+      };
+      if (!isDurable) deliver();
+      saveChanges(this.#parts, later, isDurable, (error) => {
+        if (error === undefined && isDurable) this.#whenOnDisk(deliver);
+        else if (error !== undefined && isDurable && isAsk) recipient.fail(error);
+        else if (error !== undefined) warn(cell, error, "the changes of later() were not saved");
+        close();
+      });
+    };
+    const onSettled = (deliver: () => void): void =>
+      hooks.freezeGate.whenRunning(() => cell.alive && settle(deliver));
+    promise.then(
+      (outcome) => onSettled(recipient.prepare(outcome)),
+      (error) => onSettled(() => recipient.fail(error ?? new Error("rejected without a reason"))),
+    );
+  }
+
+  #whenOnDisk(deliver: () => void): void {
+    const { thread, hooks } = this.#parts;
+    if (hooks.journal === undefined) deliver();
+    else hooks.journal.onDisk(() => hooks.freezeGate.whenRunning(deliver));
+    thread.nudge();
+  }
+
+  /** The sender of the open turn's ask. */
+  #asker(cell: AgentCell, laters: { owed: number }): Recipient {
+    const { thread, replyRouter } = this.#parts;
+    const asker = replyRouter.askerOf(cell.slot);
+    let isOwed = true;
+    laters.owed++;
+    const once = (send: () => void): void => {
+      if (!isOwed) return;
+      isOwed = false;
+      laters.owed--;
       thread.refreshClock();
       send();
       thread.nudge();
     };
-    const answer: OwedAnswer = {
-      abandon: (error: MeshError) => {
-        controller?.abort(error);
-        settle(() => this.#fail(asker, error));
+    const fail = (error: unknown): void => once(() => this.#fail(asker, error));
+    return {
+      prepare: (outcome) => {
+        try {
+          // A held answer may refer to the state, which other turns change meanwhile.
+          const isHeld =
+            cell.behavior.durable === true && !isRefusal(outcome) && outcome?.state === 1;
+          const kept = isHeld ? { ...outcome, value: replyRouter.copyOf(outcome.value) } : outcome;
+          return () => once(() => this.#answer(asker, kept));
+        } catch (error) {
+          return () => fail(error);
+        }
       },
+      fail,
+      // The asker's timeout may be later than the message's TTL.
+      expire: () => once(() => replyRouter.answerAsker(asker, 0, 0, undefined)),
     };
-    owed.add(answer);
-    countLater(cell, promise);
-    const { journal } = hooks;
-    const written =
-      isDurable && journal ? new Promise<void>((resolve) => journal.onDisk(resolve)) : undefined;
-    const whenSafe = async (send: () => void): Promise<void> => {
-      if (written !== undefined) await written;
-      hooks.freezeGate.whenRunning(() => settle(send));
+  }
+
+  /** For a message that nobody awaits: a failure or a conflict would otherwise go unnoticed. */
+  #teller(cell: AgentCell, source: number): Recipient {
+    const fail = (error: unknown): void => warn(cell, error, "the promise of later() failed");
+    return {
+      prepare: (outcome) => () => {
+        if (isRefusal(outcome)) fail(outcome);
+        else this.#noteConflict(cell.self, source, "tell", outcome);
+      },
+      fail,
+      expire() {},
     };
-    promise.then(
-      (outcome) => whenSafe(() => this.#answer(asker, outcome)),
-      (error) => whenSafe(() => this.#fail(asker, error ?? new Error("rejected without a reason"))),
-    );
+  }
+
+  /** A conflict that an ask has brought was logged by the agent that reported it. */
+  #noteConflict(agent: number, source: number, via: "ask" | "tell", outcome: LaterOutcome): void {
+    if (!isConflict(outcome)) return;
+    const { thread, hooks } = this.#parts;
+    thread.counters.counts[Count.CONFLICTS]++;
+    hooks.conflicts.unsent(agent, source, via, undefined, outcome.conflict);
+    thread.touch();
+    thread.nudge();
   }
 
   #answer(asker: Asker, outcome: LaterOutcome): void {
-    const { thread, hooks, replyRouter } = this.#parts;
+    const { replyRouter } = this.#parts;
     try {
       if (isRefusal(outcome)) throw outcome;
       if (outcome?.state === 0) {
@@ -109,10 +168,7 @@ export class LaterAnswers {
         0,
         result.state === 1 ? result.value : result.conflict,
       );
-      // A conflict that an ask has brought was logged by the agent that reported it.
-      if (result.state === 1 || !isConflict(outcome)) return;
-      thread.counters.counts[Count.CONFLICTS]++;
-      hooks.conflicts.unsent(asker.agent, asker.row, "ask", undefined, result.conflict);
+      this.#noteConflict(asker.agent, asker.row, "ask", outcome);
     } catch (error) {
       this.#fail(asker, error);
     }
@@ -125,6 +181,11 @@ export class LaterAnswers {
       : failureText(thrownMessage(error, MAX_REASON), error, maxPayloadBytes);
     this.#parts.replyRouter.answerAsker(asker, 0, FrameFlag.FAILED, payload);
   }
+}
+
+function warn(cell: AgentCell, error: unknown, text: string): void {
+  const exception = describeError(error);
+  cell.log.warn({ error: summaryOf(exception), exception }, text);
 }
 
 /** What a turn returns for the outcome of `later`, in an operation. An agent cannot return TRANSIT. */

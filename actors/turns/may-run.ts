@@ -15,7 +15,8 @@ export function mayRun(cell: AgentCell | undefined, marks: Uint16Array): cell is
 
 /**
  * {@link mayRun} for a message that bypasses the mailbox. Nothing may apply that would make a message from the mailbox
- * wait or be turned away: the agent has not stopped, its keys are valid, and it is not slowed for its sends.
+ * wait or be turned away: the agent has not stopped, its keys are valid, and it is not slowed for its sends. With an open
+ * `later`, its turn needs a scope.
  */
 export function mayRunAtOnce(
   cell: AgentCell | undefined,
@@ -25,6 +26,7 @@ export function mayRunAtOnce(
     mayRun(cell, marks) &&
     !isOver(registry.state[cell.self]) &&
     (marks[cell.self] & REVOKED) === 0 &&
-    gauge.delayedUntilMs[cell.self] === 0
+    gauge.delayedUntilMs[cell.self] === 0 &&
+    cell.extras?.laters === undefined
   );
 }

@@ -92,6 +92,7 @@ export class OpenTurns {
     const { registry } = this.#thread.view;
     const nowMs = this.#times.suspended(cell.self);
     cell.busy = true;
+    if (cell.extras?.scope !== undefined) cell.extras.scope.mayHoldChanges = true;
     registry.currentSinceMs[cell.self] = nowMs;
     if (cell.slot !== 0) registry.currentMessage[cell.self] = this.#sequenceOf(cell.slot);
   }
@@ -156,6 +157,8 @@ export class OpenTurns {
     cell.busy = false;
     if (error === undefined) this.#outcomes.complete(cell, value, snapshot);
     else this.#outcomes.fail(cell, error);
+    const laters = cell.extras?.laters;
+    if (laters !== undefined) for (const next of laters.afterTurn.splice(0)) next();
     this.#hooks.turns.wake(cell.self);
     this.#thread.nudge();
   }

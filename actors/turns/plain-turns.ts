@@ -67,7 +67,7 @@ export function isPlain(
 ): boolean {
   const at = slot + SLOT_FRAME;
   const type = Frame.type(words, at);
-  if (cell.behavior.durable === true) return false;
+  if (cell.behavior.durable === true || cell.extras?.laters !== undefined) return false;
   if ((type & ~INDIFFERENT) === FrameKind.TELL) return Frame.deadlineMs(doubles, at) === 0;
   return (
     frameKind(type) === FrameKind.OPERATION && !isTraced(type) && hooks.operations.isPlain(slot)

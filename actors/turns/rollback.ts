@@ -11,6 +11,7 @@ import type { BehaviorSwap } from "../lifecycle/behavior-swap.ts";
 import type { ReplyRouter } from "../messaging/reply-router.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { noteChangesLost } from "./later-states.ts";
 
 /** The collaborators of {@link Rollback}. */
 export interface RollbackParts {
@@ -41,10 +42,10 @@ export class Rollback {
     this.#parts.outbox.unsent.dropDurable(cell);
     cell.dropEvents();
     const { more } = cell;
-    const { effects, nextBehavior } = more;
+    const { effects, nextBehavior, scope } = more;
     if (effects !== undefined) {
       cell.behavior = effects.behavior;
-      more.timers?.endAfter(effects.lastTimer);
+      more.timers?.rollBack(effects.lastTimer);
       for (const child of this.#parts.cells.children.youngestFirst(cell.self))
         if (effects.children.has(child)) this.#parts.lifecycle.stopIndex(child, "stopped");
     }
@@ -52,7 +53,10 @@ export class Rollback {
     // A pending reload must convert the state that is rolled back to, not the one that is dropped.
     more.nextBehavior = undefined;
     endTurn();
-    if (!this.#parts.checkpoints.isCurrent(cell)) this.#parts.lifecycle.reloadState(cell);
+    if (!this.#parts.checkpoints.isCurrent(cell)) {
+      if (scope?.mayHoldChanges === true) noteChangesLost(cell);
+      this.#parts.lifecycle.reloadState(cell);
+    }
     if (nextBehavior === undefined) return;
     more.nextBehavior = nextBehavior;
     if (!cell.busy) this.#parts.behaviorSwap.late(cell);

@@ -204,10 +204,10 @@ export interface ActorContext<Message = unknown, State = unknown> {
   readonly name: string;
   /** This agent's impedance class. */
   readonly impedanceClass: ImpedanceClass;
-  /** The message of the current turn. */
+  /** The message of the current turn; in a continuation of `later`, that of the turn which returned it. */
   readonly envelope: Envelope;
   /**
-   * In a turn: aborts at the message's deadline, when the caller aborts the ask, and when the incarnation ends.
+   * In a turn, and in a continuation of its `later`: aborts at the message's deadline, when the caller aborts the ask, and when the incarnation ends.
    *
    * In `init` and `restore`: aborts when the incarnation ends, and when a rollback or reload runs the hook again. Read it
    * once and pass it on, because a later read may fall into a turn.

@@ -22,8 +22,19 @@ export interface LaggingAgent {
   readonly waitMs: number;
 }
 
+/** Accepted messages that a stop has neither finished nor kept. */
+export interface DroppedMessages {
+  readonly count: number;
+  /** The numbers of the five agents that have lost the most. */
+  readonly agents: Readonly<Record<string, number>>;
+  /** The same as a sentence, with the ways to keep such messages. */
+  readonly text: string;
+}
+
 /** The backlogs of this node. */
 export interface BacklogStatus {
+  /** Present once a stop has dropped messages. */
+  readonly droppedAtStop?: DroppedMessages;
   /** The messages that wait because their mailboxes are full; absent when there are none. */
   readonly overflow?: {
     readonly messages: number;

@@ -119,18 +119,25 @@ describe("later", () => {
     expect(await mesh.ask(A, "turns")).toEqual(ready(2));
   });
 
-  test("has a limit, and an ask that has timed out no longer counts", async () => {
+  test("at its limit the turn awaits, and an ask that has timed out no longer counts", async () => {
     const options = { mailbox: { maxMessages: 2 }, realWaitMs: 0 };
     const { mesh } = await meshOf(
-      { wait: () => later(never()), now: () => later(Promise.resolve()) },
+      { wait: () => later(never()), soon: (ctx) => later(ctx.timers.sleep(100)) },
       options,
     );
+    const nextTurnMs = async () => {
+      const [sinceMs, soon] = [mesh.nowMs, mesh.ask(A, "soon")];
+      await mesh.ask(A, "turns");
+      const waitedMs = mesh.nowMs - sinceMs;
+      expect(await soon).toEqual(ready());
+      return waitedMs;
+    };
     const open = [1, 2].map(() => mesh.ask(A, "wait", { timeoutMs: 500 }));
     await mesh.advance(10);
-    await expect(mesh.ask(A, "now")).rejects.toMatchObject({ code: "MESH_LATER_LIMIT" });
+    expect(await nextTurnMs()).toBeGreaterThanOrEqual(100);
     await mesh.advance(600);
     await Promise.all(open);
-    expect(await mesh.ask(A, "now")).toEqual(ready());
+    expect(await nextTurnMs()).toBe(0);
   });
 
   test("gives an operation its outcome, and a tell's failure is logged", async () => {
@@ -235,7 +242,9 @@ describe("emit", () => {
     expect(events.length).toBeGreaterThan(500);
     expect(events.length).toBeLessThan(1_000);
     expect(events.map(({ value }) => value[0])).toEqual([...events.keys()]);
-    expect(mesh.logs().filter(({ message }) => message.includes("are dropped"))).toHaveLength(1);
+    await mesh.stop();
+    const dropped = mesh.logs().reduce((sum, { fields }) => sum + (fields.dropped ?? 0), 0);
+    expect(events.length + dropped).toBe(1_000);
   });
 });
 

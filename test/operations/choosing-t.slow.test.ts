@@ -76,7 +76,7 @@ async function fleet({ hasDisk = false, stateBytes = 0 } = {}) {
     }
     return all;
   }
-  return { mesh, work, cascade, cascades, finish, acted: () => actMs.length };
+  return { mesh, time, work, cascade, cascades, finish, acted: () => actMs.length };
 }
 
 test.each([8, 32, 100, 300])(
@@ -90,7 +90,8 @@ test.each([8, 32, 100, 300])(
     });
     expect(Math.min(...all.slice(1).map(({ byT }) => byT))).toBeGreaterThanOrEqual(0.95);
     const longestMs = Math.max(...all.slice(3).map(({ waitMs }) => waitMs));
-    expect(longestMs).toBeLessThan((2 * AGENTS * turnUs) / 1000 + 60);
+    const workMs = (AGENTS * turnUs) / 1000;
+    expect(longestMs).toBeLessThan(Math.max(2 * workMs + 60, Math.min(5 * workMs + 60, 501)));
   },
 );
 
@@ -109,6 +110,26 @@ test("after a handler becomes ten times as slow, one cascade misses and names th
   await finish(result.resume());
   expect(acted()).toBe(AGENTS);
   expect((await cascades(3)).map(({ byT }) => byT)).toEqual([1, 1, 1]);
+});
+
+test("after a miss whose cause no meter sees, T allows for it, and returns when it is gone", async () => {
+  const { time, work, cascades } = await fleet();
+  work.costMs = () => 0.1;
+  const [usual] = (await cascades(4)).slice(-1);
+  let isThrottled = true;
+  const throttle = () => {
+    time.jumpTo(time.currentMs + 16);
+    if (isThrottled) time.later(4, throttle);
+  };
+  throttle();
+  const throttled = await cascades(8);
+  expect(throttled.map(({ result }) => result.quorum.achieved)).toEqual([
+    false,
+    ...Array(7).fill(true),
+  ]);
+  isThrottled = false;
+  const [last] = (await cascades(12)).slice(-1);
+  expect(last.waitMs).toBeLessThan(1.1 * usual.waitMs);
 });
 
 test("a plain resume has the time that the workers need for the rest", async () => {

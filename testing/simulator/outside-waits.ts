@@ -18,7 +18,7 @@ export function findOutsideWaits(
   for (let row = 0; row < topology.rows; row++) {
     const cell = placement[row] === thread ? cells.cellOf(row) : undefined;
     if (cell === undefined || !cell.alive) continue;
-    const owed = cell.extras?.owedAnswers?.size ?? 0;
+    const owed = cell.extras?.laters?.owed ?? 0;
     if (currentSinceMs[row] === 0 && state[row] !== STARTING && owed === 0) continue;
     if (cell.sendsWaiting > 0 || cell.extras?.timers?.isSleeping === true) continue;
     // Simulated devices answer in virtual time.

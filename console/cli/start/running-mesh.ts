@@ -305,6 +305,8 @@ export async function runMesh(
       limitMs,
       () => new ConsoleError("CONSOLE_STOP", text),
     );
+    const { droppedAtStop } = mesh.status("node");
+    if (droppedAtStop !== undefined) tell(droppedAtStop.text);
     tell("stopped");
   }
 

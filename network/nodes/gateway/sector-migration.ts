@@ -437,7 +437,7 @@ export class SectorMigration {
     for (let agent = from; agent < to; agent++) {
       // Messages for an individually frozen agent cannot drain. They wait on the next node.
       const isWaited = (marks[agent] & FROZEN_MARKS) === 0 && queueDepth[agent] > 0;
-      if (isWaited || currentSinceMs[agent] > 0) return false;
+      if (isWaited || currentSinceMs[agent] > 0 || view.openLaters[agent] > 0) return false;
     }
     const control = controlOf(plan.memory.control, map.homeOf(sector));
     const current = Atomics.load(control, CONTROL_CURRENT) - 1;

@@ -1,0 +1,17 @@
+import type { DroppedMessages } from "../../api/services/backlog-api.ts";
+import { addressIn } from "../thread/addresses.ts";
+import { mostAffected } from "../thread/drop-log.ts";
+import type { ThreadView } from "../thread/memory.ts";
+
+/** The messages that the mesh's stop has dropped; undefined if there are none. Call it once the workers have ended. */
+export function readDroppedAtStop(view: ThreadView): DroppedMessages | undefined {
+  const rows = [...view.droppedAtStop.entries()].filter(([, count]) => count > 0);
+  if (rows.length === 0) return undefined;
+  const count = rows.reduce((sum, [, each]) => sum + each, 0);
+  const agents = mostAffected(rows.map(([row, each]) => [addressIn(view, row), each]));
+  const most = Object.entries(agents).map(([agent, each]) => `${agent} (${each})`);
+  const text =
+    `the stop dropped ${count} ${count === 1 ? "message" : "messages"}, most for ${most.join(", ")}. ` +
+    "To keep them, send them with { durable: true } in a mesh with a dataDir, or allow more time (deadlineMs, --drain)";
+  return { count, agents, text };
+}

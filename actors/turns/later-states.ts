@@ -1,0 +1,110 @@
+/** Saves what the continuations of `later` have changed in the state, and finds out when such a change is lost. */
+import { isDeepStrictEqual } from "node:util";
+import { MeshError } from "../../api/actor/errors.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
+import type { AgentCell } from "../cell/cell.ts";
+import { type Checkpoints, SnapshotError } from "../cell/checkpoints.ts";
+import type { OpenLater } from "../cell/open-laters.ts";
+import type { Hooks } from "../hooks.ts";
+import type { ActorLifecycle } from "../lifecycle/actor-lifecycle.ts";
+import type { ThreadContext } from "../thread/context.ts";
+
+/** How often a save is tried again while an asynchronous `restore` runs, ms. */
+const RESTORE_POLL_MS = 5;
+
+/** The collaborators of {@link saveChanges}. */
+export interface LaterStatesParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "freezeGate" | "journal" | "supervisor">;
+  readonly checkpoints: Checkpoints;
+  readonly lifecycle: ActorLifecycle;
+}
+
+/**
+ * Saves the state for a `later` that has settled, as soon as no turn is open. Then calls `done`, with an error if its
+ * changes may be lost. With `isDurable` the snapshot goes to the disk at once. Calls nothing if the incarnation ends first.
+ */
+export function saveChanges(
+  parts: LaterStatesParts,
+  later: OpenLater,
+  isDurable: boolean,
+  done: (error?: unknown) => void,
+): void {
+  const { thread, hooks, checkpoints } = parts;
+  const { cell } = later;
+  const retry = (): void =>
+    hooks.freezeGate.whenRunning(() => saveChanges(parts, later, isDurable, done));
+  if (!cell.alive) return;
+  if (cell.behavior.snapshot === undefined) done();
+  else if (later.hasLostChange?.() === true) done(lostChangeError(cell));
+  else if (cell.busy && cell.slot === 0) {
+    thread.wheel.schedule(thread.refreshClock() + RESTORE_POLL_MS, { onTimer: retry }, 0);
+    thread.nudge();
+  } else if (isDurable && hooks.journal?.hasRoom === false) hooks.journal.whenRoom(retry);
+  else if (cell.slot === 0) takeSnapshot(parts, cell, isDurable, done);
+  else if (!checkpoints.isCurrent(cell)) cell.more.laters?.afterTurn.push(retry);
+  else {
+    // The snapshot from the start of the open turn has the changes, but the journal may not.
+    checkpoints.commitSnapshot(cell.self, checkpoints.slotOf(cell.self), isDurable);
+    thread.nudge();
+    done();
+  }
+}
+
+function takeSnapshot(
+  { thread, hooks, checkpoints, lifecycle }: LaterStatesParts,
+  cell: AgentCell,
+  isDurable: boolean,
+  done: (error?: unknown) => void,
+): void {
+  thread.nudge();
+  try {
+    checkpoints.take(cell, isDurable);
+  } catch (error) {
+    // As for a turn: a state that cannot be encoded is rolled back, and a hook that throws is a failure.
+    done(error);
+    if (!(error instanceof SnapshotError)) {
+      hooks.supervisor.fail(cell, error);
+      return;
+    }
+    hooks.supervisor.rolledBack(cell, error);
+    noteChangesLost(cell);
+    lifecycle.reloadState(cell);
+    return;
+  }
+  done();
+}
+
+/** Call before a turn that begins while promises are open, so that its rollback keeps their changes. False if that fails. */
+export function saveBeforeTurn(checkpoints: Checkpoints, cell: AgentCell): boolean {
+  if (cell.behavior.snapshot === undefined) return true;
+  try {
+    checkpoints.take(cell);
+    return true;
+  } catch {
+    // The turn's own snapshot meets the same error, and reports it.
+    return false;
+  }
+}
+
+/** Call before a rollback drops changes that may be those of the cell's open promises. */
+export function noteChangesLost(cell: AgentCell): void {
+  for (const later of cell.extras?.laters?.all ?? []) later.hasLostChange = () => true;
+}
+
+/** Call before the state is replaced. The continuations still have the old one, and what they change in it is lost. */
+export function watchOldState({ codec }: ThreadContext, cell: AgentCell): void {
+  const { behavior, state } = cell;
+  const encode = (): Uint8Array | undefined =>
+    attempt(() => codec.encodeBytes(behavior.snapshot?.(state), "snapshot"));
+  const before = encode();
+  const hasChanged = (): boolean => before === undefined || !isDeepStrictEqual(encode(), before);
+  for (const later of cell.extras?.laters?.all ?? []) later.hasLostChange ??= hasChanged;
+}
+
+function lostChangeError({ label }: AgentCell): MeshError {
+  const text =
+    `a rollback or a reload has replaced the state of ${label} while a promise of later() was open, ` +
+    "so what that promise changed in it may be lost";
+  return new MeshError("MESH_STATE_REPLACED", text);
+}

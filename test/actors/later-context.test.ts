@@ -1,0 +1,280 @@
+// Work belongs to its own message: what a continuation of `later` and a callback get from `ctx`, in virtual time.
+import { describe, expect, test } from "vitest";
+import { conflict, defineAgent, later, ready, refuse } from "../../dist/index.js";
+import { testMesh } from "../../dist/testing/index.js";
+
+const A = "a/actor";
+const tree = { a: { agents: { actor: 1, other: 1 } } };
+
+/** An agent that runs the handler which a message names. Its state has `count`, which is stored, and the `ctx` of its start. */
+async function meshOf(handlers, { behavior = {}, ...options } = {}) {
+  const got = [];
+  const actor = defineAgent({
+    init: (ctx) => ({ count: 0, ctx }),
+    receive(state, message, ctx) {
+      if (message === "count") return ready(state.count);
+      if (message in handlers) return handlers[message](state, ctx);
+      return void got.push(message);
+    },
+    snapshot: ({ count }) => count,
+    restore: (count, ctx) => ({ count, ctx }),
+    ...behavior,
+  });
+  const mesh = await testMesh({
+    agent: { actor, other: actor },
+    tree,
+    log: "warn",
+    realWaitMs: 0,
+    ...options,
+  });
+  const events = [];
+  mesh.on("emit", ({ name }) => events.push(name));
+  const count = async () => (await mesh.ask(A, "count")).value;
+  const warnings = () => mesh.logs().map(({ message }) => message);
+  return { mesh, got, events, count, warnings };
+}
+
+const sleepThen = (ctx, ms, then) => ctx.timers.sleep(ms).then(then);
+const no = () => {
+  throw refuse("NO", "no");
+};
+const refusesLate = (_state, ctx) => sleepThen(ctx, 100, no);
+const deposit = (state, ctx) => later(sleepThen(ctx, 50, () => ready(++state.count)));
+const outcomeOf = (answer) =>
+  answer.then(
+    ({ value }) => value,
+    ({ message }) => message,
+  );
+
+describe.each(["the ctx of its turn", "the ctx of init"])("with %s", (which) => {
+  const pick = (state, ctx) => (which === "the ctx of init" ? state.ctx : ctx);
+
+  test("each continuation, and each turn that awaits, sees its own message", async () => {
+    const same = (state, given) => {
+      const ctx = pick(state, given);
+      const { envelope, signal } = ctx;
+      const { originId } = envelope;
+      return sleepThen(ctx, 50, () =>
+        ready([
+          ctx.envelope.originId === originId,
+          envelope.originId === originId,
+          ctx.signal === signal,
+        ]),
+      );
+    };
+    const { mesh } = await meshOf({ later: (state, ctx) => later(same(state, ctx)), awaits: same });
+    const answers = await Promise.all(
+      ["later", "later", "awaits", "later"].map((name) => mesh.ask(A, name)),
+    );
+    expect(answers.map(({ value }) => value)).toEqual(Array(4).fill([true, true, true]));
+  });
+
+  test("a refusal undoes its own work after an await, and not that of a continuation", async () => {
+    const work = (ctx, name) => {
+      ctx.emit(name);
+      ctx.timers.once(500, `timer of ${name}`);
+      ctx.tell(ctx.self, `tell of ${name}`, { durable: true });
+    };
+    const { mesh, got, events } = await meshOf({
+      later: (state, ctx) => later(sleepThen(ctx, 100, () => work(pick(state, ctx), "later"))),
+      turn: (state, ctx) => sleepThen(ctx, 100, () => no(work(pick(state, ctx), "turn"))),
+    });
+    for (const name of ["later", "later", "turn"]) mesh.tell(A, name);
+    await mesh.advance(1000);
+    expect(events).toEqual(["later", "later"]);
+    expect(got.sort()).toEqual([
+      ...Array(2).fill("tell of later"),
+      ...Array(2).fill("timer of later"),
+    ]);
+  });
+});
+
+test("a continuation sleeps until its own deadline, and its signal aborts then or with its caller", async () => {
+  const ended = [];
+  const { mesh } = await meshOf({
+    long: (_, ctx) => later(sleepThen(ctx, 20, () => sleepThen(ctx, 500, () => ready("slept")))),
+    short: (_, ctx) => ctx.timers.sleep(50),
+    waits: (_, ctx) =>
+      later(
+        sleepThen(
+          ctx,
+          20,
+          () =>
+            new Promise(() =>
+              ctx.signal.addEventListener("abort", () => ended.push(ctx.clock.nowMs())),
+            ),
+        ),
+      ),
+  });
+  const [long] = await Promise.all([mesh.ask(A, "long"), mesh.ask(A, "short", { timeoutMs: 100 })]);
+  expect(long).toEqual(ready("slept"));
+  const abort = new AbortController();
+  const startMs = mesh.nowMs;
+  mesh.ask(A, "waits", { signal: abort.signal }).catch(() => {});
+  mesh.tell(A, "waits", { ttlMs: 300 });
+  await mesh.advance(100);
+  abort.abort();
+  await mesh.advance(1000);
+  expect(ended.map((ms) => Math.round((ms - startMs) / 100))).toEqual([1, 3]);
+});
+
+describe("a durable agent", () => {
+  const durable = { behavior: { durable: true } };
+
+  test("has stored a continuation's change when it answers", async () => {
+    const { mesh, count } = await meshOf({ deposit }, durable);
+    expect(await mesh.ask(A, "deposit")).toEqual(ready(1));
+    await mesh.crash();
+    expect(await count()).toBe(1);
+  });
+
+  test("holds a changed answer until the open turn ends, and stores nothing of that turn before", async () => {
+    const halfway = async (state, ctx) => {
+      state.count += 100;
+      await ctx.timers.sleep(1000);
+      state.count -= 100;
+    };
+    const { mesh, count } = await meshOf({ deposit, halfway }, durable);
+    const answer = outcomeOf(mesh.ask(A, "deposit"));
+    mesh.tell(A, "halfway");
+    await mesh.advance(500);
+    await mesh.crash();
+    expect([await answer, await count()]).toEqual([expect.stringContaining("stopped"), 0]);
+  });
+
+  test("answers at once if nothing has changed, so that a relay cannot deadlock", async () => {
+    const { mesh } = await meshOf(
+      {
+        relay: (_, ctx) => later(sleepThen(ctx, 50, () => ready())),
+        hangs: () => new Promise(() => {}),
+      },
+      durable,
+    );
+    const answer = mesh.ask(A, "relay");
+    mesh.tell(A, "hangs");
+    expect(await answer).toEqual(ready());
+  });
+
+  test.each([
+    ["after", refusesLate],
+    ["before", (state) => no(state.count++)],
+  ])("gives an error if a rollback replaces the state %s its change", async (_when, refuses) => {
+    const { mesh, count } = await meshOf({ deposit, refuses }, durable);
+    const answer = outcomeOf(mesh.ask(A, "deposit"));
+    mesh.tell(A, "refuses");
+    await mesh.advance(200);
+    expect([await answer, await count()]).toEqual([
+      expect.stringContaining("replaced the state"),
+      0,
+    ]);
+  });
+
+  test("answers if the rollback has kept its change", async () => {
+    const changeEarly = async (state, ctx) => {
+      await ctx.timers.sleep(10);
+      const count = ++state.count;
+      await ctx.timers.sleep(100);
+      return ready(count);
+    };
+    const early = (state, ctx) => later(changeEarly(state, ctx));
+    const { mesh, count } = await meshOf({ early, refuses: (state) => no(state.count++) }, durable);
+    const answer = outcomeOf(mesh.ask(A, "early"));
+    await mesh.advance(50);
+    mesh.tell(A, "refuses");
+    await mesh.advance(200);
+    expect([await answer, await count()]).toEqual([1, 1]);
+  });
+});
+
+test("any other agent answers at once, saves when the open turn has ended, and logs a lost change", async () => {
+  const { mesh, count, warnings } = await meshOf({ deposit, refusesLate });
+  expect(await mesh.ask(A, "deposit")).toEqual(ready(1));
+  await mesh.redeploy();
+  const answer = mesh.ask(A, "deposit");
+  mesh.tell(A, "refusesLate");
+  expect([await answer, await count()]).toEqual([ready(2), 1]);
+  expect(warnings()).toContain("the changes of later() were not saved");
+});
+
+test("a conflict after a tell is logged", async () => {
+  const { mesh } = await meshOf({
+    clash: (_, ctx) => later(sleepThen(ctx, 10, () => conflict({ type: "STATE_MISMATCH" }))),
+  });
+  mesh.tell(A, "clash");
+  await mesh.advance(2000);
+  expect(await mesh.conflicts.list()).toHaveLength(1);
+});
+
+test("a refusal keeps a callback's timer, and logs the events that it drops", async () => {
+  const kept = [];
+  const { mesh, got, events, warnings } = await meshOf({
+    refusesLate,
+    keep: ({ ctx }) => void kept.push(ctx),
+  });
+  await mesh.ask(A, "keep");
+  mesh.tell(A, "refusesLate");
+  await mesh.advance(50);
+  await new Promise((resolve) =>
+    setImmediate(() => resolve([kept[0].timers.once(200, "reconnect"), kept[0].emit("closed")])),
+  );
+  await mesh.advance(1000);
+  expect([got, events]).toEqual([["reconnect"], []]);
+  expect(warnings()).toContainEqual(expect.stringMatching(/^events were dropped/));
+});
+
+test("an async snapshot is an error that names the hook", async () => {
+  const behavior = { snapshot: ({ count }) => (count > 1 ? Promise.resolve(count) : count) };
+  const { mesh, count } = await meshOf({ add: (state) => ready(++state.count) }, { behavior });
+  await mesh.ask(A, "add");
+  await expect(mesh.ask(A, "add")).rejects.toThrow("snapshot() must return the value itself");
+  await mesh.redeploy();
+  expect(await count()).toBe(1);
+});
+
+describe("a stop", () => {
+  test("keeps a batch that stopped hands on with an ask", async () => {
+    const stopped = async (state, ctx) => {
+      const { count } = state;
+      state.count = 0;
+      if (count > 0) await ctx.ask("a/other", count);
+    };
+    const { mesh, count } = await meshOf(
+      { add: (state) => void state.count++ },
+      { behavior: { stopped } },
+    );
+    await mesh.ask(A, "add");
+    await mesh.redeploy();
+    expect(await count()).toBe(1);
+  });
+
+  test("counts the messages that it drops, but not those that it keeps", async () => {
+    const { mesh, warnings } = await meshOf({ slow: (_, ctx) => ctx.timers.sleep(60_000) });
+    for (let i = 0; i < 2000; i++) mesh.tell(A, "slow", { priority: 3 });
+    for (let i = 0; i < 3; i++) mesh.tell("a/other", "slow");
+    for (let i = 0; i < 5; i++) mesh.tell("a/other", "slow", { durable: true });
+    await mesh.advance(1000);
+    await mesh.stop({ deadlineMs: 100 });
+    expect(mesh.status().droppedAtStop).toMatchObject({
+      count: 2003,
+      agents: { [A]: 2000, "a/other": 3 },
+    });
+    expect(warnings()).toContainEqual(
+      expect.stringContaining("dropped 2003 messages, most for a/actor (2000)"),
+    );
+  });
+
+  test("logs the count of the events that no listener got", async () => {
+    const actor = defineAgent({
+      init: () => ({}),
+      receive(_, count, ctx) {
+        for (let i = 0; i < count; i++) ctx.emit("reading", i);
+      },
+    });
+    const mesh = await testMesh({ agent: { actor, other: actor }, tree, log: "warn" });
+    await mesh.ask(A, 1200);
+    await mesh.advance(10_000);
+    expect(mesh.logs().at(-1).message).toContain("have no listener");
+    await mesh.stop();
+    expect(mesh.logs().reduce((sum, { fields }) => sum + (fields.dropped ?? 0), 0)).toBe(1200);
+  });
+});
