@@ -2,12 +2,16 @@
 import { existsSync } from "node:fs";
 import { defineAgent, later, ready } from "../../dist/index.js";
 
+async function untilExists(file, ctx) {
+  while (!existsSync(file)) await ctx.timers.sleep(10);
+  return ready("done");
+}
+
 export const crunch = defineAgent({
   init: () => ({}),
-  async receive(_, releaseFile, ctx) {
+  receive(_, releaseFile, ctx) {
     ctx.emit("begun");
-    while (!existsSync(releaseFile)) await ctx.timers.sleep(10);
-    return ready("done");
+    return later(untilExists(releaseFile, ctx));
   },
 });
 
