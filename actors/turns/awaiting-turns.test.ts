@@ -62,3 +62,30 @@ test("a rejection without a reason still counts as a rejection", async () => {
   await settled();
   expect(heard).toEqual([["one", 1, "Error: rejected without a reason"]]);
 });
+
+test("only a promise that is settled by the end of its own cycle resumes its turn at once", async () => {
+  const atOnce = {};
+  const suspensions = new AwaitingTurns((who, _slot, _value, _error, isAtOnce) => {
+    atOnce[who.name] = isAtOnce;
+  });
+  let release = (_value) => {};
+  const awaitsNothing = async () => 1;
+  const awaitsOnce = async () => await 1;
+  suspensions.beginInCycle(cell("awaits once"), 1, awaitsOnce());
+  suspensions.beginInCycle(cell("awaits nothing"), 2, awaitsNothing());
+  suspensions.beginInCycle(cell("next cycle"), 3, new Promise((resolve) => (release = resolve)));
+  suspensions.begin(cell("not plain"), 4, awaitsNothing());
+  suspensions.endCycle();
+  await settled();
+  suspensions.beginInCycle(cell("second cycle"), 5, awaitsNothing());
+  release();
+  suspensions.endCycle();
+  await settled();
+  expect(atOnce).toEqual({
+    "awaits once": false,
+    "awaits nothing": true,
+    "next cycle": false,
+    "not plain": false,
+    "second cycle": true,
+  });
+});

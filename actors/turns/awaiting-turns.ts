@@ -1,19 +1,32 @@
 import type { AgentCell } from "../cell/cell.ts";
 import { TurnEnd } from "../cell/turn-end.ts";
 
-/** Called when the promise of a suspended turn settles. */
-export type Resume = (cell: AgentCell, slot: number, value: unknown, error: unknown) => void;
+/** Called when the promise of a suspended turn settles. `isAtOnce`: see {@link AwaitingTurns.beginInCycle}. */
+export type Resume = (
+  cell: AgentCell,
+  slot: number,
+  value: unknown,
+  error: unknown,
+  isAtOnce: boolean,
+) => void;
+
+/** The `batch` of a suspension that belongs to none. */
+const NO_BATCH = -1;
+/** Batch numbers stay small integers for V8. */
+const MAX_BATCH = 2 ** 30;
 
 /** Maximum size of the pool of reusable {@link Suspension} objects. */
 const MAX_KEPT = 32_768;
 
 /** The built-in `then`: a promise's own may have been overridden. */
 const { then } = Promise.prototype;
+const SETTLED = Promise.resolve();
 
 /** The wait of one turn for its promise. */
 class Suspension {
   /** The next unused one. */
   next: Suspension | undefined = undefined;
+  batch: number = NO_BATCH;
   readonly #turns: AwaitingTurns;
   #cell: AgentCell | undefined = undefined;
   #slot = 0;
@@ -51,6 +64,12 @@ export class AwaitingTurns {
   #unused: Suspension | undefined = undefined;
   #unusedCount = 0;
   #size = 0;
+  /** Changes once the promises that were settled at the end of a cycle have called back. */
+  #batch = 0;
+  #hasBatch = false;
+  readonly #nextBatch = (): void => {
+    this.#batch = (this.#batch + 1) % MAX_BATCH;
+  };
 
   constructor(resume: Resume) {
     this.#resume = resume;
@@ -63,12 +82,32 @@ export class AwaitingTurns {
 
   /** Calls `resume` once, when the promise has settled. */
   begin(cell: AgentCell, slot: number, promise: PromiseLike<unknown>): void {
+    this.#take(NO_BATCH).begin(cell, slot, promise);
+  }
+
+  /**
+   * Like {@link begin}, and tells `resume` whether the promise was settled by {@link endCycle}, as that of an `async`
+   * handler is which awaits nothing. Callbacks run in the order in which they were queued, which shows that.
+   */
+  beginInCycle(cell: AgentCell, slot: number, promise: PromiseLike<unknown>): void {
+    this.#hasBatch = true;
+    this.#take(this.#batch).begin(cell, slot, promise);
+  }
+
+  /** The turns of a cycle are over. */
+  endCycle(): void {
+    if (this.#hasBatch) then.call(SETTLED, this.#nextBatch);
+    this.#hasBatch = false;
+  }
+
+  #take(batch: number): Suspension {
     const suspension = this.#unused ?? new Suspension(this);
     if (suspension === this.#unused) this.#unusedCount--;
     this.#unused = suspension.next;
     suspension.next = undefined;
+    suspension.batch = batch;
     this.#size++;
-    suspension.begin(cell, slot, promise);
+    return suspension;
   }
 
   /** Takes back a suspension whose promise has settled, and resumes its turn. */
@@ -79,6 +118,6 @@ export class AwaitingTurns {
       this.#unusedCount++;
     }
     this.#size--;
-    this.#resume(cell, slot, value, error);
+    this.#resume(cell, slot, value, error, suspension.batch === this.#batch);
   }
 }

@@ -17,8 +17,8 @@ export class OpenTurns {
   readonly #hooks: OpenTurnsHooks;
   readonly #times: TurnTimes;
   readonly #outcomes: TurnOutcomes;
-  readonly #suspensions = new AwaitingTurns((cell, slot, value, error) =>
-    this.#resume(cell, slot, value, error),
+  readonly #suspensions = new AwaitingTurns((cell, slot, value, error, isAtOnce) =>
+    this.#resume(cell, slot, value, error, isAtOnce && error === undefined),
   );
   /** Continuations of the turns that wait for their sends to go out. */
   readonly #unsent = new WeakMap<AgentCell, () => void>();
@@ -87,10 +87,24 @@ export class OpenTurns {
     this.#suspensions.begin(cell, cell.slot, promise);
   }
 
+  /** Suspends the turn of a plain tell. If its handler has awaited nothing, it is timed like one that is not `async`. */
+  suspendPlain(cell: AgentCell, promise: PromiseLike<unknown>): void {
+    this.#holdSince(cell, this.#times.suspendedInRun(cell.self));
+    this.#suspensions.beginInCycle(cell, cell.slot, promise);
+  }
+
+  /** The turns of a cycle are over. */
+  endCycle(): void {
+    this.#suspensions.endCycle();
+  }
+
   /** Blocks the agent's other turns until this one resumes. */
   hold(cell: AgentCell): void {
+    this.#holdSince(cell, this.#times.suspended(cell.self));
+  }
+
+  #holdSince(cell: AgentCell, nowMs: number): void {
     const { registry } = this.#thread.view;
-    const nowMs = this.#times.suspended(cell.self);
     cell.busy = true;
     if (cell.extras?.scope !== undefined) cell.extras.scope.mayHoldChanges = true;
     registry.currentSinceMs[cell.self] = nowMs;
@@ -111,11 +125,11 @@ export class OpenTurns {
     else this.#resume(cell, slot, result, undefined);
   }
 
-  #resume(cell: AgentCell, slot: number, value: unknown, error: unknown): void {
+  #resume(cell: AgentCell, slot: number, value: unknown, error: unknown, isAtOnce = false): void {
     // The incarnation may have ended meanwhile: its message was dealt with then.
     if (!cell.alive || cell.slot !== slot || !cell.busy) return;
     const { view } = this.#thread;
-    const { timings, freezeGate } = this.#hooks;
+    const { freezeGate } = this.#hooks;
     const sends = cell.extras?.sends;
     if (sends !== undefined) sends.isSettled = true;
     if (freezeGate.isFrozen) {
@@ -123,8 +137,7 @@ export class OpenTurns {
       return;
     }
     const lastMs = this.#thread.nowMs;
-    const nowMs = this.#thread.refreshClock();
-    const continuedMs = (nowMs - lastMs) / (this.#suspensions.size + 1);
+    const nowMs = isAtOnce ? lastMs : this.#thread.refreshClock();
     // Continuations run between cycles, and a long run of them is both a backlog and progress.
     this.#thread.stalls?.busy(nowMs);
     view.control[CONTROL_CYCLES]++;
@@ -146,14 +159,9 @@ export class OpenTurns {
       journal.whenRoom(() => this.#resume(cell, slot, value, error));
       return;
     }
-    const { registry } = view;
-    const sinceMs = registry.currentSinceMs[cell.self];
-    this.#times.resumed(cell.self, nowMs, continuedMs, cell.extras?.measured === undefined);
-    const isLate = cell.deadlineMs <= nowMs;
-    if (error !== undefined && isLate) registry.abandonedSinceMs[cell.self] = sinceMs;
-    const wasCutShort = isLate || cell.extras?.controller?.signal.aborted === true;
-    if (error === undefined || wasCutShort) timings.ended(cell.self, slot, sinceMs, wasCutShort);
-    registry.currentSinceMs[cell.self] = 0;
+    if (isAtOnce) this.#times.settled(cell.self, cell.extras?.measured === undefined);
+    else this.#measureResumed(cell, error !== undefined, lastMs, nowMs);
+    view.registry.currentSinceMs[cell.self] = 0;
     cell.busy = false;
     if (error === undefined) this.#outcomes.complete(cell, value, snapshot);
     else this.#outcomes.fail(cell, error);
@@ -161,6 +169,19 @@ export class OpenTurns {
     if (laters !== undefined) for (const next of laters.afterTurn.splice(0)) next();
     this.#hooks.turns.wake(cell.self);
     this.#thread.nudge();
+  }
+
+  /** `lastMs` is the reading of the clock before the continuations that have just run. */
+  #measureResumed(cell: AgentCell, hasFailed: boolean, lastMs: number, nowMs: number): void {
+    const { registry } = this.#thread.view;
+    const sinceMs = registry.currentSinceMs[cell.self];
+    const continuedMs = (nowMs - lastMs) / (this.#suspensions.size + 1);
+    this.#times.resumed(cell.self, nowMs, continuedMs, cell.extras?.measured === undefined);
+    const isLate = cell.deadlineMs <= nowMs;
+    if (hasFailed && isLate) registry.abandonedSinceMs[cell.self] = sinceMs;
+    const wasCutShort = isLate || cell.extras?.controller?.signal.aborted === true;
+    if (!hasFailed || wasCutShort)
+      this.#hooks.timings.ended(cell.self, cell.slot, sinceMs, wasCutShort);
   }
 
   /** Between cycles a long run of sends commits on its way, which must not part those of a commit from its snapshot. */

@@ -122,7 +122,8 @@ export function createPlainTurns(parts: PlainTurnsParts): PlainTurns {
       calls.leave();
       if ((result !== undefined && result !== READY) || !calls.leavesNothing(cell)) {
         outbox.closeRunNext();
-        open.returned(cell, result);
+        if (isTell && result instanceof Promise && cell.alive) open.suspendPlain(cell, result);
+        else open.returned(cell, result);
         return turns;
       }
       if (behavior.snapshot !== undefined && (isTell || !hooks.operations.isReadOnly(slot))) {

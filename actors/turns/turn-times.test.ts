@@ -67,3 +67,44 @@ describe("brief turns", () => {
     expect(registry.handled[1]).toBe(51);
   });
 });
+
+describe("turns of an async handler", () => {
+  /** The handler computes for `ms`, and then waits for `awaitMs` if the message has one. */
+  async function warmAsyncThread() {
+    const time = { ms: 2_000_000 };
+    const { shard } = await twoThreads({
+      async receive(_, message) {
+        time.ms += message.ms;
+        if (message.awaitMs === undefined) return;
+        await new Promise(setImmediate);
+        time.ms += message.awaitMs;
+      },
+    });
+    shard.ports.clock.nowMs = () => time.ms;
+    const rounds = async (count, messageOf) => {
+      for (let round = 0; round < count; round++) {
+        shard.thread.refreshClock();
+        for (let agent = 0; agent < 4; agent++)
+          shard.outbox.tell(0, agent, messageOf(agent), undefined, undefined);
+        while (shard.cycle());
+        await new Promise(setImmediate);
+      }
+    };
+    await rounds(50, () => BRIEF);
+    return { rounds, registry: shard.view.registry };
+  }
+
+  test("that awaits nothing are timed without the turns that ran before their promises called back", async () => {
+    const { rounds, registry } = await warmAsyncThread();
+    await rounds(100, (agent) => (agent === 3 ? { ms: 5 } : BRIEF));
+    expect(registry.handled[0]).toBe(150);
+    expect(registry.processingMs[3]).toBeGreaterThan(4);
+    for (const agent of [0, 1, 2]) expect(registry.processingMs[agent]).toBeLessThan(0.01);
+  });
+
+  test("that begins to wait are timed with their waits", async () => {
+    const { rounds, registry } = await warmAsyncThread();
+    await rounds(100, (agent) => (agent === 1 ? { ...BRIEF, awaitMs: 5 } : BRIEF));
+    expect(registry.processingMs[1]).toBeGreaterThan(4);
+  });
+});

@@ -82,16 +82,19 @@ export class TurnTimes {
     this.#runLength = 0;
     this.#cautious = isBrief ? Math.max(0, this.#cautious - 1) : CAUTIOUS_TURNS;
     if (isBrief && turns > 1) return;
+    const { registry } = this.#thread.view;
     let isOneAgent = true;
     for (let i = 0; i < turns; i++) {
       this.#wasBrief[run[i]] = Number(isBrief);
       this.#turnMs[run[i]] = mostMs;
+      // A turn that was suspended in this run has not been waiting since the run began.
+      if (!isBrief && registry.currentSinceMs[run[i]] !== 0)
+        registry.currentSinceMs[run[i]] = nowMs;
       isOneAgent &&= run[i] === run[0];
     }
     this.lastElapsedMs = this.lastMs = this.#unpausedMs(sinceMs, nowMs) / turns;
     // Of several agents, any one may have been slow.
     if (!learns || !isOneAgent) return;
-    const { registry } = this.#thread.view;
     for (let i = 0; i < turns; i++) observeProcessingWithin(registry, run[0], this.lastMs, mostMs);
   }
 
@@ -105,6 +108,25 @@ export class TurnTimes {
     this.#turnMs[agent] = nowMs - sinceMs;
     this.#beforeAwaitMs[agent] = this.#unpausedMs(sinceMs, nowMs);
     return nowMs;
+  }
+
+  /** Like {@link suspended}, for a turn that may stay in its run, because nothing in it depends on the exact time. */
+  suspendedInRun(agent: number): number {
+    if (this.#isTimed) return this.suspended(agent);
+    this.#run[this.#runLength++] = agent;
+    this.#beforeAwaitMs[agent] = 0;
+    return this.#thread.nowMs;
+  }
+
+  /** The promise of the agent's suspended turn was settled at once, so the turn took only the time until its return. */
+  settled(agent: number, learns: boolean): void {
+    if (this.#wasBrief[agent] === 1) return;
+    const mostMs = this.#turnMs[agent];
+    const isBrief = mostMs <= BRIEF_MS;
+    this.#wasBrief[agent] = Number(isBrief);
+    this.#cautious = isBrief ? Math.max(0, this.#cautious - 1) : CAUTIOUS_TURNS;
+    const { registry } = this.#thread.view;
+    if (learns) observeProcessingWithin(registry, agent, this.#beforeAwaitMs[agent], mostMs);
   }
 
   /** A later step of a suspended turn, which ran within a cycle after {@link begin}, has ended. */
@@ -121,6 +143,7 @@ export class TurnTimes {
     const { registry, threadDoubles } = this.#thread.view;
     const sinceMs = registry.currentSinceMs[agent];
     const awaitedMs = nowMs - sinceMs;
+    this.#wasBrief[agent] = 0;
     const stallMs = longestStallMs(threadDoubles, sinceMs, nowMs);
     const beforeMs = this.#beforeAwaitMs[agent];
     const workMs = stallMs === 0 ? 0 : this.#unpausedMs(nowMs - continuedMs, nowMs);
