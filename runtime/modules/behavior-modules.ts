@@ -47,14 +47,22 @@ export async function readBehavior(
 
 const MAIN_CALL_MESSAGE = "the main thread runs no agents and cannot call its own handlers";
 
-/** Imports and configures a module, and creates its behavior. Rejects with MeshError. */
+/** A `configure` that has not finished after this long is reported, ms. */
+export const CONFIGURE_MS = 10_000;
+
+/**
+ * Imports and configures a module, and creates its behavior. Calls `onSlow` if `configure` has not finished after
+ * {@link CONFIGURE_MS}, and keeps waiting. Rejects with MeshError.
+ */
 export async function loadBehavior(
   url: string,
   options: unknown,
   host: ModuleHost,
   signal: AbortSignal,
+  onSlow: () => void,
 ): Promise<Omit<MainModule, "shared">> {
   const module = await importModule(url);
+  const timer = setTimeout(onSlow, CONFIGURE_MS);
   try {
     await module.configure?.(options, { signal });
   } catch (cause) {
@@ -63,6 +71,8 @@ export async function loadBehavior(
     throw new MeshError("MESH_AGENT_MODULE", `agent: configure of ${url} threw: ${reason}`, {
       cause,
     });
+  } finally {
+    clearTimeout(timer);
   }
   return { module, behavior: behaviorOf(url, module, options, host) };
 }

@@ -91,7 +91,7 @@ export class ModuleCopies {
     if (left === undefined || left.length === 0) return;
     this.#log.warn(
       { files: left.slice(0, MAX_LISTED), count: left.length },
-      "a reloaded module wrote files next to its temporary copy; move them, and have the module write to an absolute path",
+      "a reloaded module created or replaced files next to its temporary copy, and not in its own directory; move them, and have the module write to an absolute path",
     );
   }
 

@@ -29,7 +29,10 @@ export interface Changed {
 }
 
 /** The result of a command, or the reason it failed. */
-export type VersionReply = Changed | { readonly why: string };
+export type VersionReply = Changed | { readonly why: string; readonly isRefused?: boolean };
+
+/** A new version's `configure` has not finished in time, so none of the thread's agents has switched. */
+export class ConfigureTimeout extends Error {}
 
 interface Order {
   readonly kind: "version";
@@ -85,7 +88,10 @@ export function serveVersions(port: MessagePort): (change: ChangeVersion) => voi
       .then((change) => change(order))
       .then(
         (changed): VersionReply => changed,
-        (error: Error): VersionReply => ({ why: error.message }),
+        (error: Error): VersionReply => ({
+          why: error.message,
+          isRefused: error instanceof ConfigureTimeout,
+        }),
       )
       .then((reply) => port.postMessage({ kind: "versioned", id, reply } satisfies Ordered));
   });

@@ -9,6 +9,7 @@ import type { ReloadOptions, ReloadResult } from "../../api/services/reload-api.
 import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
 import { SerialTasks, withinMs } from "../../platform/promises.ts";
 import { isUsersFile } from "../config/agent-modules.ts";
+import { CONFIGURE_MS } from "./behavior-modules.ts";
 import type { ModuleVersions } from "./module-versions.ts";
 import { watchModules } from "./module-watch.ts";
 import { orderVersion, type VersionOrder, type VersionReply } from "./reload-channel.ts";
@@ -17,7 +18,7 @@ import { type Failures, watchVersion } from "./version-watch.ts";
 
 /** A version that does not load within this time is refused, ms. */
 const LOAD_MS = 20_000;
-/** A worker that has not switched versions within this time has failed, ms. */
+/** A worker that has not switched versions within this time, besides that for `configure`, has failed, ms. */
 const ORDER_MS = 10_000;
 const WINDOW_MS = 2000;
 const MAX_WINDOW_MS = 3_600_000;
@@ -156,11 +157,12 @@ export class Reloads {
       await copies.drop(next);
       return { outcome: "refused", agents: 0, why: refused.replaceAll(next, module) };
     }
-    const { agents, why } = await this.#change(place, next, old, windowMs, agree);
+    const { outcome, agents, why } = await this.#change(place, next, old, windowMs, agree);
     await copies.drop(why === undefined ? old : next);
-    if (why === undefined) return { outcome: "reloaded", agents };
+    if (why === undefined) return { outcome, agents };
+    if (outcome === "refused") return { outcome, agents, why: why.replaceAll(next, module) };
     const hint = why.includes("EADDRINUSE") ? `; ${LISTEN_HINT}` : "";
-    return { outcome: "reverted", agents, why: why + hint };
+    return { outcome, agents, why: why + hint };
   }
 
   /** Switches all workers to `next`. On failure it rolls back to `old` and returns the reason as `why`. */
@@ -170,7 +172,7 @@ export class Reloads {
     old: string,
     windowMs: number,
     agree: Agree,
-  ): Promise<{ readonly agents: number; readonly why: string | undefined }> {
+  ): Promise<Omit<ReloadResult, "module">> {
     const { plan, failures, workers } = this.#ports;
     const { sources, states } = this.#versions;
     const unreadable = new Map<number, readonly SavedState[]>();
@@ -189,9 +191,12 @@ export class Reloads {
     };
     let agents = 0;
     let refusal: string | undefined;
+    let isRefused = false;
     await this.#broadcastCommand(forward, (thread, reply) => {
-      if ("why" in reply) refusal ??= reply.why;
-      else {
+      if ("why" in reply) {
+        refusal ??= reply.why;
+        isRefused ||= reply.isRefused === true;
+      } else {
         agents += reply.agents;
         unreadable.set(thread, reply.unreadable);
         // Another worker failed before this one answered.
@@ -204,7 +209,7 @@ export class Reloads {
     const why = await agree(own);
     if (why === undefined) {
       await this.#broadcastCommand(() => ({ step: "settle" }));
-      return { agents, why };
+      return { outcome: "reloaded", agents };
     }
     goBack();
     await this.#broadcastCommand(back, (thread, reply) => {
@@ -213,7 +218,7 @@ export class Reloads {
       // From now on the worker's own snapshots apply.
       else states.delete(thread);
     });
-    return { agents, why };
+    return { outcome: isRefused && agents === 0 ? "refused" : "reverted", agents, why };
   }
 
   /** The reason why the version cannot be loaded or is not allowed in this mesh; undefined if it is fine. */
@@ -242,7 +247,9 @@ export class Reloads {
     const lines = [...this.#ports.workers.lines];
     await Promise.all(
       lines.map(async ([thread, line]) => {
-        const reply = await orderVersion(line, orderOf(thread), ORDER_MS);
+        const order = orderOf(thread);
+        const limitMs = order.step === "forward" ? CONFIGURE_MS + ORDER_MS : ORDER_MS;
+        const reply = await orderVersion(line, order, limitMs);
         if (reply !== undefined) hear(thread, reply);
       }),
     );

@@ -1,9 +1,12 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { AgentModule } from "../../api/mesh/agent-api.ts";
 import type { ModelPorts } from "../../named/llm/thread-model.ts";
+import type { NamedModuleOptions } from "../../named/module-options.ts";
+import { Deferred } from "../../platform/promises.ts";
+import { isReadyMade } from "../config/agent-modules.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
-import { catalogOf, loadBehavior, type ModuleHost } from "./behavior-modules.ts";
-import type { Changed, VersionOrder } from "./reload-channel.ts";
+import { CONFIGURE_MS, catalogOf, loadBehavior, type ModuleHost } from "./behavior-modules.ts";
+import { type Changed, ConfigureTimeout, type VersionOrder } from "./reload-channel.ts";
 
 /** A version of a module that this thread has configured. */
 interface Version {
@@ -40,11 +43,7 @@ export class ThreadVersions {
   /** Executes a version command from main. It runs between two cycles, when the thread yields to the event loop. */
   async change(order: VersionOrder): Promise<Changed> {
     const { behaviorSwap } = this.#dispatcher;
-    // A successor may already have started with the previous version and its states.
-    if (
-      order.step === "settle" ||
-      (order.step === "back" && this.#active[order.module].url === order.url)
-    ) {
+    if (order.step === "settle" || (order.step === "back" && this.#isBack(order))) {
       behaviorSwap.settle();
       this.#retire(this.#previous);
       this.#previous = undefined;
@@ -63,7 +62,7 @@ export class ThreadVersions {
       return changed;
     }
     this.#previous = current;
-    const next = await this.#load(place, url);
+    const next = await this.#load(place, url, "refuse");
     try {
       return this.#activate(place, next, (own) => behaviorSwap.forward(own, next.behavior));
     } finally {
@@ -76,12 +75,28 @@ export class ThreadVersions {
     for (const version of [this.#previous, ...this.#active]) version?.life.abort();
   }
 
-  async #load(place: number, url: string): Promise<Version> {
+  /** Whether this thread has never left the previous version, or is a successor that started with it. */
+  #isBack({ module, url }: { readonly module: number; readonly url: string }): boolean {
+    const active = this.#active[module];
+    return active === this.#previous || active.url === url;
+  }
+
+  async #load(place: number, url: string, ifSlow: "warn" | "refuse" = "warn"): Promise<Version> {
     const life = new AbortController();
     const options = this.#dispatcher.plan.moduleOptions[place];
     const host: ModuleHost & ModelPorts = { ...this.#hostOf(place), hostOf: this.#hostOf };
+    const refused = new Deferred<never>();
+    const onSlow = (): void => {
+      // The package's module of the named agents calls the `configure` of the kinds.
+      const module =
+        (isReadyMade(url) && (options as NamedModuleOptions | undefined)?.kinds) || url;
+      const text = `configure of ${module} has not finished after ${CONFIGURE_MS / 1000} s; check what it awaits`;
+      if (ifSlow === "refuse") refused.reject(new ConfigureTimeout(text));
+      else host.log.warn({ module }, `${text}. This worker's agents wait for it`);
+    };
     try {
-      return { url, life, ...(await loadBehavior(url, options, host, life.signal)) };
+      const loading = loadBehavior(url, options, host, life.signal, onSlow);
+      return { url, life, ...(await Promise.race([loading, refused.promise])) };
     } catch (error) {
       life.abort();
       throw error;
