@@ -69,8 +69,23 @@ export async function runOnMesh(
   return untilAborted(watch ? visibleTo(watch.caller.role, running) : running, [signal]);
 }
 
+/** Runs `stop` while there is no mesh yet: validates and authorizes it as {@link runOnMesh} does, and calls `abort`. */
+export function stopStartingMesh(
+  commands: readonly Command[],
+  given: Readonly<Record<string, unknown>>,
+  watch: CommandWatch | undefined,
+  abort: () => void,
+): Promise<unknown> {
+  const command = meshCommandNamed(commands, "stop");
+  return throughAuthorizer({ watch }, command, checkArguments(command, given), async () => {
+    // The request is answered first.
+    setImmediate(abort);
+    return { stopping: true, pid: process.pid };
+  });
+}
+
 async function throughAuthorizer(
-  { mesh, watch }: Pick<MeshSession, "mesh" | "watch">,
+  { mesh, watch }: Partial<Pick<MeshSession, "mesh" | "watch">>,
   command: MeshCommand,
   args: Record<string, unknown>,
   act: () => Promise<unknown>,
@@ -85,7 +100,7 @@ async function throughAuthorizer(
     isWatch,
   };
   try {
-    checkNamedFiles(command, args, caller, mesh.dataDir);
+    checkNamedFiles(command, args, caller, mesh?.dataDir);
   } catch (error) {
     throw error instanceof RefusedError ? authorizer.refuseCommand(error, caller, step) : error;
   }

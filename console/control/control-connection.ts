@@ -3,9 +3,10 @@
 import type { Socket } from "node:net";
 import type { ErrorDetails } from "../../api/actor/error-details.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { withinMs } from "../../platform/promises.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import { packageVersion } from "../../platform/version.ts";
-import { repeat, runOnMesh } from "../command/line.ts";
+import { repeat, runOnMesh, stopStartingMesh } from "../command/line.ts";
 import type { CommandStreams } from "../command/mesh-connection.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";
 import { type Caller, includes, ownerOf, RefusedError } from "../operator/role.ts";
@@ -30,13 +31,15 @@ const MAX_UNREAD_BYTES = 64 * 1_048_576;
 const OUTPUT_CHARACTERS = 1_048_576;
 /** Time a client gets to read pending output before its socket is destroyed. */
 const LAST_WORDS_MS = 500;
+/** Time a starting mesh gets to become ready, before `stop` aborts the start and other commands say that they wait. */
+const STARTING_MS = 3000;
 
 /** Serves one socket until it closes. Returns a function that cancels all running requests and closes the socket. */
 export function serveConnection(
   socket: Socket,
   options: Omit<ControlOptions, "data" | "env">,
 ): () => void {
-  const { commands, mesh, authorizer, size } = options;
+  const { commands, mesh, authorizer, size, abortStart } = options;
   /** The running requests, by id. */
   const inFlight = new Map<number, AbortController>();
   /** By request: takes the client's reply to its output, or to its request for input. */
@@ -144,8 +147,15 @@ export function serveConnection(
     signal: AbortSignal,
     tell?: (progress: string) => void,
   ): Promise<unknown> {
-    const started = await mesh;
+    let started = await withinMs(mesh, STARTING_MS);
     const watcher = authorizer && { authorizer, caller, isWatch: everyMs !== undefined };
+    if (started === undefined) {
+      signal.throwIfAborted();
+      if (command === "stop" && !args.dryRun && abortStart !== undefined)
+        return stopStartingMesh(commands, args, watcher, abortStart);
+      tell?.("waiting for the mesh, which is still starting; see its log");
+      started = await mesh;
+    }
     const streams = hasStreams ? streamsOf(id, signal) : undefined;
     return runOnMesh(commands, started, command, args, signal, tell, watcher, order, streams);
   }

@@ -29,6 +29,8 @@ export interface ControlOptions {
   readonly size: Size;
   /** Resolves when the mesh has started. The socket is bound before the boot, so that two boots cannot overlap. */
   readonly mesh: Promise<Mesh>;
+  /** Aborts the start, for a `stop` command that has waited for it in vain. */
+  readonly abortStart?: () => void;
   /** Authorizes and audits every command. Without a gate, neither happens. */
   readonly authorizer?: Authorizer;
 }

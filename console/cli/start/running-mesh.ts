@@ -127,6 +127,7 @@ export async function runMesh(
       env,
       commands,
       mesh,
+      abortStart: stopByCommand,
       authorizer,
       // The kinds and services are known only after the boot, and a reload changes the services.
       get size() {
@@ -311,6 +312,7 @@ export async function runMesh(
   }
 
   using stops = new StopSignals(frontEnd);
+  const stopByCommand = (): void => stops.abort(new Error("stopped by the stop command"));
   using _ = typed ? captureAgentOutput(notice) : undefined;
   const ready = new Deferred<Mesh>();
   // Consoles that connect during the boot await this promise. Avoid an unhandled rejection if none does.
@@ -345,7 +347,7 @@ export async function runMesh(
     clients?.attach(mesh);
     keepVariables(mesh, plan.variables);
     keepMemberReload(mesh, plan.reloadMembers);
-    onStopRequest(mesh, () => stops.abort(new Error("stopped by the stop command")));
+    onStopRequest(mesh, stopByCommand);
     ready.resolve(mesh);
     authorizer.shareWith(mesh.audits);
     const end = changed ? AbortSignal.any([stops.signal, changed]) : stops.signal;
