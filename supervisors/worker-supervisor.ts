@@ -105,7 +105,7 @@ export class WorkerSupervisor implements PoolListener {
     incidents.add({
       atMs: thread.ports.clock.nowMs(),
       subject: addressIn(thread.view, agent),
-      error: `it killed worker-${threadId} ${count} times in a row`,
+      error: `it killed worker-${threadId} at least ${count} times in a row`,
       decision: "quarantine",
       delayMs: 0,
       class: "AGENT_CRASH",

@@ -12,7 +12,7 @@ import { formatDuration } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { circuitLine, frozenLine } from "./barriers.ts";
 import { type Concern, concernsOf } from "./concerns.ts";
-import { type Finding, type Proposal, thawOf } from "./incident-runbook.ts";
+import { checkNativeCall, type Finding, type Proposal, thawOf } from "./incident-runbook.ts";
 
 const REACHED = "1 Can work reach it?";
 const WORKS = "2 Does it work?";
@@ -57,6 +57,8 @@ export async function* walkAgentRunbook(mesh: Mesh, name: string): AsyncGenerato
 
 function checkReachable(mesh: Mesh, why: Why): Finding {
   const { address, worker, workerAnswers, blockedBy } = why;
+  const nativeCall = checkNativeCall(mesh, worker, REACHED);
+  if (nativeCall !== undefined) return nativeCall;
   const circuit = mesh.circuits.state(address);
   const isOpen = circuit.state !== "CLOSED";
   const found = [workerAnswers ? `${worker} answers` : `${worker} does NOT answer`];

@@ -20,6 +20,7 @@ import {
   formatShare,
   HOUR_MS,
   present,
+  shortened,
 } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { crashLines, lagLines } from "./agent-health.ts";
@@ -554,7 +555,7 @@ function workerLine(mesh: Mesh, nowMs: number): HealthLine {
   }
   const unwanted = lost.find(({ error }) => error !== BY_OPERATOR);
   const fix =
-    unwanted !== undefined && /\/agent-|:/.test(unwanted.subject)
+    unwanted !== undefined && !/(^|\/)worker-\d+$/.test(unwanted.subject)
       ? `why ${typedAddress(unwanted.subject)}`
       : "heal auto --dry-run";
   return checkLine("workers", unwanted === undefined ? "ok" : "attention", found, fix);
@@ -566,7 +567,7 @@ function firstFew(items: readonly string[]): string {
 }
 
 function firstLine(error: string): string {
-  return error.split("\n")[0].slice(0, 100);
+  return shortened(error.split("\n")[0], 200);
 }
 
 function impedanceLines({ looked, clusters, slow }: ImpedanceSurvey): readonly HealthLine[] {

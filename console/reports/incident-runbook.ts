@@ -67,6 +67,11 @@ export async function* walkRunbook(mesh: Mesh, target: string): AsyncGenerator<F
     return;
   }
   const { worker } = await mesh.inspect(target);
+  const nativeCall = checkNativeCall(mesh, worker, REACHED);
+  if (nativeCall !== undefined) {
+    yield nativeCall;
+    return;
+  }
   const probe = { ...(await probeWorker(mesh, target, worker)), worker };
   const first = await read();
   yield checkReachable(first, probe);
@@ -75,6 +80,21 @@ export async function* walkRunbook(mesh: Mesh, target: string): AsyncGenerator<F
   yield checkWhole(await read(), causesIn(mesh, target));
   const { silentMs, active, total } = first;
   yield followUp(await read(), !probe.workerAnswers || silentMs > SILENT_MS || active < total);
+}
+
+/** The only finding for a worker that is blocked in a native call, which no repair can interrupt; otherwise undefined. */
+export function checkNativeCall(mesh: Mesh, worker: string, step: string): Finding | undefined {
+  const { workers, nodes } = mesh.status();
+  const status = workersOf(workers, nodes).find(({ name }) => name === worker);
+  if (!status?.isInNativeCall) return undefined;
+  const caller = status.current === undefined ? "" : ` of ${shownAddress(status.current.address)}`;
+  const found = [
+    `${worker} is blocked in a native call${caller}, and is replaced when that returns`,
+  ];
+  const decide = [
+    "whether to wait, or to end the program or device access that the call waits for",
+  ];
+  return { step, state: "critical", found, decide };
 }
 
 /** What a sector's agents last wrote to shared memory, and what keeps work from it. */

@@ -230,7 +230,10 @@ function redeliver(
       const deaths = words[slot + SLOT_DEATHS];
       const agent = isOperation ? hungAgent : Frame.target(words, at);
       const address = addressIn(view, agent);
-      ports.log.warn({ actor: address, deaths }, "worker died while this agent had a turn");
+      ports.log.warn(
+        { actor: address, deaths },
+        "worker died while this agent had a turn; deaths counts only those during this message",
+      );
       if (poison.has(slot)) {
         if (!isOperation) {
           deadLetterRouter.deadLetter(slot, DeadLetterCode.POISON);

@@ -224,8 +224,9 @@ function findingOf(subject: string, state: number): HealFinding {
 
 /** What is wrong with a worker. It is `blocked` if it has been in one turn long enough to be replaced. */
 export function problemOf(status: WorkerStatus): "blocked" | "restarting" | "given-up" | undefined {
-  const { state, current } = status;
-  if (state === "restarting" || state === "starting") return "restarting";
+  const { state, current, isInNativeCall } = status;
+  // A worker in a native call has been terminated already, and its successor starts when the call returns.
+  if (state === "restarting" || state === "starting" || isInNativeCall) return "restarting";
   if (state === "stopped") return "given-up";
   return state === "blocked" && (current?.sinceMs ?? 0) > BLOCKED_MS ? "blocked" : undefined;
 }

@@ -4,6 +4,7 @@ import { closeSync, constants, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { healthOf } from "../../console/reports/health.ts";
+import { walkRunbook } from "../../console/reports/incident-runbook.ts";
 import { call, createMesh, until } from "../support/mesh.ts";
 import { projectWith } from "../support/project.ts";
 
@@ -110,6 +111,13 @@ test("a worker in a native call has no successor until it has ended, and health 
     grade: "critical",
     found: expect.stringMatching(/worker-1 is blocked in a native call of \S*(camera|agent-1)/),
   });
+  expect(lines.find(({ name }) => name === "workers").found).toContain("await during long work)");
+  // Neither the runbook nor heal offers to replace it again.
+  const findings = [];
+  for await (const finding of walkRunbook(mesh, "door")) findings.push(finding);
+  expect(findings.flatMap(({ proposals }) => proposals ?? [])).toEqual([]);
+  expect(findings[0].found[0]).toContain("native call");
+  expect((await mesh.heal("worker-1", { dryRun: true })).plan).toMatchObject([{ remedy: "wait" }]);
   const answer = call(mesh, "door/listener", {});
   expect([mesh.status().restarts.workers, runs()]).toEqual([0, 1]);
   release();
