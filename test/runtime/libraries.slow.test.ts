@@ -86,6 +86,24 @@ test("a file that a reloaded module writes outlasts its copy and the next start,
   expect(left.filter((entry) => !entry.isDirectory())).toHaveLength(2);
 });
 
+test("a file that a reloaded module replaces by a rename is kept and named", async () => {
+  const { mesh, file } = await start(
+    `import { renameSync, writeFileSync } from "node:fs";
+    const [draft, saved] = ["cfg.tmp", "cfg.json"].map((name) => new URL(name, import.meta.url));
+    export const clerk = { init: () => ({}), receive(_, text) { writeFileSync(draft, text); renameSync(draft, saved); } };`,
+    { dataDir: join(projectWith({}).directory, "data") },
+  );
+  await call(mesh, "office/clerk", "one");
+  await mesh.reload(undefined, QUICK);
+  await call(mesh, "office/clerk", "two");
+  await mesh.stop();
+  const files = [
+    join(file, "../cfg.json"),
+    ...mesh.logs().flatMap(({ fields }) => fields.files ?? []),
+  ];
+  expect(files.map((path) => readFileSync(path, "utf8"))).toEqual(["one", "two"]);
+});
+
 const versioned = (name: string, { configure = "", restore = "" } = {}): string => `
   import { appendFileSync } from "node:fs";
   export function configure({ events }, { signal }) {
@@ -122,6 +140,54 @@ test("the signal of configure aborts when its version is replaced, rolled back o
   expect(readFileSync(events, "utf8")).toBe("+a +b -b +c -c +d -d +e -a -e ");
 });
 
+const NEVER = "return new Promise(() => {})";
+
+test("a reload whose configure never settles is refused, and the old version is untouched", async () => {
+  const events = join(projectWith({}).directory, "events");
+  const { mesh, file } = await start(versioned("a"), { agentOptions: { events } });
+  writeFileSync(file, versioned("b", { configure: NEVER }));
+  const [{ module, outcome, why }] = await mesh.reload(undefined, QUICK);
+  expect(outcome).toBe("refused");
+  expect(why).toContain(`configure of ${module} has not finished`);
+  expect(readFileSync(events, "utf8")).toBe("+a +b -b ");
+  expect([await call(mesh, "office/clerk", {}), mesh.incidents()]).toEqual(["a", []]);
+  writeFileSync(file, versioned("c"));
+  expect(await mesh.reload(undefined, QUICK)).toMatchObject([{ outcome: "reloaded" }]);
+});
+
+test("a start names a slow configure and waits for it, until the stop command ends it", async () => {
+  const { directory, node } = projectWith({
+    "agent.js": `
+      import { existsSync } from "node:fs";
+      export const configure = ({ gate }) =>
+        new Promise((resolve) => setInterval(() => existsSync(gate) && resolve(), 20));
+      export const clerk = { init: () => ({}), receive() {} };`,
+  });
+  const cli = (data: string, ...args: string[]) =>
+    node("node_modules/mesh-30k/runtime/index.js", ...args, "--data", data);
+  const run = async (data: string, opens: boolean) => {
+    const [log, gate] = [join(directory, `${data}.log`), join(directory, `${data}.gate`)];
+    const ended = cli(
+      data,
+      ...["start", "--agent", "./agent.js", "--tree", JSON.stringify(TREE), "--log-file", log],
+      ...["--agent-options", JSON.stringify({ gate }), "--no-http", "--no-repl"],
+    );
+    const warning = /configure of \S*agent\.js has not finished/;
+    const isNamed = () => existsSync(log) && warning.test(readFileSync(log, "utf8"));
+    await expect.poll(isNamed, { timeout: 40_000 }).toBe(true);
+    if (opens) {
+      writeFileSync(gate, "");
+      expect(await cli(data, "status")).toMatchObject({ code: 0 });
+    }
+    expect(await cli(data, "stop")).toMatchObject({ code: 0 });
+    return ended;
+  };
+  expect(await Promise.all([run("slow", true), run("never", false)])).toMatchObject([
+    { code: 0, stderr: expect.stringContaining("mesh ready") },
+    { code: 0, stderr: expect.stringContaining("stopped before the mesh was ready") },
+  ]);
+});
+
 test("an agent that listens reloads with the recipe, and is told of it otherwise", async () => {
   const { text } = fileOf("docs/fixed-reference.md", "listener.js");
   const path = join(projectWith({}).directory, "socket");
@@ -149,22 +215,38 @@ const SERIALPORT = `
   import { isMainThread } from "node:worker_threads";
   if (!isMainThread) process.abort();
   export class SerialPort extends Duplex {
-    constructor() { super(); this.push("17.5\\r\\n"); }
+    constructor() { super(); this.push("\\r\\nnoise\\r\\n21.5\\r\\n"); }
+    isOpen = true;
     _read() {}
-    _write(chunk, _, done) { process.stdout.write(chunk); done(); process.kill(process.pid, "SIGINT"); }
-    close() { this.destroy(); }
+    _write(chunk, _, done) { process.stdout.write(chunk); done(); this.finish(process.argv[3]); }
+    finish(how) { if (how === "unplug") this.close(new Error("unplugged")); else process.kill(process.pid, how); }
+    close(error = null) {
+      if (!this.isOpen) throw new Error("Port is not open");
+      this.isOpen = false;
+      this.emit("close", error);
+    }
   }`;
 
-test("the guide's hardware recipe passes a reading in and a command out", async () => {
-  const files = [
-    fileOf("docs/raspberry-pi.md", "thermostat.js"),
-    fileOf("docs/raspberry-pi.md", "serial.js"),
-  ];
-  const { node } = projectWith({
-    ...Object.fromEntries(files.map(({ name, text }) => [name, text])),
-    "node_modules/serialport/package.json": '{ "type": "module", "main": "index.js" }',
-    "node_modules/serialport/index.js": SERIALPORT,
-  });
-  const { code, stdout } = await node("serial.js");
-  expect([code, stdout]).toEqual([0, "heater on\n"]);
-});
+test.for([
+  ["SIGINT", 0, ""],
+  ["SIGTERM", 0, ""],
+  ["unplug", 1, "serial port: unplugged\n"],
+])(
+  "the guide's hardware recipe passes only readings in, and ends at %s",
+  async ([how, code, stderr]) => {
+    const files = [
+      fileOf("docs/raspberry-pi.md", "thermostat.js"),
+      fileOf("docs/raspberry-pi.md", "serial.js"),
+    ];
+    const { node } = projectWith({
+      ...Object.fromEntries(files.map(({ name, text }) => [name, text])),
+      "node_modules/serialport/package.json": '{ "type": "module", "main": "index.js" }',
+      "node_modules/serialport/index.js": SERIALPORT,
+    });
+    expect(await node("serial.js", "/dev/mock", how)).toEqual({
+      code,
+      stdout: "heater off\n",
+      stderr,
+    });
+  },
+);
