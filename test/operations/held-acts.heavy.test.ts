@@ -46,6 +46,19 @@ test("an agent that is READY by T acts even if the window has closed by then", a
   expect(acted).toHaveLength(result.ready);
 });
 
+test("acts count whose worker is still recording them when the result is due", async () => {
+  await using mesh = await start({
+    agent: new URL("../agents/slow-snapshot-agent.mjs", import.meta.url),
+    topology: onlyFast(),
+    watchdogMs: 10_000,
+  });
+  const result = await mesh.scatterGather(
+    { ...ACT, at: "in 2s", readyBy: 0.999 },
+    { select: PLACE, windowMs: 100 },
+  );
+  expect(result).toMatchObject({ ready: 10, transit: 0 });
+});
+
 test.each([0, 500])(
   "an act that the end of a window of %i ms aborts is in TRANSIT",
   async (windowMs) => {

@@ -347,6 +347,17 @@ export class Gather {
     if (share?.final === false) this.#update(share, () => share.hedge(part));
   }
 
+  /** Whether an agent that `hasActed` is in a sector which has not reported that yet. */
+  awaitsReportOfAct(hasActed: (agent: number) => boolean): boolean {
+    for (const share of this.shares.values()) {
+      if (share.final) continue;
+      const from = share.sector * share.agents;
+      for (const bit of share.bits())
+        if (!share.has(ProgressMap.ACTED, bit) && hasActed(from + bit)) return true;
+    }
+    return false;
+  }
+
   /** At the timeout, marks as late each agent that was READY, `has` an action, and is not known to have acted. */
   giveUpHeld(has: (agent: number) => boolean): void {
     if ((this.plan.flags & OperationFlag.HOLD) === 0) return;

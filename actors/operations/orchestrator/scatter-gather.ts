@@ -1,5 +1,6 @@
 import { MeshError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import type { CutGather } from "../../../api/mesh/cut.ts";
+import { MARK_ACTED, markIn } from "../../../coordination/registry/operation-mark.ts";
 import { coordinatorOf } from "../../../coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
@@ -44,7 +45,7 @@ import { carriedGather } from "./resumed-operation.ts";
 /** Time after the deadline for the sectors' reports to arrive, ms. */
 const REPORT_GRACE_MS = 250;
 
-/** How much longer to wait for a sector that has just said that it awaits queued reports of acts, ms. */
+/** How much longer to wait for reports of acts that are known to be on their way, ms. */
 const QUEUED_REPORTS_MS = 1000;
 
 /** Delay before retrying frames whose lane was full, ms. */
@@ -241,8 +242,19 @@ export class ScatterGather {
   #setTimeout(gather: Gather, leastMs: number): void {
     const { closeMs, deadlineMs } = gather.plan;
     const endMs = Math.max(closeMs, deadlineMs, leastMs) + REPORT_GRACE_MS;
-    const timeout = { onTimer: () => this.#finish(gather, "timeout") };
-    gather.timer = this.#thread.wheel.schedule(endMs, timeout, 0);
+    gather.timer = this.#thread.wheel.schedule(endMs, { onTimer: () => this.#timeOut(gather) }, 0);
+  }
+
+  /** A worker reports thousands of acts after the last one. Giving up on those reports would leave them TRANSIT. */
+  #timeOut(gather: Gather): void {
+    const { wheel, view, nowMs } = this.#thread;
+    const finish = { onTimer: () => this.#finish(gather, "timeout") };
+    const hasActed = (agent: number): boolean =>
+      markIn(view.registry.mark[agent], gather.operation) === MARK_ACTED;
+    const endMs = Math.min(gather.plan.closeByMs ?? Infinity, nowMs + QUEUED_REPORTS_MS);
+    if (endMs > nowMs && gather.awaitsReportOfAct(hasActed))
+      gather.timer = wheel.schedule(endMs, finish, 0);
+    else finish.onTimer();
   }
 
   /** Gives a running operation new times, on all threads and nodes. Sectors whose T has come keep theirs. */

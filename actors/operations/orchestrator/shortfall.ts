@@ -2,7 +2,7 @@
 
 import type { GatherResult } from "../../../api/mesh/operation-api.ts";
 import type { QuorumDecision, QuorumOf } from "../../../coordination/planning/quorum.ts";
-import { MARK_READY, markIn } from "../../../coordination/registry/operation-mark.ts";
+import { MARK_ACTED, MARK_READY, markIn } from "../../../coordination/registry/operation-mark.ts";
 import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
 import { coordinatorOf } from "../../../coordination/topology/topology.ts";
 import type { ThreadContext } from "../../thread/context.ts";
@@ -57,8 +57,10 @@ export function withShortfall(
   const { createdMs, arrivalMs, deadlineMs } = gather.plan;
   const hadMs = Math.min(deadlineMs, thread.nowMs) - createdMs;
   const cause = causeOf(gather, thread);
-  const isReady = (agent: number): boolean =>
-    markIn(registry.mark[agent], gather.operation) === MARK_READY;
+  const isReady = (agent: number): boolean => {
+    const mark = markIn(registry.mark[agent], gather.operation);
+    return mark === MARK_READY || mark === MARK_ACTED;
+  };
   if (cause !== "disk" && areMost(isReady)) {
     const reason = `${quorum.reason}: they were READY, but their acts were not done within the window`;
     const recommendation = "resume, and then raise windowMs or move work from act to receive";

@@ -44,7 +44,7 @@ export class OutcomeRecorder {
     this.#thread.touch();
   }
 
-  /** Sets the agent's mark in shared memory. It is for display only; no decision depends on it. */
+  /** Sets the agent's mark in shared memory. It is a hint; no count depends on it. */
   mark(part: SectorOperation, bit: number, mark: OperationMark): void {
     this.#thread.view.registry.mark[part.firstAgent + bit] = markByte(part.operation, mark);
   }
