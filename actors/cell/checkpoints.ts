@@ -1,6 +1,7 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { errorText } from "../../coordination/primitives/values.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { equalBytes } from "../../mailbox/copy.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
@@ -11,6 +12,10 @@ import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { SavedState } from "../thread/control-requests.ts";
 import type { AgentCell } from "./cell.ts";
+import { warnOncePerWorker } from "./warn-once.ts";
+
+const NO_SNAPSHOT =
+  "snapshot() returned undefined, so nothing of the state is stored. Return the value to store, or null if there is none";
 
 /** A snapshot could not be saved. It fails one turn, and is no crash of the agent. */
 export class SnapshotError extends MeshError {}
@@ -72,7 +77,15 @@ export class Checkpoints {
    * An unchanged snapshot keeps its slot. Throws SnapshotError when it cannot be saved, and whatever the behavior's `snapshot` throws.
    */
   prepare(cell: AgentCell): number {
-    return this.#write(cell.self, cell.behavior.snapshot?.(cell.state));
+    const snapshot = cell.behavior.snapshot?.(cell.state);
+    if (snapshot === undefined) this.#warnOfNoSnapshot(cell);
+    return this.#write(cell.self, snapshot);
+  }
+
+  #warnOfNoSnapshot(cell: AgentCell): void {
+    const isUsers = !isNamedRow(this.#thread.view.topology, cell.self);
+    if (isUsers && cell.behavior.snapshot !== undefined && cell.state !== undefined)
+      warnOncePerWorker(cell, NO_SNAPSHOT);
   }
 
   /** Like {@link prepare}, for binary data. It is copied once, behind the header that the codec would give it. */

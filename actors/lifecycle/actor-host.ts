@@ -13,9 +13,12 @@ import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
 import { tagOf } from "../../coordination/registry/child-ref.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { toUserRef } from "../../coordination/topology/tree-refs.ts";
+import { runningLater } from "../cell/callers.ts";
 import type { AgentCell, CellHost, TurnEnvelope } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
+import { watchOldState } from "../cell/lost-changes.ts";
 import { fromUser, resolve, resolveRef } from "../cell/resolve.ts";
+import { warnOncePerWorker } from "../cell/warn-once.ts";
 import type { Hooks } from "../hooks.ts";
 import { delegateFor } from "../messaging/agent-delegations.ts";
 import { AgentEvents } from "../messaging/agent-events.ts";
@@ -26,9 +29,12 @@ import type { ReplyRouter } from "../messaging/reply-router.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { watchOldState } from "../turns/later-states.ts";
 import type { ActorLifecycle } from "./actor-lifecycle.ts";
 import type { DeathWatch } from "./death-watch.ts";
+
+const DURABLE_IN_LATER =
+  "a durable message from a continuation of later() is not stored together with the state, so a crash, a rollback or a " +
+  "reload can keep one without the other. Let the continuation tell its own agent, and do both in that turn";
 
 const LAST_TELL =
   "a message from stopped() was not delivered, because the mesh is stopping. Send it with { durable: true } to have " +
@@ -56,7 +62,6 @@ export class ActorHost implements CellHost {
   readonly #outbox: Outbox;
   readonly #askSender: AskSender;
   readonly #events: AgentEvents;
-  #hasWarnedOfLastTell = false;
 
   constructor(parts: ActorHostParts) {
     this.#parts = parts;
@@ -99,6 +104,8 @@ export class ActorHost implements CellHost {
     options: TellOptions | undefined,
   ): Receipt {
     const index = resolve(this.thread, this.#targetOf(cell, target));
+    if (options?.durable === true && cell.behavior.durable === true && runningLater(cell))
+      warnOncePerWorker(cell, DURABLE_IN_LATER);
     const { staged } = this.#outbox;
     if (staged.isOpen) {
       if (options === undefined && staged.stage(cell, index, message)) return ACCEPTED;
@@ -134,9 +141,7 @@ export class ActorHost implements CellHost {
     const receipt = this.#outbox.dropAtStop(cell.self, index, message);
     // The hook may clear what it takes for sent.
     cell.more.unsavedReason = "its message was dropped";
-    // Once for each worker, because thousands of agents may have the same hook.
-    if (!this.#hasWarnedOfLastTell) cell.log.warn({ reason: "mesh-stopping" }, LAST_TELL);
-    this.#hasWarnedOfLastTell = true;
+    warnOncePerWorker(cell, LAST_TELL, { reason: "mesh-stopping" });
     return receipt;
   }
 

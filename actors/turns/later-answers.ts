@@ -7,10 +7,15 @@ import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import { closeLater, OpenLater, openLater } from "../cell/open-laters.ts";
+import { warnOncePerWorker } from "../cell/warn-once.ts";
 import type { Hooks } from "../hooks.ts";
 import { failureText, MAX_REASON } from "../messaging/failure-text.ts";
 import type { Asker, ReplyRouter } from "../messaging/reply-router.ts";
 import { type LaterStatesParts, saveChanges } from "./later-states.ts";
+
+const AT_LIMIT =
+  "the agent owes its limit of answers from later(), so its turn awaits the promise and it takes no other message. If that " +
+  "promise needs an answer from this agent, the asks time out. Raise mailbox.maxMessages, or keep fewer asks open";
 
 /** The collaborators of {@link LaterAnswers}. */
 export interface LaterAnswersParts extends LaterStatesParts {
@@ -45,9 +50,11 @@ export class LaterAnswers {
    * again. Its work has begun, so it cannot be refused.
    */
   waitAtLimit(cell: AgentCell, later: Later): Promise<Later> | undefined {
-    const isFull = (cell.extras?.laters?.owed ?? 0) >= this.#parts.thread.plan.bounds.maxMessages;
+    const limit = this.#parts.thread.plan.bounds.maxMessages;
+    const isFull = (cell.extras?.laters?.owed ?? 0) >= limit;
     if (!isFull || this.#awaited.has(later)) return undefined;
     this.#awaited.add(later);
+    warnOncePerWorker(cell, AT_LIMIT, { limit });
     const same = (): Later => later;
     return later.promise.then(same, same);
   }

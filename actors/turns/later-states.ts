@@ -1,9 +1,8 @@
-/** Saves what the continuations of `later` have changed in the state, and finds out when such a change is lost. */
-import { isDeepStrictEqual } from "node:util";
-import { MeshError } from "../../api/actor/errors.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
+/** Saves what the continuations of `later` have changed in the state. */
+
 import type { AgentCell } from "../cell/cell.ts";
 import { type Checkpoints, SnapshotError } from "../cell/checkpoints.ts";
+import { lostChangeError, noteChangesLost } from "../cell/lost-changes.ts";
 import type { OpenLater } from "../cell/open-laters.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ActorLifecycle } from "../lifecycle/actor-lifecycle.ts";
@@ -85,26 +84,4 @@ export function saveBeforeTurn(checkpoints: Checkpoints, cell: AgentCell): boole
     // The turn's own snapshot meets the same error, and reports it.
     return false;
   }
-}
-
-/** Call before a rollback drops changes that may be those of the cell's open promises. */
-export function noteChangesLost(cell: AgentCell): void {
-  for (const later of cell.extras?.laters?.all ?? []) later.hasLostChange = () => true;
-}
-
-/** Call before the state is replaced. The continuations still have the old one, and what they change in it is lost. */
-export function watchOldState({ codec }: ThreadContext, cell: AgentCell): void {
-  const { behavior, state } = cell;
-  const encode = (): Uint8Array | undefined =>
-    attempt(() => codec.encodeBytes(behavior.snapshot?.(state), "snapshot"));
-  const before = encode();
-  const hasChanged = (): boolean => before === undefined || !isDeepStrictEqual(encode(), before);
-  for (const later of cell.extras?.laters?.all ?? []) later.hasLostChange ??= hasChanged;
-}
-
-function lostChangeError({ label }: AgentCell): MeshError {
-  const text =
-    `a rollback or a reload has replaced the state of ${label} while a promise of later() was open, ` +
-    "so what that promise changed in it may be lost";
-  return new MeshError("MESH_STATE_REPLACED", text);
 }

@@ -5,13 +5,13 @@ import { FrameKind } from "../../mailbox/frame.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { Checkpoints } from "../cell/checkpoints.ts";
+import { noteChangesLost } from "../cell/lost-changes.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ActorLifecycle } from "../lifecycle/actor-lifecycle.ts";
 import type { BehaviorSwap } from "../lifecycle/behavior-swap.ts";
 import type { ReplyRouter } from "../messaging/reply-router.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { noteChangesLost } from "./later-states.ts";
 
 /** The collaborators of {@link Rollback}. */
 export interface RollbackParts {

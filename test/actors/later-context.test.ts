@@ -278,3 +278,41 @@ describe("a stop", () => {
     expect(mesh.logs().reduce((sum, { fields }) => sum + (fields.dropped ?? 0), 0)).toBe(1200);
   });
 });
+
+describe("a mistake is logged once", () => {
+  const logged = (warnings, text) => warnings().filter((each) => each.includes(text)).length;
+  const credit = (_state, ctx) => void ctx.tell("a/other", "credit", { durable: true });
+
+  test("a durable agent's durable message from a continuation, but not from a turn", async () => {
+    const { mesh, warnings } = await meshOf(
+      {
+        inTurn: credit,
+        inLater: (state, ctx) => later(sleepThen(ctx, 50, () => credit(state, ctx))),
+      },
+      { behavior: { durable: true } },
+    );
+    await mesh.ask(A, "inTurn");
+    expect(logged(warnings, "not stored together")).toBe(0);
+    await Promise.all([mesh.ask(A, "inLater"), mesh.ask(A, "inLater")]);
+    expect(logged(warnings, "not stored together")).toBe(1);
+  });
+
+  test("reaching the limit of open answers", async () => {
+    const { mesh, warnings } = await meshOf({ deposit }, { mailbox: { maxMessages: 4 } });
+    const deposits = (length) => Promise.all(Array.from({ length }, () => mesh.ask(A, "deposit")));
+    await deposits(4);
+    expect(logged(warnings, "mailbox.maxMessages")).toBe(0);
+    await deposits(12);
+    expect(logged(warnings, "mailbox.maxMessages")).toBe(1);
+  });
+
+  test.each([
+    [undefined, 1],
+    [null, 0],
+  ])("a snapshot that is %s: %i warnings", async (snapshot, count) => {
+    const { mesh, warnings } = await meshOf({}, { behavior: { snapshot: () => snapshot } });
+    await mesh.ask(A, "count");
+    await mesh.ask(A, "count");
+    expect(logged(warnings, "nothing of the state is stored")).toBe(count);
+  });
+});

@@ -1,0 +1,29 @@
+/** Finds out when a rollback or a reload has lost what a continuation of `later` changed in the state. */
+import { isDeepStrictEqual } from "node:util";
+import { MeshError } from "../../api/actor/errors.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { AgentCell } from "./cell.ts";
+
+/** Call before a rollback drops changes that may be those of the cell's open promises. */
+export function noteChangesLost(cell: AgentCell): void {
+  for (const later of cell.extras?.laters?.all ?? []) later.hasLostChange = () => true;
+}
+
+/** Call before the state is replaced. The continuations still have the old one, and what they change in it is lost. */
+export function watchOldState({ codec }: ThreadContext, cell: AgentCell): void {
+  const { behavior, state } = cell;
+  const encode = (): Uint8Array | undefined =>
+    attempt(() => codec.encodeBytes(behavior.snapshot?.(state), "snapshot"));
+  const before = encode();
+  const hasChanged = (): boolean => before === undefined || !isDeepStrictEqual(encode(), before);
+  for (const later of cell.extras?.laters?.all ?? []) later.hasLostChange ??= hasChanged;
+}
+
+/** What the asker of a `later` gets whose change may be lost. */
+export function lostChangeError({ label }: AgentCell): MeshError {
+  const text =
+    `a rollback or a reload has replaced the state of ${label} while a promise of later() was open, ` +
+    "so what that promise changed in it may be lost";
+  return new MeshError("MESH_STATE_REPLACED", text);
+}
