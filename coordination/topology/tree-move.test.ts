@@ -23,7 +23,7 @@ test("through random changes, a ref reaches its own agent or none", () => {
     const move = planMove(from, topologyOf(model.tree, model.pick([0, 10, 200])), renamed);
     expect(move.gone.map((row) => addressOf(from, row)).sort()).toEqual(removed.sort());
     const entries = new Set(removalsOf(move, move.gone));
-    expect(move.gone.filter((row) => !isRemoved(from.tree, row, entries))).toEqual([]);
+    expect(move.gone.filter((row) => !isRemoved(move, row, entries))).toEqual([]);
 
     const to = createTopology({ ...topologySize(move.to), refs: refsAfter(move) });
     const { agents } = model;
@@ -72,7 +72,7 @@ test.each([
 test("`line-1` removes one cluster, and many entries give way to their role", () => {
   const from = topologyOf({ line: { clusters: 20, agents: { meter: 2 } } });
   const covers = (entry, name) =>
-    isRemoved(from.tree, indexOfAddress(from, name), new Set([entry]));
+    isRemoved(planMove(from, from), indexOfAddress(from, name), new Set([entry]));
   expect([covers("line-1", "line-1/meter-2"), covers("line-1", "line-2/meter-2")]).toEqual([
     true,
     false,

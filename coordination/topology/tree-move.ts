@@ -149,14 +149,24 @@ function identityOf(tree: PlacedTree, row: number): Identity {
   };
 }
 
-/** Whether `removed` has the role, the group, the cluster or the name of the agent in a row of the tree. */
-export function isRemoved(tree: PlacedTree, row: number, removed: ReadonlySet<string>): boolean {
-  const { group, cluster, role, nth } = identityOf(tree, row);
+/**
+ * Whether `removed` has the role, the group, the cluster or the name of the agent in a stored row. The entry of a role that
+ * still exists does not cover a whole cluster, because it may be left from a lower count.
+ */
+export function isRemoved(
+  { from, to, rows }: TreeMove,
+  row: number,
+  removed: ReadonlySet<string>,
+): boolean {
+  const { group, cluster, role, nth } = identityOf(from.tree as PlacedTree, row);
+  const keepsCluster = rows.has(from.leadBase + Math.floor(row / from.agentsPerCluster));
+  const keepsRole = to.tree?.layout.some(({ roles }) => roles.some(({ name }) => name === role));
+  if (removed.has(role) && (keepsCluster || keepsRole !== true)) return true;
   const spellings = (name: string, index: number): string[] =>
     index === 0 ? [name, `${name}-1`] : [`${name}-${index + 1}`];
   const clusters = spellings(group, cluster);
   const agents = clusters.flatMap((each) => spellings(role, nth).map((own) => `${each}/${own}`));
-  return [group, role, ...clusters, ...agents].some((name) => removed.has(name));
+  return [group, ...clusters, ...agents].some((name) => removed.has(name));
 }
 
 /** The entries of `removed` that cover these agents, which are gone. */
@@ -176,6 +186,18 @@ export function removalsOf({ from, to, rows }: TreeMove, agents: readonly number
     );
   const exact = entries(false);
   return [...(exact.size > MAX_ENTRIES ? entries(true) : exact)];
+}
+
+/** The entry of `renamed` that the owner has probably forgotten: one role or group is gone, and one is new. */
+export function likelyRename({ from, to }: TreeMove): Renames | undefined {
+  const groupNamesOf = (layout: readonly GroupLayout[]): string[] => layout.map(({ name }) => name);
+  for (const namesOf of [roleNamesOf, groupNamesOf]) {
+    const [stored, current] = [from, to].map(({ tree }) => namesOf(tree?.layout ?? []));
+    const gone = stored.filter((name) => !current.includes(name));
+    const added = current.filter((name) => !stored.includes(name));
+    if (gone.length === 1 && added.length === 1) return { [gone[0]]: added[0] };
+  }
+  return undefined;
 }
 
 /** Whether two topologies have the same table of refs, or none. */

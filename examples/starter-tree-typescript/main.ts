@@ -5,8 +5,14 @@ import { createMesh } from "mesh-30k";
 import { parse } from "yaml";
 import type * as plant from "./plant.js";
 
-const { agent, tree } = parse(readFileSync("mesh.yaml", "utf8"));
-const mesh = await createMesh<typeof plant>({ agent, tree, dataDir: ".mesh-30k", log: "warn" });
+const { agent, tree, treeChanges } = parse(readFileSync("mesh.yaml", "utf8"));
+const mesh = await createMesh<typeof plant>({
+  agent,
+  tree,
+  treeChanges,
+  dataDir: ".mesh-30k",
+  log: "warn",
+});
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => mesh.stop());
 
 const result = await mesh.cascade(

@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import { createMesh } from "mesh-30k";
 import { parse } from "yaml";
 
-const { agent, tree } = parse(readFileSync("mesh.yaml", "utf8"));
-const mesh = await createMesh({ agent, tree, dataDir: ".mesh-30k", log: "warn" });
+const { agent, tree, treeChanges } = parse(readFileSync("mesh.yaml", "utf8"));
+const mesh = await createMesh({ agent, tree, treeChanges, dataDir: ".mesh-30k", log: "warn" });
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => mesh.stop());
 
 const result = await mesh.cascade(

@@ -17,10 +17,11 @@ import {
   type Topology,
   topologySize,
 } from "../../coordination/topology/topology.ts";
-import { type PlacedTree, roleAt } from "../../coordination/topology/tree.ts";
+import { roleAt } from "../../coordination/topology/tree.ts";
 import { describeTreeChanges } from "../../coordination/topology/tree-changes.ts";
 import {
   isRemoved,
+  likelyRename,
   planMove,
   refsAfter,
   removalsOf,
@@ -136,17 +137,16 @@ function checkOwners(cut: Cut, move: TreeMove, removed: ReadonlySet<string>): vo
       "there are named agents, but no kinds. Start with kinds, let the waiting calls finish, delete their dead letters, " +
         "stop the mesh, and then leave kinds out",
     );
-  const orphans = gone.filter(
-    (row) => owners.has(row) && !isRemoved(from.tree as PlacedTree, row, removed),
-  );
+  const orphans = gone.filter((row) => owners.has(row) && !isRemoved(move, row, removed));
   if (orphans.length === 0) return;
   const entries = JSON.stringify([...removed, ...removalsOf(move, orphans)]);
+  const rename = JSON.stringify(likelyRename(move) ?? { old: "new" });
   throw refusedMove(
     from,
     to,
     `the tree no longer has ${listAgents(from, orphans)}, for which states, messages or dead letters are stored. ` +
-      `To delete those, set treeChanges: { removed: ${entries} }. If a role or a group has a new name that the ` +
-      'stored tree does not use, set treeChanges: { renamed: { old: "new" } }',
+      `If a role or a group has a new name that the stored tree does not use, set treeChanges: { renamed: ${rename} }. ` +
+      `To delete those instead, set treeChanges: { removed: ${entries} }`,
   );
 }
 

@@ -77,6 +77,15 @@ test("every way to get or use a ref agrees, also where a ref is a coordinator's 
   await until("the signal", async () => (await call(mesh, "lobby/door-2", {})).ended[0] === ref);
 }, 60_000);
 
+test("a refusal names the likely rename, and a role's entry does not cover a cluster that goes", async () => {
+  const { start } = newPlant();
+  const lines = (clusters, agents) => ({ line: { clusters, agents } });
+  await using(start(lines(2, { meter: 2 })), (mesh) => call(mesh, "line-2/meter-1", { add: 3 }));
+  await expect(start(lines(2, { gauge: 2 }))).rejects.toThrow('renamed: {"meter":"gauge"}');
+  const treeChanges = { removed: ["meter"] };
+  await expect(start(lines(1, { meter: 2 }), { treeChanges })).rejects.toThrow('"line-2"]');
+});
+
 test("data whose name is gone needs an entry, and its ref then reaches no agent", async () => {
   const { start, dataDir } = newPlant();
   const [removed, kept] = await using(start(first), async (mesh) => {
