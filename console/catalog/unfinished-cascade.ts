@@ -14,6 +14,8 @@ type Result = GatherResult | CascadeResult;
 interface Unfinished {
   readonly head: OperationHead;
   readonly result: Result;
+  /** An agent that it has left out, and that a later cascade has reached. A resume would undo that cascade. */
+  readonly overtaken?: string | undefined;
 }
 
 /** Agents that a result names. */
@@ -28,9 +30,20 @@ export function keepIfUnfinished(
   result: Result,
 ): Pick<OperationDocument, "unfinished"> {
   const count = result.selected - result.ready - result.conflict;
-  if (count === 0) return {};
+  if (count === 0) {
+    noteOvertaken(mesh, result);
+    return {};
+  }
   unfinishedOf.set(mesh, { head, result });
   return { unfinished: { count, examples: leftOutOf(result).slice(0, NAMED) } };
+}
+
+function noteOvertaken(mesh: Mesh, later: Result): void {
+  const last = unfinishedOf.get(mesh);
+  if (last === undefined || last.overtaken !== undefined) return;
+  const leftOut = new Set(leftOutOf(last.result));
+  const reached = [...later.outcomes()].map(({ name, address }) => name ?? address);
+  unfinishedOf.set(mesh, { ...last, overtaken: reached.find((agent) => leftOut.has(agent)) });
 }
 
 /** The agents that a resume would ask. Throws MESH_NOTHING_LEFT if there is nothing to resume. */
@@ -63,6 +76,11 @@ export async function resumeCascade(
 
 function lastOf(mesh: Mesh): Unfinished {
   const last = unfinishedOf.get(mesh);
+  if (last?.overtaken !== undefined)
+    throw new MeshError(
+      "MESH_NOTHING_LEFT",
+      `resume: a later cascade has reached ${last.overtaken}, and the earlier one could undo it; start a new cascade for the agents that still need one`,
+    );
   if (last !== undefined) return last;
   throw new MeshError(
     "MESH_NOTHING_LEFT",

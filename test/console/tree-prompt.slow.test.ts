@@ -98,6 +98,20 @@ test("cascade --resume finishes the agents that were left out, and none acts twi
   for (const nth of [1, 2, 3]) expect((await state(`office/till-${nth}`)).acts).toBe(1);
 });
 
+test("cascade --resume does not undo a later cascade of the same agents", async () => {
+  const { run, page, state } = await office();
+  const cascade = (select) =>
+    run(`cascade act '"close"' --select ${select} --strategy parallel --at "in 1s" --window 20s`);
+  await run("route avoid office/till-2");
+  await cascade("till");
+  await run("route allow office/till-2");
+  await cascade("office/till-1");
+  expect(await page("cascade --resume --dry-run")).toContain("office/till-2)");
+  await cascade("till");
+  expect(await page("cascade --resume")).toContain("a later cascade has reached office/till-2");
+  expect((await state("office/till-2")).acts).toBe(1);
+});
+
 test("an attached terminal shows one line for a crash loop, and one for its quarantine", async () => {
   const { mesh, dataDir } = await office();
   const person = new Person({ cwd: dataDir, terminal: true, env: { MESH_DATA: dataDir } });
