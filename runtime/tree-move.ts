@@ -128,7 +128,7 @@ export async function prepareKeys(
     throw refusedMove(
       from,
       to,
-      "some agents' keys are revoked, and the new keys would reinstate them. With the earlier tree, run `keys rotate` " +
+      "some agents' keys are revoked, and the new keys would reinstate them. With the previous tree, run `keys rotate` " +
         "for those agents. Revoke them again after the change",
     );
   return async () => {

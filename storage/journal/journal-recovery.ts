@@ -37,7 +37,7 @@ import { segmentPayloads } from "./segment-payloads.ts";
 
 /** How several nodes change their tree. */
 export const BY_BACKUP: string =
-  "several nodes cannot move their data to another tree. Take a backup with the earlier tree, stop all nodes, " +
+  "several nodes cannot move their data to another tree. Take a backup with the previous tree, stop all nodes, " +
   "restore it into a new data directory for each, and start them with the new tree";
 
 /** Identifies the mesh that a journal belongs to; written in every segment. */

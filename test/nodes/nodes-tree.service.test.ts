@@ -70,10 +70,10 @@ test("several nodes change their tree through a backup, and a later node gets th
   const { backup } = await earlier.backup();
   await earlier.stop();
   await expect(start("a", grown, earlierData)).rejects.toThrow(
-    "Take a backup with the earlier tree",
+    "Take a backup with the previous tree",
   );
   await expect(start("b", grown, temporaryDirectory())).rejects.toThrow(
-    "Take a backup with the earlier tree",
+    "Take a backup with the previous tree",
   );
 
   const [dataDir, from] = [temporaryDirectory(), await readCut(join(backup.path, "state.mesh"))];
@@ -111,7 +111,7 @@ testWith("postgresql")(
     const ref = first.ref("line-3/crunch-2");
     await first.get("tenant", "ada").add(1);
     await first.stop();
-    await expect(start(30, { crunch: 3 })).rejects.toThrow("Take a backup with the earlier tree");
+    await expect(start(30, { crunch: 3 })).rejects.toThrow("Take a backup with the previous tree");
     for (const maxActive of [300, 300, 600]) {
       const mesh = await start(maxActive);
       expect(mesh.topology.named).toBeGreaterThan(maxActive);

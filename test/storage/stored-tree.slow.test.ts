@@ -37,7 +37,7 @@ test.each([
 });
 
 test.each([
-  ["a renamed group", { row: line, office }, /removed: \["line"\].*renamed: /],
+  ["a renamed group", { row: line, office }, /renamed: {"line":"row"}.*removed: \["line"\]/],
   ["fewer clusters", { line: { ...line, clusters: 2 }, office }, /removed: \["line-3"\]/],
   ["no such role", { line: { ...line, agents: { crunch: 1 } }, office }, /removed: \["meter"\]/],
 ])("the journal is refused with %s, and stays whole", async (_, tree, message) => {

@@ -182,7 +182,7 @@ test("an unfinished operation refuses the change", async () => {
     await mesh.stop({ deadlineMs: 0 });
     return taken;
   });
-  const refusal = /an operation is unfinished. Start with the earlier tree/;
+  const refusal = /an operation is unfinished. Start with the previous tree/;
   await expect(start(grown)).rejects.toThrow(refusal);
   await expect(newPlant().start(grown, { from: cut })).rejects.toThrow(refusal);
 }, 60_000);

@@ -1,4 +1,4 @@
-// A tree that changes at random, and knows which agent of the earlier tree each of its agents is.
+// A tree that changes at random, and knows which agent of the previous tree each of its agents is.
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
