@@ -459,10 +459,16 @@ export class AgentCell implements ActorContext {
       return this.host.tellLast(this, target, message, options);
     }
     if (options === undefined && this.host.tellNext(this, target, message)) return ACCEPTED;
-    if (options !== undefined) warnOfOptions(this.host.thread.ports, "tell", options);
+    if (options !== undefined) this.#checkOptions("tell", options);
     return this.busy
       ? this.#tellWhileSuspended(target, message, options)
       : this.host.tell(this, target, message, options);
+  }
+
+  /** A named agent's calls have options of their own, and are checked where they are made. */
+  #checkOptions(method: "tell" | "ask" | "delegate", options: unknown): void {
+    const { ports, view } = this.host.thread;
+    if (!isNamedRow(view.topology, this.self)) warnOfOptions(ports, method, options);
   }
 
   /** Apart from {@link tell}, where the closure would cost every message an allocation. */
@@ -480,7 +486,7 @@ export class AgentCell implements ActorContext {
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>> {
     try {
       this.#assertMaySend();
-      if (options !== undefined) warnOfOptions(this.host.thread.ports, "ask", options);
+      if (options !== undefined) this.#checkOptions("ask", options);
       const answer = isBesideTurn(this)
         ? this.#askBesideTurn(target, message, options)
         : this.host.ask(this, target, message, options);
@@ -511,7 +517,7 @@ export class AgentCell implements ActorContext {
     options?: AgentDelegateOptions<S, M, A>,
   ): Promise<DelegationResult<A>> {
     this.#assertAlive();
-    warnOfOptions(this.host.thread.ports, "delegate", options);
+    this.#checkOptions("delegate", options);
     return (await this.host.delegate(
       this,
       task,
