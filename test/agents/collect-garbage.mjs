@@ -2,8 +2,8 @@
 import { Session } from "node:inspector/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** V8 keeps an unused hidden class for two collections, and longer if it was made during one. */
-const COLLECTIONS = 6;
+/** V8 keeps an unused hidden class for two collections. */
+const COLLECTIONS = 4;
 
 const channel = new BroadcastChannel("collect-garbage");
 channel.unref();

@@ -1,10 +1,10 @@
 // A pause costs no compiled code. V8 names each function whose code a collection discards, so nothing is timed.
-import { execFile } from "node:child_process";
-import { mkdtempSync } from "node:fs";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, mkdtempSync, openSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { expect, test } from "vitest";
 
 const PROGRAM = fileURLToPath(new URL("../support/pause-between-operations.mjs", import.meta.url));
@@ -14,11 +14,18 @@ const FOR_EACH_AGENT = /SectorCoordinator|ArrivalPlanner|SectorProgress|ActBatch
 /** The functions that the collections have deoptimized. `control` is one that they must. */
 async function discardedIn(fleet) {
   const dataDir = mkdtempSync(join(tmpdir(), "pause-"));
-  const { stdout } = await promisify(execFile)(
+  // V8 drops what does not fit into a pipe, so the trace goes to a file.
+  const trace = join(mkdtempSync(join(tmpdir(), "trace-")), "trace");
+  const file = openSync(trace, "w");
+  const child = spawn(
     process.execPath,
     ["--trace-deopt", "--allow-natives-syntax", PROGRAM, fleet, dataDir],
-    { maxBuffer: 2 ** 26 },
+    { stdio: ["ignore", file, "inherit"] },
   );
+  closeSync(file);
+  expect(await once(child, "close")).toEqual([0, null]);
+  const stdout = readFileSync(trace, "utf8");
+  expect(stdout).toMatch(/\nPAUSE.*\nEND/s);
   const pause = stdout.slice(stdout.indexOf("\nPAUSE"), stdout.indexOf("\nEND"));
   const lines = pause.matchAll(/marking dependent code.*<SharedFunctionInfo ?([^>]*)>/g);
   return [...new Set(Array.from(lines, ([, name]) => name))];
