@@ -19,7 +19,12 @@ export function typeInShell(line: string, cwd: string, variables = {}) {
   for (const stream of [shell.stdout, shell.stderr]) stream.on("data", (text) => (output += text));
   const ended = once(shell, "close").then(() => (hasEnded = true));
   const signal = async (name) => {
-    if (!hasEnded) process.kill(-shell.pid, name);
+    try {
+      if (!hasEnded) process.kill(-shell.pid, name);
+    } catch (error) {
+      // The processes are gone a moment before their pipes close.
+      if (error.code !== "ESRCH") throw error;
+    }
     await ended;
   };
   onTestFinished(() => signal("SIGKILL"));
