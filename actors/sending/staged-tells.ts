@@ -2,7 +2,7 @@ import { copyWords } from "../../mailbox/copy.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
-/** Limit on the staged tells of one batch, in words: 4 MiB. Further ones take the general path. */
+/** Limit on one batch's staged tells, in words: 4 MiB. Further ones take the general path. */
 const MAX_WORDS = 2 ** 20;
 
 /*
@@ -18,14 +18,14 @@ const START = 1;
 
 /** What {@link StagedTells} needs from the outbox. */
 export interface StagedTellsPorts {
-  /** Whether a tell of `length` encoded bytes is accepted now, and cannot be refused later. */
+  /** Whether a tell with `length` encoded bytes is accepted now, and cannot be refused later. */
   accepts(sender: AgentCell, target: number, length: number): boolean;
   /** Sends a tell that was accepted. */
   send(sender: AgentCell, target: number, message: unknown): void;
 }
 
 /**
- * The plain tells of the acts in a batch. Each is encoded at the call and sent when its turn ends, so that the next agent
+ * The plain tells that a batch's acts send. Each is encoded at the call and sent when its turn ends, so that the next agent
  * acts sooner. Until then no commit knows of it, so an act that a worker's death repeats has sent nothing.
  */
 export class StagedTells {

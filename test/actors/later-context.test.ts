@@ -73,7 +73,7 @@ describe.each(["the ctx of its turn", "the ctx of init"])("with %s", (which) => 
     const work = (ctx, name) => {
       ctx.emit(name);
       ctx.timers.once(500, `timer of ${name}`);
-      ctx.tell(ctx.self, `tell of ${name}`, { durable: true });
+      ctx.tell(ctx.self, `tell from ${name}`, { durable: true });
     };
     const { mesh, got, events } = await meshOf({
       later: (state, ctx) => later(sleepThen(ctx, 100, () => work(pick(state, ctx), "later"))),
@@ -83,7 +83,7 @@ describe.each(["the ctx of its turn", "the ctx of init"])("with %s", (which) => 
     await mesh.advance(1000);
     expect(events).toEqual(["later", "later"]);
     expect(got.sort()).toEqual([
-      ...Array(2).fill("tell of later"),
+      ...Array(2).fill("tell from later"),
       ...Array(2).fill("timer of later"),
     ]);
   });

@@ -17,7 +17,7 @@ async function office() {
   return { mesh, dataDir, run, state, page: async (line) => (await run(line)).text };
 }
 
-test("a terminal refuses a message that only looks like JSON, and a script is warned", async () => {
+test("a terminal refuses a message that resembles JSON, and a script is warned", async () => {
   const { run, state, page } = await office();
   const refused = await run("tell office/till-1 '{amount: 5}'", { isTTY: true });
   expect(refused.text).toContain(`write '{"amount":5}'`);
