@@ -229,7 +229,7 @@ export type { ValueMode } from "./mailbox/values/value-modes.ts";
 export type * from "./network/web/api.ts";
 export { attachMesh } from "./network/web/attach-mesh.ts";
 export { isReady, notifyReady } from "./platform/deploys.ts";
-export { type AskLlmOptions, askLlm } from "./runtime/ask-llm.ts";
+export { type AskLlmOptions, askLlm } from "./runtime/main/ask-llm.ts";
 export {
   type AgentChange,
   type CutDiff,

@@ -71,11 +71,11 @@ function loadedBy(...files) {
   return (id) => paths.has(id);
 }
 
-const boot = loadedBy("runtime/boot-mesh.ts");
-const assembly = loadedBy("runtime/assemble-mesh.ts");
+const boot = loadedBy("runtime/start/boot-mesh.ts");
+const assembly = loadedBy("runtime/start/assemble-mesh.ts");
 const main = loadedBy("runtime/backups/backed-up-mesh.ts");
 const worker = loadedBy("runtime/workers/shard.ts");
-const namedMain = loadedBy("runtime/named-agents.ts");
+const namedMain = loadedBy("runtime/named/named-agents.ts");
 const namedWorker = loadedBy("named/named-agent.ts");
 
 /**

@@ -3,8 +3,8 @@ import { NamedClient } from "../named/client.ts";
 import type { EnrolmentSource } from "../named/groups/kind-selections.ts";
 import type { JoinEndpoint } from "../network/devices/endpoint.ts";
 import { LocalDevices } from "../network/devices/hub/hub.ts";
-import { DeviceDirectory } from "../runtime/device-directory.ts";
-import { watchAborts } from "../runtime/named-devices.ts";
+import { DeviceDirectory } from "../runtime/named/device-directory.ts";
+import { watchAborts } from "../runtime/named/named-devices.ts";
 import type { Machine } from "./virtual-process.ts";
 
 /** Assembles the hub and the join endpoint of each process, as `createMesh` does. */

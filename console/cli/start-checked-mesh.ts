@@ -1,5 +1,5 @@
 import type { Mesh, MeshOptions } from "../../api/mesh/mesh-api.ts";
-import { startMesh } from "../../runtime/start-mesh.ts";
+import { startMesh } from "../../runtime/start/start-mesh.ts";
 
 /** Starts a mesh without a control socket, and lets the checks of `health` raise its alerts. Rejects as `createMesh` does. */
 export async function startCheckedMesh(options: MeshOptions): Promise<Mesh> {

@@ -4,7 +4,7 @@ import { systemClock } from "../../platform/clock.ts";
 import { endLoadingRestore } from "../../storage/pending-restore.ts";
 import type { Settings } from "../config/options.ts";
 import { type MeshParts, ThreadedMesh } from "../mesh.ts";
-import type { MoveSummary } from "../tree-move.ts";
+import type { MoveSummary } from "../start/tree-move.ts";
 import { MeshBackups } from "./mesh-backups.ts";
 
 /** The mesh that `createMesh` returns: a {@link ThreadedMesh} with its backups. */

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { withStoppedDirectory } from "../../dist/runtime/stopped-directory.js";
+import { withStoppedDirectory } from "../../dist/runtime/named/stopped-directory.js";
 import { createMesh, until } from "../support/mesh.ts";
 import { kindsModule, temporaryDirectory } from "../support/named.ts";
 

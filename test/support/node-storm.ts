@@ -2,7 +2,7 @@ import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import { ready } from "../../api/actor/result.ts";
 import type { JoinedNode } from "../../api/mesh/node-api.ts";
 import { createTopology, sectorOf } from "../../coordination/topology/topology.ts";
-import type { MainServices } from "../../runtime/main-services.ts";
+import type { MainServices } from "../../runtime/main/main-services.ts";
 import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 import type { Oracle, Violation } from "../../testing/simulator/oracle.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";

@@ -4,7 +4,7 @@ import { membership } from "../../network/nodes/membership.ts";
 import { DistributedEvents } from "../../network/nodes/services/events.ts";
 import { openGossip } from "../../network/nodes/services/gossip-sources.ts";
 import type { NodeBus } from "../../network/nodes/transport/node-bus.ts";
-import { localServices } from "../../runtime/local-services.ts";
+import { localServices } from "../../runtime/main/local-services.ts";
 import { SILENT } from "../../testing/simulator/simulation.ts";
 import type { NodeLine, NodeServer } from "./node-network.ts";
 import { type MeshWorld, SimulatedMesh, type SimulatedMeshOptions } from "./simulated-mesh.ts";

@@ -3,7 +3,7 @@ import { assert, describe, test } from "vitest";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_PARKED } from "../../mailbox/layout.ts";
 import { REPORT_MAPS } from "../../mailbox/operation-frame.ts";
-import type { MainServices } from "../../runtime/main-services.ts";
+import type { MainServices } from "../../runtime/main/main-services.ts";
 import { MemoryLog } from "../../supervisors/conflicts/store/memory-log.ts";
 import type { FaultProfile } from "../../testing/simulator/faults.ts";
 import type { Invariant } from "../../testing/simulator/oracle.ts";

@@ -1,5 +1,5 @@
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
-import type { MainServices } from "../../runtime/main-services.ts";
+import type { MainServices } from "../../runtime/main/main-services.ts";
 import type { AgentFaults } from "./agent-faults.ts";
 import { DISK_FAULTS, type Disk } from "./disk.ts";
 import { FAILPOINTS, type Fault, type FaultPorts, noteFault } from "./faults.ts";

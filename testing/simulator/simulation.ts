@@ -17,7 +17,7 @@ import { pauseOn } from "../../platform/promises.ts";
 import { microtasksDone, turnOfEventLoop } from "../../platform/scheduler.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { MainServices } from "../../runtime/main-services.ts";
+import type { MainServices } from "../../runtime/main/main-services.ts";
 import { SETTLE_TURNS } from "../../runtime/workers/duty.ts";
 import { Watchdog } from "../../supervisors/watchdog.ts";
 import type { TraceMix } from "../demo/traces.ts";

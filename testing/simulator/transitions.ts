@@ -3,7 +3,7 @@ import type { ModeEvent } from "../../api/services/mode-api.ts";
 import { ACTIVE } from "../../coordination/registry/agent-state.ts";
 import { CIRCUIT_MARKS } from "../../coordination/routing/routes.ts";
 import { MODES, type OperatingMode, rankOf } from "../../coordination/safeguards/operating-mode.ts";
-import type { MainServices } from "../../runtime/main-services.ts";
+import type { MainServices } from "../../runtime/main/main-services.ts";
 import type { Oracle } from "./oracle.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 

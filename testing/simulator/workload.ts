@@ -1,5 +1,5 @@
 import type { CascadeResult, GatherResult, Operation } from "../../api/mesh/operation-api.ts";
-import type { MainServices } from "../../runtime/main-services.ts";
+import type { MainServices } from "../../runtime/main/main-services.ts";
 import type { Accounts } from "./accounts.ts";
 import { Event } from "./event-trace.ts";
 import { checkOperation } from "./operation-check.ts";

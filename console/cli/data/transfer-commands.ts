@@ -7,7 +7,7 @@ import type { Where } from "../../../api/named/queries.ts";
 import type { ExportProgress } from "../../../api/named/transfer.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { HOW_TO_FINISH } from "../../../named/transfer/unfinished.ts";
-import type { StoppedDirectory } from "../../../runtime/stopped-directory.ts";
+import type { StoppedDirectory } from "../../../runtime/named/stopped-directory.ts";
 import { pendingSnapshot } from "../../../storage/pending-restore.ts";
 import {
   type Arguments,
@@ -103,7 +103,7 @@ function dataCommand<const P extends Parameters, Data>(
           `no mesh has run in ${dataDir}: name its directory with --data${advice}`,
         );
       }
-      const { withStoppedDirectory } = await import("../../../runtime/stopped-directory.ts");
+      const { withStoppedDirectory } = await import("../../../runtime/named/stopped-directory.ts");
       return withStoppedDirectory(dataDir, kinds, (agents) =>
         spec.run({ agents, dataDir, tell, streams, signal: undefined }, args),
       );

@@ -1,0 +1,98 @@
+import type { DeadLetterHost } from "../../actors/inspection/dead-letters.ts";
+import type { Incidents } from "../../actors/inspection/incidents.ts";
+import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "../../actors/inspection/stored-letters.ts";
+import type { ConfirmReplay } from "../../actors/sending/write-ahead.ts";
+import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
+import { HEADER_VERB, MESSAGE_VERB } from "../../actors/thread/names.ts";
+import type { Priority } from "../../api/actor/context.ts";
+import type { Receipt } from "../../api/actor/receipt.ts";
+import type { CutDeadLetter } from "../../api/mesh/cut.ts";
+import type { DeadLetter } from "../../api/mesh/mesh-api.ts";
+import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
+import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
+import { kindOfName } from "../../api/named/name.ts";
+import { frameOfLetter, markOfLetter } from "../../storage/journal/letter-entries.ts";
+import type { Dispatcher } from "../dispatch/dispatcher.ts";
+
+/** The dependencies of {@link deadLetterHost}. */
+export interface DeadLetterHostParts extends Pick<ActorAccess, "tell"> {
+  readonly dispatcher: Pick<Dispatcher, "thread" | "view" | "ports" | "journal" | "payloadReader">;
+  readonly listeners: MeshListeners;
+  readonly incidents: Incidents;
+}
+
+/** Connects the dead letters to main's outbox, journal, log and listeners. */
+export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
+  const { dispatcher } = main;
+  const { view } = dispatcher;
+
+  return {
+    topology: view.topology,
+    names: view.names,
+    childNames: view.childNames,
+    nowMs: () => dispatcher.ports.clock.nowMs(),
+
+    async resend(
+      { target: address, message: dead, priority }: DeadLetter,
+      record?: CutDeadLetter,
+      childRef?: number,
+      confirm?: ConfirmReplay,
+    ): Promise<boolean> {
+      const target = isName(view, address)
+        ? coordinatorOfName(view.topology, address)
+        : (childRef ?? address);
+      const message = forReplay(isName(view, address) ? addressedTo(address, dead) : dead);
+      const writeAhead = dispatcher.journal?.writeAhead;
+      if (record === undefined || writeAhead === undefined)
+        return (await main.tell(target, message)) === "accepted";
+      const replaced = { origin: record.origin, sequence: record.sequence, isGone: false, confirm };
+      let receipt: Receipt;
+      writeAhead.replacing = replaced;
+      try {
+        receipt = main.tell(target, message, { durable: true, priority: priority as Priority });
+      } finally {
+        writeAhead.replacing = undefined;
+      }
+      await receipt;
+      return replaced.isGone;
+    },
+
+    decode(record: CutDeadLetter): unknown {
+      const bytes = frameOfLetter(record);
+      return dispatcher.payloadReader.decodeAt(new Int32Array(bytes.buffer), bytes, 0);
+    },
+
+    store(record: CutDeadLetter): void {
+      dispatcher.journal?.dead(markOfLetter(record), frameOfLetter(record));
+      dispatcher.thread.nudge();
+    },
+
+    erase(record: CutDeadLetter): void {
+      dispatcher.journal?.end(record);
+      dispatcher.thread.nudge();
+    },
+
+    onLetter: (letter) => main.listeners.emit("deadLetter", letter),
+    onWindow: (counts, windowMs) => dispatcher.ports.log.warn({ counts, windowMs }, "dead letters"),
+
+    onEvicted(count: number): void {
+      const limit = `${MAX_STORED_LETTERS} letters or ${MAX_STORED_BYTES / 2 ** 20} MiB`;
+      const error = `the ${count} oldest durable dead letters were deleted: at most ${limit} are stored`;
+      main.incidents.raise(dispatcher.ports.clock.nowMs(), "dead-letters", "shed", error);
+    },
+  };
+}
+
+/** A task is sent to an agent's row, so it lacks the name by which a coordinator finds the agent. */
+function addressedTo(name: string, message: unknown): unknown {
+  const isCall = Array.isArray(message) && [name, kindOfName(name)].includes(message[0]);
+  return isCall ? message.with(0, name) : [name, MESSAGE_VERB, message];
+}
+
+/** A client's call is replayed without its time, by which its agent may have refused it as late. */
+function forReplay(message: unknown): unknown {
+  if (!Array.isArray(message) || message[1] !== HEADER_VERB || !message[2]?.ticket?.sentMs)
+    return message;
+  const { sentMs: _, ...ticket } = message[2].ticket;
+  return message.with(2, { ...message[2], ticket });
+}

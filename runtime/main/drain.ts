@@ -1,0 +1,42 @@
+import { hasOpenLaters } from "../../actors/cell/open-laters.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { realPause } from "../../platform/scheduler.ts";
+import type { MainServices } from "./main-services.ts";
+
+/** Limit on main's cycles after the shards have ended; far more than needed to empty their lanes. */
+const LAST_CYCLES = 10_000;
+
+/**
+ * Waits until no message is in flight and no `later` is open, or the deadline passes. The mesh must be idle twice in a row, because the threads
+ * are not sampled atomically. `deferred` counts the messages that are left for the next start.
+ */
+export async function drain(
+  mainServices: MainServices,
+  deadlineMs: number,
+  deferred: () => number = () => 0,
+): Promise<void> {
+  const { dispatcher, statusReader } = mainServices;
+  const { outbox, journal } = dispatcher;
+  for (let still = 0; still < 2 && systemClock.nowMs() < deadlineMs; ) {
+    const idle =
+      !dispatcher.busy &&
+      outbox.waiting === 0 &&
+      journal?.isWaiting !== true &&
+      !hasOpenLaters(dispatcher.view) &&
+      statusReader.inFlight() === deferred();
+    still = idle ? still + 1 : 0;
+    await realPause(2);
+  }
+}
+
+/** Call after the shards have ended: processes their last answers and dead letters, then abandons every wait. */
+export function haltMain(mainServices: MainServices): void {
+  const { dispatcher, gathers } = mainServices;
+  for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
+  dispatcher.asks.abandon();
+  gathers.abandon();
+  mainServices.operations.delegations.abandon();
+  mainServices.logLosses();
+  mainServices.halted = true;
+  dispatcher.thread.nudge();
+}

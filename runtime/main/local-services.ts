@@ -1,0 +1,82 @@
+import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
+import { withNames } from "../../named/admin/named-access.ts";
+import type { NamedClient } from "../../named/client.ts";
+import type { LocalDevices } from "../../network/devices/hub/hub.ts";
+import type { LocalServices } from "../../network/nodes/node-layer.ts";
+import { readWhy } from "../../supervisors/healing/why.ts";
+import { withdrawConsents } from "./approvals.ts";
+import type { MainServices } from "./main-services.ts";
+
+/** The services of this node alone. A single-node mesh uses them directly, and the node layer builds on them. */
+export function localServices(
+  main: MainServices,
+  client?: NamedClient,
+  devices?: LocalDevices,
+): Omit<LocalServices, "reloads"> {
+  const { conflicts, guards, adminActions, incidents, ingress, operations } = main;
+  const { thread, view } = main.dispatcher;
+  const rows: ActorAccess = {
+    tell: (target, message, options) => main.tell(target, message, options),
+    ask: (target, message, options) => ingress.ask(target, message, options),
+    inspect: (address) => adminActions.inspect(address, incidents.of(address)),
+    why: (address) => readWhy(thread, main.statusReader, adminActions, address),
+    restart: (address, options) => adminActions.restart(address, options),
+    kill: (target) => adminActions.kill(target),
+  };
+  return {
+    conflicts: conflicts.conflicts,
+    quarantine: conflicts.quarantine,
+    inbox: conflicts.inbox,
+    storedInbox: {
+      storeNode: () => conflicts.storeStatus().node,
+      hasNotes: (node, openOnly) => conflicts.inbox.hasNotes(node, openOnly),
+      async serve(writers) {
+        const added = await conflicts.inbox.serve(writers);
+        await withdrawConsents(conflicts.inbox, added);
+        return added;
+      },
+    },
+    circuits: guards.circuits,
+    threats: guards.threats,
+    roles: adminActions.roles,
+    scale: main.scale,
+    tasks: operations.tasks,
+    deadLetters: main.deadLetterStore,
+    route: main.route,
+    traces: operations.traces,
+    actors:
+      client === undefined
+        ? rows
+        : withNames({
+            view,
+            client,
+            devices,
+            rows,
+            status: main.statusReader,
+            incidentsOf: (address) => incidents.of(address),
+            assertNotFrozen: (what) => main.freezer.assertNotFrozen(what),
+          }),
+    reports: {
+      kpis: () => main.kpis(),
+      incidents: () => incidents.list(),
+      listAgents: async (filter = {}) => main.reader.list(filter),
+      meshStatus: (local) => local,
+    },
+    freezer: main.freezer,
+    healer: { heal: (target = "auto", options) => adminActions.heal(target, options) },
+    events: main.listeners,
+    admin: adminActions,
+    agentRows: main.reader,
+    ensureServiceRows: async () => devices?.ensureServiceRows(),
+    modes: guards.modes,
+    incidents,
+    scores: operations.scores,
+    past: operations.past,
+    gathers: main.gathers,
+    unfinished: operations.unfinished,
+    sharedCut: main.sharedCut,
+    hasSharedStore: () => conflicts.storeStatus().kind === "postgres",
+    state: () => main.state,
+    status: () => main.status(),
+  };
+}

@@ -1,0 +1,139 @@
+import { type MessageTraces, messageTraces } from "../../actors/inspection/message-traces.ts";
+import type { ControlSender } from "../../actors/messaging/control-sender.ts";
+import { liveMesh } from "../../actors/operations/history/live.ts";
+import { operationHistory } from "../../actors/operations/history/operation-history.ts";
+import { operationSpans } from "../../actors/operations/history/operation-spans.ts";
+import { PastOperations } from "../../actors/operations/history/past-operations.ts";
+import { followWallClock } from "../../actors/operations/orchestrator/dated-operations.ts";
+import { missedQuorumOf } from "../../actors/operations/orchestrator/ended.ts";
+import { Forecasts } from "../../actors/operations/orchestrator/forecasts.ts";
+import { KpiRecorder } from "../../actors/operations/orchestrator/kpi-recorder.ts";
+import { OperationJournal } from "../../actors/operations/orchestrator/operation-journal.ts";
+import { Orchestrator } from "../../actors/operations/orchestrator/orchestrator.ts";
+import { Resends } from "../../actors/operations/orchestrator/resends.ts";
+import type { ScatterGather } from "../../actors/operations/orchestrator/scatter-gather.ts";
+import { Selector } from "../../actors/operations/orchestrator/selection.ts";
+import { type DelegationPorts, Delegations } from "../../actors/operations/tasks/delegations.ts";
+import { type MeshTasks, meshTasks } from "../../actors/operations/tasks/mesh-tasks.ts";
+import { OutsideAsks } from "../../actors/operations/tasks/outside-asks.ts";
+import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
+import { NO_PEERS } from "../../api/mesh/peers.ts";
+import type { Live } from "../../api/services/live-api.ts";
+import { bitsOf } from "../../coordination/registry/capability.ts";
+import { UnfinishedOperations } from "../../storage/unfinished-operations.ts";
+import type { ConflictFacade } from "../../supervisors/conflicts/conflict-facade.ts";
+import type { Safeguards } from "../../supervisors/safeguards/safeguards.ts";
+import type { ThreadComponents } from "../dispatch/thread-components.ts";
+import type { MainServicesPorts } from "./main-ports.ts";
+
+/** The dependencies of {@link MainOperations}. Services that are built after it are given as functions. */
+export interface MainOperationsParts {
+  readonly dispatcher: Pick<ThreadComponents, "thread" | "hooks" | "spans" | "asks" | "askSender">;
+  readonly gathers: ScatterGather;
+  readonly requests: ControlSender;
+  readonly listeners: MeshListeners;
+  conflicts(): ConflictFacade;
+  guards(): Safeguards;
+  /** True until the mesh begins to stop. */
+  isRunning(): boolean;
+  /** Whether an operation may start. Throws while the mesh is frozen. */
+  mayOperate(): boolean;
+  /** Whether a freeze or a backup has paused the running mesh. */
+  isPaused(): boolean;
+  /** See `Freezer.wasFrozenSince`. */
+  wasFrozenSince(sinceMs: number): boolean;
+}
+
+/** Assembles the parts of main that plan, run and record operations and tasks. */
+export class MainOperations {
+  readonly selector: Selector;
+  readonly orchestrator: Orchestrator;
+  readonly asks: OutsideAsks;
+  readonly delegations: Delegations;
+  readonly tasks: MeshTasks;
+  readonly unfinished: UnfinishedOperations;
+  readonly resends: Resends;
+  /** Call it about once a second. */
+  readonly followWallClock: () => void;
+  readonly scores: KpiRecorder;
+  readonly live: Live;
+  readonly past: PastOperations;
+  readonly traces: MessageTraces;
+
+  constructor(outside: MainServicesPorts, main: MainOperationsParts) {
+    const { plan, capabilities, clock, later, behaviors = [], peers = NO_PEERS } = outside;
+    const { gathers, requests, listeners } = main;
+    const { thread, hooks, spans, asks, askSender } = main.dispatcher;
+    const { random } = thread.ports;
+    const { view } = thread;
+    const selector = new Selector(
+      view,
+      capabilities,
+      () => outside.named?.selections(),
+      thread.ports.log,
+    );
+    const forecasts = new Forecasts(plan, view, behaviors, outside.named?.deviceConnections);
+    this.selector = selector;
+    this.resends = new Resends(thread, gathers);
+
+    this.scores = new KpiRecorder(clock);
+    listeners.on("circuit", (event) => this.scores.circuitChanged(clock.nowMs(), event));
+    listeners.on("workerBack", ({ afterMs }) => this.scores.recovered(clock.nowMs(), afterMs));
+    this.live = liveMesh(view, gathers, this.scores, clock);
+    const operation = operationHistory(view, gathers, clock);
+    // Watches after `live`, because it reads each operation's result from there.
+    this.past = new PastOperations(this.live, main.conflicts, outside.store !== undefined);
+    gathers.watch(this.past);
+    gathers.watch(operationSpans(spans, view.topology));
+    this.followWallClock = followWallClock(thread, gathers);
+    this.traces = messageTraces(view, {
+      operation,
+      history: (limit) => this.past.list(limit),
+    });
+
+    const ports = {
+      thread,
+      spans,
+      asks,
+      askSender,
+      forecasts,
+      selector,
+      random,
+      later,
+      isRunning: main.isRunning,
+      contradicted: (liars) => main.guards().failures.contradicted(liars),
+      scoreAnswers: (kind, answers, elapsedMs) =>
+        this.scores.answers(kind, answers, clock.nowMs(), elapsedMs),
+    } satisfies DelegationPorts;
+    this.asks = new OutsideAsks(ports);
+    this.delegations = new Delegations(ports);
+    const journal =
+      outside.journal &&
+      new OperationJournal(thread, hooks, outside.journal, gathers, () =>
+        outside.named?.selections(),
+      );
+    this.orchestrator = new Orchestrator({
+      ...ports,
+      journal,
+      gathers,
+      isRunning: main.mayOperate,
+      isPaused: main.isPaused,
+      wasFrozenSince: main.wasFrozenSince,
+      admit: (request, work) => main.guards().modes.run(request, work),
+      ended: (gather) => {
+        main.guards().failures.gathered(gather);
+        this.resends.ended(gather);
+      },
+      capabilityBits: (names) => bitsOf(capabilities, names),
+      score: (kind, attempts, othersSkipped) => {
+        this.scores.operation(kind, attempts, othersSkipped);
+        const missed = missedQuorumOf(kind, attempts);
+        if (missed !== undefined) listeners.emit("quorumMissed", missed);
+      },
+    });
+    this.unfinished = new UnfinishedOperations(thread, this.orchestrator, journal, peers);
+
+    const { delegations } = this;
+    this.tasks = meshTasks({ ...ports, peers, delegations, capabilities, requests });
+  }
+}

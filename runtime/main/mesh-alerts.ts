@@ -1,0 +1,60 @@
+/** Connects a node's alerts to its listeners and webhooks. */
+
+import { createHash } from "node:crypto";
+import type { Log } from "../../api/actor/ports.ts";
+import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
+import type { Alert } from "../../api/services/alert-api.ts";
+import type { WebhookClient } from "../../network/adapters/shared/webhook-client.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { systemLater } from "../../platform/scheduler.ts";
+import { warnOfVariables } from "../../platform/variable-hint.ts";
+import { AlertBoard } from "../../supervisors/alerts/alert-board.ts";
+import { AlertChannel } from "../../supervisors/alerts/alert-channel.ts";
+import { alertBody } from "../../supervisors/alerts/alert-formats.ts";
+import type { Webhook } from "../config/alert-webhooks.ts";
+
+/** Creates the alerts of a node. */
+export function openAlerts(
+  webhooks: readonly Webhook[],
+  listeners: MeshListeners,
+  log: Log,
+): AlertBoard {
+  return new AlertBoard({
+    clock: systemClock,
+    later: systemLater,
+    log,
+    channels: webhooks.map((webhook) => channelOf(webhook, log)),
+    hasListener: () => listeners.has("alert"),
+    emit: (alert) => listeners.emit("alert", alert),
+  });
+}
+
+function channelOf(webhook: Webhook, log: Log): AlertChannel {
+  const { name, url, format } = webhook;
+  warnOfVariables(name, webhook);
+  const type = format === "text" ? "text/plain; charset=utf-8" : "application/json";
+  const target = { url, headers: { "content-type": type, ...webhook.headers }, sign: undefined };
+  // Loaded at once, because an alert may be about the disk. A mesh without webhooks never loads it.
+  const client: Promise<WebhookClient> = import(
+    "../../network/adapters/shared/webhook-client.ts"
+  ).then(({ WebhookClient }) => new WebhookClient(target, systemClock).prepare());
+  client.catch(() => {});
+  return new AlertChannel(name, {
+    later: systemLater,
+    log,
+    post(alerts: readonly Alert[], dropped: number) {
+      const json = JSON.stringify({ alerts, dropped });
+      // A retry with the same alerts has the same key.
+      const id = createHash("sha256").update(json).digest("base64url").slice(0, 22);
+      return client.then(
+        (ready) => ready.post(id, alertBody(webhook, alerts, dropped)),
+        (error) => ({ why: `the HTTP client could not be loaded: ${error}` }),
+      );
+    },
+    close: () =>
+      void client.then(
+        (ready) => ready.close(),
+        () => {},
+      ),
+  });
+}

@@ -1,0 +1,400 @@
+import { rowOfChildPath } from "../../actors/cell/child-paths.ts";
+import { fromUser, resolve, resolveRef } from "../../actors/cell/resolve.ts";
+import { datedTrace } from "../../actors/inspection/dated-traces.ts";
+import { addressIn, isName } from "../../actors/thread/addresses.ts";
+import type { ThreadPorts } from "../../actors/thread/context.ts";
+import { warnOfEvent, warnOfOptions } from "../../actors/thread/option-warnings.ts";
+import type { AskOptions, TellOptions } from "../../api/actor/context.ts";
+import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
+import type { Receipt } from "../../api/actor/receipt.ts";
+import type { ActorRef, Target } from "../../api/actor/ref.ts";
+import type { Answer } from "../../api/actor/result.ts";
+import type { BackupResult } from "../../api/mesh/backup-api.ts";
+import type { Cut, LiveCut } from "../../api/mesh/cut.ts";
+import type {
+  AgentFilter,
+  AgentListFilter,
+  BroadcastOptions,
+  BroadcastResult,
+  Inspection,
+  ListedAgent,
+  Mesh,
+  MeshEvents,
+} from "../../api/mesh/mesh-api.ts";
+import type { MeshServices } from "../../api/mesh/mesh-services.ts";
+import type {
+  AskGroups,
+  AskSelection,
+  CascadeOptions,
+  CascadeResult,
+  DelegateOptions,
+  DelegationResult,
+  Forecast,
+  ForecastOptions,
+  GatherOptions,
+  GatherResult,
+  Operation,
+  PipelineOptions,
+  PipelineResult,
+  PipelineStage,
+} from "../../api/mesh/operation-api.ts";
+import type { BrowsedPage, BrowseQuery } from "../../api/named/browse.ts";
+import type { CallOptions, OneWayOptions } from "../../api/named/handle.ts";
+import type { FreezeOptions, FreezeResult, ThawResult } from "../../api/services/freeze-api.ts";
+import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
+import type { Incident } from "../../api/services/incident-api.ts";
+import type { ReloadOptions, ReloadResult } from "../../api/services/reload-api.ts";
+import type { RestartOptions, RestartResult } from "../../api/services/restart-api.ts";
+import type { Why } from "../../api/services/why-api.ts";
+import type { Kpis } from "../../coordination/kpis/kpis.ts";
+import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
+import { refOf, withoutTag } from "../../coordination/registry/child-ref.ts";
+import type {
+  ClusterSummary,
+  GlobalStats,
+  SectorSummary,
+} from "../../coordination/registry/summary.ts";
+import { indexOfAddress, withTreeName } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
+import type { NamedClient } from "../../named/client.ts";
+import { withNameCircuits } from "../../supervisors/safeguards/name-circuits.ts";
+import type { MainServices } from "./main-services.ts";
+
+/** The members of `Mesh` that only pass a call on to main's services. Real and virtual meshes share them. */
+export abstract class MeshFacade {
+  abstract readonly topology: Topology;
+  abstract readonly named: NamedClient | undefined;
+  #mainServices!: MainServices;
+  #services!: MeshServices;
+
+  /** The subclass calls this from its constructor, once it has built the services. */
+  protected connect(mainServices: MainServices, services: MeshServices): void {
+    this.#mainServices = mainServices;
+    this.#services = services;
+  }
+
+  get #ports(): ThreadPorts {
+    return this.#mainServices.dispatcher.ports;
+  }
+
+  protected get log(): Log {
+    return this.#ports.log;
+  }
+
+  async backup(): Promise<BackupResult> {
+    throw new MeshError(
+      "MESH_UNSUPPORTED",
+      "backup: a simulated mesh writes no files; use liveCut",
+    );
+  }
+
+  get conflicts(): Mesh["conflicts"] {
+    return this.#services.conflicts;
+  }
+
+  get quarantine(): Mesh["quarantine"] {
+    return this.#services.quarantine;
+  }
+
+  get inbox(): Mesh["inbox"] {
+    return this.#services.inbox;
+  }
+
+  get circuits(): Mesh["circuits"] {
+    const { circuits, route } = this.#services;
+    return this.#mainServices.route.names ? withNameCircuits(circuits, route) : circuits;
+  }
+
+  get threats(): Mesh["threats"] {
+    return this.#services.threats;
+  }
+
+  get roles(): Mesh["roles"] {
+    return this.#services.roles;
+  }
+
+  get scale(): Mesh["scale"] {
+    return this.#services.scale;
+  }
+
+  get tasks(): Mesh["tasks"] {
+    return this.#services.tasks;
+  }
+
+  get deadLetters(): Mesh["deadLetters"] {
+    return this.#services.deadLetters;
+  }
+
+  get traces(): Mesh["traces"] {
+    const { traces } = this.#services;
+    const { clock } = this.#mainServices.thread.ports;
+    // Nodes join the parts of a message's trace by the mesh clock.
+    return { ...traces, of: async (target) => datedTrace(clock, await traces.of(target)) };
+  }
+
+  get route(): Mesh["route"] {
+    return this.#services.route;
+  }
+
+  get mode(): Mesh["mode"] {
+    return this.#mainServices.guards.modes;
+  }
+
+  get failures(): Mesh["failures"] {
+    return this.#mainServices.guards.failures;
+  }
+
+  stats(): GlobalStats {
+    return this.#mainServices.stats();
+  }
+
+  async inspect(target: string | ActorRef): Promise<Inspection> {
+    if (typeof target !== "number") return this.#services.actors.inspect(this.#named(target));
+    const { thread, view } = this.#mainServices.dispatcher;
+    const row = resolve(thread, fromUser(this.topology, target));
+    if (refOf(this.topology, view.registry, row) !== target)
+      throw new UnknownActorError(target, "the ref of a child that has not ended");
+    return this.#services.actors.inspect(addressIn(view, row));
+  }
+
+  why(address: string): Promise<Why> {
+    return this.#services.actors.why(this.#named(address));
+  }
+
+  async browse(address: string, query: BrowseQuery = {}): Promise<BrowsedPage> {
+    if (address.includes(":")) return this.#namedFor("browse").browse(address, query);
+    return this.#mainServices.adminActions.browse(this.#named(address), query);
+  }
+
+  async countUnsaved(address: string): Promise<number | undefined> {
+    // Named agents are always saved, and a child of another node has no address here.
+    if (address.includes(":")) return 0;
+    if (/^[^/]+\/spawned-\d/.test(address)) return undefined;
+    return this.#mainServices.adminActions.countUnsaved(this.#named(address));
+  }
+
+  kpis(): Kpis {
+    return this.#services.reports.kpis();
+  }
+
+  incidents(): readonly Incident[] {
+    return this.#services.reports.incidents();
+  }
+
+  heal(target?: string, options?: HealOptions): Promise<HealResult> {
+    return this.#services.healer.heal(target && this.#named(target), options);
+  }
+
+  freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult> {
+    return this.#services.freezer.freeze(scope && this.#named(scope), options);
+  }
+
+  thaw(scope?: string): Promise<ThawResult> {
+    return this.#services.freezer.thaw(scope && this.#named(scope));
+  }
+
+  cut(): Cut {
+    return this.#services.freezer.cut();
+  }
+
+  liveCut(): Promise<LiveCut> {
+    return this.#services.freezer.liveCut();
+  }
+
+  on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void {
+    warnOfEvent(this.#ports, event);
+    return this.#services.events.on(event, listener);
+  }
+
+  scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult> {
+    if (typeof options === "string") return Promise.reject(selectionError(options));
+    warnOfOptions(this.#ports, "scatterGather", options, operation);
+    return this.#mainServices.ingress.scatterGather(operation, options);
+  }
+
+  cascade(operation: Operation, options?: CascadeOptions): Promise<CascadeResult> {
+    if (typeof options === "string") return Promise.reject(selectionError(options));
+    warnOfOptions(this.#ports, "cascade", options, operation);
+    return this.#mainServices.ingress.cascade(operation, options);
+  }
+
+  pipeline<Value = unknown>(
+    message: unknown,
+    stages: readonly PipelineStage[],
+    options?: PipelineOptions,
+  ): Promise<PipelineResult<Value>> {
+    warnOfOptions(this.#ports, "pipeline", options);
+    return this.#mainServices.ingress.pipeline(message, stages, options);
+  }
+
+  broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult> {
+    warnOfOptions(this.#ports, "broadcast", options);
+    return this.#mainServices.ingress.broadcast(message, options);
+  }
+
+  agents(filter?: AgentFilter): readonly AgentImpedance[] {
+    return this.#mainServices.reader.agents(filter);
+  }
+
+  listAgents(filter?: AgentListFilter): Promise<readonly ListedAgent[]> {
+    return this.#services.reports.listAgents(filter);
+  }
+
+  clusters(sector: string): readonly ClusterSummary[] {
+    return this.#mainServices.reader.clusters(sector);
+  }
+
+  sectors(): readonly SectorSummary[] {
+    return this.#mainServices.reader.sectors();
+  }
+
+  findBestAgents(capability: string, count: number, maxImpedance?: number): readonly string[] {
+    return this.#mainServices.reader.findBestAgents(capability, count, maxImpedance);
+  }
+
+  get(kind: string, key: string, options?: CallOptions | OneWayOptions): unknown {
+    return this.#namedFor("get").get(kind, key, options);
+  }
+
+  find(kind: string, where?: never, options?: object): unknown {
+    return this.#namedFor("find").find(kind, where, options);
+  }
+
+  all(kind: string, options?: object): unknown {
+    return this.#namedFor("all").all(kind, options);
+  }
+
+  any(kind: string, options?: object): unknown {
+    return this.#namedFor("any").any(kind, options);
+  }
+
+  every(kind: string, periodMs: number, options?: object): unknown {
+    return this.#namedFor("every").every(kind, periodMs, options);
+  }
+
+  async subscribe(kind: string, key: string, handlers: never, options?: object): Promise<unknown> {
+    return this.#namedFor("subscribe").subscribe(kind, key, handlers, options);
+  }
+
+  watch(kind: string, key: string, options?: object): unknown {
+    return this.#namedFor("watch").watch(kind, key, options);
+  }
+
+  async watchFind(kind: string, where?: unknown, options?: object): Promise<unknown> {
+    return this.#namedFor("watchFind").watchFind(kind, where, options);
+  }
+
+  tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
+    if (options !== undefined) warnOfOptions(this.#ports, "tell", options);
+    return this.#services.actors.tell(fromUser(this.topology, target), message, options);
+  }
+
+  ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
+  ask<Value>(
+    selection: AskSelection,
+    message: unknown,
+    options?: AskOptions,
+  ): Promise<AskGroups<Value>>;
+  ask(
+    target: Target | AskSelection,
+    message: unknown,
+    options?: AskOptions,
+  ): Promise<Answer | AskGroups> {
+    warnOfOptions(this.#ports, "ask", options, target);
+    let own: typeof target;
+    try {
+      own = fromUser(this.topology, target);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    return this.#services.actors.ask(own, message, options);
+  }
+
+  forecast(operation: Operation, options?: ForecastOptions): Promise<Forecast> {
+    warnOfOptions(this.#ports, "forecast", options, operation);
+    const forecast = this.#mainServices.orchestrator.forecast(operation, options);
+    if (this.named === undefined) return forecast;
+    return forecast.then((found) => ({
+      ...found,
+      skips: found.skips.map((skip) => ({ ...skip, address: this.#nameAt(skip.address) })),
+    }));
+  }
+
+  delegate<Value>(task: unknown, options?: DelegateOptions): Promise<DelegationResult<Value>> {
+    warnOfOptions(this.#ports, "delegate", options);
+    return this.#mainServices.ingress.delegate<Value>(task, options);
+  }
+
+  /** The services compare addresses as text, so a numeric one becomes its name in the tree. */
+  #named(address: string): string {
+    return withTreeName(this.topology, this.#withoutChildPath(address));
+  }
+
+  /** The address of the child that a path such as `office/reader/s1` names. Any other text stays as it is. */
+  #withoutChildPath(address: string): string {
+    const { view } = this.#mainServices.thread;
+    const row = rowOfChildPath(view, address);
+    return row < 0 ? address : addressIn(view, row);
+  }
+
+  #namedFor(method: string): NamedClient {
+    if (this.named !== undefined) return this.named;
+    throw new InvalidOptionError("kinds", undefined, `a module of kinds, for mesh.${method}`);
+  }
+
+  /** The name of the agent in a row of this node, or else the address as it is. */
+  #nameAt(address: string): string {
+    const row = indexOfAddress(this.#mainServices.thread.view.topology, address);
+    return (row < 0 ? undefined : this.named?.table.nameOf(row)) ?? address;
+  }
+
+  get live(): Mesh["live"] {
+    return this.#mainServices.operations.live;
+  }
+
+  select(selection: string): readonly ActorRef[] {
+    const { operations, dispatcher } = this.#mainServices;
+    return Array.from(operations.selector.named(selection), (row) =>
+      refOf(this.topology, dispatcher.view.registry, row),
+    );
+  }
+
+  ref(address: string): ActorRef {
+    const { thread, view } = this.#mainServices.dispatcher;
+    if (!isName(view, address)) return resolveRef(thread, address);
+    throw new UnknownActorError(
+      address,
+      "a fixed address: a named agent has no lasting ref, so use its name",
+    );
+  }
+
+  address(ref: ActorRef): string {
+    const row = withoutTag(this.topology, fromUser(this.topology, ref));
+    return addressIn(this.#mainServices.dispatcher.view, row);
+  }
+
+  async restart(address: string, options?: RestartOptions): Promise<RestartResult> {
+    const { listeners } = this.#mainServices;
+    const result = await this.#services.actors.restart(this.#withoutChildPath(address), options);
+    if (result.restarted > 0) listeners.emit("restart", { address, restarted: result.restarted });
+    return result;
+  }
+
+  async reload(module?: string, options?: ReloadOptions): Promise<readonly ReloadResult[]> {
+    return this.#services.reloads.reload(module, options);
+  }
+
+  async kill(target: string): Promise<void> {
+    await this.#services.actors.kill(this.#withoutChildPath(target));
+  }
+}
+
+/** The error for a selection that is given in place of an operation's options. */
+function selectionError(given: string): InvalidOptionError {
+  return new InvalidOptionError(
+    "options",
+    given,
+    `an object, such as { select: ${JSON.stringify(given)} }`,
+  );
+}

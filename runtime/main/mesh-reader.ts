@@ -1,0 +1,107 @@
+import type { StatusReader } from "../../actors/inspection/status.ts";
+import { knownBitOf } from "../../actors/operations/orchestrator/mesh-routes.ts";
+import { type Selector, selectAgents } from "../../actors/operations/orchestrator/selection.ts";
+import { addressIn } from "../../actors/thread/addresses.ts";
+import type { ThreadView } from "../../actors/thread/memory.ts";
+import { UnknownActorError } from "../../api/actor/errors.ts";
+import type { AgentFilter, AgentListFilter, ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
+import { NOT_STARTED, STOPPED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import type { CapabilityTable } from "../../coordination/registry/capability.ts";
+import { rowsInUse } from "../../coordination/registry/registry.ts";
+import type { ClusterSummary, SectorSummary } from "../../coordination/registry/summary.ts";
+import { findBestAgents } from "../../coordination/routing/routing.ts";
+import { indexOfAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import { isNamedRow, sectorOf } from "../../coordination/topology/topology.ts";
+import type { AgentRows } from "../../network/nodes/services/local-services.ts";
+
+/** Read-only registry queries. */
+export interface MeshReader
+  extends Pick<Mesh, "agents" | "clusters" | "sectors" | "findBestAgents">,
+    AgentRows {}
+
+/** The queries on main. They use shared memory only, so they do not slow the agents. */
+export function meshReader(
+  view: ThreadView,
+  selector: Selector,
+  statusReader: StatusReader,
+  capabilities: CapabilityTable,
+): MeshReader {
+  const { topology, registry, names, clusters, routes } = view;
+
+  /** Unlike an operation's selection, a list of a sector or of all agents includes the active named ones. */
+  function rowsOf(selection: string | undefined): Iterable<number> {
+    if (names === undefined || selection?.includes(":")) return selector.named(selection);
+    const rows = [...selectAgents({ topology, registry }, capabilities, selection)];
+    return rows.filter((row) => registry.state[row] !== VACANT_SLOT);
+  }
+
+  /** The children that descend from the agents of a selection, and have not ended. */
+  function childrenIn(selection: string | undefined): number[] {
+    const homes = selection === undefined ? undefined : new Set(rowsOf(selection));
+    const children: number[] = [];
+    for (let row = topology.spawnBase, end = rowsInUse(registry); row < end; row++) {
+      const exists = registry.state[row] !== NOT_STARTED && registry.state[row] !== STOPPED;
+      if (exists && homes?.has(routes.homeOf(row)) !== false) children.push(row);
+    }
+    return children;
+  }
+
+  return {
+    agents(filter: AgentFilter = {}): readonly AgentImpedance[] {
+      const rows = rowsOf(filter.within ?? filter.capability ?? filter.class);
+      const all = filter.children === true ? [...rows, ...childrenIn(filter.within)] : rows;
+      return statusReader.agents(filter, capabilities, all);
+    },
+
+    hasNamed: names !== undefined,
+
+    list(filter: AgentListFilter, isWanted): readonly ListedAgent[] {
+      const all = [...rowsOf(filter.within ?? filter.capability ?? filter.class)];
+      if (isWanted === undefined) return statusReader.listAgents(filter, capabilities, all);
+      const wanted = Array.from({ length: topology.sectors }, (_, sector) =>
+        [false, true].map((isNamed) => isWanted(sectorAddress(sector), isNamed)),
+      );
+      const rows = all.filter(
+        (row) => wanted[sectorOf(topology, row)][Number(isNamedRow(topology, row))],
+      );
+      return statusReader.listAgents(filter, capabilities, rows);
+    },
+
+    /** Summaries of a sector's non-empty clusters. Throws UnknownActorError when `sector` is not in the mesh. */
+    clusters(sector: string): readonly ClusterSummary[] {
+      const index = indexOfAddress(topology, sector);
+      const place = index < 0 ? -1 : sectorOf(topology, index);
+      if (place < 0) {
+        const named = topology.tree
+          ? `, or a cluster such as ${topology.tree.clusterNames.find(Boolean)}`
+          : "";
+        throw new UnknownActorError(sector, `sector-1 to sector-${topology.sectors}${named}`);
+      }
+      const { clustersPerSector } = topology;
+      const all = Array.from(
+        { length: clustersPerSector },
+        (_, i) => place * clustersPerSector + i,
+      );
+      return all
+        .filter(
+          (cluster) => clusters.agentCount[cluster] > 0 || clusters.lastUpdatedMs[cluster] === 0,
+        )
+        .map((cluster) => statusReader.clusterSummary(cluster));
+    },
+
+    sectors(): readonly SectorSummary[] {
+      return Array.from({ length: topology.sectors }, (_, sector) =>
+        statusReader.sectorSummary(sector),
+      );
+    },
+
+    /** Addresses, best first. Throws InvalidOptionError when the mesh has no such capability. */
+    findBestAgents(capability: string, count: number, maxImpedance = 500): readonly string[] {
+      const bit = knownBitOf(capabilities, capability);
+      const isRoutable = (row: number): boolean => routes.isRoutable(row, bit);
+      const best = findBestAgents(registry, topology, bit, count, maxImpedance, isRoutable);
+      return best.map((index) => addressIn(view, index));
+    },
+  };
+}

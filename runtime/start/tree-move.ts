@@ -1,0 +1,170 @@
+/** Moves a data directory or a mesh snapshot to a changed tree, before the mesh starts. Loaded only for that. */
+import { join } from "node:path";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Cut } from "../../api/mesh/cut.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import { NOT_STARTED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import { listAgents, numericAddressOf } from "../../coordination/topology/address.ts";
+import {
+  createTopology,
+  isOccupiedAtStart,
+  type Topology,
+} from "../../coordination/topology/topology.ts";
+import { hasSameNames, type TreeMove } from "../../coordination/topology/tree-move.ts";
+import { readHead } from "../../named/state/record.ts";
+import { StateCodec } from "../../named/state/state-codec.ts";
+import type { AgentStore } from "../../named/stores/store.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { backupsOf, JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
+import { closeChunks } from "../../platform/files/file-chunks.ts";
+import { whileLocked } from "../../platform/locks/directory-lock.ts";
+import { hasKeys } from "../../platform/trust/keys/key-files.ts";
+import type { TreeChangedError } from "../../storage/journal/journal.ts";
+import { BY_BACKUP, cutOfJournal } from "../../storage/journal/journal-recovery.ts";
+import { StoppedJournal } from "../../storage/journal/stopped-journal.ts";
+import { moveEntries } from "../../storage/tree-move/move-entries.ts";
+import {
+  describeChanges,
+  type MovedCut,
+  moveCut,
+  refusedMove,
+  UNFINISHED,
+} from "../../storage/tree-move/moved-cut.ts";
+import { writeBackup } from "../backups/backup-files.ts";
+import type { Settings } from "../config/options.ts";
+import { isOfNodes, openLocalStore } from "../named/agent-store.ts";
+
+/** The warning that the mesh logs about a move. */
+export interface MoveSummary {
+  readonly fields: object;
+  readonly text: string;
+}
+
+/** Entries of `dropped` that the log lists. */
+const MAX_DROPPED = 50;
+
+/** Moves a mesh snapshot to the topology `to`. Throws MESH_JOURNAL_MISMATCH. */
+export function moveSnapshot(cut: Cut, to: Topology, { treeChanges }: MeshOptions): MovedCut {
+  const codec = new StateCodec();
+  const nameOf = (bytes: Uint8Array): string => readHead(codec.decode(bytes) as Uint8Array).name;
+  return moveCut(cut, { to, changes: treeChanges, nameOf });
+}
+
+/**
+ * Backs up a single node's directory, and moves its journal in one batch. Rejects with MESH_JOURNAL_MISMATCH before it has
+ * changed anything, or with the error of the backup, the keys or the disk.
+ */
+export function moveDirectory(
+  dataDir: string,
+  { topology: to, predictor }: Settings,
+  options: MeshOptions,
+  { stored: from, wanted }: TreeChangedError,
+): Promise<MoveSummary> {
+  return whileLocked(join(dataDir, JOURNAL_LOCK), async () => {
+    const journal = new StoppedJournal(dataDir);
+    const ifShared = (): MeshError => refusedMove(from, to, BY_BACKUP);
+    if (isOfNodes(dataDir)) throw ifShared();
+    let store = from.named > 0 ? await openLocalStore(dataDir, journal, ifShared) : undefined;
+    let moved: MovedCut;
+    let entries: Uint8Array[];
+    let backup: string | undefined;
+    let keys: string | undefined;
+    try {
+      const recovered = journal.recover();
+      if (recovered.live.operations.size > 0) throw refusedMove(from, to, UNFINISHED);
+      const cut = cutOfJournal(recovered, predictor, systemClock.dateMs());
+      moved = moveSnapshot(cut, to, options);
+      entries = moveEntries(recovered, moved.cut);
+      const resetKeys = await prepareKeys(dataDir, moved.move);
+      if (!recovered.live.isEmpty || store !== undefined)
+        backup = await backUp(dataDir, cut, store);
+      // A journal with named rows must have a store, so a mesh that gains kinds creates it first.
+      if (to.named > 0) store ??= await openLocalStore(dataDir, journal, ifShared);
+      keys = await resetKeys();
+    } finally {
+      await store?.close();
+    }
+    journal.replace({ ...wanted, topology: moved.cut.topology }, entries);
+    return summaryOf(moved, { backup, keys });
+  });
+}
+
+async function backUp(dataDir: string, cut: Cut, store: AgentStore | undefined): Promise<string> {
+  const topology = createTopology(cut.topology);
+  // With this column, every release checks the backup's tree when it starts from it.
+  const state = new Uint8Array(topology.rows).map((_, row) =>
+    row < topology.agents && !isOccupiedAtStart(topology, row) ? VACANT_SLOT : NOT_STARTED,
+  );
+  const stored = await store?.dump();
+  const whole = {
+    ...cut,
+    ...defined({ stored }),
+    registry: { ...cut.registry, columns: { state } },
+  };
+  try {
+    return (await writeBackup(backupsOf(dataDir), { cut: whole, dataDir })).path;
+  } finally {
+    closeChunks(stored);
+  }
+}
+
+/**
+ * Identities, revocations and tokens belong to rows. Returns what issues new identities under the same root, and says so.
+ * That comes before the journal's move, because it can be repeated after a crash.
+ */
+export async function prepareKeys(
+  dataDir: string | undefined,
+  { from, to }: TreeMove,
+): Promise<() => Promise<string | undefined>> {
+  if (dataDir === undefined || !hasKeys(dataDir)) return async () => undefined;
+  // The start then keeps the earlier `maxActive`.
+  if (hasSameNames(from, to) && from.named > 0 && to.named > 0)
+    throw refusedMove(from, to, "the keys in the data directory were made for the earlier value");
+  const { KeyStore } = await import("../../platform/trust/keys/key-store.ts");
+  const keys = KeyStore.open(dataDir, process.env);
+  if (keys.states.holding().length > 0)
+    throw refusedMove(
+      from,
+      to,
+      "some agents' keys are revoked, and the new keys would reinstate them. With the previous tree, run `keys rotate` " +
+        "for those agents. Revoke them again after the change",
+    );
+  return async () => {
+    await keys.reshape(to).catch((error: unknown) => {
+      const reason = `the agents need new keys, which could not be issued (${thrownMessage(error, 300)})`;
+      throw new MeshError("MESH_KEYS", `tree: ${reason}; fix that, and start again with this tree`);
+    });
+    return "all agents have new keys under the same root, and earlier tokens are void";
+  };
+}
+
+/** Describes a move, and what it has dropped or reset. */
+export function summaryOf(
+  { cut, move, dropped }: MovedCut,
+  { backup, keys }: { readonly backup?: string | undefined; readonly keys: string | undefined },
+): MoveSummary {
+  const { from, to, rows, gone, renamed } = move;
+  const hasMovedPlaces = [...rows].some(
+    ([row, newRow]) => numericAddressOf(from, row) !== numericAddressOf(to, newRow),
+  );
+  const more = dropped.length > MAX_DROPPED ? [`and ${dropped.length - MAX_DROPPED} more`] : [];
+  const fields = {
+    changes: describeChanges(from, to),
+    states: cut.snapshots.length,
+    messages: cut.messages.length,
+    deadLetters: cut.deadLetters?.length ?? 0,
+    ...(renamed.length > 0 && { renamed }),
+    ...(gone.length > 0 && { removed: listAgents(from, gone) }),
+    ...(dropped.length > 0 && { dropped: [...dropped.slice(0, MAX_DROPPED), ...more] }),
+    ...defined({ backup, keys }),
+  };
+  const places = hasMovedPlaces
+    ? ". Places have moved, so a numeric address such as sector-1/cluster-1/agent-1 may name another agent now"
+    : "";
+  return {
+    fields,
+    text: `the tree has changed, and its data has followed the names${places}`,
+  };
+}
