@@ -136,8 +136,8 @@ export {
   type IndexRange,
   placeIndices,
   placeSectors,
-  sectorsOfShard,
-  spawnRangeOfShard,
+  sectorsOfWorker as sectorsOfShard,
+  spawnRangeOfWorker as spawnRangeOfShard,
 } from "./topology/placement.ts";
 export {
   agentIndex,

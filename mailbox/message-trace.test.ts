@@ -9,8 +9,8 @@ function traces(): readonly [MessageTrace, MessageTrace] {
 }
 
 test("any thread can find a message and its cause, until newer messages overwrite it", () => {
-  const [main, shard] = traces();
-  shard.note(BASE + 1, 5, 6, 3, 1000, BASE + 9, 2, 0);
+  const [main, worker] = traces();
+  worker.note(BASE + 1, 5, 6, 3, 1000, BASE + 9, 2, 0);
   const expected = {
     thread: 1,
     sequence: BASE + 1,
@@ -22,9 +22,9 @@ test("any thread can find a message and its cause, until newer messages overwrit
   };
   assert.deepEqual(main.find(1, BASE + 1), expected);
   assert.isUndefined(main.find(0, BASE + 1));
-  for (let n = 2; n <= TRACED; n++) shard.note(BASE + n, 1, 2, n, n, 0, -1, 0);
+  for (let n = 2; n <= TRACED; n++) worker.note(BASE + n, 1, 2, n, n, 0, -1, 0);
   assert.deepEqual(main.find(1, BASE + 1), expected);
-  shard.note(BASE + TRACED + 1, 1, 2, 0, 0, 0, -1, 0);
+  worker.note(BASE + TRACED + 1, 1, 2, 0, 0, 0, -1, 0);
   assert.isUndefined(main.find(1, BASE + 1));
   assert.isUndefined(main.find(1, BASE + 2)?.cause);
 });

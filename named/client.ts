@@ -20,7 +20,7 @@ import type { Runs } from "../api/named/runs.ts";
 import type { AgentTransfer } from "../api/named/transfer.ts";
 import type { WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
-import { sectorsOfShard } from "../coordination/topology/placement.ts";
+import { sectorsOfWorker } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
 import { fromUserRef, toUserRef } from "../coordination/topology/tree-refs.ts";
 import { retentionDateMs } from "../platform/dates.ts";
@@ -522,7 +522,7 @@ export class NamedClient implements NamedAgents {
     const { topology, placement } = view;
     const targets = new Map<number, number>();
     for (let worker = 1; worker < plan.threads; worker++) {
-      const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, worker);
+      const { from, to } = sectorsOfWorker(topology.sectors, plan.threads - 1, worker);
       let target = coordinatorOf(topology, from);
       // Skip the sectors that run on other nodes.
       while (target < coordinatorOf(topology, to) && placement[target] !== worker) target++;

@@ -10,7 +10,7 @@ import type {
 import { sectorOfName } from "../actors/thread/names.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import { thrownMessage } from "../api/actor/error-details.ts";
-import { sectorsOfShard } from "../coordination/topology/placement.ts";
+import { sectorsOfWorker } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology/topology.ts";
 import type { WorkerReport } from "./action-counters.ts";
 import type { Activation } from "./activation.ts";
@@ -78,7 +78,7 @@ export class NamedHost implements NamedRouter {
     this.#directory = directory;
     this.#runner = new ActionRunner(this.#parts);
     hooks.bind({ named: this });
-    const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
+    const { from, to } = sectorsOfWorker(topology.sectors, plan.threads - 1, view.thread);
     for (let sector = from; sector < to; sector++)
       if (view.placement[coordinatorOf(topology, sector)] === view.thread)
         directory.open(sector, true);

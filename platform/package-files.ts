@@ -17,7 +17,7 @@ export function packageUrl(path: string): URL {
 }
 
 /**
- * The URL to load for a source file such as `runtime/workers/shard.ts`: the file itself, or its built form. A module
+ * The URL to load for a source file such as `runtime/workers/worker.ts`: the file itself, or its built form. A module
  * that is loaded this way must be listed in `files` of package.json.
  */
 export function codeUrl(source: string): URL {

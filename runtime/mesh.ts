@@ -52,12 +52,12 @@ import { AdapterServices } from "./workers/adapter-services.ts";
 import { untilBooted } from "./workers/boot.ts";
 import { contentionMonitor, systemProcessorTimes } from "./workers/contention-monitor.ts";
 import { runDuty } from "./workers/duty.ts";
-import { ShardPool } from "./workers/shard-pool.ts";
 import type { ThreadPool } from "./workers/thread-pool.ts";
+import { WorkerPool } from "./workers/worker-pool.ts";
 
 /** Interval of housekeeping (dead letters, KPIs), ms. */
 const TICK_MS = 1000;
-/** Time that shards get to stop their agents after the drain, ms. */
+/** Time that workers get to stop their agents after the drain, ms. */
 const STOP_GRACE_MS = 2000;
 
 /** The code that a mesh loads only if it signs, and only if it has stored keys. */
@@ -100,7 +100,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   readonly #mainServices: MainServices;
   readonly #adapterServices: AdapterServices;
   readonly #reloads: Reloads;
-  readonly #pool: ShardPool;
+  readonly #pool: WorkerPool;
   readonly #watchdog: Watchdog;
   /** The local services, or their distributed counterparts on several nodes. */
   readonly #services: MeshServices;
@@ -183,7 +183,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#localDevices = devices;
     this.#aborts = aborts;
     const versions = new ModuleVersions(settings.modules, settings.dataDir, log);
-    this.#pool = new ShardPool({
+    this.#pool = new WorkerPool({
       threads,
       plan: this.#plan,
       size: this.topology,
@@ -271,7 +271,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     return this.#trust?.trust;
   }
 
-  /** Starts main's duty cycle and all shards; resolves when every agent is ready. */
+  /** Starts main's duty cycle and all workers; resolves when every agent is ready. */
   async start(onProgress: MeshOptions["onProgress"]): Promise<void> {
     const telemetry = await openTelemetry();
     this.#mainServices.dispatcher.spans.telemetry = telemetry;
@@ -396,7 +396,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     }
     this.nodes?.abandonMoves();
     this.#localDevices?.close();
-    // Before the shards stop: a waiting message that found capacity now would be accepted but never handled.
+    // Before the workers stop: a waiting message that found capacity now would be accepted but never handled.
     this.#mainServices.dispatcher.outbox.unsent.abandon();
     this.#signal?.removeEventListener("abort", this.#abort);
     this.#watchdog.stop();

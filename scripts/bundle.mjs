@@ -74,7 +74,7 @@ function loadedBy(...files) {
 const boot = loadedBy("runtime/start/boot-mesh.ts");
 const assembly = loadedBy("runtime/start/assemble-mesh.ts");
 const main = loadedBy("runtime/backups/backed-up-mesh.ts");
-const worker = loadedBy("runtime/workers/shard.ts");
+const worker = loadedBy("runtime/workers/worker.ts");
 const namedMain = loadedBy("runtime/named/named-agents.ts");
 const namedWorker = loadedBy("named/named-agent.ts");
 

@@ -27,8 +27,8 @@ import { policyOf } from "./policies.ts";
 import { type ExitReason, wantsRestart } from "./restart.ts";
 import { type RestartDecision, Supervisor } from "./supervisor.ts";
 
-/** An incident as a shard reports it. Main formats the subject's address, to keep that off the restart path. */
-export interface ShardIncident extends Omit<Incident, "subject" | "parents"> {
+/** An incident as a worker reports it. Main formats the subject's address, to keep that off the restart path. */
+export interface WorkerIncident extends Omit<Incident, "subject" | "parents"> {
   /** Index of an agent, or of a lead for its cluster; with the decision `continue`, of the thread. */
   readonly subject: number;
   readonly parents?: readonly number[];
@@ -79,7 +79,7 @@ export class SupervisionTree implements SupervisorHooks {
   readonly #parents = new Map<number, Supervisor>();
   readonly #silences = new FailureDetector();
   /** Incidents to report once no agent waits for a turn, so that answers go out before reports. */
-  #unreported: ShardIncident[] = [];
+  #unreported: WorkerIncident[] = [];
   #failedRestores = 0;
 
   constructor(parts: SupervisionTreeParts) {
@@ -443,7 +443,7 @@ export class SupervisionTree implements SupervisorHooks {
     this.#thread.touch();
   }
 
-  #parentsOf(agent: number): Pick<ShardIncident, "parents"> {
+  #parentsOf(agent: number): Pick<WorkerIncident, "parents"> {
     if (agent < this.#thread.view.topology.spawnBase) return {};
     const parents = [...this.#parts.cells.ancestorsOf(agent)];
     return { parents: parents.filter((_, i) => i < MAX_PARENTS || i === parents.length - 1) };
@@ -457,7 +457,7 @@ export class SupervisionTree implements SupervisorHooks {
   /** Sends the incidents since the last report to main, many per frame. */
   report(): void {
     const { plan } = this.#thread;
-    let batch: ShardIncident[] = [];
+    let batch: WorkerIncident[] = [];
     let bytes = 0;
     for (const incident of this.#unreported) {
       const size =

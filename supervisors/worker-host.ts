@@ -6,7 +6,7 @@ export interface PoolListener {
   /** A terminated thread has not ended, so its successor must wait. `isAbandoned`: the mesh stops without it. */
   onStuck(thread: number, isAbandoned: boolean): void;
   onBack(thread: number, afterMs: number): void;
-  /** A shard failed to start several times in a row. It is retried in `retryMs`, or never when undefined. */
+  /** A worker failed to start several times in a row. It is retried in `retryMs`, or never when undefined. */
   onStartFailed(thread: number, error: Error, retryMs?: number): void;
 }
 

@@ -221,7 +221,7 @@ export class StatusReader {
     return { agents: sum, byThread };
   }
 
-  /** A shard as the watchdog sees it. */
+  /** A worker as the watchdog sees it. */
   worker(thread: number): WorkerStatus {
     return this.#worker(thread, this.#countAgents().byThread[thread]);
   }

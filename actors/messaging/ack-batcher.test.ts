@@ -10,7 +10,7 @@ import { viewMemory } from "../thread/memory.ts";
 
 const RECEIPTS = [1, 2, 3];
 
-/** Main has delivered messages from other nodes to an agent on the shard, with these receipts. */
+/** Main has delivered messages from other nodes to an agent on the worker, with these receipts. */
 async function told() {
   const threads = await twoThreads({});
   const { main } = threads;
@@ -35,10 +35,10 @@ async function told() {
   return { ...threads, finished };
 }
 
-function fillLaneToMain(shard: Dispatcher): void {
-  while (shard.outbox.waiting === 0) {
-    shard.outbox.posts.incidents(["x".repeat(500)]);
-    shard.commitCycle();
+function fillLaneToMain(worker: Dispatcher): void {
+  while (worker.outbox.waiting === 0) {
+    worker.outbox.posts.incidents(["x".repeat(500)]);
+    worker.commitCycle();
   }
 }
 
@@ -51,16 +51,16 @@ function successorOf(main: Dispatcher, { ports }: Dispatcher): Dispatcher {
 }
 
 test("receipts waiting for capacity on the lane to main are sent by their thread's successor", async () => {
-  const { main, shard, settle, finished } = await told();
-  fillLaneToMain(shard);
-  for (let cycle = 0; cycle < 5; cycle++) shard.cycle();
-  expect(shard.thread.counters.counts[0]).toBe(RECEIPTS.length);
-  settle([main, successorOf(main, shard)]);
+  const { main, worker, settle, finished } = await told();
+  fillLaneToMain(worker);
+  for (let cycle = 0; cycle < 5; cycle++) worker.cycle();
+  expect(worker.thread.counters.counts[0]).toBe(RECEIPTS.length);
+  settle([main, successorOf(main, worker)]);
   expect(finished).toEqual(RECEIPTS);
 });
 
 test("a waiting answer is sent by the thread's successor, and the asker receives it", async () => {
-  const { main, shard, settle } = await twoThreads({
+  const { main, worker, settle } = await twoThreads({
     receive: () => ({ state: 1 as const, value: "done" }),
   });
   const { orchestrator } = main.view.topology;
@@ -69,19 +69,19 @@ test("a waiting answer is sent by the thread's successor, and the asker receives
     main.outbox.ask(orchestrator, 1, "do it", 1, id, 0, undefined, -1);
   });
   main.commitCycle();
-  fillLaneToMain(shard);
-  for (let cycle = 0; cycle < 5; cycle++) shard.cycle();
-  expect(shard.thread.counters.counts[0]).toBe(1);
-  settle([main, successorOf(main, shard)]);
+  fillLaneToMain(worker);
+  for (let cycle = 0; cycle < 5; cycle++) worker.cycle();
+  expect(worker.thread.counters.counts[0]).toBe(1);
+  settle([main, successorOf(main, worker)]);
   expect(await asked).toMatchObject({ state: 1, value: "done" });
 });
 
 test("a thread that survives sends each waiting receipt once", async () => {
-  const { main, shard, settle, finished } = await told();
-  fillLaneToMain(shard);
-  for (let cycle = 0; cycle < 5; cycle++) shard.cycle();
+  const { main, worker, settle, finished } = await told();
+  fillLaneToMain(worker);
+  for (let cycle = 0; cycle < 5; cycle++) worker.cycle();
   expect(finished).toEqual([]);
-  settle([main, shard]);
+  settle([main, worker]);
   expect(finished).toEqual(RECEIPTS);
-  expect(shard.outbox.waiting).toBe(0);
+  expect(worker.outbox.waiting).toBe(0);
 });

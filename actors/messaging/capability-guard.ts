@@ -102,7 +102,7 @@ export class CapabilityGuard {
     if (detail === undefined) return new AuthorizedMessage(requires, token, message);
     const { counters, view } = this.#thread;
     const { conflicts } = this.#parts.hooks;
-    // No shard counts conflicts of main's own sends.
+    // No worker counts conflicts of main's own sends.
     if (view.thread !== 0) counters.counts[Count.CONFLICTS]++;
     conflicts.unsent(target, source, via, message, detail);
     return detail;

@@ -9,7 +9,7 @@ import type { PendingAsks } from "./pending-asks.ts";
 /** Timeout of a control request, ms. */
 export const REQUEST_MS = 10_000;
 
-/** Sends main's control requests to shards. */
+/** Sends main's control requests to workers. */
 export class ControlSender {
   readonly #thread: ThreadContext;
   readonly #outbox: Outbox;
@@ -23,7 +23,7 @@ export class ControlSender {
     this.#isHalted = isHalted;
   }
 
-  /** Sends a request to the shard of `target`; undefined on a timeout. MeshError MESH_REQUEST if the request fails. */
+  /** Sends a request to the worker of `target`; undefined on a timeout. MeshError MESH_REQUEST if the request fails. */
   async ask(target: number, request: Request, timeoutMs: number): Promise<unknown> {
     const answer = await this.#send(timeoutMs, (id) =>
       this.#outbox.posts.control(target, id, request),
@@ -35,7 +35,7 @@ export class ControlSender {
     throw new MeshError("MESH_REQUEST", `${address}: ${value.error}`);
   }
 
-  /** Like {@link ask}, but the request follows main's earlier messages to that shard, and its answer is ignored. */
+  /** Like {@link ask}, but the request follows main's earlier messages to that worker, and its answer is ignored. */
   async askInOrder(target: number, request: Request, timeoutMs: number): Promise<void> {
     await this.#send(timeoutMs, (id) => this.#outbox.posts.controlInOrder(target, id, request));
   }

@@ -21,14 +21,14 @@ describe("the fast path", () => {
   test.each([NEAR, FAR])("writes the frames of the general path, for agent %i", async (target) => {
     const messages = [undefined, 7.5, -0, "text", { t: "a", n: 1 }, new Date(5), "é".repeat(900)];
     const framesOf = async (options: TellOptions | undefined): Promise<unknown[]> => {
-      const { shards } = await twoThreads({}, {}, 2);
-      const host = shards[target === NEAR ? 0 : 1];
+      const { workers } = await twoThreads({}, {}, 2);
+      const host = workers[target === NEAR ? 0 : 1];
       return messages.map((message) => {
-        shards[0].outbox.tell(0, target, message, options, undefined);
-        shards[0].commitCycle();
+        workers[0].outbox.tell(0, target, message, options, undefined);
+        workers[0].commitCycle();
         host.drainLanes();
         const { traces } = host.view;
-        const { counts } = shards[0].thread.counters;
+        const { counts } = workers[0].thread.counters;
         return [takeFrame(host, target), traces.lastTo(target), counts.slice()];
       });
     };
@@ -38,13 +38,15 @@ describe("the fast path", () => {
 
   test("lets no message overtake one that has overflowed", async () => {
     const got: unknown[] = [];
-    const { shard, settle } = await twoThreads({ receive: (_, message) => void got.push(message) });
-    const { maxMessages } = shard.plan.bounds;
-    const tell = (n: number) => shard.outbox.tell(0, NEAR, n, undefined, undefined).status;
+    const { worker, settle } = await twoThreads({
+      receive: (_, message) => void got.push(message),
+    });
+    const { maxMessages } = worker.plan.bounds;
+    const tell = (n: number) => worker.outbox.tell(0, NEAR, n, undefined, undefined).status;
     for (let n = 0; n < maxMessages; n++) expect(tell(n)).toBe("accepted");
     tell(maxMessages);
-    expect(shard.view.gauge.messages).toBe(1);
-    shard.turnRunner.run();
+    expect(worker.view.gauge.messages).toBe(1);
+    worker.turnRunner.run();
     expect(got.length).toBeGreaterThan(0);
     tell(maxMessages + 1);
     settle();
@@ -53,7 +55,7 @@ describe("the fast path", () => {
 
   test("leaves a successor the last committed message of a chain, whichever slots it has reused", async () => {
     let last = 0;
-    const { main, shard } = await twoThreads({
+    const { main, worker } = await twoThreads({
       receive(_, message, ctx) {
         last = (message as { n: number }).n;
         ctx.tell(1 - ctx.self, { n: last + 1 });
@@ -61,38 +63,38 @@ describe("the fast path", () => {
     });
     main.outbox.tell(main.view.topology.orchestrator, 0, { n: 1 }, undefined, undefined);
     main.commitCycle();
-    for (let cycle = 0; cycle < 3; cycle++) shard.cycle();
+    for (let cycle = 0; cycle < 3; cycle++) worker.cycle();
     const committed = last;
-    shard.turnRunner.run();
+    worker.turnRunner.run();
     expect(last).toBeGreaterThan(committed + 3);
-    expect(shard.thread.counters.counts[Count.IN_FLIGHT]).toBe(1);
+    expect(worker.thread.counters.counts[Count.IN_FLIGHT]).toBe(1);
 
-    const successor = new Custody(shard.plan.memory.custody[1]);
-    const { messages } = successor.recover(shard.thread.counters.committed);
-    expect(messages.map((slot) => shard.payloadReader.decodeSlot(slot))).toEqual([
+    const successor = new Custody(worker.plan.memory.custody[1]);
+    const { messages } = successor.recover(worker.thread.counters.committed);
+    expect(messages.map((slot) => worker.payloadReader.decodeSlot(slot))).toEqual([
       { n: committed + 1 },
     ]);
   });
 
   test("keeps no slot once its messages are done", async () => {
-    const { shard, settle } = await twoThreads({
+    const { worker, settle } = await twoThreads({
       receive: (_, n, ctx) => void (n !== 0 && ctx.tell(1 - ctx.self, (n as number) - 1)),
     });
-    shard.outbox.tell(0, 0, 100, undefined, undefined);
+    worker.outbox.tell(0, 0, 100, undefined, undefined);
     settle();
-    expect(shard.thread.counters.counts[Count.HANDLED]).toBe(101);
-    expect(shard.view.custody.usedBytes).toBe(0);
+    expect(worker.thread.counters.counts[Count.HANDLED]).toBe(101);
+    expect(worker.view.custody.usedBytes).toBe(0);
   });
 });
 
 test("a tell that is shed does not pass its delivery mode on to the next message", async () => {
-  const { shard } = await twoThreads({});
+  const { worker } = await twoThreads({});
   const tell = (agent: number, options: TellOptions) =>
-    shard.outbox.tell(0, agent, 1, options, undefined).status;
+    worker.outbox.tell(0, agent, 1, options, undefined).status;
   tell(NEAR, {});
-  shard.view.gauge.setUsage(1, shard.view.gauge.limitBytes, 1);
+  worker.view.gauge.setUsage(1, worker.view.gauge.limitBytes, 1);
   expect(tell(NEAR, { volatile: true })).toBe("rejected");
   expect(tell(FAR, { priority: 3 })).toBe("accepted");
-  const words = new Int32Array(takeFrame(shard, FAR).buffer);
+  const words = new Int32Array(takeFrame(worker, FAR).buffer);
   expect(frameFlags(words[FRAME_TYPE]) & FrameFlag.VOLATILE).toBe(0);
 });

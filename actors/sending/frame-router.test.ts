@@ -7,10 +7,10 @@ import { twoThreads } from "../../test/support/two-threads.ts";
 import { FrameRouter } from "./frame-router.ts";
 
 test("a payload that another node reads in place carries its keys, and only the message's own data", async () => {
-  const { shard } = await twoThreads({});
-  const { codec } = shard.thread;
-  const { plan, view } = shard;
-  const frames = new FrameRouter(shard.thread, shard.hooks);
+  const { worker } = await twoThreads({});
+  const { codec } = worker.thread;
+  const { plan, view } = worker;
+  const frames = new FrameRouter(worker.thread, worker.hooks);
   const header = { ...emptyHeader(), target: 0 };
   const encode = (message: unknown, isDurable?: boolean): Buffer => {
     const length = frames.encode(header, message, isDurable);

@@ -12,11 +12,11 @@ import { viewMemory } from "../thread/memory.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** Main and one shard, which run only when `cycle` is called. */
+/** Main and one worker, which run only when `cycle` is called. */
 function twoThreads(
   sink: Partial<MainSink> = {},
   clock: { nowMs: number } = { nowMs: 0 },
-): { main: Dispatcher; shard: Dispatcher } {
+): { main: Dispatcher; worker: Dispatcher } {
   const options = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 100, spawnCapacity: 0 };
   const plan = planThreads(options, 1, 1024 * 1024);
   const dispatcherOf = (thread: number): Dispatcher => {
@@ -36,43 +36,43 @@ function twoThreads(
       },
     });
   };
-  return { main: dispatcherOf(0), shard: dispatcherOf(1) };
+  return { main: dispatcherOf(0), worker: dispatcherOf(1) };
 }
 
-/** Cycles both until the shard's backlog is empty. */
-function runOut(main: Dispatcher, shard: Dispatcher): void {
-  for (let i = 0; i < 100_000 && (shard.outbox.waiting > 0 || main.busy); i++) {
-    shard.cycle();
-    // Drain the whole lane, because each cycle of the shard scans its whole backlog.
+/** Cycles both until the worker's backlog is empty. */
+function runOut(main: Dispatcher, worker: Dispatcher): void {
+  for (let i = 0; i < 100_000 && (worker.outbox.waiting > 0 || main.busy); i++) {
+    worker.cycle();
+    // Drain the whole lane, because each cycle of the worker scans its whole backlog.
     while (main.cycle());
   }
-  expect(shard.outbox.waiting).toBe(0);
+  expect(worker.outbox.waiting).toBe(0);
 }
 
 test("incidents that find the lane full all arrive in order, however many are queued", () => {
   const heard: unknown[] = [];
-  const { main, shard } = twoThreads({ onIncidents: (values) => heard.push(...values) });
+  const { main, worker } = twoThreads({ onIncidents: (values) => heard.push(...values) });
   const count = 100_000;
-  for (let id = 0; id < count; id++) shard.outbox.posts.incidents([id]);
-  expect(shard.outbox.waiting).toBeGreaterThan(65_536);
-  runOut(main, shard);
+  for (let id = 0; id < count; id++) worker.outbox.posts.incidents([id]);
+  expect(worker.outbox.waiting).toBeGreaterThan(65_536);
+  runOut(main, worker);
   expect(heard).toEqual([...Array(count).keys()]);
 });
 
 test("when answers exceed the backlog limit, every ask still gets its value or an error", async () => {
-  const { main, shard } = twoThreads();
+  const { main, worker } = twoThreads();
   const { orchestrator } = main.view.topology;
   const value = "x".repeat(60_000);
   const asked = Array.from({ length: 1300 }, () => {
     return new Promise((resolve, reject) => {
       const id = main.asks.open(-1, -1, 0, 0, resolve, reject);
-      shard.outbox.posts.sendAnswer(0, orchestrator, id, value, 2 << 2, 0);
+      worker.outbox.posts.sendAnswer(0, orchestrator, id, value, 2 << 2, 0);
     }).then(
       (answer) => ((answer as { value: string }).value === value ? "answered" : "wrong"),
       (error) => (error as { code: string }).code,
     );
   });
-  runOut(main, shard);
+  runOut(main, worker);
   const outcomes = await Promise.all(asked);
   const answered = outcomes.filter((outcome) => outcome === "answered").length;
   const refused = outcomes.filter((outcome) => outcome === "MESH_UNDELIVERABLE").length;
@@ -83,7 +83,7 @@ test("when answers exceed the backlog limit, every ask still gets its value or a
 });
 
 test("an answer does not wait behind a message to the same agent whose mailbox is full", async () => {
-  const { main, shard } = twoThreads();
+  const { main, worker } = twoThreads();
   const agent = 0;
   // Messages for a stopped agent are dead-lettered, so the lane drains.
   main.view.registry.state[agent] = STOPPED;
@@ -92,7 +92,7 @@ test("an answer does not wait behind a message to the same agent whose mailbox i
   }
   main.view.registry.queueDepth[agent] = DEFAULT_BOUNDS.maxMessages;
   let answered: unknown;
-  const id = shard.asks.open(
+  const id = worker.asks.open(
     agent,
     -1,
     0,
@@ -104,7 +104,7 @@ test("an answer does not wait behind a message to the same agent whose mailbox i
   expect(main.outbox.waiting).toBe(2);
   for (let i = 0; i < 10_000 && answered === undefined; i++) {
     main.cycle();
-    shard.cycle();
+    worker.cycle();
     main.view.registry.queueDepth[agent] = DEFAULT_BOUNDS.maxMessages;
   }
   expect(answered).toEqual({ state: 1, value: "at last" });

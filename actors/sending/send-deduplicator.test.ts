@@ -8,7 +8,7 @@ import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { ShapeTable, shapesBytes } from "../../mailbox/values/shapes.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { bootShard } from "../../runtime/workers/shard-boot.ts";
+import { bootWorker } from "../../runtime/workers/worker-boot.ts";
 import { restoreCut } from "../../storage/freeze/cut-restorer.ts";
 import {
   cutOfJournal,
@@ -41,11 +41,11 @@ function commitOf(count: number): Commit {
   return new Commit(undefined, undefined, sends, true, undefined);
 }
 
-/** Main and a shard with an in-memory journal. Each restart recovers from the journal's contents. */
+/** Main and a worker with an in-memory journal. Each restart recovers from the journal's contents. */
 class Process {
   readonly heard: unknown[] = [];
   main!: Dispatcher;
-  shard!: Dispatcher;
+  worker!: Dispatcher;
   readonly #files = new MemoryJournal();
   #writer!: JournalWriter;
   #clockMs = 1_000_000;
@@ -131,11 +131,11 @@ class Process {
   }
 
   async #boot(plan: Dispatcher["plan"]): Promise<void> {
-    this.shard = this.#dispatcher(plan, 1);
-    await bootShard(this.shard, [this.#behavior], { blameless: true, current: 0 });
+    this.worker = this.#dispatcher(plan, 1);
+    await bootWorker(this.worker, [this.#behavior], { blameless: true, current: 0 });
   }
 
-  /** The shard dies between two cycles and is replaced. */
+  /** The worker dies between two cycles and is replaced. */
   async killWorker(): Promise<void> {
     this.#waiting = [];
     await this.#boot(this.main.plan);
@@ -154,17 +154,17 @@ class Process {
   /** Runs until everything is idle, including the disk. */
   async settle(): Promise<void> {
     for (let idle = 0; idle < 3; ) {
-      const worked = [this.main, this.shard].map((thread) => thread.cycle()).some(Boolean);
+      const worked = [this.main, this.worker].map((thread) => thread.cycle()).some(Boolean);
       const wrote = this.#writer.pump();
       for (let i = 0; i < 4; i++) await null;
       idle = worked || wrote ? 0 : idle + 1;
     }
   }
 
-  /** Runs the shard with a disk that takes nothing, and then writes one batch. */
+  /** Runs the worker with a disk that takes nothing, and then writes one batch. */
   async step(): Promise<void> {
     for (let cycle = 0; cycle < 3; cycle++) {
-      this.shard.cycle();
+      this.worker.cycle();
       for (let i = 0; i < 4; i++) await null;
     }
     this.#writer.pump();
@@ -226,7 +226,8 @@ describe("durable messages that a turn sent before it awaited", () => {
     await process.settle();
     await process.go();
     const custody = (): number =>
-      process.shard.view.custody.survey(process.shard.thread.counters.committed).belongings.length;
+      process.worker.view.custody.survey(process.worker.thread.counters.committed).belongings
+        .length;
     expect([process.found().live.sends.size, custody()]).toEqual([1, 2]);
     await process.go();
     await process.go();
@@ -285,8 +286,8 @@ describe("a turn whose durable sends overflow", () => {
 
   test("ends at once, and the journal records its end and all its sends", async () => {
     const process = await waiting();
-    expect(process.shard.thread.counters.counts[Count.HANDLED]).toBe(1);
-    expect(process.shard.view.gauge.messages).toBe(3);
+    expect(process.worker.thread.counters.counts[Count.HANDLED]).toBe(1);
+    expect(process.worker.view.gauge.messages).toBe(3);
     const messages = [...process.found().live.messages.values()].flatMap((of) => [...of.values()]);
     expect(messages.map(({ value }) => (value as { sender: number }).sender)).toEqual(
       [1, 1, 1].map(() => SENDER),
@@ -309,13 +310,13 @@ describe("a turn whose durable sends overflow", () => {
 
   test("does not deliver a message that expires there, and the journal agrees", async () => {
     const process = await waiting(500);
-    expect(process.shard.view.gauge.messages).toBe(3);
+    expect(process.worker.view.gauge.messages).toBe(3);
     await process.later(1000);
     process.isBlocked = false;
     await process.killWorker();
     await process.settle();
     await process.later();
-    expect([process.heard, process.shard.view.gauge.messages]).toEqual([[], 0]);
+    expect([process.heard, process.worker.view.gauge.messages]).toEqual([[], 0]);
     expect(process.found().live.messageCount).toBe(0);
   });
 });

@@ -203,7 +203,7 @@ export type NamedRequest =
   | ReleaseCallsRequest
   | InheritTierRequest;
 
-/** A control request from main to a shard, or from one thread to another. */
+/** A control request from main to a worker, or from one thread to another. */
 export type Request =
   | DeathWatchRequest
   | { readonly verb: "inspect"; readonly withSenders?: boolean }
@@ -237,7 +237,7 @@ export type Request =
   | ({ readonly verb: "heal" } & HealRequest)
   | { readonly verb: "renew" | "deputise"; readonly thread: number };
 
-/** A shard's description of one of its agents, as text. */
+/** A worker's description of one of its agents, as text. */
 export interface InspectReply {
   readonly state: string;
   readonly children?: Children;

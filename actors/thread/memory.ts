@@ -34,7 +34,7 @@ import {
 import {
   type PlacedChild,
   placeIndices,
-  sectorsOfShard,
+  sectorsOfWorker,
 } from "../../coordination/topology/placement.ts";
 import {
   createTopology,
@@ -204,7 +204,7 @@ export function createMemory(
   new RoleTable(roleTable, topology).begin((sector) => threadOf[topology.coordinatorBase + sector]);
   const agentsOf = Array.from({ length: threads }, (_, thread) => {
     if (thread === 0) return 0;
-    const { from, to } = sectorsOfShard(topology.sectors, threads - 1, thread);
+    const { from, to } = sectorsOfWorker(topology.sectors, threads - 1, thread);
     return (to - from) * agentsPerSector;
   });
   return {

@@ -7,26 +7,26 @@ const BRIEF = { ms: 0.001 };
 /** Agents whose turns take the message's `ms`, on a thread that has seen only brief turns. */
 async function warmThread(onTurn: (ctx: ActorContext) => void = () => {}) {
   const time = { ms: 2_000_000, readings: 0 };
-  const { shard } = await twoThreads({
+  const { worker } = await twoThreads({
     receive(_, message, ctx) {
       time.ms += (message as typeof BRIEF).ms;
       onTurn(ctx);
     },
   });
-  shard.ports.clock.nowMs = () => {
+  worker.ports.clock.nowMs = () => {
     time.readings++;
     return time.ms;
   };
   const tell = (agent: number, message: object, ttlMs?: number): void => {
-    shard.thread.refreshClock();
-    shard.outbox.tell(0, agent, message, ttlMs === undefined ? undefined : { ttlMs }, undefined);
+    worker.thread.refreshClock();
+    worker.outbox.tell(0, agent, message, ttlMs === undefined ? undefined : { ttlMs }, undefined);
   };
   const run = (): void => {
-    while (shard.cycle());
+    while (worker.cycle());
   };
   for (let i = 0; i < 200; i++) tell(i % 4, BRIEF);
   run();
-  return { time, tell, run, registry: shard.view.registry };
+  return { time, tell, run, registry: worker.view.registry };
 }
 
 describe("brief turns", () => {
@@ -72,7 +72,7 @@ describe("turns of an async handler", () => {
   /** The handler computes for `ms`, and then waits for `awaitMs` if the message has one. */
   async function warmAsyncThread() {
     const time = { ms: 2_000_000 };
-    const { shard } = await twoThreads({
+    const { worker } = await twoThreads({
       async receive(_, message) {
         time.ms += message.ms;
         if (message.awaitMs === undefined) return;
@@ -80,18 +80,18 @@ describe("turns of an async handler", () => {
         time.ms += message.awaitMs;
       },
     });
-    shard.ports.clock.nowMs = () => time.ms;
+    worker.ports.clock.nowMs = () => time.ms;
     const rounds = async (count, messageOf) => {
       for (let round = 0; round < count; round++) {
-        shard.thread.refreshClock();
+        worker.thread.refreshClock();
         for (let agent = 0; agent < 4; agent++)
-          shard.outbox.tell(0, agent, messageOf(agent), undefined, undefined);
-        while (shard.cycle());
+          worker.outbox.tell(0, agent, messageOf(agent), undefined, undefined);
+        while (worker.cycle());
         await new Promise(setImmediate);
       }
     };
     await rounds(50, () => BRIEF);
-    return { rounds, registry: shard.view.registry };
+    return { rounds, registry: worker.view.registry };
   }
 
   test("that awaits nothing are timed without the turns that ran before their promises called back", async () => {

@@ -181,7 +181,7 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
    */
   readonly inverse?: (args: Arguments<P>, data: Data) => Step | readonly Step[] | undefined;
   /**
-   * Runs the command. It must return even when shards hang, so it only reads shared memory or awaits calls that have a
+   * Runs the command. It must return even when workers hang, so it only reads shared memory or awaits calls that have a
    * timeout.
    */
   readonly run: (session: MeshSession, args: Arguments<P>) => Data | Promise<Data>;

@@ -65,7 +65,7 @@ export async function runOnMesh(
     signal.throwIfAborted();
     return performOnMesh({ commands, mesh, signal, tell, watch, streams }, command, args, order);
   });
-  // Do not make the caller wait for work that cannot be cancelled: its shard may hang.
+  // Do not make the caller wait for work that cannot be cancelled: its worker may hang.
   return untilAborted(watch ? visibleTo(watch.caller.role, running) : running, [signal]);
 }
 

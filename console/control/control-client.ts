@@ -16,7 +16,7 @@ import { ConsoleError, NoMeshError, RemoteError } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
 import { MAX_RESPONSE_BYTES, PROTOCOL, type Request, type Response } from "./protocol.ts";
 
-/** Timeout for the first byte. A mesh sends it even while its shards hang, so silence means a blocked main thread. */
+/** Timeout for the first byte. A mesh sends it even while its workers hang, so silence means a blocked main thread. */
 const HELLO_MS = 5_000;
 /** Timeout for the rest of the greeting, which an app sends once it has loaded its console. */
 const LOADING_MS = 120_000;

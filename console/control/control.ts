@@ -1,7 +1,7 @@
 /**
  * The control socket of a running mesh, which serves every mesh command. Access is by file mode 0600, and every client
  * is treated as the owner, because Node does not expose peer credentials. The socket only reads shared memory and
- * forwards messages, so it responds even while every shard is blocked.
+ * forwards messages, so it responds even while every worker is blocked.
  */
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { whenFree } from "../../platform/deploys.ts";

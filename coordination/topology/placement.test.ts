@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { placeIndices, placeSectors, sectorsOfShard, spawnRangeOfShard } from "./placement.ts";
+import { placeIndices, placeSectors, sectorsOfWorker, spawnRangeOfWorker } from "./placement.ts";
 import { createTopology, parentOf } from "./topology.ts";
 
 describe("placement", () => {
@@ -9,20 +9,20 @@ describe("placement", () => {
       fc.property(
         fc.integer({ min: 1, max: 300 }),
         fc.integer({ min: 1, max: 255 }),
-        (sectors, shards) => {
-          const shardOf = placeSectors(sectors, shards);
-          const counts = new Array<number>(shards + 1).fill(0);
-          for (const shard of shardOf) counts[shard]++;
+        (sectors, workers) => {
+          const workerOf = placeSectors(sectors, workers);
+          const counts = new Array<number>(workers + 1).fill(0);
+          for (const worker of workerOf) counts[worker]++;
           expect(counts[0]).toBe(0);
           expect(Math.max(...counts.slice(1)) - Math.min(...counts.slice(1))).toBeLessThanOrEqual(
             1,
           );
-          expect([...shardOf]).toEqual([...shardOf].sort((left, right) => left - right));
-          for (let shard = 1; shard <= shards; shard++) {
-            const range = sectorsOfShard(sectors, shards, shard);
-            expect(range.to - range.from).toBe(counts[shard]);
+          expect([...workerOf]).toEqual([...workerOf].sort((left, right) => left - right));
+          for (let worker = 1; worker <= workers; worker++) {
+            const range = sectorsOfWorker(sectors, workers, worker);
+            expect(range.to - range.from).toBe(counts[worker]);
             for (let sector = range.from; sector < range.to; sector++) {
-              expect(shardOf[sector]).toBe(shard);
+              expect(workerOf[sector]).toBe(worker);
             }
           }
         },
@@ -32,7 +32,7 @@ describe("placement", () => {
 
   test("the ranges for spawned children partition the whole spawn range", () => {
     const topology = createTopology({ sectors: 3, spawnCapacity: 10 });
-    const ranges = [1, 2, 3].map((shard) => spawnRangeOfShard(topology, 3, shard));
+    const ranges = [1, 2, 3].map((worker) => spawnRangeOfWorker(topology, 3, worker));
     expect(ranges[0].from).toBe(topology.spawnBase);
     expect(ranges[1].from).toBe(ranges[0].to);
     expect(ranges[2].from).toBe(ranges[1].to);
@@ -40,14 +40,14 @@ describe("placement", () => {
   });
 
   test.each([1, 3, 7, 64])(
-    "%i shards get equal shares of a large spawn range, each starting early",
-    (shards) => {
-      const topology = createTopology({ spawnCapacity: shards * 100_000 });
-      const threadOf = placeIndices(topology, shards).subarray(topology.spawnBase);
-      const counts = new Array(shards + 1).fill(0);
+    "%i workers get equal shares of a large spawn range, each starting early",
+    (workers) => {
+      const topology = createTopology({ spawnCapacity: workers * 100_000 });
+      const threadOf = placeIndices(topology, workers).subarray(topology.spawnBase);
+      const counts = new Array(workers + 1).fill(0);
       for (const thread of threadOf) counts[thread]++;
-      expect(counts).toEqual([0, ...new Array(shards).fill(100_000)]);
-      expect(threadOf.indexOf(shards)).toBeLessThan(Math.max(4_096, shards * 256));
+      expect(counts).toEqual([0, ...new Array(workers).fill(100_000)]);
+      expect(threadOf.indexOf(workers)).toBeLessThan(Math.max(4_096, workers * 256));
     },
   );
 
@@ -64,9 +64,9 @@ describe("placement", () => {
     }
   });
 
-  test("a shard count that does not fit in a byte is refused", () => {
+  test("a worker count that does not fit in a byte is refused", () => {
     expect(() => placeSectors(100, 256)).toThrow("shards: expected a whole number from 1 to 255");
     expect(() => placeSectors(100, 0)).toThrow("got 0");
-    expect(() => sectorsOfShard(100, 4, 5)).toThrow("shard: expected");
+    expect(() => sectorsOfWorker(100, 4, 5)).toThrow("shard: expected");
   });
 });

@@ -1,12 +1,16 @@
 /**
  * Assigns actors to threads. Each sector is placed whole, so traffic between a lead and its agents never crosses
  * threads. Neighboring sectors stay together, so a thread's rows are contiguous in every column. The main thread is 0,
- * and shards are 1 to N.
+ * and workers are 1 to N.
  */
 import { wholeNumber } from "../primitives/check.ts";
 import { BASE_SPAWN_CAPACITY, type Topology } from "./topology.ts";
 
-/** The smallest block of spawn rows that a shard gets while enough rows are left. */
+/** The `field` of an error for these arguments, on which released programs may depend. */
+const WORKERS_FIELD = "shards";
+const WORKER_FIELD = "shard";
+
+/** The smallest block of spawn rows that a worker gets while enough rows are left. */
 const MIN_SPAWN_BLOCK = 256;
 
 /** A range of indices; `to` is exclusive. */
@@ -22,75 +26,75 @@ export interface PlacedChild {
 }
 
 /**
- * Shard (1 to `shards`) of every sector: contiguous and even, no two shards differ by more than one
- * sector. With more shards than sectors some shards have none. `shards` is 1–255.
+ * The worker (1 to `workers`) of every sector. Each gets a contiguous range, and no two ranges differ by more than one
+ * sector. With more workers than sectors, some have none. `workers` is 1–255.
  */
-export function placeSectors(sectors: number, shards: number): Uint8Array {
+export function placeSectors(sectors: number, workers: number): Uint8Array {
   wholeNumber("sectors", sectors, 1, 65_536);
-  wholeNumber("shards", shards, 1, 255);
-  const shardOf = new Uint8Array(sectors);
+  wholeNumber(WORKERS_FIELD, workers, 1, 255);
+  const workerOf = new Uint8Array(sectors);
   for (let sector = 0; sector < sectors; sector++) {
-    shardOf[sector] = 1 + Math.floor((sector * shards) / sectors);
+    workerOf[sector] = 1 + Math.floor((sector * workers) / sectors);
   }
-  return shardOf;
+  return workerOf;
 }
 
-/** The sectors of one shard under {@link placeSectors}; empty when it has none. */
-export function sectorsOfShard(sectors: number, shards: number, shard: number): IndexRange {
-  wholeNumber("shard", shard, 1, shards);
+/** The sectors of one worker under {@link placeSectors}; empty when it has none. */
+export function sectorsOfWorker(sectors: number, workers: number, worker: number): IndexRange {
+  wholeNumber(WORKER_FIELD, worker, 1, workers);
   return {
-    from: Math.ceil(((shard - 1) * sectors) / shards),
-    to: Math.ceil((shard * sectors) / shards),
+    from: Math.ceil(((worker - 1) * sectors) / workers),
+    to: Math.ceil((worker * sectors) / workers),
   };
 }
 
 /**
- * The indices that a shard assigns to its agents' spawned children; the index alone determines the thread. The spawn
+ * The indices that a worker assigns to its agents' spawned children; the index alone determines the thread. The spawn
  * range is dealt out evenly in rounds of at least 4,096 rows, so that the rows in use stay near its start however large
  * it is. The range is empty for a `round` after the last.
  */
-export function spawnRangeOfShard(
+export function spawnRangeOfWorker(
   topology: Topology,
-  shards: number,
-  shard: number,
+  workers: number,
+  worker: number,
   round: number = 0,
 ): IndexRange {
-  wholeNumber("shard", shard, 1, shards);
-  const first = Math.min(topology.rows, topology.spawnBase + round * rowsPerRound(shards));
-  const assigned = Math.min(rowsPerRound(shards), topology.rows - first);
+  wholeNumber(WORKER_FIELD, worker, 1, workers);
+  const first = Math.min(topology.rows, topology.spawnBase + round * rowsPerRound(workers));
+  const assigned = Math.min(rowsPerRound(workers), topology.rows - first);
   return {
-    from: first + Math.ceil(((shard - 1) * assigned) / shards),
-    to: first + Math.ceil((shard * assigned) / shards),
+    from: first + Math.ceil(((worker - 1) * assigned) / workers),
+    to: first + Math.ceil((worker * assigned) / workers),
   };
 }
 
-function rowsPerRound(shards: number): number {
-  return shards * Math.max(MIN_SPAWN_BLOCK, Math.ceil(BASE_SPAWN_CAPACITY / shards));
+function rowsPerRound(workers: number): number {
+  return workers * Math.max(MIN_SPAWN_BLOCK, Math.ceil(BASE_SPAWN_CAPACITY / workers));
 }
 
 /**
- * The thread of every index: 0 for the orchestrator, and 1 to `shards` for all others. Each of `children` must be
- * listed after its parent. It runs on its parent's thread, whichever shard owns its index.
+ * The thread of every index: 0 for the orchestrator, and 1 to `workers` for all others. Each of `children` must be
+ * listed after its parent. It runs on its parent's thread, whichever worker owns its index.
  */
 export function placeIndices(
   topology: Topology,
-  shards: number,
+  workers: number,
   children: readonly PlacedChild[] = [],
 ): Uint8Array {
-  const shardOfSector = placeSectors(topology.sectors, shards);
+  const workerOfSector = placeSectors(topology.sectors, workers);
   const threadOf = new Uint8Array(topology.rows);
   const { agentsPerSector, clustersPerSector, leadBase, coordinatorBase } = topology;
   for (let sector = 0; sector < topology.sectors; sector++) {
-    const shard = shardOfSector[sector];
-    threadOf.fill(shard, sector * agentsPerSector, (sector + 1) * agentsPerSector);
+    const worker = workerOfSector[sector];
+    threadOf.fill(worker, sector * agentsPerSector, (sector + 1) * agentsPerSector);
     const firstLead = leadBase + sector * clustersPerSector;
-    threadOf.fill(shard, firstLead, firstLead + clustersPerSector);
-    threadOf[coordinatorBase + sector] = shard;
+    threadOf.fill(worker, firstLead, firstLead + clustersPerSector);
+    threadOf[coordinatorBase + sector] = worker;
   }
-  for (let round = 0; round * rowsPerRound(shards) < topology.spawnCapacity; round++) {
-    for (let shard = 1; shard <= shards; shard++) {
-      const spawned = spawnRangeOfShard(topology, shards, shard, round);
-      threadOf.fill(shard, spawned.from, spawned.to);
+  for (let round = 0; round * rowsPerRound(workers) < topology.spawnCapacity; round++) {
+    for (let worker = 1; worker <= workers; worker++) {
+      const spawned = spawnRangeOfWorker(topology, workers, worker, round);
+      threadOf.fill(worker, spawned.from, spawned.to);
     }
   }
   for (const { child, parent } of children) threadOf[child] = threadOf[parent];

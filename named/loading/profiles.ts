@@ -13,7 +13,7 @@ import {
   FLAG_LATENCY_REPORTED,
   FLAG_PROCESSING_MEASURED,
 } from "../../coordination/registry/registry.ts";
-import { sectorsOfShard } from "../../coordination/topology/placement.ts";
+import { sectorsOfWorker } from "../../coordination/topology/placement.ts";
 
 /**
  * The version of a profile (an agent's learned timing). Raise it when the layout below changes. A profile of another
@@ -71,7 +71,7 @@ export class Profiles {
 
   constructor(plan: MeshPlan, view: ThreadView) {
     const { sectors, agentsPerSector } = view.topology;
-    const { from, to } = sectorsOfShard(sectors, plan.threads - 1, view.thread);
+    const { from, to } = sectorsOfWorker(sectors, plan.threads - 1, view.thread);
     this.#view = view;
     this.#firstRow = from * agentsPerSector;
     const agents = (to - from) * agentsPerSector;

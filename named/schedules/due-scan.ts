@@ -1,7 +1,7 @@
 import { hashRange } from "../../actors/thread/names.ts";
 import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
-import { sectorsOfShard } from "../../coordination/topology/placement.ts";
+import { sectorsOfWorker } from "../../coordination/topology/placement.ts";
 import type { DueAgent, StoreAccess } from "../stores/store.ts";
 import { type NamedThread, pause, retryDelayMs, thawed } from "../thread.ts";
 
@@ -113,7 +113,7 @@ export class DueScan implements TimerTarget {
       this.#passMs = ports.clock.nowMs();
     }
     this.#addedDueMs = Number.POSITIVE_INFINITY;
-    const { from, to } = sectorsOfShard(view.topology.sectors, plan.threads - 1, view.thread);
+    const { from, to } = sectorsOfWorker(view.topology.sectors, plan.threads - 1, view.thread);
     const [fromHash, toHash] = hashRange(from, view.topology.sectors, to - from);
     const page = await store.due({ fromHash, toHash, after: this.#cursor, limit: PAGE });
     await thawed(this.#thread);

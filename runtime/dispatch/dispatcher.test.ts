@@ -2,16 +2,16 @@ import { expect, test } from "vitest";
 import { type TwoThreads, twoThreads } from "../../test/support/two-threads.ts";
 
 test("a release is not kept waiting by thousands of timers that are due at the same moment", async () => {
-  const { shard, clock } = await twoThreads({});
+  const { worker, clock } = await twoThreads({});
   const order: string[] = [];
   const dueMs = clock.nowMs + 50;
   for (let i = 0; i < 1000; i++)
-    shard.thread.wheel.schedule(dueMs, { onTimer: () => void order.push("timer") }, 0);
+    worker.thread.wheel.schedule(dueMs, { onTimer: () => void order.push("timer") }, 0);
   for (let i = 0; i < 3; i++)
-    shard.thread.releases.schedule(dueMs + i, { onTimer: () => void order.push("release") }, 0);
+    worker.thread.releases.schedule(dueMs + i, { onTimer: () => void order.push("release") }, 0);
   clock.nowMs = dueMs + 1;
   let cycles = 0;
-  for (; order.length < 1003; cycles++) shard.cycle();
+  for (; order.length < 1003; cycles++) worker.cycle();
   // The clock advances 0.1 ms with each reading, so the last release is due after a few cycles.
   expect(order.lastIndexOf("release")).toBeLessThan(1000 - 32);
   expect(cycles).toBeGreaterThanOrEqual(Math.floor(1000 / 32));

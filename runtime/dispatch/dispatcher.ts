@@ -31,7 +31,7 @@ const LONGEST_DRAIN_MS = 20;
 
 /**
  * The duty cycle of a thread: drain the lanes, fire due timers, run agents' turns, and commit. It never blocks and
- * knows nothing of threads or the event loop (see `shard.ts`), so the same cycle runs in a worker, on main and in the
+ * knows nothing of threads or the event loop (see `worker.ts`), so the same cycle runs in a worker, on main and in the
  * simulator.
  */
 export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, GuardedReader {

@@ -3,7 +3,7 @@ import { systemClock } from "../../platform/clock.ts";
 import { realPause } from "../../platform/scheduler.ts";
 import type { MainServices } from "./main-services.ts";
 
-/** Limit on main's cycles after the shards have ended; far more than needed to empty their lanes. */
+/** Limit on main's cycles after the workers have ended; far more than needed to empty their lanes. */
 const LAST_CYCLES = 10_000;
 
 /**
@@ -29,7 +29,7 @@ export async function drain(
   }
 }
 
-/** Call after the shards have ended: processes their last answers and dead letters, then abandons every wait. */
+/** Call after the workers have ended: processes their last answers and dead letters, then abandons every wait. */
 export function haltMain(mainServices: MainServices): void {
   const { dispatcher, gathers } = mainServices;
   for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);

@@ -45,7 +45,7 @@ import { OperatorBaselineFile } from "../../supervisors/safeguards/operator-base
 import { Safeguards } from "../../supervisors/safeguards/safeguards.ts";
 import { Population } from "../../supervisors/scaling/population.ts";
 import { Scaling } from "../../supervisors/scaling/scaling.ts";
-import type { ShardIncident } from "../../supervisors/supervision-tree.ts";
+import type { WorkerIncident } from "../../supervisors/supervision-tree.ts";
 import { WorkerSupervisor } from "../../supervisors/worker-supervisor.ts";
 import { Dispatcher } from "../dispatch/dispatcher.ts";
 import { avoidedNamesFile } from "../named/avoided-names-file.ts";
@@ -377,7 +377,7 @@ export class MainServices {
       onResponse: (agent, operation, trinary, value) =>
         this.gathers.onResponse(agent, operation, trinary, value),
       onIncidents: (incidents) => {
-        for (const incident of incidents as readonly ShardIncident[])
+        for (const incident of incidents as readonly WorkerIncident[])
           this.incidents.add(this.guards.take(incident));
       },
       onEvent: (event) => this.listeners.pass(event as EmittedEvent),

@@ -3,7 +3,7 @@ import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { formatError } from "../../api/actor/error-details.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { sectorsOfShard } from "../../coordination/topology/placement.ts";
+import { sectorsOfWorker } from "../../coordination/topology/placement.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { Deferred } from "../../platform/promises.ts";
 
@@ -49,7 +49,7 @@ export function watchVersion(
     const { moduleOf, threads } = plan;
     if (moduleOf === undefined) return true;
     const { sectors, agentsPerSector } = topology;
-    const { from, to } = sectorsOfShard(sectors, threads - 1, thread);
+    const { from, to } = sectorsOfWorker(sectors, threads - 1, thread);
     return moduleOf.subarray(from * agentsPerSector, to * agentsPerSector).includes(place);
   }
 

@@ -29,7 +29,7 @@ export async function startMesh(options: MeshOptions): Promise<Mesh> {
 /** Threads start from the package's own files, which a bundler does not copy. */
 function checkNotBundled(): void {
   // In a CommonJS bundle this throws, because that has no `import.meta.url`.
-  if (attempt(() => existsSync(codeUrl("runtime/workers/shard.ts")))) return;
+  if (attempt(() => existsSync(codeUrl("runtime/workers/worker.ts")))) return;
   throw new MeshError(
     "MESH_BUNDLED",
     "mesh-30k cannot run from inside a bundle, because its threads start from its own files. Mark the package " +

@@ -1,6 +1,6 @@
 /** Waits from the start of the workers until all agents are ready. */
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import type { ShardPool } from "./shard-pool.ts";
+import type { WorkerPool } from "./worker-pool.ts";
 
 /** The conditions that end the wait early. */
 export interface BootEnds {
@@ -14,7 +14,7 @@ const LOOK_MS = 5;
 
 /** Resolves when all workers run, and reports progress towards `total` agents. Rejects if the wait ends early. */
 export async function untilBooted(
-  pool: ShardPool,
+  pool: WorkerPool,
   total: number,
   onProgress: MeshOptions["onProgress"],
   { signal, startFailure }: BootEnds,

@@ -5,7 +5,7 @@ import { memoryLimitBytes, youngGenerationMib } from "../../platform/heap.ts";
 import { codeUrl } from "../../platform/package-files.ts";
 import { withinMs } from "../../platform/promises.ts";
 import { agentThreadFlags } from "../../platform/worker-flags.ts";
-import type { SpareTask } from "./shard.ts";
+import type { SpareTask } from "./worker.ts";
 
 export type { Piscina as ThreadPool };
 
@@ -25,7 +25,7 @@ export function startThreads(
   hasFixedAgents: boolean,
 ): Piscina {
   const pool = new Piscina({
-    filename: codeUrl("runtime/workers/shard-entry.ts").href,
+    filename: codeUrl("runtime/workers/worker-entry.ts").href,
     workerData: { meshPreload: preload } satisfies ThreadData,
     argv: process.argv.slice(2),
     execArgv: agentThreadFlags(),
@@ -45,7 +45,7 @@ export function startThreads(
   return pool;
 }
 
-/** Ends threads that never got a shard. Never rejects. */
+/** Ends threads that never became a worker. Never rejects. */
 export async function endUnusedThreads(pool: Piscina): Promise<void> {
   // Node 20 may abort the whole process if a thread is terminated while it loads modules.
   const task: SpareTask = { spare: true, sources: [] };

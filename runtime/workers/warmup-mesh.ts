@@ -18,8 +18,8 @@ import { traceContinuations } from "../../platform/continuation-tracer.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { barePlan } from "../config/bare-plan.ts";
 import { Dispatcher } from "../dispatch/dispatcher.ts";
-import { bootShard } from "./shard-boot.ts";
 import { BEHAVIORS, MESSAGES } from "./warmup-behaviors.ts";
+import { bootWorker } from "./worker-boot.ts";
 
 /** Sectors per worker. The second worker never runs; it exists so that some agents are on another thread. */
 const SECTORS = 2;
@@ -93,7 +93,7 @@ export class WarmUpMesh {
   readonly #main: Dispatcher;
   /** Only if the real mesh has a journal. What they get is discarded. */
   readonly #journalRings: readonly Ring[];
-  #shard: Dispatcher | undefined;
+  #worker: Dispatcher | undefined;
   #epoch = 0;
 
   constructor(
@@ -139,7 +139,7 @@ export class WarmUpMesh {
     view.control[CONTROL_EPOCH] = this.#epoch;
     const clock = this.#epoch % 2 === 0 ? this.#clock : this.#otherClock;
     const [random, call] = [seededRandom(1), answerNothing];
-    // Same field order as in `shard.ts`, so that the object shape matches.
+    // Same field order as in `worker.ts`, so that the object shape matches.
     const ports = {
       clock,
       random,
@@ -153,9 +153,9 @@ export class WarmUpMesh {
       processorMs: () => this.clock.ms,
       isWarmUp: true,
     };
-    this.#shard = new Dispatcher(this.#plan, view, ports);
-    for (const wheel of [this.#shard.thread.wheel, this.#shard.thread.releases]) age(wheel);
-    await bootShard(this.#shard, [behavior], { blameless: true, current: 0 });
+    this.#worker = new Dispatcher(this.#plan, view, ports);
+    for (const wheel of [this.#worker.thread.wheel, this.#worker.thread.releases]) age(wheel);
+    await bootWorker(this.#worker, [behavior], { blameless: true, current: 0 });
   }
 
   /** Exercises a takeover: a backlog, an operation, then more messages. True when the warm-up should end. */
@@ -172,7 +172,7 @@ export class WarmUpMesh {
     }
     // A real worker sends the heartbeats of thousands of agents before any turn runs.
     for (let i = 0; i < SECTORS * CLUSTERS * FOLDS; i++)
-      this.#shard?.heartbeats.refresh(i % (SECTORS * CLUSTERS));
+      this.#worker?.heartbeats.refresh(i % (SECTORS * CLUSTERS));
     if (await this.ask(0)) return true;
     this.addBacklog(sent);
     return false;
@@ -181,8 +181,8 @@ export class WarmUpMesh {
   /** Puts `sent` messages into each mailbox, without running any turn. */
   addBacklog(sent: number): void {
     this.#tellAll(sent);
-    while ((this.#shard?.drainLanes() ?? 0) > 0) this.#main.cycle();
-    this.#shard?.heartbeats.refresh(0);
+    while ((this.#worker?.drainLanes() ?? 0) > 0) this.#main.cycle();
+    this.#worker?.heartbeats.refresh(0);
   }
 
   /** Asks all agents to be READY in `inMs`, or as soon as possible for 0. True when the warm-up should end. */
@@ -248,7 +248,7 @@ export class WarmUpMesh {
     this.#main.cycle();
     // Mark main as sleeping, as when idle, so that the wake-up path runs too.
     lieDown(this.#main.view.control);
-    this.#shard?.cycle();
+    this.#worker?.cycle();
     for (const ring of this.#journalRings) ring.release(ring.tail);
     for (let turn = 0; turn < SETTLE_TURNS; turn++) await undefined;
   }

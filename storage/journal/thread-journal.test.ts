@@ -93,11 +93,11 @@ function stateOf(found: RecoveredJournal, agent: number): unknown {
 
 describe("a durable tell", () => {
   test("is accepted when it is on disk, and is not handled before", async () => {
-    const { main, shard, settle, write, found } = await harness(COUNTER);
+    const { main, worker, settle, write, found } = await harness(COUNTER);
     const receipt = main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     expect(receipt.status).toBe("waiting");
     settle();
-    expect(shard.thread.counters.counts[Count.HANDLED]).toBe(0);
+    expect(worker.thread.counters.counts[Count.HANDLED]).toBe(0);
     expect(receipt.status).toBe("waiting");
     write();
     expect(await receipt).toBe("accepted");
@@ -128,7 +128,7 @@ describe("a durable tell", () => {
   });
 
   test("whose journal cannot be written is rejected and never applied, and the mesh keeps running", async () => {
-    const { main, shard, settle, files, write, control, found } = await harness(COUNTER);
+    const { main, worker, settle, files, write, control, found } = await harness(COUNTER);
     files.fault = (step) => (step.do === "append" ? { errno: 28 } : undefined);
     const first = main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     settle();
@@ -143,7 +143,7 @@ describe("a durable tell", () => {
     await expect(second).rejects.toMatchObject({ code: "MESH_JOURNAL_DISK" });
     expect(main.outbox.tell(0, 1, 7, undefined, undefined).status).toBe("accepted");
     settle();
-    expect(shard.thread.counters.counts[Count.HANDLED]).toBe(1);
+    expect(worker.thread.counters.counts[Count.HANDLED]).toBe(1);
     expect(control[JOURNAL_ERRNO]).toBe(28);
     files.fault = () => undefined;
     write();
@@ -172,7 +172,7 @@ describe("a durable tell", () => {
   });
 
   test("is accepted when the writer's retry succeeds before main has withdrawn it", async () => {
-    const { main, shard, settle, files, write, control } = await harness(COUNTER);
+    const { main, worker, settle, files, write, control } = await harness(COUNTER);
     files.fault = (step) => (step.do === "append" ? { errno: 28 } : undefined);
     const receipt = main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     settle();
@@ -187,7 +187,7 @@ describe("a durable tell", () => {
     files.fault = () => undefined;
     write();
     expect(await receipt).toBe("accepted");
-    expect(shard.thread.counters.counts[Count.HANDLED]).toBe(1);
+    expect(worker.thread.counters.counts[Count.HANDLED]).toBe(1);
   });
 
   test("from the turn of a durable message waits for a failing disk, and is stored with that turn", async () => {
@@ -279,13 +279,13 @@ describe("a durable agent", () => {
   });
 
   test("is woken by its sync, although the writer spent its request on an earlier batch", async () => {
-    const { main, shard, settle } = await harness({ ...COUNTER, durable: true });
+    const { main, worker, settle } = await harness({ ...COUNTER, durable: true });
     main.askSender.open(main.view.topology.orchestrator, 1, 5, undefined, undefined);
     settle();
     const ring = journalRing(main.plan.journal as JournalPlan, 1);
     expect(ring.isWaitedFor()).toBe(true);
     // The last check before the thread sleeps.
-    expect(shard.busy).toBe(false);
+    expect(worker.busy).toBe(false);
     expect(ring.isWaitedFor()).toBe(true);
   });
 
@@ -335,7 +335,7 @@ describe("states that no caller waits for", () => {
   });
 
   test("wait for a slow disk outside the ring, and then only the latest is written", async () => {
-    const { main, shard, settle, write, found, clock } = await harness(
+    const { main, worker, settle, write, found, clock } = await harness(
       { ...COUNTER, snapshot: (state) => `${(state as { n: number }).n}`.padEnd(20_000) },
       50,
     );
@@ -343,8 +343,8 @@ describe("states that no caller waits for", () => {
       for (let agent = 0; agent < 8; agent++) main.outbox.tell(0, agent, 1, undefined, undefined);
       passCheckpoint(settle, clock);
     }
-    expect(shard.thread.counters.counts[Count.HANDLED]).toBe(160);
-    expect(shard.journal?.hasRoomFor([RING_BYTES / 8])).toBe(true);
+    expect(worker.thread.counters.counts[Count.HANDLED]).toBe(160);
+    expect(worker.journal?.hasRoomFor([RING_BYTES / 8])).toBe(true);
     write();
     passCheckpoint(settle, clock);
     write();
@@ -353,13 +353,13 @@ describe("states that no caller waits for", () => {
   });
 
   test("are discarded when the agent is restarted", async () => {
-    const { main, shard, settle, write, found } = await harness(COUNTER);
+    const { main, worker, settle, write, found } = await harness(COUNTER);
     main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     settle();
     write();
     write();
     expect(stateOf(found(), 1)).toBe(5);
-    shard.lifecycle.restart(1, "reset");
+    worker.lifecycle.restart(1, "reset");
     settle();
     write();
     expect(stateOf(found(), 1)).toBeUndefined();
@@ -367,26 +367,26 @@ describe("states that no caller waits for", () => {
 });
 
 test("a turn waits until the journal has capacity for its completion", async () => {
-  const { shard, settle, write } = await harness({
+  const { worker, settle, write } = await harness({
     ...COUNTER,
     snapshot: (state) => `${(state as { n: number }).n}`.padEnd(20_000),
   });
   // A handler's first message from an agent waits for the disk.
-  shard.outbox.tell(0, 1, 0, { durable: true }, undefined);
+  worker.outbox.tell(0, 1, 0, { durable: true }, undefined);
   write();
   write();
   const receipts = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10].flatMap(() => {
     settle();
     return [...Array(8).keys()].map((agent) =>
-      shard.outbox.tell(0, agent, 1, { durable: true }, undefined),
+      worker.outbox.tell(0, agent, 1, { durable: true }, undefined),
     );
   });
   settle();
-  const handled = shard.thread.counters.counts[Count.HANDLED];
+  const handled = worker.thread.counters.counts[Count.HANDLED];
   expect(handled).toBeGreaterThan(1);
   expect(handled).toBeLessThan(81);
   for (let i = 0; i < 100; i++) write();
-  expect(shard.thread.counters.counts[Count.HANDLED]).toBe(81);
+  expect(worker.thread.counters.counts[Count.HANDLED]).toBe(81);
   expect(receipts.every(({ status }) => status === "accepted")).toBe(true);
 });
 
@@ -461,18 +461,18 @@ test("a waiter is notified even if everything is already on disk", async () => {
 });
 
 test("a message's origin identifies its thread and run", async () => {
-  const { main, shard } = await harness(COUNTER);
+  const { main, worker } = await harness(COUNTER);
   expect(main.journal?.origin).toBe(ORIGIN);
-  expect(shard.journal?.origin).toBe(ORIGIN + 1);
+  expect(worker.journal?.origin).toBe(ORIGIN + 1);
 });
 
 test("outcomes that do not fit into the ring wait for the disk, and all are written", async () => {
-  const { shard, settle, write, found, clock } = await harness(COUNTER, 50);
-  const journal = shard.journal as ThreadJournal;
+  const { worker, settle, write, found, clock } = await harness(COUNTER, 50);
+  const journal = worker.journal as ThreadJournal;
   const agents = RING_BYTES / 8;
   expect(journal.opened(7, new Uint8Array(8))).toBe(true);
   for (let agent = 0; agent < agents; agent++) journal.outcome(7, agent, 1);
-  shard.commitCycle();
+  worker.commitCycle();
   expect([journal.hasRoom, journal.isWaiting]).toEqual([false, true]);
   for (let i = 0; i < 5; i++) write();
   passCheckpoint(settle, clock);
@@ -482,14 +482,14 @@ test("outcomes that do not fit into the ring wait for the disk, and all are writ
 });
 
 test("outcomes wait for the checkpoint, and then share one batch", async () => {
-  const { shard, settle, write, found, control, clock } = await harness(COUNTER, 1000);
-  const journal = shard.journal as ThreadJournal;
+  const { worker, settle, write, found, control, clock } = await harness(COUNTER, 1000);
+  const journal = worker.journal as ThreadJournal;
   journal.opened(7, new Uint8Array(8));
-  shard.commitCycle();
+  worker.commitCycle();
   write();
   for (let agent = 0; agent < 8; agent++) {
     journal.outcome(7, agent, 1);
-    shard.commitCycle();
+    worker.commitCycle();
     write();
   }
   expect(control[JOURNAL_BATCHES]).toBe(1);

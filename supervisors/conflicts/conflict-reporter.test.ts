@@ -63,16 +63,16 @@ describe("a conflict is reported to main", () => {
   });
 
   test("only as a count when the lane is full, which the next report includes", async () => {
-    const { main, shard, conflicts, settle } = await twoThreads({
+    const { main, worker, conflicts, settle } = await twoThreads({
       receive: () => conflict(detail),
     });
-    const tell = shard.outbox.posts.conflict.bind(shard.outbox.posts);
-    shard.outbox.posts.conflict = () => false;
+    const tell = worker.outbox.posts.conflict.bind(worker.outbox.posts);
+    worker.outbox.posts.conflict = () => false;
     for (const agent of [1, 2, 3])
       main.outbox.tell(main.view.topology.orchestrator, agent, "hello", undefined, undefined);
     settle();
     assert.isEmpty(conflicts);
-    shard.outbox.posts.conflict = tell;
+    worker.outbox.posts.conflict = tell;
     for (const agent of [4, 5])
       main.outbox.tell(main.view.topology.orchestrator, agent, "hello", undefined, undefined);
     settle();

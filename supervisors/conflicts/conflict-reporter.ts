@@ -10,7 +10,7 @@ import { FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 
-/** A shard's report to main of a turn that ended in CONFLICT. */
+/** A worker's report to main of a turn that ended in CONFLICT. */
 export interface ConflictReport {
   readonly atMs: number;
   readonly detail: ConflictDetail;

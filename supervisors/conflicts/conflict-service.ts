@@ -83,7 +83,7 @@ export class ConflictService implements Conflicts {
     return this.#listeners.on(event, listener);
   }
 
-  /** Handles a shard's report of a turn that ended in conflict. Runs on main, so no agent input may make it throw. */
+  /** Handles a worker's report of a turn that ended in conflict. Runs on main, so no agent input may make it throw. */
   receive(agent: number, item: ConflictReport): void {
     this.#reported += 1 + (item.unnamed ?? 0);
     const { quarantine, recorder } = this.#ports;

@@ -22,7 +22,7 @@ import { policyOf } from "../policies.ts";
 import { threadOfWorker } from "./diagnostics.ts";
 import { type HealPorts, heal } from "./healer.ts";
 
-/** How long `inspect` waits for the agent's shard to print its state, ms. */
+/** How long `inspect` waits for the agent's worker to print its state, ms. */
 const INSPECT_MS = 250;
 /** How long other reads of states wait for it, ms. */
 const READ_MS = 2_000;
@@ -92,7 +92,7 @@ export class AdminActions {
     return { ...base, queue, state: { value: state }, ...defined({ clock, children }) };
   }
 
-  /** The shard's report on an agent; undefined when it does not answer within `INSPECT_MS`. */
+  /** The worker's report on an agent; undefined when it does not answer within `INSPECT_MS`. */
   async requestReport(index: number, withSenders = false): Promise<InspectReply | undefined> {
     const reply = await this.#ports.requests.ask(
       index,

@@ -19,7 +19,7 @@ import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import { toDateMs } from "../../platform/dates.ts";
 import { FAILURE_CLASSES, failureClass } from "../failure-classes.ts";
 import { FailureDetector } from "../failure-detector.ts";
-import type { ShardIncident } from "../supervision-tree.ts";
+import type { WorkerIncident } from "../supervision-tree.ts";
 import type { MeshCircuits } from "./circuits.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";
 
@@ -63,8 +63,8 @@ export class FailureClassifier implements FailureReport {
     }));
   }
 
-  /** Classifies a shard's incident. A kill by an operator, or an agent that is only watched, is not a failure. */
-  take({ handled, parents, ...incident }: ShardIncident): Incident {
+  /** Classifies a worker's incident. A kill by an operator, or an agent that is only watched, is not a failure. */
+  take({ handled, parents, ...incident }: WorkerIncident): Incident {
     const { topology } = this.#ports.thread.view;
     const { subject, atMs, error, decision } = incident;
     if (decision === "continue") return { ...incident, subject: `worker-${subject}` };
@@ -155,7 +155,7 @@ export class FailureClassifier implements FailureReport {
       });
   }
 
-  /** Has the shards quarantine agents that contradicted their peers on a question with one right answer. */
+  /** Has the workers quarantine agents that contradicted their peers on a question with one right answer. */
   contradicted(dissenters: readonly (readonly [agent: number, answer: string])[]): void {
     const { thread, outbox } = this.#ports;
     for (const [agent, answer] of dissenters) {

@@ -3,7 +3,7 @@ import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
 import { QUARANTINED } from "../../coordination/registry/agent-state.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import type { ShardIncident } from "../supervision-tree.ts";
+import type { WorkerIncident } from "../supervision-tree.ts";
 import { MeshCircuits } from "./circuits.ts";
 import { FailureClassifier } from "./failure-classifier.ts";
 import { MeshModes } from "./modes.ts";
@@ -51,8 +51,8 @@ export class Safeguards {
     this.threats.adopt(threats, suspended);
   }
 
-  /** Classifies a shard's incident and checks it for signs of an attack. Returns the incident to list. */
-  take(incident: ShardIncident): Incident {
+  /** Classifies a worker's incident and checks it for signs of an attack. Returns the incident to list. */
+  take(incident: WorkerIncident): Incident {
     const listed = this.failures.take(incident);
     this.threats.checkIncident(incident);
     return listed;

@@ -16,7 +16,7 @@ import {
   sectorOf,
 } from "../../coordination/topology/topology.ts";
 import type { Accused } from "../../platform/trust/authority/forgery-detector.ts";
-import type { ShardIncident } from "../supervision-tree.ts";
+import type { WorkerIncident } from "../supervision-tree.ts";
 import type { MeshCircuits } from "./circuits.ts";
 import { OperatorGuard } from "./operator-guard.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";
@@ -201,13 +201,13 @@ export class ThreatResponder implements Threats {
     return closed;
   }
 
-  /** Checks a shard's incident for Byzantine behavior. */
-  checkIncident({ class: failure, decision, subject, error }: ShardIncident): void {
+  /** Checks a worker's incident for Byzantine behavior. */
+  checkIncident({ class: failure, decision, subject, error }: WorkerIncident): void {
     const isStrong = decision === "quarantine";
     if (failure !== "BYZANTINE_BEHAVIOR" || !(isStrong || decision === "watch")) return;
     const evidence = `BYZANTINE_BEHAVIOR: ${error}`;
     for (const escalation of this.#anomalies.note(subject, isStrong, this.#ports.nowMs())) {
-      // Until now its shard only watched the agent.
+      // Until now its worker only watched the agent.
       if (!isStrong && escalation.level === "agent")
         this.#command(subject, { verb: "quarantine", reason: error, failure });
       this.#escalate(escalation, evidence);
@@ -255,7 +255,7 @@ export class ThreatResponder implements Threats {
       // The quarantine already has its own incident.
       const { threat } = this.#threatLog.enter({ kind, subject, evidence });
       this.#places.set(threat.id, escalation);
-      // The shard reported the quarantine, so it has already happened.
+      // The worker reported the quarantine, so it has already happened.
       this.#threatLog.respond(threat.id, `quarantined; heal ${subject} replaces it`, true);
       return;
     }

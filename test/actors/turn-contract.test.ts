@@ -85,8 +85,8 @@ describe.each(Object.keys(WAYS))("%s", (way) => {
       undefined,
       { values: "exact" },
     );
-    const { main, shard, clock } = threads;
-    for (const { ports } of [main, shard]) ports.clock.nowMs = () => (clock.nowMs += 0.001);
+    const { main, worker, clock } = threads;
+    for (const { ports } of [main, worker]) ports.clock.nowMs = () => (clock.nowMs += 0.001);
     const begin = WAYS[way](threads);
     const settle = async () => {
       for (let i = 0; i < 5; i++, clock.nowMs += 20) {
@@ -103,17 +103,17 @@ describe.each(Object.keys(WAYS))("%s", (way) => {
       threads.settle();
     };
     log.length = 0;
-    return { shard, log, run, settle, tell, release: () => release() };
+    return { worker, log, run, settle, tell, release: () => release() };
   }
 
   test("runs once, in sight of the watchdog, and leaves nothing in flight", async () => {
     const seen = [];
-    const { shard, log, run } = await prepared(
-      () => void seen.push(shard.view.control[CONTROL_CURRENT]),
+    const { worker, log, run } = await prepared(
+      () => void seen.push(worker.view.control[CONTROL_CURRENT]),
     );
     await run();
-    expect([log, seen, shard.view.control[CONTROL_CURRENT]]).toEqual([["work"], [AGENT + 1], 0]);
-    expect(shard.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
+    expect([log, seen, worker.view.control[CONTROL_CURRENT]]).toEqual([["work"], [AGENT + 1], 0]);
+    expect(worker.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
   });
 
   test("waits for the agent's open turn", async () => {
@@ -140,23 +140,23 @@ describe.each(Object.keys(WAYS))("%s", (way) => {
   });
 
   test("waits while the agent is frozen", async () => {
-    const { shard, log, run, settle } = await prepared();
-    shard.view.routes.marks[AGENT] |= RouteMark.NAME_FROZEN;
+    const { worker, log, run, settle } = await prepared();
+    worker.view.routes.marks[AGENT] |= RouteMark.NAME_FROZEN;
     await run();
     expect(log).toEqual([]);
-    shard.view.routes.marks[AGENT] = 0;
-    shard.turnRunner.wake(AGENT);
+    worker.view.routes.marks[AGENT] = 0;
+    worker.turnRunner.wake(AGENT);
     await settle();
     expect(log).toEqual(["work"]);
   });
 
   test("restarts the agent if it throws, and is not repeated", async () => {
-    const { shard, log, run } = await prepared(() => {
+    const { worker, log, run } = await prepared(() => {
       throw new Error("broken");
     });
     await run();
     expect(log).toEqual(["work", "init"]);
-    expect(shard.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
+    expect(worker.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
   });
 
   test("sends copies, in order whatever their options, and gives true receipts", async () => {
@@ -205,25 +205,25 @@ describe.each(Object.keys(WAYS))("%s", (way) => {
 
   test("keeps the earlier state if its snapshot cannot be encoded, without a restart", async () => {
     const snapshot = ({ count }) => (count === 0 ? count : UNENCODABLE);
-    const { shard, log, run, tell } = await prepared((state) => void state.count++, {
+    const { worker, log, run, tell } = await prepared((state) => void state.count++, {
       ...saved,
       snapshot,
     });
     tell("nothing");
     await run();
-    expect([log, shard.cells.cellOf(AGENT).state]).toEqual([["work"], { count: 0 }]);
-    expect(shard.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
+    expect([log, worker.cells.cellOf(AGENT).state]).toEqual([["work"], { count: 0 }]);
+    expect(worker.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
   });
 
   test("restarts the agent if its snapshot throws", async () => {
     const snapshot = ({ count }) => (count === 0 ? count : JSON.parse("{"));
-    const { shard, log, run } = await prepared((state) => void state.count++, {
+    const { worker, log, run } = await prepared((state) => void state.count++, {
       ...saved,
       snapshot,
     });
     await run();
     expect(log).toEqual(["work", "init"]);
-    expect(shard.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
+    expect(worker.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
   });
 
   test("keeps its timer when a later turn is rolled back", async () => {
@@ -233,16 +233,16 @@ describe.each(Object.keys(WAYS))("%s", (way) => {
       if (message.pass) ctx.tell(AGENT, message.pass);
     };
     const act = (state, _message, ctx) => refuses(state, "work", ctx);
-    const { shard, run, tell } = await prepared(undefined, { ...saved, receive: refuses, act });
+    const { worker, run, tell } = await prepared(undefined, { ...saved, receive: refuses, act });
     await run();
     tell("refuse");
-    expect(shard.cells.cellOf(AGENT).timers.waiting()).toMatchObject([{ message: "due" }]);
+    expect(worker.cells.cellOf(AGENT).timers.waiting()).toMatchObject([{ message: "due" }]);
   });
 
   test("saves the state that it has changed", async () => {
-    const { shard, run } = await prepared((state) => void state.count++, saved);
+    const { worker, run } = await prepared((state) => void state.count++, saved);
     await run();
-    expect(shard.checkpoints.statesOf(AGENT, AGENT + 1)).toEqual([[AGENT, 1]]);
+    expect(worker.checkpoints.statesOf(AGENT, AGENT + 1)).toEqual([[AGENT, 1]]);
   });
 });
 
@@ -253,9 +253,9 @@ test("a read-only operation saves nothing", async () => {
     snapshot: ({ count }) => count,
     restore: (count) => ({ count }),
   });
-  const before = threads.shard.checkpoints.statesOf(AGENT, AGENT + 1);
+  const before = threads.worker.checkpoints.statesOf(AGENT, AGENT + 1);
   operate(threads, { flags: OperationFlag.ROWS | OperationFlag.LOOKS });
   threads.settle();
-  expect(threads.shard.cells.cellOf(AGENT).state).toEqual({ count: 1 });
-  expect(threads.shard.checkpoints.statesOf(AGENT, AGENT + 1)).toEqual(before);
+  expect(threads.worker.cells.cellOf(AGENT).state).toEqual({ count: 1 });
+  expect(threads.worker.checkpoints.statesOf(AGENT, AGENT + 1)).toEqual(before);
 });

@@ -19,7 +19,7 @@ test("low priorities are rejected first, all are counted, control works, and acc
       return ready("done");
     },
   });
-  const { main, shard, settle } = mesh.threads;
+  const { main, worker, settle } = mesh.threads;
   const { orchestrator } = main.view.topology;
   const { counts } = main.thread.counters;
   const offered = [0, 0, 0, 0];
@@ -33,10 +33,10 @@ test("low priorities are rejected first, all are counted, control works, and acc
     offered[priority]++;
     if (receipt.status === "rejected") rejected[priority]++;
     mostWaiting = Math.max(mostWaiting, main.outbox.waiting);
-    // The shard occasionally takes a little: a tenth of the input.
+    // The worker occasionally takes a little: a tenth of the input.
     if (i % 10_000 === 0) {
       main.cycle();
-      shard.cycle();
+      worker.cycle();
     }
   }
   expect(mostWaiting).toBeLessThanOrEqual(65_536);
@@ -52,7 +52,7 @@ test("low priorities are rejected first, all are counted, control works, and acc
   main.outbox.tell(orchestrator, 0, { priority: 3 }, { priority: 3 }, undefined);
   for (let cycle = 0; cycle < 3; cycle++) {
     main.cycle();
-    shard.cycle();
+    worker.cycle();
   }
   expect(handled[3]).toBeGreaterThan(before);
   // Waiting messages are abandoned, as when a mesh stops: they are dead-lettered, and so accounted for.
@@ -72,11 +72,11 @@ test("an urgent message waits for the turns of one other agent, not of all that 
       return ready("done");
     },
   });
-  const { main, shard, settle } = mesh.threads;
+  const { main, worker, settle } = mesh.threads;
   const { orchestrator } = main.view.topology;
   for (let i = 0; i < 800; i++) main.outbox.tell(orchestrator, i % 8, "flood", {}, undefined);
   main.cycle();
-  shard.cycle();
+  worker.cycle();
   const before = handled.length;
   main.outbox.tell(orchestrator, 7, "urgent", { priority: 3 }, undefined);
   settle();
@@ -103,12 +103,12 @@ test.each([1, 3] as const)(
       undefined,
       CUSTODY_BYTES,
     );
-    const { main, shard, clock } = threads;
+    const { main, worker, clock } = threads;
     const { orchestrator } = main.view.topology;
     const cycle = (times: number): void => {
       for (let i = 0; i < times; i++) {
         main.cycle();
-        shard.cycle();
+        worker.cycle();
       }
     };
     const beganMs = clock.nowMs;

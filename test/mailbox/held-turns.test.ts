@@ -9,7 +9,7 @@ const SLOW = 1;
 
 test("a turn and its send take effect in one commit, also past the mailbox limit", async () => {
   const taken: (() => void)[] = [];
-  const { main, shard } = await twoThreads({
+  const { main, worker } = await twoThreads({
     receive(_state, message, ctx) {
       if (ctx.self === SENDER) ctx.tell(SLOW, message);
       else return new Promise<void>((resolve) => taken.push(resolve));
@@ -19,8 +19,8 @@ test("a turn and its send take effect in one commit, also past the mailbox limit
   const committed = new Float64Array(16);
   const cycle = (): number => {
     main.cycle();
-    shard.cycle();
-    readCounts(shard.view.controlDoubles, committed);
+    worker.cycle();
+    readCounts(worker.view.controlDoubles, committed);
     return committed[Count.HANDLED] - committed[Count.SENT];
   };
   for (let i = 0; i < 100; i++) {
@@ -28,8 +28,8 @@ test("a turn and its send take effect in one commit, also past the mailbox limit
     expect(cycle()).toBe(0);
   }
   for (let i = 0; i < 1000 && committed[Count.SENT] < 1200; i++) expect(cycle()).toBe(0);
-  expect([committed[Count.SENT], shard.outbox.waiting]).toEqual([1200, 0]);
-  expect(shard.view.gauge.messages).toBe(1200 - 1 - shard.plan.bounds.maxMessages);
+  expect([committed[Count.SENT], worker.outbox.waiting]).toEqual([1200, 0]);
+  expect(worker.view.gauge.messages).toBe(1200 - 1 - worker.plan.bounds.maxMessages);
   taken[0]();
   await new Promise(setImmediate);
   for (let i = 0; i < 10; i++) expect(cycle()).toBe(1);

@@ -6,7 +6,7 @@ import { defineAgent } from "../../api/actor/behavior.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_CURRENT, CONTROL_EPOCH, Count } from "../../mailbox/layout.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { bootShard } from "../../runtime/workers/shard-boot.ts";
+import { bootWorker } from "../../runtime/workers/worker-boot.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";
 import { twoThreads } from "../support/two-threads.ts";
 
@@ -14,9 +14,9 @@ const AGENTS = 400;
 const HELLO = { hello: true };
 
 /** Makes all agents known as brief, which those that run next have to be. */
-function greet({ main, settle }, shard) {
+function greet({ main, settle }, worker) {
   for (let agent = 0; agent < AGENTS; agent++) tell(main, agent, HELLO);
-  settle([main, shard]);
+  settle([main, worker]);
 }
 
 function tell(main, agent, message) {
@@ -30,8 +30,8 @@ async function start(receive, more = {}, heard = {}) {
     receive: (_state, message, ctx) => (message?.hello ? undefined : receive(message, ctx)),
   };
   const threads = await twoThreads(behavior, heard, 1, undefined, 2 ** 23, AGENTS / 4, more);
-  threads.shard.ports.clock.nowMs = () => (threads.clock.nowMs += 0.001);
-  greet(threads, threads.shard);
+  threads.worker.ports.clock.nowMs = () => (threads.clock.nowMs += 0.001);
+  greet(threads, threads.worker);
   return { ...threads, behavior };
 }
 
@@ -54,17 +54,17 @@ test("receivers run ahead of other woken agents, but only for a while", async ()
 test("a tell from outside waits for no chain of turns that began before it", async () => {
   let turns = 0;
   let waited = Number.NaN;
-  const { main, shard } = await start(({ probe }, ctx) => {
+  const { main, worker } = await start(({ probe }, ctx) => {
     if (probe) waited = turns;
     else ctx.tell(ctx.self ^ 1, { turn: ++turns });
   });
   for (let agent = 2; agent < AGENTS; agent += 2) tell(main, agent, {});
-  for (let i = 0; i < 20; i++) for (const thread of [main, shard]) thread.cycle();
+  for (let i = 0; i < 20; i++) for (const thread of [main, worker]) thread.cycle();
   expect(turns).toBeGreaterThan(10_000);
   tell(main, 0, { probe: true });
   main.cycle();
   turns = 0;
-  shard.cycle();
+  worker.cycle();
   expect(waited).toBeLessThan(5);
 });
 
@@ -74,7 +74,7 @@ test("each receiver gets each sender's messages once and in order, on any mix of
   const next = (counts, pair) => counts.set(pair, (counts.get(pair) ?? 0) + 1).get(pair);
   let left = 30_000;
   const disordered = [];
-  const { main, shard, settle } = await start(({ from, n }, ctx) => {
+  const { main, worker, settle } = await start(({ from, n }, ctx) => {
     const pair = `${from} ${ctx.self}`;
     if (from !== undefined && n !== next(got, pair)) disordered.push(pair);
     const count =
@@ -95,7 +95,7 @@ test("each receiver gets each sender's messages once and in order, on any mix of
   }
   expect(disordered).toEqual([]);
   expect(got).toEqual(sent);
-  expect(shard.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
+  expect(worker.thread.counters.counts[Count.IN_FLIGHT]).toBe(0);
 });
 
 test("a mailbox's limit counts the messages that would run next", async () => {
@@ -126,8 +126,8 @@ test.each([1, 3])(
       { onDeadLetter: (_words, doubles, word) => letters.push(Frame.operation(doubles, word)) },
     );
     const { main, behavior } = threads;
-    let { shard } = threads;
-    const { ports, plan } = shard;
+    let { worker } = threads;
+    const { ports, plan } = worker;
     const blamed = [];
     ports.failpoint = () => {
       if (isDying) throw new Error("died");
@@ -136,17 +136,17 @@ test.each([1, 3])(
     for (let epoch = 2; epoch < 10 && letters.length === 0; epoch++) {
       try {
         for (let i = 0; i < 10; i++) {
-          threads.settle([main, shard]);
+          threads.settle([main, worker]);
           threads.clock.nowMs += 100;
         }
       } catch {
         isDying = false;
-        const current = shard.view.control[CONTROL_CURRENT];
+        const current = worker.view.control[CONTROL_CURRENT];
         blamed.push(current - 1);
         const view = viewMemory(plan, 1, epoch);
         view.control[CONTROL_EPOCH] = epoch;
-        shard = new Dispatcher(plan, view, ports);
-        await bootShard(shard, [defineAgent(behavior)], { blameless: false, current });
+        worker = new Dispatcher(plan, view, ports);
+        await bootWorker(worker, [defineAgent(behavior)], { blameless: false, current });
       }
     }
     expect(blamed).toEqual(Array(maxDeliveries).fill(1));

@@ -5,7 +5,7 @@ import { defineAgent } from "../../api/actor/behavior.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { bootShard } from "../../runtime/workers/shard-boot.ts";
+import { bootWorker } from "../../runtime/workers/worker-boot.ts";
 import { operationPlan, twoThreads } from "../support/two-threads.ts";
 
 const SAVED = { snapshot: (state) => state, restore: (snapshot) => snapshot };
@@ -16,11 +16,11 @@ async function atT(behavior, count = 8, payload = undefined, plan = {}) {
     values: "exact",
     ...plan,
   });
-  const { gathers, clock, shard } = threads;
-  shard.ports.clock.nowMs = () => (clock.nowMs += 0.001);
+  const { gathers, clock, worker } = threads;
+  worker.ports.clock.nowMs = () => (clock.nowMs += 0.001);
   const agents = Int32Array.from({ length: count }, (_, agent) => agent);
   for (const agent of agents)
-    for (let i = 0; i < 20; i++) shard.arrivalPlanner.observe(agent, 1000, 1, 0);
+    for (let i = 0; i < 20; i++) worker.arrivalPlanner.observe(agent, 1000, 1, 0);
   const arrivalMs = clock.nowMs + 5000;
   const operation = operationPlan(clock.nowMs, payload, 10_000, {
     flags: OperationFlag.ROWS | OperationFlag.HOLD | OperationFlag.LARGE,
@@ -121,8 +121,8 @@ test("an act that throws ends after the acts before it in its sector, which a re
 test("acts that await are begun a few at a time, and all end", async () => {
   let begun = 0;
   const act = async () => void begun++;
-  const { shard, settle, gather } = await atT({ act }, 2000);
-  shard.cycle();
+  const { worker, settle, gather } = await atT({ act }, 2000);
+  worker.cycle();
   expect(begun).toBeGreaterThan(0);
   expect(begun).toBeLessThan(200);
   const acted = () => {
@@ -151,9 +151,9 @@ test("acts that give up only after the final report are logged, once", async () 
   let resolve = () => {};
   const cleanedUp = new Promise((given) => (resolve = given));
   const act = (_state, _message, ctx) => ctx.timers.sleep(60_000).finally(() => cleanedUp);
-  const { settle, gather, clock, shard } = await atT({ act });
+  const { settle, gather, clock, worker } = await atT({ act });
   const warnings = [];
-  shard.ports.log = { ...shard.ports.log, warn: (_fields, text) => warnings.push(text) };
+  worker.ports.log = { ...worker.ports.log, warn: (_fields, text) => warnings.push(text) };
   const run = async () => {
     for (let step = 0; step < 10; step++, clock.nowMs += 5) {
       settle();
@@ -175,11 +175,11 @@ test.each([8, 2000])(
   async (count) => {
     const act = (_state, _message, ctx) =>
       ctx.timers.sleep(60_000).finally(() => new Promise(setImmediate));
-    const { main, shard, settle, gather, clock } = await atT({ act }, count);
+    const { main, worker, settle, gather, clock } = await atT({ act }, count);
     settle();
     clock.nowMs = gather.plan.closeMs;
     for (let step = 0; step < 200; step++, clock.nowMs += 20) {
-      shard.cycle();
+      worker.cycle();
       await new Promise(setImmediate);
     }
     main.cycle();
@@ -210,17 +210,17 @@ test.each(DEATHS)("after a death at %s %i, each act and its send count once", as
       if (ctx.self % 3 === 0) ctx.tell(ctx.self, "told");
     },
   };
-  const { main, shard, settle, gather, agents } = await atT(behavior, 2000);
-  const ports = { ...shard.ports };
+  const { main, worker, settle, gather, agents } = await atT(behavior, 2000);
+  const ports = { ...worker.ports };
   let left = times;
-  shard.ports.failpoint = (point) => {
+  worker.ports.failpoint = (point) => {
     if (point === at && --left === 0) throw new Error("died");
   };
   expect(settle).toThrow("died");
-  const view = viewMemory(shard.plan, 1, 2);
+  const view = viewMemory(worker.plan, 1, 2);
   view.control[CONTROL_EPOCH] = 2;
-  const successor = new Dispatcher(shard.plan, view, ports);
-  await bootShard(successor, [defineAgent(behavior)], { blameless: true, current: 0 });
+  const successor = new Dispatcher(worker.plan, view, ports);
+  await bootWorker(successor, [defineAgent(behavior)], { blameless: true, current: 0 });
   settle([main, successor]);
   expect(agents.map((agent) => successor.cells.cellOf(agent).state)).toEqual(
     agents.map((agent) => ({ acts: 1, told: Number(agent % 3 === 0) })),

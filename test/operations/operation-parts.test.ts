@@ -69,7 +69,7 @@ describe("integrity", () => {
 
   test("an agent that lost a capability after selection answers CAPABILITY_MISMATCH", async () => {
     const threads = await twoThreads({ capabilities: ["see", "hear"] });
-    threads.shard.view.registry.capabilitiesLow[3] = 1;
+    threads.worker.view.registry.capabilitiesLow[3] = 1;
     const { gather } = scatter(threads, "look", { requiresLow: 3 });
     threads.settle();
     expect(gather.counts).toMatchObject({ ready: 7, conflict: 1 });
@@ -79,8 +79,8 @@ describe("integrity", () => {
 
   test("an immediate refusal of the first agent does not end it for the others", async () => {
     const threads = await twoThreads({ capabilities: ["see", "hear"] });
-    const { clock, shard } = threads;
-    for (const first of [0, 4]) shard.view.registry.capabilitiesLow[first] = 1;
+    const { clock, worker } = threads;
+    for (const first of [0, 4]) worker.view.registry.capabilitiesLow[first] = 1;
     const arrivalMs = clock.nowMs + 2000;
     const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
     const { gather } = scatter(threads, "look", { requiresLow: 3, ...times });
@@ -111,7 +111,7 @@ describe("gates", () => {
   test("a part that waited for a gate in vain does not affect the operation that reuses the slot", async () => {
     let turns = 0;
     const threads = await twoThreads({ receive: () => void turns++ });
-    const { clock, shard } = threads;
+    const { clock, worker } = threads;
     const { gather } = scatter(threads, "wave", {
       flags: OperationFlag.ROWS | OperationFlag.WAVE,
       threshold: 3,
@@ -120,7 +120,7 @@ describe("gates", () => {
     });
     threads.settle();
     clock.nowMs += 110;
-    threads.settle([shard]);
+    threads.settle([worker]);
     const arrivalMs = clock.nowMs + 2000;
     const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
     const next = scatter(threads, "next", { flags: OperationFlag.ROWS, ...times });
@@ -155,9 +155,9 @@ describe("time", () => {
       receive: (_state, _message, ctx) => void log.push(`receive ${ctx.self}`),
       act: (_state, _message, ctx) => void log.push(`act ${ctx.self}`),
     });
-    const { clock, shard } = threads;
+    const { clock, worker } = threads;
     const leads = [...ALL].map((agent) => {
-      for (let i = 0; i < 40; i++) shard.arrivalPlanner.observe(agent, 100 + 50 * agent, 1, 0);
+      for (let i = 0; i < 40; i++) worker.arrivalPlanner.observe(agent, 100 + 50 * agent, 1, 0);
       return agent;
     });
     const arrivalMs = clock.nowMs + 2000;
@@ -185,19 +185,19 @@ describe("time", () => {
   test("an agent quarantined between READY and T does not act, and blocks no other", async () => {
     const acts: number[] = [];
     const threads = await twoThreads({ act: (_state, _message, ctx) => void acts.push(ctx.self) });
-    const { clock, shard } = threads;
+    const { clock, worker } = threads;
     const arrivalMs = clock.nowMs + 50;
     const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
     const flags = OperationFlag.ROWS | OperationFlag.HOLD;
     const { gather, ends } = scatter(threads, "together", { flags, ...times });
     threads.settle();
     expect(gather.counts.acted).toBe(0);
-    shard.view.registry.state[3] = QUARANTINED;
+    worker.view.registry.state[3] = QUARANTINED;
     clock.nowMs = arrivalMs + 1;
     threads.settle();
     expect(acts).toEqual([0, 1, 2, 4, 5, 6, 7]);
     expect(ends).toEqual(["reported"]);
-    expect(shard.sectorCoordinator.size).toBe(0);
+    expect(worker.sectorCoordinator.size).toBe(0);
   });
 
   test("a READY agent whose sector has no owner at T acts in the next attempt without being asked again", async () => {
@@ -207,13 +207,13 @@ describe("time", () => {
       receive: (_state, _message, ctx) => void asked.push(ctx.self),
       act: (_state, _message, ctx) => void acts.push(ctx.self),
     });
-    const { clock, shard, gathers } = threads;
+    const { clock, worker, gathers } = threads;
     const closeMs = clock.nowMs + 500;
     const times = { arrivalMs: clock.nowMs + 50, closeMs, deadlineMs: closeMs };
     const flags = OperationFlag.ROWS | OperationFlag.HOLD;
     const { gather, ends } = scatter(threads, "together", { flags, ...times });
     threads.settle();
-    for (const sector of [0, 1]) shard.sectorCoordinator.leave(sector);
+    for (const sector of [0, 1]) worker.sectorCoordinator.leave(sector);
     threads.settle();
     expect(gather.counts.ready).toBe(8);
     clock.nowMs = closeMs + 1_000;
@@ -234,16 +234,16 @@ describe("time", () => {
   test("a copy cancelled before its send time is not sent", async () => {
     let turns = 0;
     const threads = await twoThreads({ receive: () => void turns++ });
-    const { clock, shard } = threads;
+    const { clock, worker } = threads;
     for (const agent of ALL)
-      for (let i = 0; i < 40; i++) shard.arrivalPlanner.observe(agent, 100, 1, 0);
+      for (let i = 0; i < 40; i++) worker.arrivalPlanner.observe(agent, 100, 1, 0);
     const arrivalMs = clock.nowMs + 2000;
     const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
     const { gather, ends } = scatter(threads, "never", times);
     threads.settle();
     threads.gathers.end(gather, "aborted");
     threads.settle();
-    expect(shard.sectorCoordinator.size).toBe(0);
+    expect(worker.sectorCoordinator.size).toBe(0);
     // After their send times, but before the deadline that would stop them anyway.
     clock.nowMs = arrivalMs - 50;
     threads.settle();
@@ -252,7 +252,7 @@ describe("time", () => {
     threads.settle();
     expect(ends).toEqual(["aborted"]);
     expect(turns).toBe(0);
-    expect(shard.sectorCoordinator.size).toBe(0);
+    expect(worker.sectorCoordinator.size).toBe(0);
   });
 });
 
@@ -273,7 +273,7 @@ test.each([
       },
       act: (_state, _message, ctx) => void acts.push(ctx.self),
     });
-    const { clock, shard } = threads;
+    const { clock, worker } = threads;
     const arrivalMs = clock.nowMs + 50;
     const times = { arrivalMs, closeMs: arrivalMs + 5000, deadlineMs: arrivalMs + 5000 };
     const flags = OperationFlag.ROWS | OperationFlag.HOLD | OperationFlag.HEDGE;
@@ -292,7 +292,7 @@ test.each([
     expect(asked.toSorted()).toEqual([...ALL]);
     expect(acts).toHaveLength(acted);
     expect(acts).not.toContain(slow);
-    expect(shard.sectorCoordinator.size).toBe(0);
+    expect(worker.sectorCoordinator.size).toBe(0);
   },
 );
 
@@ -305,7 +305,7 @@ test("a READY agent that is busy at T does not act if the abort comes before it 
       message === "other" && ctx.self === busy ? work : undefined,
     act: (_state, _message, ctx) => void acts.push(ctx.self),
   });
-  const { clock, shard } = threads;
+  const { clock, worker } = threads;
   const arrivalMs = clock.nowMs + 50;
   const times = { arrivalMs, closeMs: arrivalMs + 5000, deadlineMs: arrivalMs + 5000 };
   const flags = OperationFlag.ROWS | OperationFlag.HOLD;
@@ -320,7 +320,7 @@ test("a READY agent that is busy at T does not act if the abort comes before it 
   await new Promise(setImmediate);
   threads.settle();
   expect(acts.toSorted()).toEqual([0, 1, 3, 4, 5, 6, 7]);
-  expect(shard.sectorCoordinator.size).toBe(0);
+  expect(worker.sectorCoordinator.size).toBe(0);
 });
 
 test("an operation aborted before T ends once no agent is working on it", async () => {
@@ -330,11 +330,11 @@ test("an operation aborted before T ends once no agent is working on it", async 
     receive: (_state, _message, ctx) => (ctx.self === slow ? work : undefined),
     act: () => {},
   });
-  const { clock, shard } = threads;
+  const { clock, worker } = threads;
   const arrivalMs = clock.nowMs + 600_000;
   const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
   for (const agent of ALL)
-    for (let i = 0; i < 40; i++) shard.arrivalPlanner.observe(agent, 590_000, 1, 0);
+    for (let i = 0; i < 40; i++) worker.arrivalPlanner.observe(agent, 590_000, 1, 0);
   const flags = OperationFlag.ROWS | OperationFlag.HOLD;
   const { gather } = scatter(threads, "held", { flags, ...times });
   clock.nowMs += 20_000;
@@ -342,11 +342,11 @@ test("an operation aborted before T ends once no agent is working on it", async 
   expect(gather.counts.acted).toBe(0);
   threads.gathers.end(gather, "aborted");
   threads.settle();
-  expect(shard.sectorCoordinator.size).toBe(1);
+  expect(worker.sectorCoordinator.size).toBe(1);
   finish();
   await new Promise(setImmediate);
   threads.settle();
-  expect(shard.sectorCoordinator.size).toBe(0);
+  expect(worker.sectorCoordinator.size).toBe(0);
 });
 
 test.each([
@@ -367,8 +367,8 @@ test.each([
     },
     act: (_state, _message, ctx) => void acts.push(ctx.self),
   });
-  const { clock, shard } = threads;
-  const { registry } = shard.view;
+  const { clock, worker } = threads;
+  const { registry } = worker.view;
   registry.class[peer] = registry.class[slow];
   const arrivalMs = clock.nowMs + 50;
   const times = { arrivalMs, closeMs: arrivalMs + 5000, deadlineMs: arrivalMs + 5000 };
@@ -403,8 +403,8 @@ test("finished agents are not hedged, and working agents are awaited", async () 
       return ctx.self === slow ? work : undefined;
     },
   });
-  const { clock, shard } = threads;
-  shard.view.registry.state[ended] = QUARANTINED;
+  const { clock, worker } = threads;
+  worker.view.registry.state[ended] = QUARANTINED;
   const arrivalMs = clock.nowMs + 50;
   const times = { arrivalMs, closeMs: arrivalMs + 5000, deadlineMs: arrivalMs + 5000 };
   const flags = OperationFlag.ROWS | OperationFlag.HEDGE;
@@ -455,7 +455,7 @@ test("an agent that is READY after T, before its timer fires, is asked once and 
   const flags = OperationFlag.ROWS | OperationFlag.HOLD;
   const { gather } = scatter(threads, "late", { flags, ...times });
   threads.main.cycle();
-  threads.shard.cycle();
+  threads.worker.cycle();
   for (let i = 0; i < 20; i++) {
     await new Promise(setImmediate);
     threads.settle();

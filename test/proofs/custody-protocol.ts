@@ -177,7 +177,7 @@ function fillLane(parts: Parts): void {
 function dispatcherOf(parts: Parts): Module {
   const { code, stepper } = parts;
   const control = code.controlOf(parts.control, 1);
-  // As `runtime/workers/shard-pool.ts` does before it starts a worker: clear the predecessor's paused state.
+  // As `runtime/workers/worker-pool.ts` does before it starts a worker: clear the predecessor's paused state.
   stepper.write(control, code.CONTROL_FROZEN, 0);
   stepper.write(control, code.CONTROL_QUIET, 0);
   const epoch = stepper.read(control, code.CONTROL_EPOCH) + 1;

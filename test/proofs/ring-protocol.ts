@@ -146,7 +146,7 @@ function producer(parts: Parts): Role {
       const { committed } = me.dispatcher.thread.counters;
       view.lanes.recoverProducer(committed);
       me.next = committed === 0 ? 0 : stepper.read(beyond, SENT_AT + committed);
-      // As `runtime/workers/shard.ts` does before an incarnation begins its work.
+      // As `runtime/workers/worker.ts` does before an incarnation begins its work.
       return 2;
     };
     const fill = (): number => {

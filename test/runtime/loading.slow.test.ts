@@ -21,7 +21,7 @@ const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** A file that only this kind of thread loads. */
 const THREADS = {
   main: "lamps.js",
-  worker: "shard-entry.js",
+  worker: "worker-entry.js",
   store: "sqlite-thread.js",
   journal: "journal-worker.js",
   conflicts: "log-thread.js",

@@ -51,7 +51,7 @@ describe("TRANSIENT_NETWORK", () => {
     "an extra probe, sent %i ms before a heartbeat, is missed only at the next one",
     async (aheadMs) => {
       const { mesh, probes } = await remote();
-      const { clock, shard } = mesh.threads;
+      const { clock, worker } = mesh.threads;
       const passUntil = async (untilMs: number): Promise<void> => {
         while (clock.nowMs < untilMs) await mesh.pass(Math.min(untilMs - clock.nowMs, 40));
       };
@@ -60,11 +60,11 @@ describe("TRANSIENT_NETWORK", () => {
       answer();
       while (probes.length < 2) await mesh.pass(40);
       answer();
-      const periodMs = shard.thread.plan.heartbeatMs;
+      const periodMs = worker.thread.plan.heartbeatMs;
       const heartbeatAtMs = clock.nowMs + periodMs;
       await passUntil(heartbeatAtMs - aheadMs);
       expect(probes).toHaveLength(2);
-      shard.heartbeats.probe(0);
+      worker.heartbeats.probe(0);
       await passUntil(heartbeatAtMs + periodMs / 2);
       expect(probes).toHaveLength(3);
       expect(mesh.story(ONE)).toEqual([]);
@@ -170,8 +170,8 @@ describe("TRANSIENT_NETWORK", () => {
       },
       PATIENT,
     );
-    const { shard } = mesh.threads;
-    shard.supervisionTree.fail(shard.cells.cellOf(0), new Error("crash"));
+    const { worker } = mesh.threads;
+    worker.supervisionTree.fail(worker.cells.cellOf(0), new Error("crash"));
     for (let i = 0; i < 150; i++) await mesh.pass(100);
     expect(mesh.story(ONE)).toEqual(["AGENT_CRASH restart"]);
     expect(probes).toBeGreaterThan(1);
@@ -318,7 +318,7 @@ test("AGENT_CRASH: a replacement is started; if it also fails, the failure escal
 test("AGENT_CRASH: an operator's kill does not count as a failure", async () => {
   const mesh = await Guarded.of({}, { clusterFailures: 1 });
   for (const agent of [0, 1, 0, 1]) {
-    mesh.threads.shard.supervisionTree.kill(agent);
+    mesh.threads.worker.supervisionTree.kill(agent);
     await mesh.pass(500);
   }
   expect(mesh.story(ONE)).toEqual(["undefined restart", "undefined restart"]);
@@ -379,7 +379,7 @@ describe("CONTEXT_CORRUPTION", () => {
     );
     await mesh.pass(5_000);
     expect(mesh.incidents).toEqual([]);
-    const cell = mesh.threads.shard.cells.cellOf(0);
+    const cell = mesh.threads.worker.cells.cellOf(0);
     if (cell !== undefined) (cell.state as { rules: string[] }).rules[0] = "be evil";
     await mesh.pass(5_000);
     expect(mesh.story(ONE)).toEqual(["CONTEXT_CORRUPTION reload!"]);
@@ -394,9 +394,9 @@ describe("CONTEXT_CORRUPTION", () => {
       { init: () => ({ rule: source }), context: (state) => (state as { rule: string }).rule },
       PATIENT,
     );
-    const { shard, main } = mesh.threads;
+    const { worker, main } = mesh.threads;
     source = "be evil";
-    const cell = shard.cells.cellOf(0);
+    const cell = worker.cells.cellOf(0);
     if (cell !== undefined) cell.state = { rule: source };
     await mesh.pass(5_000);
     expect(mesh.story(ONE)).toEqual([

@@ -35,34 +35,34 @@ async function halfDone(): Promise<TwoThreads & { gather: Gather; ends: string[]
   return { ...threads, gather, ends };
 }
 
-/** As main does when the first shard is lost: its sector passes to the second shard. */
-function promote({ main, shards }: TwoThreads): void {
+/** As main does when the first worker is lost: its sector passes to the second worker. */
+function promote({ main, workers }: TwoThreads): void {
   const { roleTable } = main.view;
   expect(roleTable.promoteCoordinator(0, roleTable.coordinator(0).term, 2)).toBe(2);
-  backupCoordinator(shards[1])(1);
+  backupCoordinator(workers[1])(1);
 }
 
 describe("a sector whose thread is gone", () => {
   test("its backup reports the READY agents from committed data at the end: the operation ends in time", async () => {
     const threads = await halfDone();
-    const { main, shards, clock, settle, gather, ends } = threads;
+    const { main, workers, clock, settle, gather, ends } = threads;
     promote(threads);
-    settle([main, shards[1]]);
+    settle([main, workers[1]]);
     expect(ends).toEqual([]);
     clock.nowMs += TIMEOUT_MS;
-    settle([main, shards[1]]);
+    settle([main, workers[1]]);
     expect(ends).toEqual(["reported"]);
     expect(gather.counts).toMatchObject({ ready: 7, conflict: 0, failed: 0 });
   });
 
   test("a backup whose term has ended reports nothing", async () => {
     const threads = await halfDone();
-    const { main, shards, clock, settle, gather, ends } = threads;
+    const { main, workers, clock, settle, gather, ends } = threads;
     promote(threads);
     // The successor is up, and has taken its role back.
     expect(main.view.roleTable.promoteCoordinator(0, 2, 1)).toBe(3);
     clock.nowMs += TIMEOUT_MS;
-    settle([main, shards[1]]);
+    settle([main, workers[1]]);
     expect(ends).toEqual([]);
     expect(gather.counts).toMatchObject({ ready: 4 });
     // It reports itself, in its own term.
@@ -72,9 +72,9 @@ describe("a sector whose thread is gone", () => {
   });
 
   test("without a backup, main reads the same data a little later", async () => {
-    const { main, shards, clock, settle, gather, ends } = await halfDone();
+    const { main, workers, clock, settle, gather, ends } = await halfDone();
     clock.nowMs += TIMEOUT_MS + 300;
-    settle([main, shards[1]]);
+    settle([main, workers[1]]);
     expect(ends).toEqual(["timeout"]);
     expect(gather.counts).toMatchObject({ ready: 7, conflict: 0, failed: 0 });
   });

@@ -12,7 +12,7 @@ import type { ModeEvent, OperatorOptions } from "../../api/services/mode-api.ts"
 import { RouteTable } from "../../coordination/routing/routes.ts";
 import type { BreakerSettings } from "../../coordination/safeguards/breaker-tree.ts";
 import { Safeguards } from "../../supervisors/safeguards/safeguards.ts";
-import type { ShardIncident } from "../../supervisors/supervision-tree.ts";
+import type { WorkerIncident } from "../../supervisors/supervision-tree.ts";
 import { type TwoThreads, twoThreads } from "./two-threads.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
@@ -39,7 +39,7 @@ export class Guarded {
     const it = new Guarded();
     const heard: Partial<MainSink> = {
       onIncidents: (list) => {
-        for (const incident of list as readonly ShardIncident[])
+        for (const incident of list as readonly WorkerIncident[])
           it.incidents.push(it.guards.take(incident));
       },
       onSilence: (agent, waitedMs) => it.guards.failures.silent(agent, waitedMs),
@@ -47,7 +47,7 @@ export class Guarded {
         it.letters.push(DEAD_LETTER_REASONS[doubles[(word >>> 1) + 2] % 16]),
     };
     it.threads = await twoThreads(behavior, heard, 1, undefined, undefined, agentsPerCluster);
-    const { main, shard } = it.threads;
+    const { main, worker } = it.threads;
     it.listeners.on("circuit", (event) => it.circuits.push(event));
     it.listeners.on("mode", (event) => it.modes.push(event));
     it.guards = new Safeguards({
@@ -73,7 +73,7 @@ export class Guarded {
       isRunning: () => true,
       replace: () => {},
     });
-    shard.heartbeats.start(0, main.view.topology.clusters);
+    worker.heartbeats.start(0, main.view.topology.clusters);
     it.threads.settle();
     return it;
   }

@@ -10,7 +10,7 @@ import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { bootShard } from "../../runtime/workers/shard-boot.ts";
+import { bootWorker } from "../../runtime/workers/worker-boot.ts";
 import { restoreCut } from "../../storage/freeze/cut-restorer.ts";
 import { cutOfJournal, recoverJournal } from "../../storage/journal/journal-recovery.ts";
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
@@ -98,7 +98,7 @@ class JournalStorm {
   readonly #disk: FaultyDisk;
   readonly #behavior: Behavior;
   #main!: Dispatcher;
-  #shard!: Dispatcher;
+  #worker!: Dispatcher;
   #writer!: JournalWriter;
   #nowMs = 1_000_000;
   /** The disk is busy with a slow sync until then. */
@@ -166,7 +166,7 @@ class JournalStorm {
     if (chance.happens(0.3)) for (let i = chance.below(6); i >= 0; i--) this.#tell();
     if (this.#turnRandom.happens(0.03)) this.#tellFault();
     if (chance.happens(0.6)) this.#main.cycle();
-    if (chance.happens(0.6)) this.#shard.cycle();
+    if (chance.happens(0.6)) this.#worker.cycle();
     if (chance.happens(0.004)) this.#slowUntilMs = this.#nowMs + chance.between(0, SLOW_SYNC_MS);
     if (chance.happens(0.4) && this.#nowMs >= this.#slowUntilMs) this.#pump();
     if (chance.happens(0.3)) this.#wake();
@@ -181,7 +181,7 @@ class JournalStorm {
   /** Runs without faults until there is nothing left to do. */
   async #rest(): Promise<void> {
     for (let idle = 0, i = 0; idle < 5 && i < REST_STEPS; i++) {
-      const worked = [this.#main, this.#shard].map((thread) => thread.cycle()).some(Boolean);
+      const worked = [this.#main, this.#worker].map((thread) => thread.cycle()).some(Boolean);
       const wrote = this.#pump();
       const woken = this.#wake();
       this.#nowMs += 2;
@@ -289,7 +289,7 @@ class JournalStorm {
   #audit(): void {
     const books = Array.from(
       { length: AGENTS },
-      (_, agent) => this.#shard.cells.cellOf(agent)?.state as Books,
+      (_, agent) => this.#worker.cells.cellOf(agent)?.state as Books,
     );
     for (const [stream, numbers] of this.#accepted) {
       const seen = books[Number(stream.split(">")[1])].seen[stream] ?? [];
@@ -328,7 +328,7 @@ class JournalStorm {
     // The successor goes back to the last commit, which may be earlier.
     this.#beforeFailure.clear();
     for (let agent = 0; agent < AGENTS; agent++) {
-      const cell = this.#shard.cells.cellOf(agent);
+      const cell = this.#worker.cells.cellOf(agent);
       if (cell !== undefined) cell.alive = false;
     }
   }
@@ -367,8 +367,8 @@ class JournalStorm {
   }
 
   async #boot(): Promise<void> {
-    this.#shard = this.#dispatcher(this.#main.plan, 1);
-    await bootShard(this.#shard, [this.#behavior], { blameless: true, current: 0 });
+    this.#worker = this.#dispatcher(this.#main.plan, 1);
+    await bootWorker(this.#worker, [this.#behavior], { blameless: true, current: 0 });
   }
 
   #dispatcher(plan: MeshPlan, thread: number): Dispatcher {

@@ -1,4 +1,4 @@
-// Main and one or more shards as dispatchers on a single thread, which run only through `cycle`. For tests that cannot
+// Main and one or more workers as dispatchers on a single thread, which run only through `cycle`. For tests that cannot
 // be timed on real threads, such as changing their memory between two steps.
 
 import type { GatherPlan } from "../../actors/operations/orchestrator/gather.ts";
@@ -6,7 +6,7 @@ import { ScatterGather } from "../../actors/operations/orchestrator/scatter-gath
 import type { MainSink } from "../../actors/thread/main-sink.ts";
 import { type JournalPlan, type MeshPlan, viewMemory } from "../../actors/thread/memory.ts";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import { sectorsOfShard } from "../../coordination/topology/placement.ts";
+import { sectorsOfWorker } from "../../coordination/topology/placement.ts";
 import { createTopology, type TopologyOptions } from "../../coordination/topology/topology.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
@@ -19,9 +19,9 @@ const silent = { debug() {}, info() {}, warn() {}, error() {} };
 
 export interface TwoThreads {
   readonly main: Dispatcher;
-  /** The first shard, and all of them. */
-  readonly shard: Dispatcher;
-  readonly shards: readonly Dispatcher[];
+  /** The first worker, and all of them. */
+  readonly worker: Dispatcher;
+  readonly workers: readonly Dispatcher[];
   readonly gathers: ScatterGather;
   /** The turns that were reported to main as ending in conflict, in arrival order. */
   readonly conflicts: readonly { readonly agent: number; readonly news: ConflictReport }[];
@@ -31,7 +31,7 @@ export interface TwoThreads {
   settle(alive?: readonly Dispatcher[]): void;
 }
 
-/** The state shared by main and `workers` shards. */
+/** The state shared by main and its workers. */
 export function planThreads(
   topology: TopologyOptions,
   workers: number,
@@ -77,20 +77,20 @@ export function operationPlan(
 }
 
 /**
- * Two sectors of four agents with this behavior, on one shard or divided among `workers`. `heard` handles the reports
+ * Two sectors of four agents with this behavior, divided among `workerCount` workers. `heard` handles the reports
  * that main receives.
  */
 export async function twoThreads(
   behavior: Partial<Behavior>,
   heard: Partial<MainSink> = {},
-  workers = 1,
+  workerCount = 1,
   journal?: JournalPlan,
   custodyBytes: number = 1024 * 1024,
   agentsPerCluster = 2,
   more: Partial<MeshPlan> = {},
 ): Promise<TwoThreads> {
   const options = { sectors: 2, clustersPerSector: 2, agentsPerCluster, spawnCapacity: 0 };
-  const plan = planThreads(options, workers, custodyBytes, {
+  const plan = planThreads(options, workerCount, custodyBytes, {
     capabilities: behavior.capabilities ?? [],
     ...(journal !== undefined && { journal }),
     ...more,
@@ -118,22 +118,25 @@ export async function twoThreads(
     });
   };
   const main = dispatcherOf(0);
-  const shards = Array.from({ length: workers }, (_, i) => dispatcherOf(i + 1));
+  const workers = Array.from({ length: workerCount }, (_, i) => dispatcherOf(i + 1));
   gathers = new ScatterGather(main.thread, main.cells, main.outbox);
   const whole = defineAgent({ init: () => ({}), receive() {}, ...behavior } as Behavior);
-  for (const [i, shard] of shards.entries()) {
-    const { from, to } = sectorsOfShard(topology.sectors, workers, i + 1);
+  for (const [i, worker] of workers.entries()) {
+    const { from, to } = sectorsOfWorker(topology.sectors, workerCount, i + 1);
     const { agentsPerSector } = topology;
-    shard.arrivalPlanner.begin();
-    await shard.lifecycle.boot([whole], { from: from * agentsPerSector, to: to * agentsPerSector });
-    shard.roles.begin(from, to - from);
-    shard.commitCycle();
+    worker.arrivalPlanner.begin();
+    await worker.lifecycle.boot([whole], {
+      from: from * agentsPerSector,
+      to: to * agentsPerSector,
+    });
+    worker.roles.begin(from, to - from);
+    worker.commitCycle();
   }
-  const settle = (alive: readonly Dispatcher[] = [main, ...shards]): void => {
+  const settle = (alive: readonly Dispatcher[] = [main, ...workers]): void => {
     for (let idle = 0, i = 0; idle < 3 && i < 10_000; i++) {
       const worked = alive.map((thread) => thread.cycle()).some(Boolean);
       idle = worked ? 0 : idle + 1;
     }
   };
-  return { main, shard: shards[0], shards, gathers, conflicts, clock, settle };
+  return { main, worker: workers[0], workers, gathers, conflicts, clock, settle };
 }

@@ -16,7 +16,7 @@ import { seededRandom } from "../../platform/clock.ts";
 import { type ContinuationTracer, traceContinuations } from "../../platform/continuation-tracer.ts";
 import type { Death } from "../../runtime/dispatch/crash-recovery.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { bootShard, stopShard } from "../../runtime/workers/shard-boot.ts";
+import { bootWorker, stopWorker } from "../../runtime/workers/worker-boot.ts";
 import type { PoolListener, WorkerHost } from "../../supervisors/worker-host.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import type { Oracle } from "./oracle.ts";
@@ -108,7 +108,7 @@ export class Threads implements WorkerHost {
       this.#threads.push(new SimulatedThread(ports.plan, index));
   }
 
-  /** Registers main's dispatcher and starts all shards. */
+  /** Registers main's dispatcher and starts all workers. */
   async start(main: Dispatcher): Promise<void> {
     this.#threads[0].dispatcher = main;
     for (const thread of this.#threads.slice(1)) await this.#boot(thread);
@@ -210,7 +210,7 @@ export class Threads implements WorkerHost {
     const workers = this.#threads.slice(1).filter(({ index }) => this.isUp(index));
     // They run no more cycles of their own.
     for (const thread of workers) thread.booting = true;
-    await Promise.all(workers.map(({ dispatcher }) => stopShard(dispatcher as Dispatcher)));
+    await Promise.all(workers.map(({ dispatcher }) => stopWorker(dispatcher as Dispatcher)));
     this.halt();
   }
 
@@ -385,7 +385,7 @@ export class Threads implements WorkerHost {
     try {
       const isAlive = (): boolean => thread.dispatcher === dispatcher;
       const own = typeof behaviors === "function" ? behaviors({ dispatcher, isAlive }) : behaviors;
-      await bootShard(dispatcher, own, death);
+      await bootWorker(dispatcher, own, death);
     } catch (error) {
       if (!(error instanceof ThreadDeath)) throw error;
       return;

@@ -18,7 +18,7 @@ import {
   type Registry,
 } from "../../../coordination/registry/registry.ts";
 import { isPerson, timingClass } from "../../../coordination/registry/timing-class.ts";
-import { type IndexRange, sectorsOfShard } from "../../../coordination/topology/placement.ts";
+import { type IndexRange, sectorsOfWorker } from "../../../coordination/topology/placement.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import type { TimedAction } from "./timed-action.ts";
 
@@ -55,7 +55,7 @@ export interface OpenPredictor extends IndexRange {
 /** Opens a thread's general predictor. Any thread may read it; only the owning thread writes. */
 export function openPredictor(plan: MeshPlan, view: ThreadView, thread: number): OpenPredictor {
   const { topology } = view;
-  const sectors = sectorsOfShard(topology.sectors, plan.threads - 1, thread);
+  const sectors = sectorsOfWorker(topology.sectors, plan.threads - 1, thread);
   const from = sectors.from * topology.agentsPerSector;
   const to = sectors.to * topology.agentsPerSector;
   const predictor = createPredictor({

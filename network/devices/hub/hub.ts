@@ -11,7 +11,7 @@ import type {
   RemoteKind,
 } from "../../../api/named/devices.ts";
 import { bitsOf, type GrowingCapabilityTable } from "../../../coordination/registry/capability.ts";
-import { sectorsOfShard } from "../../../coordination/topology/placement.ts";
+import { sectorsOfWorker } from "../../../coordination/topology/placement.ts";
 import { coordinatorOf } from "../../../coordination/topology/topology.ts";
 import { restoreBuffers } from "../../../named/remote/buffers.ts";
 import { ConnectionTable } from "../../../named/remote/connection-table.ts";
@@ -101,7 +101,7 @@ export class LocalDevices implements DeviceHub {
     });
     for (let worker = 1; worker < threads; worker++) {
       const channel = new WorkerChannel({ later, soon, facts });
-      const { from, to } = sectorsOfShard(topology.sectors, threads - 1, worker);
+      const { from, to } = sectorsOfWorker(topology.sectors, threads - 1, worker);
       this.#channels.push(channel);
       for (let sector = from; sector < to; sector++) this.#channelOfSector[sector] = channel;
     }

@@ -98,15 +98,15 @@ test("an ask that expires before its turn leaves no acknowledgement pending fore
 });
 
 test("an urgent message keeps its priority when the in-flight limit for a remote agent is reached", async () => {
-  const { main, shard, settle, next } = await node({}, "node.two 1");
+  const { main, worker, settle, next } = await node({}, "node.two 1");
   const open = 3 * DEFAULT_BOUNDS.maxMessages;
   for (let i = 0; i < open; i++) {
-    expect(shard.outbox.tell(0, AGENT, i, undefined, undefined)).toBe(ACCEPTED);
+    expect(worker.outbox.tell(0, AGENT, i, undefined, undefined)).toBe(ACCEPTED);
     if (i % 100 === 0) settle();
   }
   settle();
   expect(main.view.registry.queueDepth[AGENT]).toBe(open);
-  shard.outbox.tell(0, AGENT, "urgent", { priority: 3 }, undefined);
+  worker.outbox.tell(0, AGENT, "urgent", { priority: 3 }, undefined);
   settle();
   const priorities: number[] = [];
   for (let messages = next("node.two 1"); messages.length > 0; messages = next("node.two 1")) {

@@ -24,7 +24,7 @@ import { strategyHold } from "./strategy-hold.ts";
 import { strategyProvenance } from "./strategy-provenance.ts";
 import { strategyReroute } from "./strategy-reroute.ts";
 
-/** Timeout for a shard to answer a strategy's query, ms. */
+/** Timeout for a worker to answer a strategy's query, ms. */
 const LOOK_MS = 2000;
 /** Priority of the messages sent on an operator's request. No mode refuses it. */
 export const ORDERED_PRIORITY: Priority = 3;
@@ -41,7 +41,7 @@ export interface StrategyPorts {
   readonly log: ConflictLog;
   readonly holds: SourceHolds;
   readonly capabilities: CapabilityTable;
-  /** Sends a request to a shard; resolves with undefined on timeout. */
+  /** Sends a request to a worker; resolves with undefined on timeout. */
   readonly request: (target: number, request: Request, timeoutMs: number) => Promise<unknown>;
   readonly signal: (target: number, signal: Signal) => void;
   readonly lines: Log;

@@ -6,7 +6,7 @@ import { orderEvents } from "../../../coordination/conflicts/event-order.ts";
 import { addressOf, indexOfAddress } from "../../../coordination/topology/address.ts";
 import type { Case, Verdict } from "./conflict-resolver.ts";
 
-/** Timeout for a shard to report an agent's clock offset, ms. */
+/** Timeout for a worker to report an agent's clock offset, ms. */
 const CLOCK_MS = 2000;
 /** Maximum agents whose clocks are queried. */
 const MAX_AGENTS = 64;

@@ -2,7 +2,7 @@ import { isRecord } from "../../../coordination/primitives/values.ts";
 import { bitsOf, hasCapability } from "../../../coordination/registry/capability.ts";
 import { type Case, review, type Verdict } from "./conflict-resolver.ts";
 
-/** Timeout for a shard to remove a capability from its agent, ms. */
+/** Timeout for a worker to remove a capability from its agent, ms. */
 const REPAIR_MS = 2000;
 /** Timeout of the task at the replacement agent, ms. */
 const TASK_MS = 60_000;

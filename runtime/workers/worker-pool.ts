@@ -28,7 +28,6 @@ import { warnOnce } from "../../platform/warnings.ts";
 import type { PoolListener } from "../../supervisors/worker-host.ts";
 import type { ModuleVersions } from "../modules/module-versions.ts";
 import { serveAdapterServices } from "./main-thread-rpc.ts";
-import type { ShardEnd, ShardTask, SpareTask } from "./shard.ts";
 import { endUnusedThreads, type ThreadPool } from "./thread-pool.ts";
 import {
   createGate,
@@ -38,6 +37,7 @@ import {
   setGate,
   type WarmUpGate,
 } from "./warmup-gate.ts";
+import type { SpareTask, WorkerEnd, WorkerTask } from "./worker.ts";
 
 /** Delay from the start of a mesh until the spare thread is created, ms. It also waits until the workers run. */
 const SPARE_AFTER_MS = 1_000;
@@ -54,7 +54,7 @@ const EXIT_MS = 1_000;
 /** The control words that say whose code was running when a thread died. */
 const BLAME_WORDS = [CONTROL_CURRENT, CONTROL_TRACED];
 
-/** The dependencies of {@link ShardPool}. */
+/** The dependencies of {@link WorkerPool}. */
 export interface PoolParts {
   readonly threads: ThreadPool;
   readonly plan: MeshPlan;
@@ -80,14 +80,14 @@ export interface PoolParts {
 /** Called with the thread of a lost worker and the reason. */
 export type LossListener = (thread: number, reason: string) => void;
 
-interface Shard {
+interface HostedWorker {
   readonly thread: number;
   readonly control: Int32Array;
   abort: AbortController;
   restarts: number;
   /** Ended, and not retried. */
   ended: boolean;
-  /** Ends the back-off before the next start attempt; undefined unless the shard is backing off. */
+  /** Ends the back-off before the next start attempt; undefined unless the worker is backing off. */
   retryNow: (() => void) | undefined;
   failures: number;
   /** The incarnation is being terminated deliberately. */
@@ -103,15 +103,15 @@ const MAX_BOOT_FAILURES = 5;
 const BACK_OFF = { firstMs: 2_000, mostMs: 10_000 };
 
 /**
- * Hosts the shards on a piscina pool, with one endless task per thread. A task that rejects (crash) or is aborted
+ * Hosts the workers on a piscina pool, with one endless task per thread. A task that rejects (crash) or is aborted
  * (hang, kill) runs again on another worker, with the same memory and the next epoch, once the old thread has exited.
  * One spare thread has the runtime preloaded and waits to take over. It runs none of the user's code until then.
  */
-export class ShardPool {
+export class WorkerPool {
   readonly #parts: PoolParts;
   /** Undefined if the mesh can never have enough agents for a warm-up. */
   readonly #warmUpGate: WarmUpGate | undefined;
-  readonly #shards: Shard[] = [];
+  readonly #workers: HostedWorker[] = [];
   readonly #lossListeners = new Set<LossListener>();
   #spare: NodeJS.Timeout | undefined;
   #hasSpare = false;
@@ -140,16 +140,16 @@ export class ShardPool {
   #failQueued(error: Error): void {
     if (this.#parts.threads.queueSize === 0) return;
     this.#giveUpSpare();
-    for (const { port, control, abort } of this.#shards)
+    for (const { port, control, abort } of this.#workers)
       if (port !== undefined && Atomics.load(control, CONTROL_THREAD_ID) === 0) abort.abort(error);
   }
 
-  /** Starts every shard; {@link booted} counts the agents that are ready. */
+  /** Starts every worker; {@link booted} counts the agents that are ready. */
   start(): void {
     if (this.#parts.runsUserCode) this.#keepSpare(SMALL_SPARE_AFTER_MS);
     if (this.#warmUpGate !== undefined) this.#warmUpWhenLarge(this.#warmUpGate);
     for (let thread = 1; thread < this.#parts.plan.threads; thread++) {
-      const shard: Shard = {
+      const worker: HostedWorker = {
         thread,
         control: controlOf(this.#parts.plan.memory.control, thread),
         abort: new AbortController(),
@@ -161,8 +161,8 @@ export class ShardPool {
         running: Promise.resolve(),
         port: undefined,
       };
-      this.#shards.push(shard);
-      shard.running = this.#host(shard);
+      this.#workers.push(worker);
+      worker.running = this.#host(worker);
     }
   }
 
@@ -211,7 +211,7 @@ export class ShardPool {
   }
 
   get #isStarting(): boolean {
-    return this.#shards.some(
+    return this.#workers.some(
       ({ restarts, control }) =>
         restarts === 0 && Atomics.load(control, CONTROL_STATE) === ThreadState.STARTING,
     );
@@ -220,7 +220,7 @@ export class ShardPool {
   /** The ports of the running workers, by thread. */
   get lines(): ReadonlyMap<number, MessagePort> {
     return new Map(
-      this.#shards.flatMap(({ thread, port }) => (port === undefined ? [] : [[thread, port]])),
+      this.#workers.flatMap(({ thread, port }) => (port === undefined ? [] : [[thread, port]])),
     );
   }
 
@@ -232,47 +232,47 @@ export class ShardPool {
 
   /** Times the worker of `thread` was replaced. */
   restartsOf(thread: number): number {
-    return this.#shards[thread - 1]?.restarts ?? 0;
+    return this.#workers[thread - 1]?.restarts ?? 0;
   }
 
   /** Agents that are ready on all workers. */
   get booted(): number {
     let booted = 0;
-    for (const shard of this.#shards) booted += Atomics.load(shard.control, CONTROL_BOOTED);
+    for (const worker of this.#workers) booted += Atomics.load(worker.control, CONTROL_BOOTED);
     return booted;
   }
 
   /** True when every worker has its agents ready and is running. */
   get running(): boolean {
-    return this.#shards.every(
-      (shard) => Atomics.load(shard.control, CONTROL_STATE) === ThreadState.RUNNING,
+    return this.#workers.every(
+      (worker) => Atomics.load(worker.control, CONTROL_STATE) === ThreadState.RUNNING,
     );
   }
 
   /** Terminates a worker immediately. Its successor takes over and identifies the agent at fault. */
   replace(thread: number, reason: string): void {
-    this.#shards[thread - 1]?.abort.abort(new Error(reason));
+    this.#workers[thread - 1]?.abort.abort(new Error(reason));
   }
 
   /** Like {@link replace}, but deliberate: no agent is blamed. */
   kill(thread: number, reason: string): void {
-    const shard = this.#shards[thread - 1];
-    if (shard === undefined || shard.abort.signal.aborted) return;
-    shard.blameless = true;
-    shard.abort.abort(new Error(reason));
+    const worker = this.#workers[thread - 1];
+    if (worker === undefined || worker.abort.signal.aborted) return;
+    worker.blameless = true;
+    worker.abort.abort(new Error(reason));
   }
 
   /** Gives a worker a new signing session. */
   renew(thread: number, session: Session): void {
-    this.#shards[thread - 1]?.port?.postMessage({ kind: "session", session });
+    this.#workers[thread - 1]?.port?.postMessage({ kind: "session", session });
   }
 
   /** Immediately retries a worker that failed to start, and resets its back-off; false if it is not backing off. */
   revive(thread: number): boolean {
-    const shard = this.#shards[thread - 1];
-    if (shard?.retryNow === undefined || this.#stopping) return false;
-    shard.failures = 0;
-    shard.retryNow();
+    const worker = this.#workers[thread - 1];
+    if (worker?.retryNow === undefined || this.#stopping) return false;
+    worker.failures = 0;
+    worker.retryNow();
     return true;
   }
 
@@ -282,153 +282,153 @@ export class ShardPool {
     if (this.#warmUpGate !== undefined) setGate(this.#warmUpGate, false);
   }
 
-  /** Tells all shards to stop their agents and return; kills those that have not within `graceMs`. */
+  /** Tells all workers to stop their agents and return; kills those that have not within `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     this.#stopping = true;
     clearTimeout(this.#spare);
     this.beginStop();
-    for (const shard of this.#shards) {
-      Atomics.store(shard.control, CONTROL_COMMAND, Command.STOP);
-      ringDoorbell(shard.control);
-      shard.retryNow?.();
+    for (const worker of this.#workers) {
+      Atomics.store(worker.control, CONTROL_COMMAND, Command.STOP);
+      ringDoorbell(worker.control);
+      worker.retryNow?.();
     }
     const timer = setTimeout(() => {
-      for (const shard of this.#shards) {
-        if (shard.ended) continue;
+      for (const worker of this.#workers) {
+        if (worker.ended) continue;
         this.#parts.log.warn(
-          { worker: shard.thread },
+          { worker: worker.thread },
           `the worker did not stop within ${graceMs} ms; its unfinished turns and hooks are cut off`,
         );
-        shard.abort.abort(new Error("did not stop in time"));
+        worker.abort.abort(new Error("did not stop in time"));
       }
       this.#graceOver.resolve();
     }, graceMs);
-    await Promise.all(this.#shards.map((shard) => shard.running));
+    await Promise.all(this.#workers.map((worker) => worker.running));
     clearTimeout(timer);
     // Node 20 may abort the whole process if a thread is terminated while it loads modules.
     await this.#loading;
     const { threads, versions } = this.#parts;
-    await (this.#shards.length === 0 ? endUnusedThreads(threads) : threads.destroy());
+    await (this.#workers.length === 0 ? endUnusedThreads(threads) : threads.destroy());
     await versions.copies.close();
   }
 
-  /** Runs a shard and its successors until it stops cleanly, or its modules fail to load when the mesh starts. */
-  async #host(shard: Shard): Promise<void> {
+  /** Runs a worker and its successors until it stops cleanly, or its modules fail to load when the mesh starts. */
+  async #host(worker: HostedWorker): Promise<void> {
     const { clock, versions, listener, log } = this.#parts;
     for (;;) {
-      const lostMs = shard.restarts === 0 ? 0 : clock.nowMs();
-      const end = await this.#runOnce(shard, lostMs);
+      const lostMs = worker.restarts === 0 ? 0 : clock.nowMs();
+      const end = await this.#runOnce(worker, lostMs);
       if (end === undefined || this.#stopping) break;
-      Atomics.store(shard.control, CONTROL_STATE, ThreadState.LOST);
+      Atomics.store(worker.control, CONTROL_STATE, ThreadState.LOST);
       await versions.pinChanged();
-      // A MeshError here was reported by the shard: its modules cannot be loaded.
+      // A MeshError here was reported by the worker: its modules cannot be loaded.
       if (end instanceof MeshError) {
-        listener.onStartFailed(shard.thread, end);
+        listener.onStartFailed(worker.thread, end);
         break;
       }
       // The agent that happened to be running is not to blame for a deliberate kill.
-      if (shard.blameless) for (const word of BLAME_WORDS) Atomics.store(shard.control, word, 0);
-      const backsOff = shard.failures >= MAX_BOOT_FAILURES;
+      if (worker.blameless) for (const word of BLAME_WORDS) Atomics.store(worker.control, word, 0);
+      const backsOff = worker.failures >= MAX_BOOT_FAILURES;
       if (backsOff) {
-        await this.#backOff(shard, end);
+        await this.#backOff(worker, end);
         await versions.pinChanged();
         if (this.#stopping) break;
       }
-      shard.restarts++;
-      shard.abort = new AbortController();
+      worker.restarts++;
+      worker.abort = new AbortController();
       if (backsOff) continue;
       log.error(
-        { worker: shard.thread, reason: end.message },
+        { worker: worker.thread, reason: end.message },
         "worker lost; a successor takes over",
       );
-      listener.onLost(shard.thread, end.message);
-      if (shard.blameless) continue;
-      for (const onLost of this.#lossListeners) onLost(shard.thread, end.message);
+      listener.onLost(worker.thread, end.message);
+      if (worker.blameless) continue;
+      for (const onLost of this.#lossListeners) onLost(worker.thread, end.message);
     }
-    shard.ended = true;
-    Atomics.store(shard.control, CONTROL_STATE, ThreadState.STOPPED);
+    worker.ended = true;
+    Atomics.store(worker.control, CONTROL_STATE, ThreadState.STOPPED);
   }
 
   /** Reports a worker that cannot start, and waits until it is to be retried. */
-  #backOff(shard: Shard, error: Error): Promise<void> {
-    const retryMs = backOffMs(BACK_OFF, shard.failures - MAX_BOOT_FAILURES + 1);
-    Atomics.store(shard.control, CONTROL_STATE, ThreadState.STOPPED);
+  #backOff(worker: HostedWorker, error: Error): Promise<void> {
+    const retryMs = backOffMs(BACK_OFF, worker.failures - MAX_BOOT_FAILURES + 1);
+    Atomics.store(worker.control, CONTROL_STATE, ThreadState.STOPPED);
     return new Promise((resolve) => {
       const retry = (): void => {
         clearTimeout(timer);
-        shard.retryNow = undefined;
-        Atomics.store(shard.control, CONTROL_STATE, ThreadState.LOST);
+        worker.retryNow = undefined;
+        Atomics.store(worker.control, CONTROL_STATE, ThreadState.LOST);
         resolve();
       };
       const timer = setTimeout(retry, this.#stopping ? 0 : retryMs);
-      shard.retryNow = retry;
-      this.#parts.listener.onStartFailed(shard.thread, error, retryMs);
+      worker.retryNow = retry;
+      this.#parts.listener.onStartFailed(worker.thread, error, retryMs);
     });
   }
 
   /** Runs one incarnation. Resolves once its thread has exited: to the error, or undefined for a clean stop. */
-  async #runOnce(shard: Shard, lostMs: number): Promise<Error | undefined> {
+  async #runOnce(worker: HostedWorker, lostMs: number): Promise<Error | undefined> {
     const { port1, port2 } = new MessageChannel();
     const exited = new Promise<true>((resolve) => port1.once("close", () => resolve(true)));
     const { threads, plan, versions, services, logOptions, openSession, call } = this.#parts;
-    serveAdapterServices(port1, services, { call: (asked) => call(shard.thread, asked) });
+    serveAdapterServices(port1, services, { call: (asked) => call(worker.thread, asked) });
     port1.on(
       "message",
       (said: { readonly kind: string; readonly text: string; readonly code?: string }) => {
         if (said.kind === "warning") warnOnce(plan, said.text, said.code);
       },
     );
-    shard.port = port1;
+    worker.port = port1;
     // Pass the value to the successor and clear the word, so that any later value is the successor's own.
-    const current = Atomics.exchange(shard.control, CONTROL_CURRENT, 0);
-    const epoch = Atomics.add(shard.control, CONTROL_EPOCH, 1) + 1;
-    Atomics.store(shard.control, CONTROL_STATE, ThreadState.STARTING);
-    Atomics.store(shard.control, CONTROL_THREAD_ID, 0);
+    const current = Atomics.exchange(worker.control, CONTROL_CURRENT, 0);
+    const epoch = Atomics.add(worker.control, CONTROL_EPOCH, 1) + 1;
+    Atomics.store(worker.control, CONTROL_STATE, ThreadState.STARTING);
+    Atomics.store(worker.control, CONTROL_THREAD_ID, 0);
     // The predecessor may have been frozen, but this incarnation has not been told to freeze.
-    Atomics.store(shard.control, CONTROL_FROZEN, 0);
-    Atomics.store(shard.control, CONTROL_QUIET, 0);
-    const session = openSession?.(shard.thread, epoch);
-    const { blameless, restarts } = shard;
-    const task: ShardTask = {
+    Atomics.store(worker.control, CONTROL_FROZEN, 0);
+    Atomics.store(worker.control, CONTROL_QUIET, 0);
+    const session = openSession?.(worker.thread, epoch);
+    const { blameless, restarts } = worker;
+    const task: WorkerTask = {
       ...(session && { session }),
       plan,
-      thread: shard.thread,
+      thread: worker.thread,
       epoch,
       sources: [...versions.sources],
-      states: versions.states.get(shard.thread) ?? [],
+      states: versions.states.get(worker.thread) ?? [],
       first: restarts === 0,
       death: { blameless, current, mayRecur: restarts > 0 && !blameless && current === 0 },
       log: logOptions,
       warmUpGate: this.#warmUpGate,
       lifeline: port2,
     };
-    shard.blameless = false;
-    const watch = lostMs === 0 ? undefined : this.#watchReturn(shard, lostMs);
+    worker.blameless = false;
+    const watch = lostMs === 0 ? undefined : this.#watchReturn(worker, lostMs);
     try {
-      const how = { transferList: [port2], signal: shard.abort.signal };
-      const { unloadable } = (await threads.run(task, how)) as ShardEnd;
+      const how = { transferList: [port2], signal: worker.abort.signal };
+      const { unloadable } = (await threads.run(task, how)) as WorkerEnd;
       if (unloadable === undefined) return undefined;
       const { code, sentence: message, cause } = unloadable;
       return new MeshError(code, message, cause && { cause: reviveError(cause) });
     } catch (error) {
-      if (Atomics.load(shard.control, CONTROL_STATE) === ThreadState.STARTING) shard.failures++;
+      if (Atomics.load(worker.control, CONTROL_STATE) === ThreadState.STARTING) worker.failures++;
       else {
-        shard.failures = 0;
+        worker.failures = 0;
         // The worker resumed from these states, so the ones it left are newer.
         const { states } = versions;
-        if (states.get(shard.thread) === task.states) states.delete(shard.thread);
+        if (states.get(worker.thread) === task.states) states.delete(worker.thread);
       }
       // Already before the thread has ended, or the watchdog would report it again.
-      Atomics.store(shard.control, CONTROL_STATE, ThreadState.LOST);
-      const { signal } = shard.abort;
+      Atomics.store(worker.control, CONTROL_STATE, ThreadState.LOST);
+      const { signal } = worker.abort;
       return signal.aborted ? (signal.reason as Error) : (error as Error);
     } finally {
       clearInterval(watch);
-      shard.port = undefined;
+      worker.port = undefined;
       const hasExited = await withinMs(exited, EXIT_MS);
       // No thread closes the port of a task that never began.
-      if (!hasExited && Atomics.load(shard.control, CONTROL_THREAD_ID) !== 0)
-        await this.#awaitStuck(shard, exited);
+      if (!hasExited && Atomics.load(worker.control, CONTROL_THREAD_ID) !== 0)
+        await this.#awaitStuck(worker, exited);
       port1.close();
     }
   }
@@ -437,7 +437,7 @@ export class ShardPool {
    * Waits for a thread in a native call, which nothing can interrupt. It still has its sockets, and runs a few more
    * statements when the call returns, so a successor must not use its memory yet.
    */
-  async #awaitStuck({ thread, control }: Shard, exited: Promise<true>): Promise<void> {
+  async #awaitStuck({ thread, control }: HostedWorker, exited: Promise<true>): Promise<void> {
     const { listener } = this.#parts;
     const blame = BLAME_WORDS.map((word) => Atomics.load(control, word));
     Atomics.store(control, CONTROL_STUCK, 1);
@@ -448,11 +448,11 @@ export class ShardPool {
     for (const [i, word] of BLAME_WORDS.entries()) Atomics.store(control, word, blame[i]);
   }
 
-  #watchReturn(shard: Shard, lostMs: number): NodeJS.Timeout {
+  #watchReturn(worker: HostedWorker, lostMs: number): NodeJS.Timeout {
     const timer = setInterval(() => {
-      if (Atomics.load(shard.control, CONTROL_STATE) !== ThreadState.RUNNING) return;
+      if (Atomics.load(worker.control, CONTROL_STATE) !== ThreadState.RUNNING) return;
       clearInterval(timer);
-      this.#parts.listener.onBack(shard.thread, this.#parts.clock.nowMs() - lostMs);
+      this.#parts.listener.onBack(worker.thread, this.#parts.clock.nowMs() - lostMs);
       this.#keepSpare(SPARE_AGAIN_MS);
     }, 5);
     return timer;

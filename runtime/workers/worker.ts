@@ -32,8 +32,8 @@ import { ThreadVersions } from "../modules/thread-versions.ts";
 import { runDuty } from "./duty.ts";
 import { hasReachedT, inSlices, untilCalm, warmUpRecovery, yieldToWorkers } from "./jit-warmup.ts";
 import { MAIN_SERVICE, MainThreadRpc } from "./main-thread-rpc.ts";
-import { bootShard, stopShard } from "./shard-boot.ts";
 import { isOpen, untilOpen, type WarmUpGate } from "./warmup-gate.ts";
+import { bootWorker, stopWorker } from "./worker-boot.ts";
 
 /** A successor delays its warm-up this long, ms: by then it has cleared its backlog and repeated crashes are over. */
 const SETTLED_MS = 3_000;
@@ -44,8 +44,8 @@ const USUAL_START_MS = 100;
 /** A thread without a turn for this long after its warm-up counts as idle, ms. */
 const IDLE_MS = 1_000;
 
-/** What the pool passes to a shard. */
-export interface ShardTask {
+/** What the pool passes to a worker. */
+export interface WorkerTask {
   readonly plan: MeshPlan;
   readonly thread: number;
   readonly epoch: number;
@@ -66,10 +66,10 @@ export interface ShardTask {
   readonly lifeline: MessagePort;
 }
 
-/** The result of a shard that ended without crashing. */
-export interface ShardEnd {
+/** The result of a worker that ended without crashing. */
+export interface WorkerEnd {
   readonly epoch: number;
-  /** Set if the shard never started because its modules could not be loaded. Retrying would not help. */
+  /** Set if the worker never started because its modules could not be loaded. Retrying would not help. */
   readonly unloadable?: {
     readonly code: string;
     readonly sentence: string;
@@ -80,7 +80,7 @@ export interface ShardEnd {
 /** The spare thread's task: load the package, then stay idle until needed. */
 export interface SpareTask {
   readonly spare: true;
-  /** As in {@link ShardTask}. They are not imported, because their top level may open files and connections. */
+  /** As in {@link WorkerTask}. They are not imported, because their top level may open files and connections. */
   readonly sources: readonly string[];
   /** Once the gate is open, the spare warms up until it is needed. */
   readonly warmUp?: { readonly gate: WarmUpGate; readonly plan: MeshPlan } | undefined;
@@ -90,14 +90,16 @@ const processorMs = threadProcessorClock();
 /** Read before any agent's module is loaded, so that it is the same work on every machine. */
 const startMs = processorMs?.() ?? USUAL_START_MS;
 
-/** True once this thread has its shard task; until then it may warm up. */
+/** True once this thread has its task as a worker; until then it may warm up. */
 let isNeeded = false;
 
 /**
  * The task of a worker thread: recover what a predecessor left, make the agents ready, and run the duty cycle until
  * main says stop.
  */
-export default async function runShard(task: ShardTask | SpareTask): Promise<ShardEnd | undefined> {
+export default async function runWorker(
+  task: WorkerTask | SpareTask,
+): Promise<WorkerEnd | undefined> {
   if ("spare" in task) {
     // The running workers have the same preloads, and report the same errors.
     if (!isNeeded) catchStrayErrors(() => {});
@@ -131,7 +133,7 @@ function endThread(error: unknown): Promise<never> {
   return new Promise(() => {});
 }
 
-async function serve(task: ShardTask): Promise<ShardEnd> {
+async function serve(task: WorkerTask): Promise<WorkerEnd> {
   const { plan, thread, epoch } = task;
   const clock: Clock = systemClock;
   const log = createLog({ ...task.log, thread: `worker-${thread}` });
@@ -195,7 +197,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
     const cause = error.cause === undefined ? undefined : describeError(error.cause);
     return { epoch, unloadable: { code: error.code, sentence: error.message, cause } };
   }
-  await bootShard(dispatcher, behaviors, task.death, task.states);
+  await bootWorker(dispatcher, behaviors, task.death, task.states);
   const publishHeap = (): void => {
     view.heapBytes[thread] = usedHeapBytes();
   };
@@ -226,7 +228,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
     setTimeout(() => begin().catch(warn), task.first ? 0 : SETTLED_MS);
   }
   await runDuty(dispatcher, isStopped);
-  await stopShard(dispatcher);
+  await stopWorker(dispatcher);
   versions.close();
   await flushOutput();
   task.lifeline.close();

@@ -3,8 +3,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
 import { barePlan } from "../config/bare-plan.ts";
-import { ShardPool } from "./shard-pool.ts";
 import { isOpen } from "./warmup-gate.ts";
+import { WorkerPool } from "./worker-pool.ts";
 
 /** A pool of one worker whose threads only record their tasks, on fake timers. */
 function startPool(rows: number, namedRows: number, runsUserCode = true) {
@@ -16,7 +16,7 @@ function startPool(rows: number, namedRows: number, runsUserCode = true) {
   const size = { agents: rows, named: namedRows, free: namedRows };
   const versions = { sources: [], states: new Map(), pinChanged: async () => {} };
   const clock = { nowMs: () => Date.now() };
-  const pool = new ShardPool({
+  const pool = new WorkerPool({
     threads,
     plan,
     size,

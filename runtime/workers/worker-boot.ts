@@ -1,6 +1,6 @@
 import type { SavedState } from "../../actors/thread/control-requests.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
-import { sectorsOfShard } from "../../coordination/topology/placement.ts";
+import { sectorsOfWorker } from "../../coordination/topology/placement.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
 import type { NamedBehavior } from "../../named/host.ts";
 import { type Death, recoverThread } from "../dispatch/crash-recovery.ts";
@@ -10,10 +10,10 @@ import type { Dispatcher } from "../dispatch/dispatcher.ts";
 const LAST_CYCLES = 10_000;
 
 /**
- * Starts a shard on its dispatcher: recovers what a predecessor left, makes the agents ready and redelivers the
+ * Starts a worker on its dispatcher: recovers what a predecessor left, makes the agents ready and redelivers the
  * surviving messages. The duty cycle can begin once it resolves.
  */
-export async function bootShard(
+export async function bootWorker(
   dispatcher: Dispatcher,
   behaviors: readonly Behavior[],
   death: Death,
@@ -23,7 +23,7 @@ export async function bootShard(
   const { topology } = view;
   const recovery = recoverThread(dispatcher, death);
   for (const state of states) dispatcher.checkpoints.adoptStates(state[0], state[0] + 1, [state]);
-  const sectors = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
+  const sectors = sectorsOfWorker(topology.sectors, plan.threads - 1, view.thread);
   const range = {
     from: sectors.from * topology.agentsPerSector,
     to: sectors.to * topology.agentsPerSector,
@@ -43,8 +43,8 @@ export async function bootShard(
   Atomics.store(view.control, CONTROL_STATE, ThreadState.RUNNING);
 }
 
-/** Ends a shard after its last duty cycle: journals the changed states and stops the agents. */
-export async function stopShard(dispatcher: Dispatcher): Promise<void> {
+/** Ends a worker after its last duty cycle: journals the changed states and stops the agents. */
+export async function stopWorker(dispatcher: Dispatcher): Promise<void> {
   const { control } = dispatcher.view;
   Atomics.store(control, CONTROL_STATE, ThreadState.STOPPING);
   dispatcher.thread.refreshClock();

@@ -1,7 +1,7 @@
 import { workerData } from "node:worker_threads";
 import { saveCompileCache, useCompileCache } from "../../platform/compile-cache.ts";
-import type runShard from "./shard.ts";
 import type { ThreadData } from "./thread-pool.ts";
+import type runWorker from "./worker.ts";
 
 const { meshPreload } = workerData as ThreadData;
 useCompileCache();
@@ -9,13 +9,13 @@ useCompileCache();
 /**
  * What the pool loads on a worker. Piscina tries `require` first, and a loader such as tsx would then compile a second,
  * CommonJS copy of the runtime, whose classes differ from those that agents import. `import()` always gives the same.
- * A module that cannot be preloaded is reported when the shard loads it.
+ * A module that cannot be preloaded is reported when the worker loads it.
  */
-const shard: Promise<typeof runShard> = Promise.all([
-  import("./shard.ts"),
+const worker: Promise<typeof runWorker> = Promise.all([
+  import("./worker.ts"),
   Promise.allSettled(meshPreload.map((url) => import(url))),
 ]).then(([module]) => {
   saveCompileCache();
   return module.default;
 });
-export default shard;
+export default worker;
