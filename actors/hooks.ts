@@ -18,6 +18,7 @@ import type { AgentCell, CellHost } from "./cell/cell.ts";
 import type { OriginWaits } from "./cell/origin-waits.ts";
 import type { Gateway } from "./messaging/gateway.ts";
 import type { NamedRouter } from "./messaging/named-router.ts";
+import type { DeviceOperations } from "./operations/sector/device-operations.ts";
 import type { WriteAhead } from "./sending/write-ahead.ts";
 
 /**
@@ -44,6 +45,8 @@ export class Hooks {
   readonly gateway: Gateway | undefined = undefined;
   /** The directory of named agents; set only on the workers of a mesh with kinds. */
   readonly named: NamedRouter | undefined = undefined;
+  /** The operations of devices and services; set only on the workers of a mesh with remote kinds. */
+  readonly devices: DeviceOperations | undefined = undefined;
 
   /** Sets hooks. Throws if one of them is already set. */
   bind(hooks: Partial<Omit<Hooks, "bind">>): void {

@@ -1,5 +1,6 @@
 import type { AgentCell } from "../actors/cell/cell.ts";
 import type { NamedRouter } from "../actors/messaging/named-router.ts";
+import type { SectorOperation } from "../actors/operations/sector/sector-operation.ts";
 import type {
   IndexProgress,
   ListNamedRequest,
@@ -77,7 +78,7 @@ export class NamedHost implements NamedRouter {
     Object.assign(this.behavior, { onFailure: "restore" } as const);
     this.#directory = directory;
     this.#runner = new ActionRunner(this.#parts);
-    hooks.bind({ named: this });
+    hooks.bind({ named: this, devices: this.#parts.devices?.operations });
     const { from, to } = sectorsOfWorker(topology.sectors, plan.threads - 1, view.thread);
     for (let sector = from; sector < to; sector++)
       if (view.placement[coordinatorOf(topology, sector)] === view.thread)
@@ -146,6 +147,15 @@ export class NamedHost implements NamedRouter {
   hasOnlyRepeats(row: number): boolean {
     const activation = this.#directory.at(row);
     return activation !== undefined && this.#parts.blockedCalls.hasOnlyRepeats(activation);
+  }
+
+  prepareAtOnce(part: SectorOperation, state: unknown): boolean {
+    return this.#runner.operations.prepareAtOnce(part, state as Activation);
+  }
+
+  onBusy(row: number, slot: number): void {
+    const activation = this.#directory.at(row);
+    if (activation?.kind?.interrupts !== undefined) this.#parts.earlyCalls.note(slot, activation);
   }
 
   onSpared(row: number): void {

@@ -41,6 +41,7 @@ import type { RemoteSystem } from "../../api/actor/remote-system.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
 import { refOf } from "../../coordination/registry/child-ref.ts";
+import { actFetchesReport } from "../../coordination/registry/remote-signs.ts";
 import { addressOf, numericAddressOf } from "../../coordination/topology/address.ts";
 import {
   type ImpedanceClass,
@@ -429,8 +430,8 @@ export class AgentCell implements ActorContext {
     const { view } = this.host.thread;
     const { latencyMs, currentSinceMs } = view.registry;
     const leftMs = deadlineOf(view, this.slot) - currentSinceMs[self];
-    const isShared = view.remoteSigns.sharedConnections[self] > 0;
-    const missingMs = isShared ? Math.max(0, MIN_REPORT_MS - leftMs) : 0;
+    const onlyFetches = actFetchesReport(view.remoteSigns, self);
+    const missingMs = onlyFetches ? Math.max(0, MIN_REPORT_MS - leftMs) : 0;
     if (extras.queue === undefined) return missingMs;
     return missingMs + extras.queue.totalMs(this.clock.nowMs()) + 2 * latencyMs[self];
   }

@@ -18,6 +18,14 @@ const LAYOUT = {
 /** The columns, by row of the registry. */
 export type RemoteSigns = Columns<typeof LAYOUT>;
 
+/**
+ * Whether the remote system acts by its own clock, and the agent's `act` only fetches its report. An agent promises that
+ * when it shares connections, because its request cannot be sure of one at T.
+ */
+export function actFetchesReport(signs: RemoteSigns, row: number): boolean {
+  return signs.sharedConnections[row] > 0;
+}
+
 /** Bytes of the table for `rows` rows. */
 export function remoteSignsBytes(rows: number): number {
   return tableBytes(LAYOUT, rows);

@@ -1,4 +1,5 @@
 import type { AgentCell } from "../../actors/cell/cell.ts";
+import type { DeviceOperations } from "../../actors/operations/sector/device-operations.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { keyOfName } from "../../api/named/name.ts";
@@ -36,6 +37,7 @@ export interface DeviceHostParts
 
 /** A worker's interface to joined agents, which are the named agents that represent devices. */
 export interface DeviceHost {
+  readonly operations: DeviceOperations;
   /** Call it when an incarnation of any named agent begins, to reset the row's device data. */
   begin(activation: Activation): void;
   /** The `receive` and `act` of a joined agent. */
@@ -53,7 +55,6 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
   const messages = new OpenMessages(thread, directory, rows, send);
   const operations = new OperationDeliveries(thread, directory, messages);
   const turns = new DeviceTurns({ thread, rows, messages, operations, unloader });
-  thread.sectorCoordinator.devices = operations;
   void poll();
 
   async function send(batch: Outgoing): Promise<void> {
@@ -163,6 +164,7 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
   }
 
   return {
+    operations,
     begin(activation: Activation): void {
       const { row, kind } = activation;
       turns.abandon(row);

@@ -73,10 +73,10 @@ export interface RunnerParts extends OutcomeParts {
  * Each method returns the turn's answer or commit, or a {@link TurnEnd} if it has to wait.
  */
 export class ActionRunner implements TurnSteps {
+  readonly operations: OperationTurns;
   readonly #parts: RunnerParts;
   readonly #thread: NamedThread;
   readonly #findReset: FindReset;
-  readonly #operations: OperationTurns;
   readonly #awaitUpgrade: AwaitUpgrade;
   readonly #outcomes: ActionOutcomes;
   readonly #runs: RunTurns;
@@ -86,7 +86,7 @@ export class ActionRunner implements TurnSteps {
     this.#parts = parts;
     this.#thread = parts.thread;
     this.#findReset = stateResets(parts);
-    this.#operations = new OperationTurns(parts);
+    this.operations = new OperationTurns(parts);
     this.#awaitUpgrade = upgradeWaits(parts);
     this.#outcomes = new ActionOutcomes(parts, this);
     this.#runs = new RunTurns(parts, this.#outcomes, this);
@@ -95,7 +95,7 @@ export class ActionRunner implements TurnSteps {
   /** Handles an operation's message at its time T. The runtime calls this as the `act` handler of every named agent. */
   act(activation: Activation, message: unknown, cell: AgentCell): TurnResult {
     return (
-      this.#operations.actAtOnce(this, activation, message as Call, cell) ??
+      this.operations.actAtOnce(this, activation, message as Call, cell) ??
       this.receive(activation, message, cell)
     );
   }
@@ -320,11 +320,11 @@ export class ActionRunner implements TurnSteps {
       return this.#runOnLoad(activation, kind, message, cell);
     const isOperation = this.#outcomes.frameKind(cell) === FrameKind.OPERATION && !isWake(call);
     if (activation.runs?.byId.size || (typeof header === "object" && header.run !== undefined)) {
-      const own = isOperation ? this.#operations.open(transaction, call) : call;
+      const own = isOperation ? this.operations.open(transaction, call) : call;
       const result = this.#runs.take(transaction, own);
       if (result !== NO_RUN) return result;
     }
-    if (isOperation) return this.#operations.run(this, transaction, call);
+    if (isOperation) return this.operations.run(this, transaction, call);
     if (isWake(call)) return this.#runScheduled(transaction);
     if (typeof actionOf(call) === "number") {
       const exists = activation.record !== undefined && !activation.isAbsent;

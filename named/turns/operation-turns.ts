@@ -38,15 +38,13 @@ export class OperationTurns {
 
   constructor(parts: ContextParts) {
     this.#parts = parts;
-    parts.thread.sectorCoordinator.isPrepared = (part, state) =>
-      this.#prepareAtOnce(part, state as Activation);
   }
 
   /**
    * Prepares an agent for an action without a `prepare`, without giving it a turn. Returns false if a turn is needed,
    * to load the agent or to refuse the call.
    */
-  #prepareAtOnce(part: SectorOperation, activation: Activation): boolean {
+  prepareAtOnce(part: SectorOperation, activation: Activation): boolean {
     if ((activation.record?.length ?? 0) > SMALL_RECORD_BYTES) return false;
     let payload: Call;
     try {

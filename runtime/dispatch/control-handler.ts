@@ -65,9 +65,9 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       case "abort":
         return aborts.receive(asker, target, request);
       case "load-devices":
-        return sectorCoordinator.devices?.load(request) ?? {};
+        return hooks.devices?.load(request) ?? {};
       case "list-unreached":
-        return sectorCoordinator.devices?.listUnreached(request);
+        return hooks.devices?.listUnreached(request);
       case "list-named":
       case "sync-index":
       case "check-access":

@@ -7,7 +7,7 @@ import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
  * the worker's open calls of `ctx.all` and `ctx.delegate`, whose turns have said what they wait for.
  */
 export function findOutsideWaits(
-  { view, cells, asks, sectorCoordinator }: Dispatcher,
+  { view, cells, asks, hooks }: Dispatcher,
   mainCalls: number,
   found: string[],
 ): void {
@@ -22,7 +22,7 @@ export function findOutsideWaits(
     if (currentSinceMs[row] === 0 && state[row] !== STARTING && owed === 0) continue;
     if (cell.sendsWaiting > 0 || cell.extras?.timers?.isSleeping === true) continue;
     // Simulated devices answer in virtual time.
-    if (sectorCoordinator.devices?.has(row) === true) continue;
+    if (hooks.devices?.has(row) === true) continue;
     if (cell.extras?.waitsFor !== undefined && unmatched-- > 0) continue;
     askers ??= asks.askers();
     if (!askers.has(row)) found.push(`${row} ${generation[row]} ${currentMessage[row]} ${owed}`);

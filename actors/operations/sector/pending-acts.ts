@@ -1,11 +1,13 @@
 import { attempt } from "../../../coordination/primitives/values.ts";
 import { FLAG_ACTS } from "../../../coordination/registry/registry.ts";
+import { actFetchesReport } from "../../../coordination/registry/remote-signs.ts";
 import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { widenIntegerFields } from "../../../platform/field-widening.ts";
 import type { AgentCell } from "../../cell/cell.ts";
 import type { CellTable } from "../../cell/cell-table.ts";
+import type { Hooks } from "../../hooks.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
@@ -26,20 +28,20 @@ const GAVE_UP_LATE =
 export class PendingActs {
   readonly #thread: ThreadContext;
   readonly #cells: CellTable;
+  readonly #hooks: Pick<Hooks, "devices">;
   /** The behaviors of which an agent has held for a T. */
   readonly #prepared = new WeakSet<object>();
-  readonly #isDevice: (agent: number) => boolean;
   #warmUpsLeft = WARM_UP_TURNS;
   #warnedOperation: number | undefined;
 
   constructor(
     thread: ThreadContext,
     cells: CellTable,
-    isDevice: (agent: number) => boolean = () => false,
+    hooks: Pick<Hooks, "devices"> = { devices: undefined },
   ) {
-    this.#isDevice = isDevice;
     this.#thread = thread;
     this.#cells = cells;
+    this.#hooks = hooks;
   }
 
   /** Agent `bit` is READY before T. Has V8 do now what it would otherwise do during the first acts. */
@@ -84,7 +86,8 @@ export class PendingActs {
 
   /** Whether the agent acts by its own clock, so that its `act` turn only fetches the report. */
   #onlyReports(agent: number): boolean {
-    return this.#thread.view.remoteSigns.sharedConnections[agent] > 0 || this.#isDevice(agent);
+    const { remoteSigns } = this.#thread.view;
+    return actFetchesReport(remoteSigns, agent) || this.#hooks.devices?.has(agent) === true;
   }
 
   /** Whether the turn that fetches the report of agent `bit` waits only for the worker. */

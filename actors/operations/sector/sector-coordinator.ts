@@ -33,7 +33,6 @@ import { AbortedCalls } from "./aborted-calls.ts";
 import { ActBatch, NO_MESSAGE } from "./act-batch.ts";
 import type { ArrivalPlanner, ArrivalPlannerParts } from "./arrival-planner.ts";
 import { Attempts } from "./attempts.ts";
-import type { DeviceOperations } from "./device-operations.ts";
 import { HedgedRequests } from "./hedged-requests.ts";
 import { SectorOperationEnvelope } from "./operation-envelope.ts";
 import { OperationGates } from "./operation-gates.ts";
@@ -66,7 +65,7 @@ const BITS = 2 ** 24;
 /** The collaborators of {@link SectorCoordinator}. */
 export interface SectorCoordinatorParts
   extends Pick<ArrivalPlannerParts, "thread" | "cells" | "payloads" | "turnRunner"> {
-  readonly hooks: Pick<Hooks, "conflicts" | "cycle" | "journal" | "named" | "roles">;
+  readonly hooks: Pick<Hooks, "conflicts" | "cycle" | "devices" | "journal" | "named" | "roles">;
   readonly deduplicator: SendDeduplicator;
   readonly outbox: Outbox;
   readonly arrivalPlanner: ArrivalPlanner;
@@ -93,12 +92,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly slots: OperationSlots;
   /** Runs the acts at T. */
   readonly batch: ActBatch;
-  /** Set in a mesh with remote kinds. */
-  devices: DeviceOperations | undefined;
-  /** Set in a mesh with kinds: whether an idle named agent, given by its cell's state, is READY as it is. */
-  isPrepared: ((part: SectorOperation, state: unknown) => boolean) | undefined;
-  /** Set by named agents: the operation in `slot` has been put behind an open turn or another message of `agent`. */
-  onBusyAgent: ((slot: number, agent: number) => void) | undefined;
   readonly #reports: SectorReports;
   readonly #hedges: HedgedRequests;
   readonly #gates: OperationGates;
@@ -136,7 +129,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#hedges = new HedgedRequests(parts, this);
     this.#gates = new OperationGates(thread);
     this.#abortedCalls = new AbortedCalls(thread, cells, hooks);
-    this.#heldActs = new PendingActs(thread, cells, (agent) => this.devices?.has(agent) === true);
+    this.#heldActs = new PendingActs(thread, cells, hooks);
     this.#outcomes = new OutcomeRecorder(thread, hooks);
   }
 
@@ -192,7 +185,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     part.reportTimer = 0;
     this.#setCloseTimer(part);
     if (releases.cancel(part.arrivalTimer)) this.#setArrivalTimers(part);
-    this.devices?.onMoved(part);
+    this.#hooks.devices?.onMoved(part);
   }
 
   get hasGateUpdates(): boolean {
@@ -261,7 +254,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       mark[agent] = sent;
       mailboxes.push(agent, priority, slot, 0);
       runQueue.noteMessage(agent, WorkClass.BACKGROUND);
-      if (this.onBusyAgent !== undefined) this.#reportIfBusy(slot, agent);
+      if (this.#hooks.named !== undefined) this.#reportIfBusy(slot, agent);
       // The turn runner passes over a busy agent. Asking here would load every cell into the cache twice.
       runQueue.push(agent);
     }
@@ -295,7 +288,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
    * turn waits for it, and finds out.
    */
   #takeAbsent(part: SectorOperation, bit: number): void {
-    if (this.devices?.mayHaveCalled(part, part.firstAgent + bit) === true) {
+    if (this.#hooks.devices?.mayHaveCalled(part, part.firstAgent + bit) === true) {
       this.#schedule(part, bit);
       return;
     }
@@ -305,7 +298,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   /** Keeps the place of an absent agent, if it is a device and the part has a T. */
   #awaitDevice(part: SectorOperation, bit: number, isDue: boolean): boolean {
-    if (part.arrivalMs === 0 || this.devices?.has(part.firstAgent + bit) !== true) return false;
+    if (part.arrivalMs === 0 || this.#hooks.devices?.has(part.firstAgent + bit) !== true)
+      return false;
     part.absent ??= new Map();
     part.absent.set(bit, isDue);
     return true;
@@ -326,7 +320,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   /** At T: an absent device is skipped, unless it may act by itself. Then its report is awaited. */
   #skipAbsent(part: SectorOperation): void {
     for (const bit of part.absent?.keys() ?? []) {
-      if (this.devices?.mayKnow(part, part.firstAgent + bit) === true) continue;
+      if (this.#hooks.devices?.mayKnow(part, part.firstAgent + bit) === true) continue;
       part.absent?.delete(bit);
       part.stopWaitingFor(bit);
       part.row(bit, ROW_LEAD, ABSENT_LEAD);
@@ -358,20 +352,20 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const maySkip =
       !hasReturned &&
       !part.has(OperationFlag.CARRIED) &&
-      !(part.priority === 3 && this.devices?.has(agent) === true);
+      !(part.priority === 3 && this.#hooks.devices?.has(agent) === true);
     if (sendAtMs === Number.POSITIVE_INFINITY && maySkip) {
       part.stopWaitingFor(bit);
       this.#noteSkipped(part, bit);
     } else if (sendAtMs <= nowMs || sendAtMs === Number.POSITIVE_INFINITY) {
       // The turns of a fleet take longer than its messages.
-      if (part.has(OperationFlag.LARGE)) this.devices?.announce(part, agent, nowMs);
+      if (part.has(OperationFlag.LARGE)) this.#hooks.devices?.announce(part, agent, nowMs);
       this.#release(part, bit);
     } else {
       part.scheduled++;
       this.#outcomes.mark(part, bit, MARK_PLANNED);
       part.releases.push(releases.schedule(sendAtMs, this.#onRelease, part.slot * BITS + bit));
       part.releaseBits.push(bit);
-      this.devices?.announce(part, agent, sendAtMs);
+      this.#hooks.devices?.announce(part, agent, sendAtMs);
     }
   }
 
@@ -401,7 +395,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   #noteSkipped(part: SectorOperation, bit: number): void {
     part.progress.noteSkipped(bit, this.#thread.counters.cycle);
     this.#outcomes.mark(part, bit, MARK_SKIPPED);
-    this.devices?.onSkipped(part, part.firstAgent + bit);
+    this.#hooks.devices?.onSkipped(part, part.firstAgent + bit);
   }
 
   #release(part: SectorOperation, bit: number): void {
@@ -430,7 +424,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       nowMs < part.deadlineMs &&
       !isTraced(view.custody.typeOf(part.slot)) &&
       this.#hooks.journal?.hasRoom !== false &&
-      this.isPrepared?.(part, cell.state) === true
+      this.#hooks.named?.prepareAtOnce(part, cell.state) === true
     );
   }
 
@@ -439,14 +433,14 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const { mailboxes, runQueue } = this.#thread;
     mailboxes.push(agent, priority, part.slot, 0);
     runQueue.noteMessage(agent, part.arrivalMs > 0 ? WorkClass.TIMED : WorkClass.BACKGROUND);
-    if (this.onBusyAgent !== undefined) this.#reportIfBusy(part.slot, agent);
+    if (this.#hooks.named !== undefined) this.#reportIfBusy(part.slot, agent);
     part.standing++;
     if (!this.#turnRunner.isBusy(agent)) runQueue.push(agent);
   }
 
   #reportIfBusy(slot: number, agent: number): void {
     const { queueDepth, currentSinceMs } = this.#thread.view.registry;
-    if (queueDepth[agent] > 1 || currentSinceMs[agent] > 0) this.onBusyAgent?.(slot, agent);
+    if (queueDepth[agent] > 1 || currentSinceMs[agent] > 0) this.#hooks.named?.onBusy(agent, slot);
   }
 
   /** The part in `slot`; undefined when it is over. */
@@ -729,7 +723,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     part.reportTimer = 0;
     if (part.has(OperationFlag.HEDGE)) this.#hedges.begin(part);
     const agents = part.holdingAgents();
-    if (part.actReports !== undefined || this.devices !== undefined) this.#actRemote(part, agents);
+    if (part.actReports !== undefined || this.#hooks.devices !== undefined)
+      this.#actRemote(part, agents);
     this.batch.add(part, agents);
   }
 
@@ -738,7 +733,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1)) {
       const mask = 1 << (bit & 31);
       if ((agents[bit >>> 5] & mask) === 0) continue;
-      if (!part.actReports?.has(bit) && !this.devices?.has(part.firstAgent + bit)) continue;
+      if (!part.actReports?.has(bit) && !this.#hooks.devices?.has(part.firstAgent + bit)) continue;
       agents[bit >>> 5] &= ~mask;
       this.#act(part, bit);
     }
@@ -877,7 +872,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // A window of 0, or a step of the wall clock, can close a part before its T is handled.
     if (!part.hasLeft) this.#skipAbsent(part);
     part.closed = true;
-    this.devices?.onClosed(part);
+    this.#hooks.devices?.onClosed(part);
     const { wheel } = this.#thread;
     this.#arrivalPlanner.closed(part);
     if (part.holding > 0) this.#heldActs.giveUp(part);

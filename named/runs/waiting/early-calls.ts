@@ -76,10 +76,6 @@ export class EarlyCalls {
 
   constructor(parts: EarlyCallParts) {
     this.#parts = parts;
-    parts.thread.sectorCoordinator.onBusyAgent = (slot, row) => {
-      const activation = parts.directory.at(row);
-      if (activation?.kind?.interrupts !== undefined) this.note(slot, activation);
-    };
   }
 
   /** Notes a call that is about to enter a busy agent's mailbox, if it is an early call. */
