@@ -31,16 +31,6 @@ export function pauseOn(later: Scheduler, delayMs: number): Promise<void> {
   return new Promise((resolve) => void later(delayMs, () => resolve()));
 }
 
-/** Settles like `promise`, or rejects with the reason of `signal` when that aborts. */
-export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason);
-    if (signal.aborted) abort();
-    else signal.addEventListener("abort", abort, { once: true });
-    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
-  });
-}
-
 /** Settles like `promise`, or resolves to undefined after `limitMs`. */
 export function withinMs<T>(
   promise: Promise<T>,

@@ -1,4 +1,4 @@
-/** Settles like `promise`, or rejects with the reason of a signal that aborts first. */
+/** Settles like `promise`, or rejects with the reason of a signal that aborts first. An abort before the call is not seen. */
 export function untilAborted<T>(promise: Promise<T>, signals: readonly AbortSignal[]): Promise<T> {
   return new Promise((resolve, reject) => {
     const onAbort = ({ target }: Event): void => reject((target as AbortSignal).reason);

@@ -14,7 +14,7 @@ import { attempt, parseJson } from "../../coordination/primitives/values.ts";
 import { type A2aServerSdk, type AgentCard, loadA2aServer } from "../../platform/a2a/a2a-sdk.ts";
 import type { Command } from "../command/command.ts";
 import { HttpError, openStream, sendJson } from "../http/http-answer.ts";
-import { checkDepth, readBody } from "../http/http-arguments.ts";
+import { checkDepth, consoleBody } from "../http/http-arguments.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller } from "../operator/role.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
@@ -189,7 +189,7 @@ async function speak(
 
 /** Parses the body as JSON. Invalid JSON is returned as text, so that the SDK reports the protocol's own error. */
 async function bodyIn(request: IncomingMessage): Promise<string | Record<string, unknown>> {
-  const text = (await readBody(request)).toString("utf8");
+  const text = (await consoleBody(request)).toString("utf8");
   const body = parseJson(text) as Record<string, unknown> | undefined;
   if (body === undefined) return text;
   checkDepth("body", body);

@@ -1,6 +1,8 @@
 /** Reads a command's arguments from a JSON body or the query string. */
+
 import type { IncomingMessage } from "node:http";
 import { attempt, isRecord, parseJson } from "../../coordination/primitives/values.ts";
+import { readBody } from "../../platform/http/request-body.ts";
 import type { MeshCommand } from "../command/command.ts";
 import { fieldError, HttpError } from "./http-answer.ts";
 
@@ -34,7 +36,7 @@ export async function argumentsIn(
 
 /** Reads a JSON object from the body; an empty body means no arguments. Throws HttpError for invalid input. */
 export async function argumentsInBody(request: IncomingMessage): Promise<Record<string, unknown>> {
-  const bytes = await readBody(request);
+  const bytes = await consoleBody(request);
   if (bytes.length === 0) return {};
   const [type] = (request.headers["content-type"] ?? "").split(";");
   if (type.trim().toLowerCase() !== "application/json") {
@@ -87,20 +89,13 @@ export function argumentsInQuery(
   return given;
 }
 
-/** Reads a body; HttpError when it is too long. */
-export async function readBody(request: IncomingMessage): Promise<Buffer> {
+/** The body of a request to the console. Rejects with HttpError if it is too long, or if the sender has gone with MESH_DISCONNECTED. */
+export async function consoleBody(request: IncomingMessage): Promise<Buffer> {
   const tooLong = (): HttpError =>
     fieldError(413, "CONSOLE_BODY", "body", `expected at most ${MAX_BODY_BYTES} bytes`, {
       // The rest of the body is not read, so the connection cannot be reused.
       connection: "close",
     });
   if (Number(request.headers["content-length"] ?? 0) > MAX_BODY_BYTES) throw tooLong();
-  const chunks: Buffer[] = [];
-  let length = 0;
-  for await (const chunk of request as AsyncIterable<Buffer>) {
-    length += chunk.length;
-    if (length > MAX_BODY_BYTES) throw tooLong();
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+  return readBody(request, MAX_BODY_BYTES, tooLong);
 }

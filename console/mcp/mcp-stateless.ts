@@ -10,7 +10,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { Server, ServerContext, Tool } from "@modelcontextprotocol/server";
 import { isRecord } from "../../coordination/primitives/values.ts";
-import { MAX_BODY_BYTES, readBody } from "../http/http-arguments.ts";
+import { consoleBody, MAX_BODY_BYTES } from "../http/http-arguments.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import type { Input, Output } from "../terminal/streams.ts";
 import { listResources, TEMPLATES } from "./mcp-resources.ts";
@@ -85,7 +85,7 @@ export async function answerStateless(
   response: ServerResponse,
 ): Promise<void> {
   const { method = "POST" } = request;
-  const body = method === "POST" ? new Uint8Array(await readBody(request)) : null;
+  const body = method === "POST" ? new Uint8Array(await consoleBody(request)) : null;
   const headers = Object.entries(request.headers).map(([name, value]): [string, string] => [
     name,
     String(value),

@@ -1,11 +1,9 @@
-/** Reads the body of a POST as the arguments of a call. */
+/** Parses the body of a POST as the arguments of a call. */
 
-import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
-import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { IncomingHttpHeaders } from "node:http";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { valueText } from "../../client/mesh/values.ts";
 import { parseJson } from "../../coordination/primitives/values.ts";
-import type { ClientLimits } from "./api.ts";
-import { limitError } from "./limits.ts";
 
 /** The encodings of byte order marks, which overrule a declared charset, as they do in browsers. */
 const MARKS: readonly (readonly [mark: readonly number[], charset: string])[] = [
@@ -18,31 +16,6 @@ const MARKS: readonly (readonly [mark: readonly number[], charset: string])[] = 
 const CHARSET_OR_QUOTED = /;\s*charset\s*=\s*"?([^\s";]+)|=\s*"(?:[^"\\]|\\.)*"?/gi;
 
 const UTF_8 = new TextDecoder("utf-8", { fatal: true });
-
-/**
- * Rejects with MESH_PAYLOAD_TOO_LARGE, or if the sender has gone. It listens to events, because an async iterator
- * would cost more than the call.
- */
-export function readBody(request: IncomingMessage, limits: ClientLimits): Promise<Buffer> {
-  return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    request.on("data", function onData(chunk: Buffer) {
-      bytes += chunk.length;
-      if (bytes <= limits.maxMessageBytes) return void chunks.push(chunk);
-      // The stream keeps flowing, which discards the rest: many clients read no answer until they have sent it.
-      request.off("data", onData);
-      chunks.length = 0;
-      reject(limitError(limits, "maxMessageBytes"));
-    });
-    request.on("end", () => resolve(chunks.length === 1 ? chunks[0] : Buffer.concat(chunks)));
-    // Over HTTP/2 this comes before an `end`, which must not count.
-    request.on("aborted", () =>
-      reject(new MeshError("MESH_DISCONNECTED", "the request ended before its body")),
-    );
-    request.on("error", reject);
-  });
-}
 
 /** A JSON array is the arguments, and a JSON object the only one. Throws InvalidOptionError and MESH_UNSUPPORTED_VALUE. */
 export function parseArguments(body: Buffer, headers: IncomingHttpHeaders): unknown[] {

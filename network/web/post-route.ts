@@ -6,12 +6,13 @@ import { isRefusal } from "../../api/actor/refusal.ts";
 import { toWire } from "../../client/errors.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { inClientSpan } from "../../named/call-spans.ts";
+import { readBody } from "../../platform/http/request-body.ts";
 import { withCollections } from "../../platform/json-collections.ts";
 import type { Access } from "./access.ts";
 import { TransientError } from "./error-audience.ts";
 import { limitError, Rate } from "./limits.ts";
 import { credentialHeaders, originError, type Trust } from "./origins.ts";
-import { parseArguments, readBody } from "./post-body.ts";
+import { parseArguments } from "./post-body.ts";
 
 const STATUSES = new Map<unknown, number>([
   ["MESH_INVALID_OPTION", 400],
@@ -80,7 +81,9 @@ export function postRoute(access: Access, allowHeaders: readonly string[]): Post
       if (refusal !== undefined) throw refusal;
       const token = /^Bearer +(.+)$/i.exec(authorization)?.[1];
       const headers = credentialHeaders(request.headers, trust);
-      const body = await readBody(request, limits);
+      const body = await readBody(request, limits.maxMessageBytes, () =>
+        limitError(limits, "maxMessageBytes"),
+      );
       const principal = await access.authenticate({ token, headers, body, url: request.url });
       refusedStatus = 403;
       const { user, identity } = principal;

@@ -19,7 +19,7 @@ import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { seededRandom, systemClock, systemSeed } from "../../../platform/clock.ts";
 import { KindOptions } from "../../../platform/kind-options.ts";
-import { untilAborted } from "../../../platform/promises.ts";
+import { untilAborted } from "../../../platform/until-aborted.ts";
 import { messageKey } from "../shared/message-key.ts";
 import { readOrRefuse } from "../shared/read-message.ts";
 import { readWebhookTarget, type WebhookTarget } from "../shared/request-signature.ts";
@@ -99,7 +99,7 @@ export function createAgent(options: HumanAgentOptions, host: AgentHost): Behavi
       }
       // An operation's message cannot be stashed, so its turn waits for the decision, until the operation ends.
       if (ctx.envelope.operation !== undefined)
-        return untilAborted(requestDecision(question, host, ctx), ctx.signal).then(
+        return awaitDecision(question, host, ctx).then(
           (item) => answer(item, replyTo, ctx),
           throwFromInbox,
         );
@@ -107,6 +107,15 @@ export function createAgent(options: HumanAgentOptions, host: AgentHost): Behavi
       return undefined;
     },
   }) as Behavior;
+}
+
+async function awaitDecision(
+  question: NamedQuestion,
+  host: AgentHost,
+  ctx: ActorContext,
+): Promise<InboxItem> {
+  ctx.signal.throwIfAborted();
+  return untilAborted(requestDecision(question, host, ctx), [ctx.signal]);
 }
 
 function requestDecision(
