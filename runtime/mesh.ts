@@ -366,6 +366,20 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     return this.#stopping;
   }
 
+  /**
+   * The steps of a stop, in order. Those up to the drain share the deadline.
+   *
+   * 1. A backup that is under way ends (`backups/backed-up-mesh.ts`), and the held calls of named agents are sent.
+   * 2. The state becomes "stopping". On several nodes, the sectors are handed over.
+   * 3. The mesh drains: the workers run until no message is in flight (`main/drain.ts`). Named agents are then stored.
+   * 4. Main gives up its unsent messages. The watchdog and the timers stop, so that no worker is replaced from now on.
+   * 5. Each worker is told to stop, and is terminated if that takes over {@link STOP_GRACE_MS} (`workers/worker-pool.ts`).
+   * 6. A worker leaves its duty cycle and journals its states (`stopWorker` in `workers/worker-boot.ts`). It stops its
+   *    agents in reverse order, awaits their `stopped` hooks, and journals what those have saved (`stopAll` in
+   *    `actors/lifecycle/actor-lifecycle.ts`). Messages that still arrive become dead letters.
+   * 7. Main takes the workers' last answers and dead letters, and abandons every wait (`haltMain`).
+   * 8. The store, the journal, the listeners and the logs are closed. A failure to save is thrown after all of them.
+   */
   async #stop(deadlineMs: number): Promise<void> {
     const endMs = systemClock.nowMs() + deadlineMs;
     // At most half of the time, so that a store that hangs leaves some for the drain.

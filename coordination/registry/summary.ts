@@ -24,7 +24,7 @@ export interface ClusterSummary {
   /** Address, or null while no agent of the cluster has a score. */
   readonly slowestAgent: string | null;
   readonly fastestAgent: string | null;
-  /** ms of the mesh clock; 0 when the cluster has never reported. */
+  /** When the cluster last reported; 0 if never. In the reports of a mesh it is a date, ms since the epoch. */
   readonly lastUpdatedMs: number;
 }
 
@@ -38,7 +38,7 @@ export interface SectorSummary {
   /** Address, or null while no cluster of the sector has a score. */
   readonly healthiestCluster: string | null;
   readonly sickestCluster: string | null;
-  /** ms of the mesh clock; 0 when the sector has never reported. */
+  /** When the sector last reported; 0 if never. In the reports of a mesh it is a date, ms since the epoch. */
   readonly lastUpdatedMs: number;
 }
 
