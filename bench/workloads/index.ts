@@ -1,3 +1,4 @@
+import { withDirectory } from "../capacity/directory.ts";
 import { type Bench, parameter } from "../harness/harness.ts";
 import { duration, inErlang, inNode, metricsOf, type Reading, rate } from "./contestants.ts";
 import { GROUP, type Workload } from "./workload.ts";
@@ -37,6 +38,9 @@ const POLLS = size("heartbeats rounds", 2, 20);
 const SECTORS = size("cascade sectors", 2, 100);
 const CASCADES = size("cascade rounds", 2, 20);
 
+const HEARTBEATS: Workload = { kind: "heartbeats", leads: LEADS, rounds: POLLS };
+const BEATS = rate(LEADS * GROUP * POLLS);
+
 /**
  * The classic actor workloads, through the public API with default options. Each contestant runs in a fresh process,
  * where tinybench takes the median of three runs after a warm-up. The peer `bare loop` is an upper limit for a runtime
@@ -73,10 +77,28 @@ export const WORKLOADS: readonly Bench[] = [
   bench(
     "heartbeats",
     "How many heartbeats a second do leads collect by message from 30 members each?",
-    { kind: "heartbeats", leads: LEADS, rounds: POLLS },
-    rate(LEADS * GROUP * POLLS),
+    HEARTBEATS,
+    BEATS,
     { versusBareLoop: true },
   ),
+  {
+    name: "workload.heartbeats-stored",
+    question:
+      "How many heartbeats a second if each agent has a snapshot, and the mesh a data directory?",
+    metrics: metricsOf(BEATS),
+    ours: (measured) =>
+      withDirectory((dataDir) =>
+        inNode({ runtime: "stored mesh", workload: HEARTBEATS, dataDir }, BEATS)(measured),
+      ),
+    peers: { Erlang: inErlang(HEARTBEATS, BEATS) },
+  },
+  {
+    name: "workload.heartbeats-async",
+    question: "How many heartbeats a second if each agent's receive is async?",
+    metrics: metricsOf(BEATS),
+    ours: inNode({ runtime: "async mesh", workload: HEARTBEATS }, BEATS),
+    peers: { Erlang: inErlang(HEARTBEATS, BEATS) },
+  },
   bench(
     "cascade",
     "How long does one message take to all agents, acknowledgements included?",

@@ -26,7 +26,8 @@ export type Message =
   | { readonly type: "poll"; readonly from: ActorRef }
   | { readonly type: "beat"; readonly latency: number; readonly queue: number };
 
-interface State extends Progress {
+/** The state of an agent in any workload. */
+export interface State extends Progress {
   peers: readonly ActorRef[];
   seed: number;
   left: number;
@@ -34,6 +35,11 @@ interface State extends Progress {
 }
 
 type Context = ActorContext<Message>;
+
+/** The state of an agent that has not been linked. */
+export function initialState(): State {
+  return { count: 0, sum: 0, doneMs: 0, peers: [], seed: 1, left: 0, open: 0 };
+}
 
 async function produce(counter: ActorRef, of: number, ctx: Context): Promise<undefined> {
   for (let n = 0; n < of; n++) {
@@ -55,7 +61,7 @@ function pollMembers(state: State, ctx: Context): void {
 
 /** Plays every role of every workload, through the public API only. */
 const agent: Behavior<State, Message, unknown> = defineAgent<State, Message, unknown>({
-  init: () => ({ count: 0, sum: 0, doneMs: 0, peers: [], seed: 1, left: 0, open: 0 }),
+  init: initialState,
   receive(state, message, ctx) {
     switch (message.type) {
       case "link":

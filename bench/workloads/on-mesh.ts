@@ -17,10 +17,14 @@ export interface Driver {
   ask(agent: ActorRef, message: Message): Promise<unknown>;
 }
 
-/** Starts a mesh for a workload, with default options except for `options`. */
-export async function onMesh(workload: Workload, options: Partial<MeshOptions>): Promise<Prepared> {
+/** Starts a mesh for a workload, with default options except for `options`. `agent` is a module in this directory. */
+export async function onMesh(
+  workload: Workload,
+  options: Partial<MeshOptions>,
+  agent = "mesh-agent",
+): Promise<Prepared> {
   const [sectors, clustersPerSector, agentsPerCluster] = shapeOf(workload);
-  const mesh = await startMesh("workloads/mesh-agent", {
+  const mesh = await startMesh(`workloads/${agent}`, {
     topology: { sectors, clustersPerSector, agentsPerCluster, classes: { CLASS_A_EDGE: 1 } },
     ...options,
   });

@@ -10,6 +10,8 @@ export type WorkloadQuestion =
       readonly runtime: "mesh" | "unsigned mesh" | "nact" | "bare loop";
       readonly workload: Workload;
     }
+  | { readonly runtime: "async mesh"; readonly workload: Workload }
+  | { readonly runtime: "stored mesh"; readonly workload: Workload; readonly dataDir: string }
   | { readonly runtime: "named"; readonly workload: NamedWorkload; readonly dataDir?: string };
 
 async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
@@ -19,6 +21,9 @@ async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
   if (runtime === "bare loop") return (await import("./on-bare-loop.ts")).onBareLoop(workload);
   if (runtime === "nact") return (await import("./on-nact.ts")).onNact(workload);
   const { onMesh } = await import("./on-mesh.ts");
+  if (runtime === "async mesh") return onMesh(workload, {}, "mesh-agent-async");
+  if (asked.runtime === "stored mesh")
+    return onMesh(workload, { dataDir: asked.dataDir }, "mesh-agent-stored");
   return onMesh(workload, runtime === "mesh" ? {} : { trust: "off" });
 }
 
