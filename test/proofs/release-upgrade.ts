@@ -10,7 +10,7 @@ import { NatsServer } from "../support/nats-server.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { count, type Proof } from "./proof.ts";
 
-const RELEASE = "dc3a6b01";
+const RELEASE = "edc4137f";
 const PROJECT = fileURLToPath(new URL("../../", import.meta.url));
 
 async function roll(bank, root, cleanUps, tell) {
