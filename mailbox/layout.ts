@@ -119,10 +119,7 @@ export const CONTROL_BUSY_SINCE_F64 = 80;
 export const CONTROL_PULSE_F64 = 81;
 /** Float64 index: stalls logged so far. */
 export const CONTROL_STALL_COUNT_F64 = 82;
-/**
- * Float64 index: the T that a worker waits for or had last, ms of the mesh clock. On the main thread: when it expects to
- * have chosen a T. A hint for background work.
- */
+/** Float64 index: the T that a worker waits for or had last, ms of the mesh clock. A hint for background work. */
 export const CONTROL_ARRIVAL_F64 = 83;
 /** Float64 index: the processor time that a worker's thread took to load the runtime, ms. It shows the machine's speed. */
 export const CONTROL_START_MS_F64 = 84;

@@ -86,8 +86,7 @@ export function hasReachedT({ controlDoubles }: ThreadView): boolean {
 /**
  * What a thread awaits between the slices of its warm-up: up to 100 ms while a worker is busy. At full speed,
  * the warm-up and its compiler threads take a whole core for seconds. Under a moderate load it does not wait, so that
- * the spare is soon ready for a crash. It also waits around an operation's T, when the workers need every core,
- * and while the main thread chooses one.
+ * the spare is soon ready for a crash. It also waits around an operation's T, when the workers need every core.
  */
 export function yieldToWorkers(
   plan: MeshPlan,

@@ -41,9 +41,9 @@ export async function untilOpen(gate: WarmUpGate): Promise<void> {
   await Atomics.waitAsync(gate, 0, 0).value;
 }
 
-/** Whether any thread has an operation whose T is within `beforeMs` or has just passed, so that it needs every core. */
+/** Whether any worker has an operation whose T is within `beforeMs` or has just passed, so that it needs every core. */
 export function isNearT({ memory, threads }: MeshPlan, nowMs: number, beforeMs: number): boolean {
-  for (let thread = 0; thread < threads; thread++) {
+  for (let thread = 1; thread < threads; thread++) {
     const arrivalMs = controlDoublesOf(memory.control, thread)[CONTROL_ARRIVAL_F64];
     if (arrivalMs > 0 && arrivalMs - nowMs < beforeMs && nowMs - arrivalMs < AFTER_T_MS)
       return true;

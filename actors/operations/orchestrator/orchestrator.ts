@@ -18,7 +18,6 @@ import { deviceTrafficMs } from "../../../coordination/planning/device-traffic.t
 import { defined } from "../../../coordination/primitives/values.ts";
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
-import { CONTROL_ARRIVAL_F64 } from "../../../mailbox/layout.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { pauseOn } from "../../../platform/promises.ts";
@@ -60,9 +59,6 @@ import { learnFromSuccess } from "./seen-slowdown.ts";
 import { withShortfall } from "./shortfall.ts";
 import { skipStreakLog } from "./skip-streaks.ts";
 import { countSkips, type Skip, skippedBySectors, unroutable } from "./skips.ts";
-
-/** The time to allow for choosing the T of a large operation before V8 has compiled that code, ms. */
-const PLANNING_MS = 300;
 
 /** Share of the sectors that must confirm before a wave proceeds. */
 const SECTOR_THRESHOLD = 0.98;
@@ -316,9 +312,6 @@ export class Orchestrator {
     const operation = gathers.nextOperation();
     const shares = gathers.sharesOf(attempt.agents, attempt.ready);
     const nowMs = nowOf(this.#ports);
-    // The time for choosing T is lost to the agents, so JIT warm-ups must leave this thread a core.
-    if (attempt.plan.at.kind === "earliest-quorum")
-      thread.view.controlDoubles[CONTROL_ARRIVAL_F64] = nowMs + PLANNING_MS;
     // The reasons are read once: routes may change while the attempt waits for the journal.
     const leftOut = unroutable(thread.view, attempt.shut);
     const plan = this.#planGather(attempt, operation, nowMs, shares.size, leftOut);
