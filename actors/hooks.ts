@@ -16,9 +16,10 @@ import type { FrameMemory } from "../mailbox/ring.ts";
 import type { PayloadCodec } from "../mailbox/values/payload.ts";
 import type { AgentCell, CellHost } from "./cell/cell.ts";
 import type { OriginWaits } from "./cell/origin-waits.ts";
+import type { DeviceOperations } from "./messaging/device-operations.ts";
 import type { Gateway } from "./messaging/gateway.ts";
 import type { NamedRouter } from "./messaging/named-router.ts";
-import type { DeviceOperations } from "./operations/sector/device-operations.ts";
+import type { OperationPart } from "./messaging/operation-part.ts";
 import type { WriteAhead } from "./sending/write-ahead.ts";
 
 /**
@@ -197,7 +198,7 @@ export interface OperationTurns {
   /** At shutdown: leaves journaled parts to the next start, which resumes them as after a crash. */
   leaveToJournal(): void;
   /** The number of the operation in `slot`, and that of its first attempt; undefined for any other message. */
-  partIn(slot: number): { readonly operation: number; readonly root: number } | undefined;
+  partIn(slot: number): OperationPart | undefined;
   readonly slots: {
     /** Copies an operation's frame into custody and returns its slot; FULL when there is no space. */
     take(ring: FrameMemory, word: number, end: number, lane: InLane): number;

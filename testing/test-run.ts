@@ -11,7 +11,7 @@ import { MemoryStore } from "../named/stores/memory-store.ts";
 import { LocalWatches } from "../named/watches/local-watches.ts";
 import { readOptions } from "../runtime/config/options.ts";
 import { readRemoteKinds } from "../runtime/config/remote-kinds.ts";
-import { withJoinTokens } from "../runtime/start/join-tokens.ts";
+import { withJoinTokens } from "../runtime/data/join-tokens.ts";
 import { type DrivenPorts, drivenMesh } from "./driven-mesh.ts";
 import { type Driver, startDriver } from "./driver.ts";
 import { ARMED_MS, FaultInjector } from "./fault-injector.ts";

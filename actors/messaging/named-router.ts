@@ -1,5 +1,5 @@
-import type { SectorOperation } from "../operations/sector/sector-operation.ts";
 import type { NamedRequest, NamedRow } from "../thread/control-requests.ts";
+import type { OperationPart } from "./operation-part.ts";
 
 /** A worker's directory of named agents, as the rest of the thread sees it. Absent in a mesh without kinds. */
 export interface NamedRouter {
@@ -17,7 +17,7 @@ export interface NamedRouter {
   /** Whether the row's run is idle, and every call in its mailbox is a repeat that waits for that run's result. */
   hasOnlyRepeats(row: number): boolean;
   /** Makes an idle agent, given by its cell's state, READY for `part` without a turn. False if it needs one. */
-  prepareAtOnce(part: SectorOperation, state: unknown): boolean;
+  prepareAtOnce(part: OperationPart, state: unknown): boolean;
   /** Called when the operation in `slot` has been put behind an open turn or another message of any row. */
   onBusy(row: number, slot: number): void;
   /** Called when the ask of a row's open turn has been withdrawn. The turn continues, and its sender will ask again. */

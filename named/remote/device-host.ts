@@ -1,5 +1,5 @@
 import type { AgentCell } from "../../actors/cell/cell.ts";
-import type { DeviceOperations } from "../../actors/operations/sector/device-operations.ts";
+import type { DeviceOperations } from "../../actors/messaging/device-operations.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { keyOfName } from "../../api/named/name.ts";

@@ -1,4 +1,4 @@
-import type { DeviceOperations } from "../../actors/operations/sector/device-operations.ts";
+import type { DeviceOperations } from "../../actors/messaging/device-operations.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import type {
   ListUnreachedRequest,

@@ -4,7 +4,6 @@ import { systemClock } from "../../platform/clock.ts";
 import { endLoadingRestore } from "../../storage/pending-restore.ts";
 import type { Settings } from "../config/options.ts";
 import { type MeshParts, ThreadedMesh } from "../mesh.ts";
-import type { MoveSummary } from "../start/tree-move.ts";
 import { MeshBackups } from "./mesh-backups.ts";
 
 /** The mesh that `createMesh` returns: a {@link ThreadedMesh} with its backups. */
@@ -25,7 +24,7 @@ export class BackedUpMesh extends ThreadedMesh {
   }
 
   /** Logs that the start has moved stored data to a changed tree. */
-  logMove({ fields, text }: MoveSummary): void {
+  logMove(fields: object, text: string): void {
     this.log.warn(fields, text);
   }
 

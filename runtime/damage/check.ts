@@ -11,8 +11,8 @@ import type { AgentStore } from "../../named/stores/store.ts";
 import { JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
 import { whileLocked } from "../../platform/locks/directory-lock.ts";
 import { DamagedJournal, journalFault } from "../../storage/journal/damaged-journal.ts";
-import { isOfNodes, sqlitePathOf } from "../named/agent-store.ts";
-import { journalBehind } from "./journal-behind.ts";
+import { isOfNodes, sqlitePathOf } from "../data/agent-store.ts";
+import { journalBehind } from "../data/journal-behind.ts";
 import { checkStartFiles, type DamageContext } from "./start-files.ts";
 
 /** What `check` has found. */

@@ -14,9 +14,9 @@ import { JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
 import { type FolderLock, lockFolder } from "../../platform/locks/directory-lock.ts";
 import { DamagedJournal, journalFault } from "../../storage/journal/damaged-journal.ts";
 import { JOURNAL_DIRECTORY } from "../../storage/journal/journal-files.ts";
-import { isOfNodes, sqlitePathOf } from "../named/agent-store.ts";
+import { isOfNodes, sqlitePathOf } from "../data/agent-store.ts";
+import { journalBehind } from "../data/journal-behind.ts";
 import { contentsOfCopy, labelled, needsStore } from "./check.ts";
-import { journalBehind } from "./journal-behind.ts";
 import { deleteDamaged, nameOfSnapshot, saveSnapshots } from "./salvaged-agents.ts";
 import { type DamageContext, removeDamagedStartFiles } from "./start-files.ts";
 

@@ -18,8 +18,8 @@ import { JOURNAL_DIRECTORY, openJournalFiles } from "../../storage/journal/journ
 import { checkLog } from "../../supervisors/conflicts/store/log-copier.ts";
 import { adoptLog } from "../../supervisors/conflicts/store/sqlite-log.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
-import { avoidedNamesFile } from "../named/avoided-names-file.ts";
-import { storedToken } from "../start/join-tokens.ts";
+import { avoidedNamesFile } from "../data/avoided-names-file.ts";
+import { storedToken } from "../data/join-tokens.ts";
 
 /** Files that are of use only together. */
 export interface StartFiles {

@@ -14,11 +14,11 @@ import { systemClock } from "../../platform/clock.ts";
 import { systemLater } from "../../platform/scheduler.ts";
 import type { MeshJournal } from "../../storage/journal/journal.ts";
 import type { Settings } from "../config/options.ts";
+import { openStore } from "../data/agent-store.ts";
+import { recordKindsPath } from "../data/kinds-path.ts";
 import type { NamedPorts } from "../main/main-ports.ts";
 import type { MainServices } from "../main/main-services.ts";
 import type { MainModule } from "../modules/behavior-modules.ts";
-import { openStore } from "./agent-store.ts";
-import { recordKindsPath } from "./kinds-path.ts";
 import type { DeviceParts } from "./named-devices.ts";
 
 /** The store of a mesh, and what the mesh needs to use it. */

@@ -17,8 +17,8 @@ import { trackImport } from "../../platform/lazy-imports.ts";
 import { type Scheduler, systemLater } from "../../platform/scheduler.ts";
 import type { AlertSink } from "../../supervisors/alerts/alert-board.ts";
 import { readRemoteKinds } from "../config/remote-kinds.ts";
+import { needsStoredToken, withJoinTokens } from "../data/join-tokens.ts";
 import type { MainServices } from "../main/main-services.ts";
-import { needsStoredToken, withJoinTokens } from "../start/join-tokens.ts";
 import { DeviceDirectory } from "./device-directory.ts";
 import { isUnderMaintenance, servicesOf } from "./named-services.ts";
 

@@ -16,8 +16,8 @@ import { importUserModule } from "../../platform/modules/user-module.ts";
 import { StoppedJournal } from "../../storage/journal/stopped-journal.ts";
 import { assertRestoreFinished, pendingSnapshot } from "../../storage/pending-restore.ts";
 import { openRestoredSnapshot, type StoppedData } from "../backups/restored-snapshot.ts";
-import { openLocalStore } from "./agent-store.ts";
-import { recordedKindsPath, recordKindsPath } from "./kinds-path.ts";
+import { openLocalStore } from "../data/agent-store.ts";
+import { recordedKindsPath, recordKindsPath } from "../data/kinds-path.ts";
 import { destroyStopped } from "./stopped-destroy.ts";
 
 /** The named agents of a stopped mesh. */

@@ -67,7 +67,7 @@ export async function assemble(
       multiNode,
       signing: signing && { ...signing, openKeys },
     });
-    if (moveSummary !== undefined) mesh.logMove(moveSummary);
+    if (moveSummary !== undefined) mesh.logMove(moveSummary.fields, moveSummary.text);
     return mesh;
   } catch (error) {
     await named?.store.close();

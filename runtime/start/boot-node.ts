@@ -24,7 +24,7 @@ import { pendingSnapshot } from "../../storage/pending-restore.ts";
 import { withRowsOf } from "../config/named-topology.ts";
 import { readOptions, type Settings } from "../config/options.ts";
 import { hasKinds, readRemoteKinds } from "../config/remote-kinds.ts";
-import { needsStoredToken, shareJoinTokens } from "./join-tokens.ts";
+import { needsStoredToken, shareJoinTokens } from "../data/join-tokens.ts";
 import { followDatabase } from "./restored-database.ts";
 
 type Boot = (options: MeshOptions) => Promise<Mesh>;

@@ -34,7 +34,7 @@ import {
 } from "../../storage/tree-move/moved-cut.ts";
 import { writeBackup } from "../backups/backup-files.ts";
 import type { Settings } from "../config/options.ts";
-import { isOfNodes, openLocalStore } from "../named/agent-store.ts";
+import { isOfNodes, openLocalStore } from "../data/agent-store.ts";
 
 /** The warning that the mesh logs about a move. */
 export interface MoveSummary {

@@ -6,7 +6,7 @@ import { healthOf } from "../../console/reports/health.ts";
 import { DAY_MS, HOUR_MS } from "../../coordination/kpis/kpi-history.ts";
 import { KpiShares } from "../../coordination/kpis/kpi-shares.ts";
 import { KpiStats } from "../../coordination/kpis/kpis.ts";
-import { KpiFiles } from "../../runtime/main/kpi-files.ts";
+import { KpiFiles } from "../../runtime/data/kpi-files.ts";
 import { startMesh } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 

@@ -9,7 +9,7 @@ import type { DamagedAgent } from "../../../named/stores/sqlite-check.ts";
 import type { CheckReport } from "../../../runtime/damage/check.ts";
 import type { SalvageReport } from "../../../runtime/damage/salvage.ts";
 import type { DamageContext } from "../../../runtime/damage/start-files.ts";
-import { recordedKindsPath, recordKindsPath } from "../../../runtime/named/kinds-path.ts";
+import { recordedKindsPath, recordKindsPath } from "../../../runtime/data/kinds-path.ts";
 import { pendingSnapshot } from "../../../storage/pending-restore.ts";
 import {
   type FrontEndCommand,

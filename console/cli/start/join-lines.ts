@@ -1,6 +1,6 @@
 /** What `start` says about joining. */
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import { joinTokenFile } from "../../../runtime/start/join-tokens.ts";
+import { joinTokenFile } from "../../../runtime/data/join-tokens.ts";
 import type { Settings } from "../../command/settings.ts";
 import { unmatchedRemark } from "../../reports/unmatched-names.ts";
 import { formatCount } from "../../terminal/format.ts";

@@ -12,7 +12,7 @@ import type { MeshJournal } from "../../storage/journal/journal.ts";
 import { JOURNAL_DIRECTORY } from "../../storage/journal/journal-files.ts";
 import { readSizeOfJournal } from "../../storage/journal/journal-size.ts";
 import type { Settings } from "../config/options.ts";
-import { type JournalOfStore, reconcile } from "../damage/journal-behind.ts";
+import { type JournalOfStore, reconcile } from "./journal-behind.ts";
 
 /**
  * Files in the journal's directory. Neither journal nor store is complete without the other, and `fresh` sets both
