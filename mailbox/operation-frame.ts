@@ -50,7 +50,7 @@ export const OperationFlag = {
   RELAYED: 256,
   /** The mesh chose T (`earliest-quorum`), not the caller. */
   EARLIEST: 512,
-  /** So many agents hold that their acts keep a worker busy. Their sectors therefore report before T. */
+  /** So many agents hold that they are sent to early, and their sectors report before T. */
   LARGE: 1024,
   /** Resumed from the journal. Its devices were found by name, and may have acted while the mesh was down. */
   RECOVERED: 2048,

@@ -36,6 +36,9 @@ import { SelfReportedTiming } from "./self-reported-timing.ts";
 import { type TimedAction, timedActionOf } from "./timed-action.ts";
 import { WorkMeter } from "./work-meter.ts";
 
+/** How much earlier a large operation's messages are sent, ms. A short stall then delays no act. */
+const LARGE_MARGIN_MS = 50;
+
 /** Sends that find no time leave within this share of the time until they are due, so that slow agents are still first. */
 const OVERBOOKED_SHARE = 0.05;
 
@@ -187,11 +190,15 @@ export class ArrivalPlanner implements TurnTimings {
   }
 
   /**
-   * Finds the time at which the thread can take a send that is due at `dueMs`. An agent that holds loses nothing by an
-   * early message, so it gets a wider margin, and a device is sent to at once if there is no time for its own.
+   * Finds the time at which the thread can take a send that is due at `plannedMs`. An agent that holds loses nothing by an
+   * early message, so a large operation leaves a margin, and a device is sent to at once if there is no time for its own.
    */
-  #reserve(part: SectorOperation, agent: number, dueMs: number): number {
+  #reserve(part: SectorOperation, agent: number, plannedMs: number): number {
     const { view, plan, nowMs } = this.#thread;
+    const slowdown = slowdownOf(plan, view);
+    const dueInMs = Math.max(0, plannedMs - nowMs);
+    const marginMs = part.has(OperationFlag.LARGE) ? LARGE_MARGIN_MS * slowdown : 0;
+    const dueMs = plannedMs - Math.min(marginMs, dueInMs);
     if (part.holds && isDeviceRow(view.topology, view.registry, agent)) {
       this.#deviceCalendar ??= new ReleaseCalendar();
       const earlyMs = dueMs - (part.arrivalMs - dueMs) / 2 - DEVICE_MARGIN_MS;
@@ -199,8 +206,8 @@ export class ArrivalPlanner implements TurnTimings {
       return this.#deviceCalendar.reserve(earlyMs, socketMs, nowMs, Math.min(dueMs, nowMs));
     }
     const margin = part.holds ? HOLD_MARGIN : WORK_MARGIN;
-    const workMs = margin * slowdownOf(plan, view) * (part.meter as WorkMeter).expectedMs(agent);
-    const overbookedMs = Math.min(dueMs, nowMs + OVERBOOKED_SHARE * Math.max(0, dueMs - nowMs));
+    const workMs = margin * slowdown * (part.meter as WorkMeter).expectedMs(agent);
+    const overbookedMs = Math.min(dueMs, nowMs + OVERBOOKED_SHARE * dueInMs);
     return this.#calendar.reserve(dueMs, workMs, nowMs, overbookedMs);
   }
 
