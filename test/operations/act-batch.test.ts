@@ -147,6 +147,28 @@ test("after the window, an act that continues is READY, and one that gives up is
   expect(gather.counts).toMatchObject({ ready: 3, acted: 0 });
 });
 
+test("an agent that is READY only after the final report is not logged as an act that gave up", async () => {
+  let resolve = () => {};
+  const answered = new Promise((given) => (resolve = given));
+  let acts = 0;
+  const { settle, gather, clock, worker } = await atT({
+    receive: () => answered,
+    act: () => void acts++,
+  });
+  const warnings = [];
+  worker.ports.log = { ...worker.ports.log, warn: (_fields, text) => warnings.push(text) };
+  clock.nowMs = gather.plan.closeMs;
+  for (let step = 0; step < 20; step++, clock.nowMs += 5) {
+    if (step === 10) resolve();
+    // Main has not ended the operation yet.
+    settle([worker]);
+    await new Promise(setImmediate);
+  }
+  settle();
+  expect([gather.counts.ready, acts, worker.sectorCoordinator.size]).toEqual([0, 0, 0]);
+  expect(warnings).toEqual([]);
+});
+
 test("acts that give up only after the final report are logged, once", async () => {
   let resolve = () => {};
   const cleanedUp = new Promise((given) => (resolve = given));

@@ -686,6 +686,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const isInVain = !this.isOpen(part) || isOver(view.registry.state[agent]);
     const acts = reportedMs === undefined && this.#heldActs.has(agent);
     if (acts && !isInVain) {
+      // It was READY too late for the final report, and its act will be dropped.
+      if (part.closed) part.leaveOut(bit);
       this.enqueue(part, agent, 3);
       return;
     }
