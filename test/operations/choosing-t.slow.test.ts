@@ -227,6 +227,8 @@ test("a missed quorum names the agents if their worker had time", async () => {
   const { quorum } = (await cascade({ at: "in 1s" })).result;
   expect(quorum).toMatchObject({ achieved: false, cause: "agents" });
   expect(quorum.reason).toContain("they did not answer in time");
+  // No answer has shown how long they need.
+  expect(quorum.wouldNeedMs).toBeUndefined();
 });
 
 describe("on a disk whose syncs take half a second", () => {

@@ -69,7 +69,7 @@ export function withShortfall(
   // The disk is not forecast, and would take the remaining states at the same rate.
   const doneShare = 1 - silent / addressed;
   const diskMs = doneShare < MIN_DONE_SHARE ? Number.NaN : hadMs / doneShare;
-  const isGuess = cause === "workers" && doneShare < MIN_DONE_SHARE;
+  const isGuess = cause === "agents" || doneShare < MIN_DONE_SHARE;
   if (cause === "workers")
     learnFromMiss(thread, gather, agents, Math.max(MIN_DONE_SHARE, doneShare));
   const needMs = cause === "disk" ? diskMs : forecastMs();
