@@ -89,8 +89,8 @@ export class AskCycleError extends MeshError {
 
 /** The mesh is stopping or has stopped. */
 export class MeshStoppedError extends MeshError {
-  constructor() {
-    super("MESH_STOPPED", "the mesh has stopped");
+  constructor(message: string = "the mesh has stopped") {
+    super("MESH_STOPPED", message);
   }
 }
 

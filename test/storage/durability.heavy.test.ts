@@ -132,7 +132,10 @@ test("a mesh stopped during an operation has the interrupted agents run it at th
   const first = await start().finally(() => vi.unstubAllEnvs());
   const operation = { payload: { do: "operation" }, verb: "act", at: "now" } as const;
   const running = first.scatterGather(operation, { select: "sector-1", timeoutMs: 60_000 });
-  const refusal = expect(running).rejects.toMatchObject({ code: "MESH_STOPPED" });
+  const refusal = expect(running).rejects.toMatchObject({
+    code: "MESH_STOPPED",
+    message: expect.stringContaining("continues at the next start"),
+  });
   await until("one has done it", async () => {
     const { operations } = await booksOf(first, quick);
     return Object.keys(operations).length > 0;

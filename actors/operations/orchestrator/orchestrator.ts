@@ -64,6 +64,9 @@ import { countSkips, type Skip, skippedBySectors, unroutable } from "./skips.ts"
 const SECTOR_THRESHOLD = 0.98;
 /** Delay before retrying an operation for which the journal had no space, ms. */
 const RETRY_MS = 1;
+
+const STOPPED_BUT_JOURNALED =
+  "the mesh has stopped; the operation is stored, and continues at the next start unless its window has ended, so a repeat may act twice";
 /** Number of the operating mode that restricts nothing. */
 const FULL = 0;
 /** Default quorum of a parallel cascade. */
@@ -334,8 +337,8 @@ export class Orchestrator {
       const flags = plan.flags | OperationFlag.JOURNALED;
       ended = await this.#gather(attempt, operation, { ...plan, flags }, shares, leftOut);
     } catch (error) {
-      // An operation that a stop cuts off stays in the journal, and resumes at the next start.
-      if (!(error instanceof MeshStoppedError)) journal.forget(root);
+      if (error instanceof MeshStoppedError) throw new MeshStoppedError(STOPPED_BUT_JOURNALED);
+      journal.forget(root);
       throw error;
     }
     // A phase that others follow is closed when the next one is journaled.
