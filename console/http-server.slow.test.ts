@@ -302,6 +302,20 @@ describe("bad input", () => {
     });
   }
 
+  test("a client that sends all of a huge body before it reads gets the 413", async () => {
+    const socket = connect(server.address.port, "127.0.0.1").pause();
+    const bytes = 32 * 1_048_576;
+    const head = `POST ${AT}/tell HTTP/1.1\r\nhost: 127.0.0.1:${server.address.port}\r\nauthorization: Bearer ${TOKEN}\r\ncontent-type: application/json\r\ncontent-length: ${bytes}\r\n\r\n`;
+    socket.write(head);
+    await new Promise((resolve, reject) => {
+      socket.on("error", reject);
+      socket.write(Buffer.alloc(bytes, " "), (error) => (error ? reject(error) : resolve(0)));
+    });
+    const answer = await new Promise((resolve) => socket.once("data", resolve).resume());
+    socket.destroy();
+    assert.match(String(answer), /^HTTP\/1.1 413 /);
+  });
+
   test("bytes that are not HTTP close only that connection", async () => {
     const socket = connect(server.address.port, "127.0.0.1");
     socket.end("\u0016\u0003\u0001nonsense\r\n\r\n");

@@ -91,11 +91,9 @@ export function argumentsInQuery(
 
 /** The body of a request to the console. Rejects with HttpError if it is too long, or if the sender has gone with MESH_DISCONNECTED. */
 export async function consoleBody(request: IncomingMessage): Promise<Buffer> {
+  // The connection stays open and the rest is discarded, because many clients read no answer until they have sent it.
   const tooLong = (): HttpError =>
-    fieldError(413, "CONSOLE_BODY", "body", `expected at most ${MAX_BODY_BYTES} bytes`, {
-      // The rest of the body is not read, so the connection cannot be reused.
-      connection: "close",
-    });
+    fieldError(413, "CONSOLE_BODY", "body", `expected at most ${MAX_BODY_BYTES} bytes`);
   if (Number(request.headers["content-length"] ?? 0) > MAX_BODY_BYTES) throw tooLong();
   return readBody(request, MAX_BODY_BYTES, tooLong);
 }
