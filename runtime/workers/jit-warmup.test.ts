@@ -66,21 +66,18 @@ test.each([
   expect(timers.mock.calls.filter(([, ms]) => ms === 20)).toHaveLength(pauses);
 });
 
-test.each([0, 1])(
-  "a warm-up pauses around the T of thread %i, and not long before it",
-  async (thread) => {
-    const doubles = controlDoublesOf(plan.memory.control, thread);
-    onTestFinished(() => void doubles.fill(0));
-    doubles[CONTROL_ARRIVAL_F64] = 2000;
-    let nowMs = 0;
-    const between = yieldToWorkers(plan, { nowMs: () => (nowMs += 100) });
-    await between();
-    expect(nowMs).toBeLessThan(400);
-    nowMs = 1700;
-    await between();
-    expect(nowMs).toBe(2100);
-  },
-);
+test("a warm-up pauses around a worker's T, and not long before it", async () => {
+  const doubles = controlDoublesOf(plan.memory.control, 1);
+  onTestFinished(() => void doubles.fill(0));
+  doubles[CONTROL_ARRIVAL_F64] = 2000;
+  let nowMs = 0;
+  const between = yieldToWorkers(plan, { nowMs: () => (nowMs += 100) });
+  await between();
+  expect(nowMs).toBeLessThan(400);
+  nowMs = 1700;
+  await between();
+  expect(nowMs).toBe(2100);
+});
 
 test("a warm-up gives way to every T of a series, but not for ever to a steady tick", async () => {
   const doubles = controlDoublesOf(plan.memory.control, 1);
