@@ -55,6 +55,7 @@ const LOADED = [
   "mailbox/slabs.js",
   "mailbox/custody.js",
   "coordination/registry/agent-state.js",
+  "platform/promises.js",
   "actors/thread/commit-size.js",
   "actors/thread/context.js",
   "runtime/dispatch/dispatcher.js",
