@@ -25,7 +25,7 @@ const built = (path: string) =>
 const CONTEXT = { env: {}, consoleFiles: [] };
 const { checkRunning, checkStopped } = await built("damage/check");
 const { salvage } = await built("damage/salvage");
-const { withStoppedDirectory } = await built("stopped-directory");
+const { withStoppedDirectory } = await built("named/stopped-directory");
 
 /** The most damages to copies of one directory. */
 const ROUNDS_PER_HISTORY = 100;
