@@ -53,9 +53,10 @@ function withdraw(run: CorrectedRun, { writes, made }: Repeat): void {
   const { transaction } = run;
   const outputs = new Set<unknown>();
   const ids = new Set<number>();
+  // The transaction has these objects, and `made` only has copies.
+  for (const change of writes.changes) if (change.type === "send") outputs.add(change.send);
   for (const change of made.others) {
-    if (change.type === "send") outputs.add(change.send);
-    else if (change.type === "event") outputs.add(change.value);
+    if (change.type === "event") outputs.add(change.value);
     else if (change.type === "schedule") for (const { id } of change.added) ids.add(id);
   }
   for (const change of writes.changes.toReversed()) {
