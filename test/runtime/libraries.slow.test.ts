@@ -50,7 +50,11 @@ test("workers get the program's arguments, and all that their hooks print appear
       if (word === undefined) throw new Error("no argument");
       const stopped = () => { for (let i = 0; i < 50; i++) console.log(word), console.error(word); };
       export const clerk = { init: () => ({}), receive() {}, stopped };`,
-    "main.js": `${mainWith("{ clerk: 20 }")} process.exit();`,
+    // Blocking, as a terminal is. Otherwise Node's exit drops what a slow reader has not taken from the socket.
+    "main.js": `
+      for (const stream of [process.stdout, process.stderr]) stream._handle.setBlocking(true);
+      ${mainWith("{ clerk: 20 }")}
+      process.exit();`,
   });
   const all = "hi\n".repeat(1000);
   expect(await node("main.js", "hi")).toEqual({ code: 0, stdout: all, stderr: all });
