@@ -88,7 +88,7 @@ export class StagedTells {
     return true;
   }
 
-  /** Sends an agent's staged tells, in order: at the end of its turn, and before any send that is not staged. */
+  /** Sends an agent's staged tells, in order: when its turn or incarnation ends, and before any send that is not staged. */
   flush(cell: AgentCell): void {
     if (!this.isOpen) return;
     if (cell === this.#acting) this.#acting = undefined;

@@ -58,9 +58,11 @@ export class ActBatch {
   // kind would discard the compiled loop.
   readonly #cells = [{}].slice(1) as AgentCell[];
   readonly #results: unknown[] = [{}].slice(1);
-  /** Where the deferred turns of {@link part} begin in those arrays. */
-  #partFrom = 0;
-  readonly #finishPart = (): void => this.#finishDeferred(this.#partFrom, false);
+  /** By sector: no deferred turn of its agents is before this index. Several operations may have the same T. */
+  readonly #sectorFrom = new Map<number, number>();
+  /** That index for the sector of {@link part}. A restart may end any agent of the sector. */
+  #from = 0;
+  readonly #finishSector = (): void => this.#finishDeferred(this.#from, false);
   readonly #work = (mostSuspended: number): number => this.#run(mostSuspended);
 
   constructor(parts: ActBatchParts) {
@@ -87,6 +89,7 @@ export class ActBatch {
       this.#reached++;
     this.part = undefined;
     this.#finishDeferred(0, true);
+    this.#sectorFrom.clear();
     this.#uncommitted = 0;
     if (this.#reached < due.length) this.#parts.turnRunner.runFirst(this.#work);
     else this.#end();
@@ -97,9 +100,10 @@ export class ActBatch {
   #act({ part, agents }: Due, mostSuspended: number): boolean {
     const { thread, hooks, turnRunner, messageOf, actLater } = this.#parts;
     const { topology } = thread.view;
-    const { firstAgent, slot } = part;
+    const { firstAgent, sector, slot } = part;
     this.part = part;
-    this.#partFrom = this.#cells.length;
+    this.#from = Math.min(this.#cells.length, this.#sectorFrom.get(sector) ?? this.#cells.length);
+    this.#sectorFrom.set(sector, this.#from);
     let message: unknown;
     let checkMs = 0;
     for (let word = 0; word < agents.length; word++) {
@@ -120,7 +124,7 @@ export class ActBatch {
         part.standing++;
         this.#turns++;
         const isNamed = isNamedRow(topology, cell.self);
-        const result = turnRunner.act(cell, slot, message, isNamed, this.#finishPart);
+        const result = turnRunner.act(cell, slot, message, isNamed, this.#finishSector);
         if (result !== NOT_DEFERRED) {
           this.#cells.push(cell);
           this.#results.push(result);
