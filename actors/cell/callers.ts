@@ -3,7 +3,10 @@
  * of `later` and the callbacks of sockets run too, and their work is not that turn's.
  *
  * A turn that begins while a `later` is open runs in an async scope, which all its continuations inherit. So at most one
- * open `later` has no scope, and a continuation without a scope is that one's. Agents that never overlap pay nothing.
+ * open `later` has no scope, and a continuation without a scope is taken for that one's. Agents that never overlap pay nothing.
+ *
+ * That is a guess: a loop that `init` has started looks the same, and a queued job looks like the code that starts it.
+ * No runtime can tell those apart, so add no further cases. `docs/later.md` gives users a rule that needs no guess.
  */
 
 import { STARTING } from "../../coordination/registry/agent-state.ts";
@@ -11,6 +14,11 @@ import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import { currentScope, isInCallback } from "../../platform/async-context.ts";
 import type { AgentCell } from "./cell.ts";
 import type { OpenLater, TurnScope } from "./open-laters.ts";
+import { warnOncePerBehavior } from "./warn-once.ts";
+
+const ENVELOPE_OUTSIDE_TURN =
+  "ctx.envelope was read outside a turn by an agent that has had several promises of later() open, so it may be another " +
+  "message's. Read envelope and signal in the handler and pass them on, and let a callback or a queued job tell its agent";
 
 /**
  * - `handler`: the synchronous part of a turn, or a hook that makes the state.
@@ -31,6 +39,11 @@ export function callerOf(cell: AgentCell): Caller {
   return isHook ? "handler" : "callback";
 }
 
+/** Whether the calling code is, or is taken for, that of the cell's turn or hook. A rollback undoes only such work. */
+export function isOfTurn(caller: Caller): boolean {
+  return caller === "handler" || caller === "awaited";
+}
+
 /** The open `later` whose continuation is calling the cell's `ctx`, if any. */
 export function runningLater(cell: AgentCell): OpenLater | undefined {
   const laters = cell.extras?.laters;
@@ -38,6 +51,26 @@ export function runningLater(cell: AgentCell): OpenLater | undefined {
   const scope = currentScope() as TurnScope | undefined;
   if (scope !== undefined) return scope.later?.cell === cell ? scope.later : undefined;
   return isCallback(cell) ? undefined : laters.unscoped;
+}
+
+/**
+ * When a sleep of the calling code must end, ms of the mesh clock; Infinity for never. The deadline of a `later` without
+ * a scope is not used, because it would also end a loop that `init` has started.
+ */
+export function deadlineOfCaller(cell: AgentCell): number {
+  const later = runningLater(cell);
+  if (later === undefined) return cell.deadlineMs;
+  return later.scope === undefined ? Number.POSITIVE_INFINITY : later.deadlineMs;
+}
+
+/** Whether a callback is calling that may belong to an open `later`, and not to the suspended turn. */
+export function mayBeOfLater(cell: AgentCell): boolean {
+  return cell.busy && cell.extras?.laters !== undefined && !isInOwnScope(cell) && isCallback(cell);
+}
+
+/** Call when `ctx.envelope` is read in an agent that has had two laters open. */
+export function warnIfOutsideTurn(cell: AgentCell): void {
+  if (!isOfTurn(callerOf(cell))) warnOncePerBehavior(cell, ENVELOPE_OUTSIDE_TURN);
 }
 
 /** Whether a continuation of `later` is calling while another message's turn is open. */

@@ -6,7 +6,7 @@ import { CONTROL_PARKED, CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layou
 import type { ThreadContext } from "../thread/context.ts";
 import { BLANK } from "../thread/hidden-classes.ts";
 import { NO_TIMER, type TimerId, type TimerTarget } from "../thread/timer-wheel.ts";
-import { type Caller, callerOf, logUndone, runningLater } from "./callers.ts";
+import { type Caller, callerOf, deadlineOfCaller, isOfTurn, logUndone } from "./callers.ts";
 import type { AgentCell } from "./cell.ts";
 
 /** A timer that is this late is still on time, because the wheel is no more exact, ms. */
@@ -115,7 +115,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
   sleep(delayMs: number): Promise<void> {
     const delay = checkDuration("delayMs", delayMs, 0);
     if (delay <= YIELD_MS) this.#countSlice();
-    const { deadlineMs } = runningLater(this.cell) ?? this.cell;
+    const deadlineMs = deadlineOfCaller(this.cell);
     const nowMs = this.cell.clock.nowMs();
     const endMs = nowMs + delay;
     // A sleep that would outlast the message's deadline rejects at the deadline.
@@ -329,13 +329,12 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
   ): Timer {
     if (!this.cell.alive) return ENDED_TIMER;
     const { wheel, ports } = this.cell.host.thread;
-    const isOfTurn = caller === "handler" || caller === "awaited";
-    if (isOfTurn) this.cell.recordEffects();
+    if (isOfTurn(caller)) this.cell.recordEffects();
     const key = ++this.#key;
     const dueMs = ports.clock.nowMs() + delayMs;
     this.#entries ??= new Map();
     const id = wheel.schedule(wakeupMs(dueMs, periodMs), this, key);
-    const turn = isOfTurn ? this.cell.turn : Number.NaN;
+    const turn = isOfTurn(caller) ? this.cell.turn : Number.NaN;
     const sequence = Number.NaN;
     this.#entries.set(key, {
       id,

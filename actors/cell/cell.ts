@@ -55,7 +55,15 @@ import { seededRandom } from "../../platform/clock.ts";
 import { namedLog } from "../thread/agent-log.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { warnOfOptions } from "../thread/option-warnings.ts";
-import { besideTurn, isBesideTurn, logUndone, runningLater } from "./callers.ts";
+import {
+  besideTurn,
+  callerOf,
+  isBesideTurn,
+  isOfTurn,
+  logUndone,
+  runningLater,
+  warnIfOutsideTurn,
+} from "./callers.ts";
 import { CellRemote, type QueueTime } from "./cell-remote.ts";
 import { CellTimers } from "./cell-timers.ts";
 import { ChildContext } from "./child-context.ts";
@@ -80,6 +88,8 @@ export class CellExtras {
   random: Random | undefined = undefined;
   /** Stop when the current turn is over. */
   stopping = false;
+  /** A continuation of `later` or a callback has asked for that stop, so the turn's rollback keeps it. */
+  isStopKept = false;
   /** The cell has ended, but its `stopped` hook is being called, and may still send. */
   isInStoppedHook = false;
   /** That hook has sent a message or an event. */
@@ -108,6 +118,10 @@ export class CellExtras {
   awaitedSends = 0;
   /** Undefined while no promise of `later` is open. */
   laters: OpenLaters | undefined = undefined;
+  /** Two of them have been open at once. */
+  hasHadTwoLaters = false;
+  /** The promise of the open turn's latest ask. */
+  lastAsk: Promise<Answer> | undefined = undefined;
   /** The async scope of the open turn, if it has one. */
   scope: TurnScope | undefined = undefined;
   /** The name that a child was spawned with. */
@@ -182,8 +196,9 @@ export interface CellHost {
   emit(cell: AgentCell, name: string, value: unknown): void;
   /** Sends the events of a turn that has ended. */
   sendEvents(cell: AgentCell, events: readonly EmittedEvent[]): void;
-  /** Stops a child of the cell, or without one the cell itself. */
-  stop(cell: AgentCell, child: number | undefined): void;
+  /** Stops the cell, after its turn if one is open. */
+  stopSoon(cell: AgentCell): void;
+  stopChild(cell: AgentCell, child: number): void;
   watch(cell: AgentCell, actor: number): void;
   unwatch(cell: AgentCell, actor: number): void;
   passOn(
@@ -199,6 +214,7 @@ export function forgetTurn(extras: CellExtras): void {
   extras.controller = undefined;
   extras.effects = undefined;
   extras.scope = undefined;
+  extras.lastAsk = undefined;
   extras.awaitedSends = 0;
   extras.onAbort = undefined;
   extras.code = undefined;
@@ -326,6 +342,7 @@ export class AgentCell implements ActorContext {
   }
 
   get envelope(): Envelope {
+    if (this.extras?.hasHadTwoLaters === true) warnIfOutsideTurn(this);
     return runningLater(this)?.envelope ?? this.#envelopeOfTurn();
   }
 
@@ -544,7 +561,13 @@ export class AgentCell implements ActorContext {
     // It has stopped already, and so have its children.
     if (this.extras?.isInStoppedHook === true) return;
     this.#assertAlive();
-    this.host.stop(this, child);
+    if (child !== undefined && child !== this.context.self) this.host.stopChild(this, child);
+    else this.#stopSelf();
+  }
+
+  #stopSelf(): void {
+    if (!isOfTurn(callerOf(this))) this.more.isStopKept = true;
+    this.host.stopSoon(this);
   }
 
   watch(actor: ActorRef): void {

@@ -4,10 +4,11 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { AgentCell } from "./cell.ts";
+import type { OpenLater } from "./open-laters.ts";
 
 /** Call before a rollback drops changes that may be those of the cell's open promises. */
 export function noteChangesLost(cell: AgentCell): void {
-  for (const later of cell.extras?.laters?.all ?? []) later.hasLostChange = () => true;
+  for (const later of latersWithCode(cell)) later.hasLostChange = () => true;
 }
 
 /** Call before the state is replaced. The continuations still have the old one, and what they change in it is lost. */
@@ -17,7 +18,12 @@ export function watchOldState({ codec }: ThreadContext, cell: AgentCell): void {
     attempt(() => codec.encodeBytes(behavior.snapshot?.(state), "snapshot"));
   const before = encode();
   const hasChanged = (): boolean => before === undefined || !isDeepStrictEqual(encode(), before);
-  for (const later of cell.extras?.laters?.all ?? []) later.hasLostChange ??= hasChanged;
+  for (const later of latersWithCode(cell)) later.hasLostChange ??= hasChanged;
+}
+
+/** The open promises that run code of the agent. No other can change its state. */
+function latersWithCode({ extras }: AgentCell): OpenLater[] {
+  return [...(extras?.laters?.all ?? [])].filter(({ isRelay }) => !isRelay);
 }
 
 /** What the asker of a `later` gets whose change may be lost. */

@@ -19,6 +19,11 @@ export interface TurnScope {
   mayHoldChanges: boolean;
 }
 
+/** Reports the promises that were collected. It must not keep a `later` alive, whose agent's state may refer to the promise. */
+const collected = new FinalizationRegistry<WeakRef<OpenLater>>((later) =>
+  later.deref()?.onCollected?.(),
+);
+
 /** A message whose turn has returned `later`, with what its continuations get from `ctx`. */
 export class OpenLater {
   readonly cell: AgentCell;
@@ -28,33 +33,54 @@ export class OpenLater {
   /** For an ask: its sender, sequence number and creation time, by which an abort names it. */
   readonly ask: OriginId | undefined;
   readonly scope: TurnScope | undefined;
+  /** Its promise is that of an ask, so it runs none of the agent's code. */
+  readonly isRelay: boolean;
+  /** Called if the promise is collected after {@link release}, so that it can never settle. */
+  onCollected: (() => void) | undefined = undefined;
   /** Gives the asker an error, if it still waits. */
   fail: ((error: unknown) => void) | undefined = undefined;
   /** Set once a rollback or reload has replaced the state that it began with: whether that has lost a change of its own. */
   hasLostChange: (() => boolean) | undefined = undefined;
+  #promise: Promise<unknown> | undefined;
   #controller: AbortController | undefined;
   #abortReason: MeshError | undefined;
+  /** The signal once it has aborted. It is held weakly, because its listeners may refer to the promise. */
+  #aborted: WeakRef<AbortSignal> | undefined;
 
   /** Call while its turn is still open. */
-  constructor(cell: AgentCell, ask: OriginId | undefined) {
+  constructor(cell: AgentCell, promise: Promise<unknown>, ask: OriginId | undefined) {
     this.cell = cell;
     this.envelope = cell.detachEnvelope();
     this.deadlineMs = cell.deadlineMs;
     this.ask = ask;
     this.scope = cell.more.scope;
+    this.isRelay = cell.more.lastAsk === promise;
+    this.#promise = promise;
     this.#controller = cell.more.controller;
   }
 
   get signal(): AbortSignal {
+    if (this.#abortReason !== undefined)
+      return this.#aborted?.deref() ?? AbortSignal.abort(this.#abortReason);
     this.#controller ??= new AbortController();
-    if (this.#abortReason !== undefined) this.#controller.abort(this.#abortReason);
     return this.#controller.signal;
   }
 
   /** Aborts {@link signal}; by default for its deadline. */
   abort(reason: MeshError = deadlineError()): void {
     this.#abortReason ??= reason;
-    this.#controller?.abort(reason);
+    this.release();
+    const controller = this.#controller;
+    if (controller === undefined) return;
+    this.#controller = undefined;
+    this.#aborted = new WeakRef(controller.signal);
+    controller.abort(reason);
+  }
+
+  /** Call when no sender waits for the promise. From then on, only the agent's own code keeps it alive. */
+  release(): void {
+    if (this.#promise !== undefined) collected.register(this.#promise, new WeakRef(this));
+    this.#promise = undefined;
   }
 }
 
@@ -75,13 +101,14 @@ export function openLater(later: OpenLater): OpenLaters {
   const { more } = cell;
   more.laters ??= new OpenLaters();
   more.laters.all.add(later);
+  if (more.laters.all.size > 1) more.hasHadTwoLaters = true;
   if (scope === undefined) more.laters.unscoped = later;
   else scope.later = later;
   count(cell, 1);
   return more.laters;
 }
 
-/** Call when a `later` has settled, and its changes are saved. */
+/** Call when a `later` has settled and its changes are saved, or when it can never settle. */
 export function closeLater(later: OpenLater): void {
   const { cell, scope } = later;
   const { laters } = cell.more;

@@ -206,9 +206,12 @@ export class ActorHost implements CellHost {
     this.#events.send(cell, events);
   }
 
-  stop(cell: AgentCell, child: number | undefined): void {
-    if (child === undefined || child === cell.context.self) this.#parts.lifecycle.stopSoon(cell);
-    else this.#parts.lifecycle.stopChild(cell, child);
+  stopSoon(cell: AgentCell): void {
+    this.#parts.lifecycle.stopSoon(cell);
+  }
+
+  stopChild(cell: AgentCell, child: number): void {
+    this.#parts.lifecycle.stopChild(cell, child);
   }
 
   watch(cell: AgentCell, actor: number): void {

@@ -3,6 +3,7 @@ import { AskCycleError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { NO_EDGE } from "../../coordination/deadlocks/wait-edges.ts";
 import { STARTING } from "../../coordination/registry/agent-state.ts";
+import { mayBeOfLater } from "../cell/callers.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import { isAtMessage } from "../cell/current-message.ts";
 import { DEFAULT_PRIORITY } from "../sending/fast-sender.ts";
@@ -88,11 +89,12 @@ export class AskSender {
       tag !== undefined &&
       tag !== view.registry.childTag[target];
     let cycle: number[] | undefined;
-    // An ask from a callback between turns blocks no turn.
+    // An ask from a callback between turns blocks no turn, nor does one that belongs to a `later`.
     const mayWait =
       cell !== undefined &&
       options?.detached !== true &&
-      (cell.slot !== 0 || view.registry.state[asker] === STARTING);
+      (cell.slot !== 0 || view.registry.state[asker] === STARTING) &&
+      !mayBeOfLater(cell);
     if (mayWait && !hasEnded) {
       edge = view.waits.add(asker, target);
       cycle = view.waits.findCycle(asker, target);
@@ -109,6 +111,7 @@ export class AskSender {
     const answer = new Promise(keepSettlers);
     const resolve = resolveLast;
     const reject = rejectLast;
+    if (cell !== undefined && cell.slot !== 0) cell.more.lastAsk = answer;
     let id = 0;
     try {
       const waiting = cell === undefined ? -1 : asker;

@@ -66,21 +66,29 @@ export class LaterAnswers {
     const isAsk = view.custody.kindOf(cell.slot) === FrameKind.ASK;
     const [, sequence, createdMs] = firstNameAt(view.custody, cell.slot + SLOT_FRAME);
     const source = view.custody.sourceOf(cell.slot);
-    const later = new OpenLater(cell, isAsk ? [source, sequence, createdMs] : undefined);
+    const later = new OpenLater(cell, promise, isAsk ? [source, sequence, createdMs] : undefined);
     const laters = openLater(later);
     const recipient = isAsk ? this.#asker(cell, laters) : this.#teller(cell, source);
     if (isAsk) later.fail = recipient.fail;
+    else if (!Number.isFinite(later.deadlineMs)) later.release();
     const onTimer = (): void => {
       later.abort();
       recipient.expire();
     };
     const { deadlineMs } = later;
     const timer = Number.isFinite(deadlineMs) ? wheel.schedule(deadlineMs, { onTimer }, 0) : 0;
+    const close = (): void => {
+      if (timer !== 0) wheel.cancel(timer);
+      closeLater(later);
+    };
+    // No closure of this method may refer to `promise`, or it would never be collected.
+    later.onCollected = (): void =>
+      hooks.freezeGate.whenRunning(() => {
+        if (!cell.alive) return;
+        recipient.expire();
+        close();
+      });
     const settle = (deliver: () => void): void => {
-      const close = (): void => {
-        if (timer !== 0) wheel.cancel(timer);
-        closeLater(later);
-      };
       if (!isDurable) deliver();
       saveChanges(this.#parts, later, isDurable, (error) => {
         if (error === undefined && isDurable) this.#whenOnDisk(deliver);
@@ -89,8 +97,10 @@ export class LaterAnswers {
         close();
       });
     };
-    const onSettled = (deliver: () => void): void =>
+    const onSettled = (deliver: () => void): void => {
+      later.onCollected = undefined;
       hooks.freezeGate.whenRunning(() => cell.alive && settle(deliver));
+    };
     promise.then(
       (outcome) => onSettled(recipient.prepare(outcome)),
       (error) => onSettled(() => recipient.fail(error ?? new Error("rejected without a reason"))),

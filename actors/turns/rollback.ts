@@ -49,7 +49,7 @@ export class Rollback {
       for (const child of this.#parts.cells.children.youngestFirst(cell.self))
         if (effects.children.has(child)) this.#parts.lifecycle.stopIndex(child, "stopped");
     }
-    more.stopping = false;
+    more.stopping = more.isStopKept;
     // A pending reload must convert the state that is rolled back to, not the one that is dropped.
     more.nextBehavior = undefined;
     endTurn();

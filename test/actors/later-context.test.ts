@@ -118,8 +118,89 @@ test("a continuation sleeps until its own deadline, and its signal aborts then o
   expect(ended.map((ms) => Math.round((ms - startMs) / 100))).toEqual([1, 3]);
 });
 
+test("a loop that init has started outlasts the deadline of an open later", async () => {
+  let polls = 0;
+  const init = (ctx) => {
+    const poll = async () => {
+      for (; ; polls++) await ctx.timers.sleep(100);
+    };
+    if (ctx.name === A) poll().catch(() => {});
+    return { count: 0 };
+  };
+  const relay = (_, ctx) => later(sleepThen(ctx, 150, () => ready()));
+  const { mesh } = await meshOf({ relay }, { behavior: { init } });
+  expect(await mesh.ask(A, "relay", { timeoutMs: 180 })).toEqual(ready());
+  await mesh.advance(1000);
+  expect(polls).toBeGreaterThan(9);
+});
+
+test("an ask from a callback of a later closes no cycle with another message's turn", async () => {
+  const callbacks = [];
+  const { mesh } = await meshOf({
+    relay: (_, ctx) =>
+      later(new Promise((resolve) => callbacks.push(() => resolve(ctx.ask("a/other", "askBack"))))),
+    askBack: (_, ctx) => ctx.ask(A, "count"),
+    save: (_, ctx) => ctx.timers.sleep(500),
+  });
+  const answer = mesh.ask(A, "relay");
+  mesh.tell(A, "save");
+  await mesh.advance(50);
+  await new Promise((resolve) => setImmediate(() => resolve(callbacks[0]())));
+  expect(await answer).toEqual(ready(0));
+});
+
+describe("a continuation's stop takes effect when another message's turn", () => {
+  test.each([
+    ["is refused", refusesLate],
+    ["times out", (_, ctx) => ctx.timers.sleep(60_000)],
+    [
+      "cannot be saved",
+      (state, ctx) =>
+        sleepThen(ctx, 100, () => void Object.assign(state, { count: Promise.resolve() })),
+    ],
+  ])("%s", async (_how, turn) => {
+    const stopped = [];
+    const { mesh } = await meshOf(
+      { stops: (_, ctx) => later(sleepThen(ctx, 50, () => ctx.stop())), turn },
+      { behavior: { stopped: (_, ctx) => void stopped.push(ctx.name) } },
+    );
+    mesh.tell(A, "stops");
+    mesh.tell(A, "turn", { ttlMs: 200 });
+    await mesh.advance(75);
+    expect(stopped).toEqual([]);
+    await mesh.advance(1000);
+    expect(stopped).toEqual([A]);
+  });
+});
+
+test("a refusal undoes its own turn's stop, beside an open later", async () => {
+  const stops = (_, ctx) => sleepThen(ctx, 20, () => no(ctx.stop()));
+  const { mesh, count } = await meshOf({ deposit, stops });
+  mesh.tell(A, "deposit");
+  await expect(mesh.ask(A, "stops")).rejects.toMatchObject({ code: "NO" });
+  expect(await count()).toBe(0);
+});
+
 describe("a durable agent", () => {
   const durable = { behavior: { durable: true } };
+
+  test("passes on a relayed answer, although a rollback has lost another later's change", async () => {
+    const { mesh } = await meshOf(
+      {
+        relay: (_, ctx) => later(ctx.ask("a/other", "pay")),
+        pay: (_, ctx) => sleepThen(ctx, 500, () => ready("paid")),
+        slowDeposit: (state, ctx) => later(sleepThen(ctx, 300, () => ready(++state.count))),
+        refuses: (state, ctx) => sleepThen(ctx, 100, () => no(state.count++)),
+      },
+      durable,
+    );
+    const answers = ["relay", "slowDeposit", "refuses"].map((name) => outcomeOf(mesh.ask(A, name)));
+    expect(await Promise.all(answers)).toEqual([
+      "paid",
+      expect.stringContaining("replaced the state"),
+      "no",
+    ]);
+  });
 
   test("has stored a continuation's change when it answers", async () => {
     const { mesh, count } = await meshOf({ deposit }, durable);
@@ -295,6 +376,21 @@ describe("a mistake is logged once", () => {
     expect(logged(warnings, "not stored together")).toBe(0);
     await Promise.all([mesh.ask(A, "inLater"), mesh.ask(A, "inLater")]);
     expect(logged(warnings, "not stored together")).toBe(1);
+  });
+
+  test("reading the envelope outside a turn, once two laters have been open", async () => {
+    const { mesh, warnings } = await meshOf({
+      passesOn: (_, { envelope, timers }) =>
+        later(timers.sleep(50).then(() => ready(envelope.originId))),
+      inTurn: (_, ctx) => sleepThen(ctx, 10, () => ready(ctx.envelope.originId)),
+      reads: (_, ctx) => later(sleepThen(ctx, 50, () => ready(ctx.envelope.originId))),
+    });
+    const askAll = (...names) => Promise.all(names.map((name) => mesh.ask(A, name)));
+    await askAll("reads");
+    await askAll("passesOn", "passesOn", "inTurn");
+    expect(logged(warnings, "ctx.envelope")).toBe(0);
+    await askAll("reads", "reads");
+    expect(logged(warnings, "in the handler and pass them on")).toBe(1);
   });
 
   test("reaching the limit of open answers", async () => {
