@@ -6,10 +6,12 @@ import { type Bench, type Figure, parameter, parametersOf, runBench } from "./ha
 import { JSON_LINES, markdownTable, type Report, textTable } from "./harness/report.ts";
 import { realServer } from "./models/real-server.ts";
 import { OVERVIEW } from "./overview.ts";
+import { SOAK_LOAD_MS } from "./soak/load.ts";
 
 const USAGE = `Usage: npm run bench -- [NAME… | --all] [--smoke] [--runs N] [--json | --markdown]
                               [--traces DIR] [--tuning] [--against DIR] [--peers DIR] [--accounts N]
-                              [--max-active N] [--url URL] [--model NAME] [--without NAME] [--help]
+                              [--max-active N] [--url URL] [--model NAME] [--without NAME]
+                              [--minutes N] [--help]
 
 Without a name, runs an overview without peers, in about a minute: acting at T, heartbeats, mailboxes, calls, durable
 calls and a cascade. Ctrl-C keeps the rows that are finished.
@@ -27,6 +29,7 @@ calls and a cascade. Ctrl-C keeps the rows that are finished.
   --max-active N  the option maxActive in load.transfers (default: that of a mesh)
   --url URL   the OpenAI-compatible server of swarm.server, such as http://127.0.0.1:8080/v1 (default: a mock)
   --model M   the name of its model (default: local)
+  --minutes N the duration of soak.load (default: 2)
   --json      one line of JSON a metric on stdout
   --markdown  the table as Markdown
 
@@ -34,7 +37,7 @@ calls and a cascade. Ctrl-C keeps the rows that are finished.
 const USAGE_ERROR = 2;
 const ERASE_LINE = "\r\x1b[K";
 /** A contestant that takes longer than this is considered hung. */
-const TURN_LIMIT_MS = parameter("turn limit ms", { smoke: 60_000, full: 1_260_000 });
+const TURN_LIMIT_MS = parameter("turn limit ms", { smoke: 60_000, full: 1_260_000 }) + SOAK_LOAD_MS;
 
 endWithParent();
 process.exitCode = await main(process.argv.slice(2));
@@ -107,6 +110,8 @@ function parse(args: readonly string[]): Options | string {
         // Read by models/real-server.ts.
         url: { type: "string" },
         model: { type: "string" },
+        // Read by soak/load.ts.
+        minutes: { type: "string" },
         without: { type: "string", multiple: true },
         runs: { type: "string" },
         help: { type: "boolean", default: false },
@@ -122,6 +127,8 @@ function parse(args: readonly string[]): Options | string {
       return `--accounts must be a whole number of at least 10: ${values.accounts}`;
     if (!/^[1-9]\d*$/.test(values["max-active"] ?? "1"))
       return `--max-active must be a whole number: ${values["max-active"]}`;
+    if (!/^[1-9]\d{0,3}$/.test(values.minutes ?? "1"))
+      return `--minutes must be a whole number from 1 to 9999: ${values.minutes}`;
     if (values.url !== undefined && !(/^https?:/.test(values.url) && URL.canParse(values.url)))
       return "--url must be an HTTP URL, such as http://127.0.0.1:8080/v1";
     if (values.url !== undefined && !benches.includes(realServer))
