@@ -21,9 +21,6 @@ import type { Dispatcher } from "./dispatcher.ts";
 import { replaySuspects } from "./suspect-replay.ts";
 import { traceSuspects } from "./suspect-tracing.ts";
 
-/** Only the last frame taken can be ahead of its lane's position, and taking it adds few messages after it. */
-const NEWEST_MESSAGES = 4096;
-
 /** How the previous incarnation of a thread ended. */
 export interface Death {
   /** The thread was killed on request, so no message is to blame. */
@@ -56,8 +53,12 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   if (!death.blameless && death.current > 0) dispatcher.turnRunner.unblamed.find(death.current - 1);
   const found = view.custody.recover(committed);
   const { messages, outgoing } = view.overflow.recover(committed, found);
-  takeOverLanes(dispatcher, messages);
-  countAccepted(dispatcher, messages);
+  const uncommitted = messages.filter(
+    (entry) => view.overflow.rankOf(entry) >= counters.counts[Count.NEXT_RANK],
+  );
+  takeOverLanes(dispatcher, uncommitted);
+  counters.counts[Count.ACCEPTED] += uncommitted.length;
+  counters.counts[Count.IN_FLIGHT] = messages.length;
   const traced = Math.abs(Atomics.exchange(view.control, CONTROL_TRACED, 0));
   const suspects = death.blameless
     ? new Set<number>()
@@ -122,10 +123,14 @@ function resetRows(dispatcher: Dispatcher): void {
   }
 }
 
-/** A frame that reached custody must not be read from its lane again, even if the lane's position was not updated. */
-function takeOverLanes(dispatcher: Dispatcher, messages: readonly MessageEntry[]): void {
+/**
+ * A frame that reached custody must not be read from its lane again, even if the lane's position was not updated. That
+ * can only be one of the `uncommitted` messages, which were accepted after the last commit. An older message's position
+ * must not be compared: positions wrap, so after 128 GiB on its lane it would seem to be ahead.
+ */
+function takeOverLanes(dispatcher: Dispatcher, uncommitted: readonly MessageEntry[]): void {
   const { custody, overflow, lanes } = dispatcher.view;
-  const origins = messages.slice(-NEWEST_MESSAGES).map((entry) => {
+  const origins = uncommitted.map((entry) => {
     const { words } = isOverflowed(entry) ? overflow.read(entry) : custody;
     const slot = isOverflowed(entry) ? 0 : entry;
     return { id: words[slot + SLOT_LANE], position: words[slot + SLOT_POSITION] };
@@ -136,17 +141,6 @@ function takeOverLanes(dispatcher: Dispatcher, messages: readonly MessageEntry[]
       if (id === lane.id && ((position - accepted) | 0) > 0) accepted = position;
     dispatcher.resumeLane(index, accepted);
   }
-}
-
-/** Counts the messages that were accepted after the last commit. */
-function countAccepted(dispatcher: Dispatcher, messages: readonly number[]): void {
-  const { view } = dispatcher;
-  const { counters } = dispatcher.thread;
-  const counted = counters.counts[Count.NEXT_RANK];
-  for (const slot of messages) {
-    if (view.overflow.rankOf(slot) >= counted) counters.counts[Count.ACCEPTED]++;
-  }
-  counters.counts[Count.IN_FLIGHT] = messages.length;
 }
 
 /**

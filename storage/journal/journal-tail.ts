@@ -122,7 +122,8 @@ export class JournalTail {
     Atomics.store(this.#control, JOURNAL_COPIED, isAwaited ? batches : EVERYTHING);
     if (!this.#isAwaited) this.#unawaited = Atomics.load(this.#control, JOURNAL_BATCHES);
     this.#isAwaited = isAwaited;
-    this.#isConfirmed = isAwaited && ((batches - this.#unawaited) | 0) >= 0;
+    // Once confirmed, `#unawaited` is not compared again, because the count of batches wraps.
+    this.#isConfirmed = isAwaited && (this.#isConfirmed || ((batches - this.#unawaited) | 0) >= 0);
     if (isAwaited) this.copiedUpTo = { segment, offset };
     Atomics.notify(this.#control, JOURNAL_COPIED);
   }

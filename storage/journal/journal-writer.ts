@@ -12,6 +12,7 @@ import {
   NOTHING_LIVE,
 } from "../../mailbox/journal-entry.ts";
 import {
+  EVERYTHING,
   JOURNAL_BATCHES,
   JOURNAL_ERRNO,
   JOURNAL_KIB,
@@ -442,7 +443,9 @@ export class JournalWriter {
     });
     this.#ordinal += this.#draft.count;
     this.#controlDoubles[JOURNAL_WRITTEN_F64] += batch.length;
-    Atomics.add(this.#ports.control, JOURNAL_BATCHES, 1);
+    // The count wraps. A copy that reported batch `EVERYTHING` would let the next batches pass without a copy.
+    const isSkipped = Atomics.load(this.#ports.control, JOURNAL_BATCHES) + 1 === EVERYTHING;
+    Atomics.add(this.#ports.control, JOURNAL_BATCHES, isSkipped ? 2 : 1);
     Atomics.store(this.#ports.control, JOURNAL_KIB, Math.ceil(this.#totalBytes() / 1024));
   }
 

@@ -7,6 +7,7 @@ import type { Behavior } from "../../api/actor/behavior.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
 import {
   Count,
+  EVERYTHING,
   JOURNAL_BATCHES,
   JOURNAL_ERRNO,
   JOURNAL_STATE,
@@ -479,6 +480,15 @@ test("outcomes that do not fit into the ring wait for the disk, and all are writ
   write();
   expect(found().live.operations.get(7)?.outcomes.size).toBe(agents);
   expect([journal.hasRoom, journal.isWaiting]).toEqual([true, false]);
+});
+
+test("no batch has the number which says that no copy is awaited", async () => {
+  const { main, settle, write, control, clock } = await harness(COUNTER, 50);
+  control[JOURNAL_BATCHES] = EVERYTHING - 1;
+  main.outbox.tell(0, 1, 1, undefined, undefined);
+  passCheckpoint(settle, clock);
+  write();
+  expect(control[JOURNAL_BATCHES]).toBe(EVERYTHING + 1);
 });
 
 test("outcomes wait for the checkpoint, and then share one batch", async () => {

@@ -139,6 +139,15 @@ describe("the copy of a journal", () => {
     assert.deepEqual([textOf("j"), copied()], ["one two three", 3]);
   });
 
+  test("stays confirmed when its count of batches wraps", async () => {
+    for (let quarter = 0; quarter < 5; quarter++) {
+      batches = (batches + 2 ** 30) | 0;
+      write(1, "more ");
+      await pass(10);
+      assert.isTrue(tail.isConfirmed, `after ${quarter + 1} quarters of a lap`);
+    }
+  });
+
   test("has the digest of each entry in the next, as a stored copy has", async () => {
     for (const text of ["one ", "two"]) {
       write(1, text);

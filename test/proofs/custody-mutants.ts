@@ -117,7 +117,7 @@ export const custodyMutants: readonly Mutant[] = [
     edits: [
       {
         file: "runtime/dispatch/crash-recovery.js",
-        from: "counters.counts[Count.ACCEPTED]++;",
+        from: "counters.counts[Count.ACCEPTED] += uncommitted.length;",
         to: ";",
       },
     ],

@@ -41,6 +41,8 @@ const NONE = {
   clockStepMs: 0,
   /** Probability that the mesh has been started so often that one of its ids is about to wrap. */
   highEpochs: 0,
+  /** Probability that the lanes are about to wrap, and have carried 128 GiB since each waiting message. */
+  highPositions: 0,
   /** Maximum offset of a remote system's clock, ms, and its maximum drift. */
   clockOffsetMs: 0,
   clockDriftPpm: 0,
@@ -82,6 +84,7 @@ const CRASHES = {
   clockStepsAnHour: 240,
   clockStepMs: 3 * 86_400_000,
   highEpochs: 0.5,
+  highPositions: 0.5,
 };
 
 /**
@@ -115,6 +118,7 @@ export const FAULT_PROFILES: readonly FaultProfile[] = Object.freeze([
     clockStepsAnHour: 1,
     clockStepMs: 3_600_000,
     highEpochs: 0,
+    highPositions: 0,
     clockOffsetMs: 50,
     clockDriftPpm: 50,
     byzantineShare: 0.001,

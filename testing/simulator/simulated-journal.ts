@@ -15,7 +15,7 @@ import {
 } from "../../coordination/topology/topology.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { controlOf, highestEpoch } from "../../mailbox/lanes.ts";
-import { JOURNAL_BATCHES } from "../../mailbox/layout.ts";
+import { CELL_BYTES, JOURNAL_BATCHES } from "../../mailbox/layout.ts";
 import type { Ring } from "../../mailbox/ring.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { RunningJournal } from "../../storage/journal/journal.ts";
@@ -30,6 +30,7 @@ import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { carriedClocks, recordedOffsetMs, withOffset } from "../../storage/journal/run-clocks.ts";
 import type { JournalDisk } from "./journal-disk.ts";
 import { SeededRandom } from "./random.ts";
+import { startRingAt } from "./ring-positions.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 const RING_BYTES = 1024 * 1024;
@@ -119,6 +120,9 @@ export class SimulatedJournal implements RunningJournal {
       memory: new SharedArrayBuffer(journalBytes(workers + 1, ringBytes)),
     };
     this.plan = plan;
+    // Each ring's position wraps at the end of its first lap.
+    for (let thread = 0; thread <= workers; thread++)
+      startRingAt(journalRing(plan, thread), 2 ** 31 - ringBytes / CELL_BYTES);
     this.#rings = Array.from({ length: workers + 1 }, (_, thread) => journalRing(plan, thread));
     this.#control = journalControl(plan);
     this.#diskTimes = new DiskTimes(this.#control);

@@ -97,6 +97,14 @@ describe("invariants", () => {
     assert.isUndefined(violation);
   });
 
+  test("hold when workers die beside old messages, on lanes whose positions wrap", async () => {
+    const faults = { ...profile("storm"), highPositions: 1 };
+    for (let seed = 1; seed <= 4; seed++) {
+      const { violation } = await simulateSmall(seed, { faults });
+      assert.isUndefined(violation, `seed ${seed}: ${violation?.detail}`);
+    }
+  });
+
   // Found by a proof run: bookkeepers that filled each other's mailboxes stalled until the operations ended.
   test("hold where agents fill each other's mailboxes", async () => {
     const faults = { ...profile("storm"), coordinatorDeathsAnHour: 0, leadDeathsAnHour: 0 };

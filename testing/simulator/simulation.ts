@@ -215,6 +215,7 @@ export async function simulate(options: SimulationOptions): Promise<SimulationOu
     return new SimulatedHost({
       plan,
       epoch: age.happens(profile.highEpochs) ? age.pick(HIGH_EPOCHS) : 0,
+      positions: age.happens(profile.highPositions) ? age : undefined,
       behaviors,
       time,
       chance: chance("threads"),

@@ -21,6 +21,7 @@ import type { PoolListener, WorkerHost } from "../../supervisors/worker-host.ts"
 import { Event, type EventTrace } from "./event-trace.ts";
 import type { Oracle } from "./oracle.ts";
 import type { SeededRandom } from "./random.ts";
+import { ageWaitingMessages, startLanesBelowWrap } from "./ring-positions.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** Range of the delay from a worker's death until its successor starts, ms. */
@@ -55,6 +56,8 @@ export interface ThreadsPorts {
   readonly listener: () => PoolListener;
   /** Called when a thread dies, with its event loop and everything that its agents awaited. */
   readonly onDeath: (thread: number) => void;
+  /** If given, lanes start just below their wrap, and the messages that wait at a death are days old. */
+  readonly positions?: SeededRandom | undefined;
   /** Lets a test inject a bug into a thread that is about to start. */
   readonly sabotage?: ((dispatcher: Dispatcher) => void) | undefined;
 }
@@ -104,8 +107,11 @@ export class Threads implements WorkerHost {
 
   constructor(ports: ThreadsPorts) {
     this.#ports = ports;
-    for (let index = 0; index < ports.plan.threads; index++)
-      this.#threads.push(new SimulatedThread(ports.plan, index));
+    const { plan, positions } = ports;
+    for (let index = 0; index < plan.threads; index++) {
+      this.#threads.push(new SimulatedThread(plan, index));
+      if (positions !== undefined) startLanesBelowWrap(plan, index, positions);
+    }
   }
 
   /** Registers main's dispatcher and starts all workers. */
@@ -337,7 +343,7 @@ export class Threads implements WorkerHost {
 
   /** False if the thread is main or dead already. */
   #end(thread: SimulatedThread, reason: string): boolean {
-    const { time, trace, listener } = this.#ports;
+    const { time, trace, listener, positions } = this.#ports;
     const { dispatcher, index } = thread;
     if (dispatcher === undefined || index === 0) return false;
     thread.dispatcher = undefined;
@@ -347,6 +353,7 @@ export class Threads implements WorkerHost {
     thread.lostMs = time.currentMs;
     thread.endTrace?.();
     silence(dispatcher);
+    if (positions !== undefined) ageWaitingMessages(dispatcher, positions);
     this.#ports.onDeath(index);
     thread.restarts++;
     trace.note(time.elapsedMs, Event["thread-lost"], index, thread.restarts);
