@@ -314,6 +314,8 @@ export class NamedHost implements NamedRouter {
     this.#parts.loader.clearCache();
     this.#parts.snapshots.lose();
     this.#parts.watches.release(sector);
-    this.#parts.progress.release(sector, this.#parts.thread.view.topology.sectors);
+    const { sectors } = this.#parts.thread.view.topology;
+    this.#parts.progress.release(sector, sectors);
+    this.#parts.events.recent.release(sector, sectors);
   }
 }

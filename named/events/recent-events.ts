@@ -1,3 +1,4 @@
+import { sectorOfName } from "../../actors/thread/names.ts";
 import { type EventNotice, sizeOf } from "./notices.ts";
 
 /** Limits on the events kept in memory: their number per agent, their bytes per agent, and their bytes per thread. */
@@ -43,6 +44,12 @@ export class RecentEvents {
       { length: latest - after },
       (_, i) => events.get(after + 1 + i) as EventNotice,
     );
+  }
+
+  /** Forgets the events of a sector that leaves this node. Its next node may undo them, and reuse their positions. */
+  release(sector: number, sectors: number): void {
+    for (const agent of this.#logs.keys())
+      if (sectorOfName(agent, sectors) === sector) this.forget(agent);
   }
 
   forget(agent: string): void {
