@@ -302,9 +302,12 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     if (this.dataDir !== undefined)
       this.#kpiFiles = new KpiFiles(this.dataDir, main.operations.scores, log, systemClock.nowMs());
     await this.nodes?.join(this.#signal);
-    await checkRestored(dispatcher.thread, this.#snapshotAgents.splice(0), (agent) =>
-      incidents.of(addressOf(this.topology, agent)),
-    );
+    const check = (agents: readonly number[]): Promise<void> =>
+      checkRestored(dispatcher.thread, agents, (agent) =>
+        incidents.of(addressOf(this.topology, agent)),
+      );
+    await check(this.#snapshotAgents.splice(0));
+    await this.nodes?.checkRestores(check, this.#signal);
     await checkStarted(dispatcher, () => incidents.list(), this.#signal);
     this.#stopListening = await this.#deviceParts?.listen(log);
     onProgress?.({ ready: total, total });

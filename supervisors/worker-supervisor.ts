@@ -21,6 +21,8 @@ export interface LossPorts {
   readonly redelivered: (thread: number) => number;
   /** Terminates a worker; a successor takes over. */
   readonly replace: (thread: number, reason: string) => void;
+  /** Tells the watchers on other nodes that a thread has been replaced. */
+  readonly renewRemoteWatches: (thread: number) => void;
 }
 
 /** Main's response when a worker dies, hangs, recovers or cannot start: registry rows, incidents and events. */
@@ -128,6 +130,7 @@ export class WorkerSupervisor implements PoolListener {
       if (other !== threadId && sector >= 0)
         outbox.posts.control(sector, 0, { verb: "renew", thread: threadId });
     }
+    this.#ports.renewRemoteWatches(threadId);
     thread.nudge();
     this.#confirmQuarantine(threadId);
     listeners.emit("workerBack", {

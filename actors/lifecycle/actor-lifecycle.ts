@@ -149,15 +149,26 @@ export class ActorLifecycle implements LifecycleHooks {
    * immediately or already running.
    */
   join(agent: number): Promise<void> | undefined {
-    const { view } = this.#thread;
     if (this.#cells.isAlive(agent)) return undefined;
     this.#hooks.supervisor.clearFailures(agent);
+    this.#resetRow(agent);
+    return this.#start(agent, this.#behaviorOf(agent));
+  }
+
+  /** Like {@link join}, for an agent that has ended on another node. It stays down until an operator restarts it. */
+  joinEnded(agent: number): void {
+    if (this.#thread.view.registry.state[agent] === VACANT_SLOT) return;
+    this.#resetRow(agent);
+    this.#hooks.roles.ended(agent);
+  }
+
+  #resetRow(agent: number): void {
+    const { view } = this.#thread;
     this.#parts.contextIntegrity.forget(agent);
     this.#thread.remotes.reset(agent);
     view.lastErrors.clear(agent);
     this.#clearCounts(agent);
     seedProfile(view.registry, agent, view.topology.classOf[agent]);
-    return this.#start(agent, this.#behaviorOf(agent));
   }
 
   /** Starts an agent from a cut, keeping its measurements. Undefined if it is ready immediately or already running. */
@@ -173,7 +184,10 @@ export class ActorLifecycle implements LifecycleHooks {
   leave(agent: number, state: number = VACANT_SLOT): void {
     const { registry } = this.#thread.view;
     if (registry.state[agent] === VACANT_SLOT) return;
-    if (state === OFFLINE) this.halt(agent);
+    if (state === OFFLINE) {
+      this.halt(agent);
+      this.#parts.deathWatch.moved(toUserRef(this.#thread.view.topology, agent));
+    }
     this.stopIndex(agent, "stopped");
     this.#cells.set(agent, undefined);
     this.#parts.checkpoints.forget(agent);
@@ -613,8 +627,9 @@ export class ActorLifecycle implements LifecycleHooks {
         this.#parts.inbox.closed.forward(slot);
       else this.#parts.inbox.closed.deadLetter(slot, code);
     }
-    // An agent that moves to another node has not terminated.
-    if (!isElsewhere) this.#notifyWatchers(cell, reason);
+    // An agent that moves to another node has not terminated, nor has one that other nodes take over from this one.
+    const isLeftToOthers = this.#terminator.isMeshStopping && this.#thread.plan.hasNodes === true;
+    if (!isElsewhere && !isLeftToOthers) this.#notifyWatchers(cell, reason);
     this.#thread.touch();
     if (!this.#terminator.isMeshStopping) this.#hooks.roles.ended(cell.self);
   }

@@ -1,6 +1,7 @@
 /**
  * Death watch. A watch belongs to the watcher's incarnation, and is registered on the watched actor's thread. Across
- * threads that takes a request, which is repeated when that thread is replaced. Actors are named by ref, not by row.
+ * threads that takes a request, which is repeated when that thread is replaced or the actor's sector moves to another
+ * node. Actors are named by ref, not by row.
  *
  * `terminated` must follow the messages that the dead actor has sent to the watcher. Those travel in two ordered streams,
  * urgent and bulk, so the signal is sent once in each, and the watcher gets the copy that leaves its mailbox last. The
@@ -17,6 +18,7 @@ import {
 } from "../../coordination/registry/agent-state.ts";
 import { refOf, refWithTag, rowOfRef, tagOf } from "../../coordination/registry/child-ref.ts";
 import { FLAG_LOST } from "../../coordination/registry/registry.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
 import type { WatchResource } from "../../mailbox/actor-resource.ts";
 import { FrameKind, frameType } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
@@ -30,9 +32,23 @@ import type { EndReason } from "./actor-lifecycle.ts";
 
 const URGENT = 3;
 const BULK = 1;
+/** Maximum watches of one actor that are registered for the incarnations of one watcher. The oldest is dropped. */
+const MAX_INCARNATIONS = 8;
 
 /** A signal as it is sent. A `terminated` from 0.6.0 or earlier has no `watchId`, and comes only once. */
-type SentSignal = Signal & { readonly watchId?: number };
+type SentSignal = Signal & {
+  readonly watchId?: number;
+  /** The watcher, if it is a child on another node. The agent that the child belongs to passes the signal on. */
+  readonly child?: number;
+};
+
+/** The watched actor's side of a watch. */
+interface Registration {
+  readonly watcher: number;
+  readonly watchId: number | undefined;
+  /** The row that gets the signal: the watcher's, or for a child on another node that of the agent it belongs to. */
+  readonly target: number;
+}
 
 /** The watcher's side of a watch. */
 interface Watch {
@@ -62,8 +78,11 @@ export class DeathWatch {
   readonly #thread: ThreadContext;
   readonly #outbox: Outbox;
   readonly #watches = new Map<AgentCell, Watches>();
-  /** By watched actor of this thread: its watchers, with the id of each one's watch. */
-  readonly #watchers = new Map<number, Map<number, number | undefined>>();
+  /**
+   * By watched actor of this thread, and then by watcher. A watcher that has moved has one for each incarnation, because
+   * the requests of its old and its new node arrive in any order.
+   */
+  readonly #watchers = new Map<number, Map<number, readonly Registration[]>>();
   /** Actors that have ended, but whose `stopped` hook may still send. */
   readonly #stopping = new Set<number>();
   /** Sends that wait for {@link releaseSignals}. */
@@ -79,7 +98,8 @@ export class DeathWatch {
     const { pending } = getOrCreate(this.#watches, cell, noWatches);
     const known = pending.get(watched);
     if (known !== undefined) return known;
-    const id = this.#outbox.nextSequence();
+    // All nodes count from the same number, so the time tells a moved watcher's incarnations apart.
+    const id = this.#outbox.nextSequence() + Math.floor(this.#thread.nowMs * 1000);
     const watch = { watched, id, isRestored: false, hasUrgentCopy: false, hasBulkCopy: false };
     pending.set(watched, watch);
     this.#request("watch", cell, watch);
@@ -114,6 +134,10 @@ export class DeathWatch {
     isRepeat: boolean,
   ): "deliver" | "requeued" | "void" {
     if (signal.type !== "terminated") return "deliver";
+    if (signal.child !== undefined) {
+      this.#passToChild(slot, signal);
+      return "void";
+    }
     const watches = this.#watches.get(cell);
     if (signal.watchId === undefined || isRepeat) {
       watches?.pending.delete(signal.actor);
@@ -131,6 +155,17 @@ export class DeathWatch {
     watches.pending.delete(signal.actor);
     watches.delivered = { watch, turn: custody.sequenceOf(slot) };
     return "deliver";
+  }
+
+  /** Passes on a signal that another node has sent for a child, unless the child has ended. */
+  #passToChild(slot: number, { child, ...signal }: SentSignal): void {
+    const { custody, topology } = this.#thread.view;
+    const ref = child as number;
+    if (!this.#isCurrent(ref) || this.#endOf(ref) !== undefined) return;
+    const at = slot + SLOT_FRAME;
+    const source = Frame.source(custody.words, at);
+    const priority = Frame.priority(custody.words, at) === URGENT ? URGENT : BULK;
+    this.#outbox.signal(source, this.#rowOf(ref), signal, tagOf(topology, ref), priority);
   }
 
   /** Gives the signal in `slot` priority 0, if a message of that priority from its sender may be waiting. */
@@ -163,9 +198,24 @@ export class DeathWatch {
   /** Registers watches again on a replaced thread, which has lost them. */
   renew(thread: number): void {
     const { placement } = this.#thread.view;
+    this.#renewWhere((row) => placement[row] === thread);
+  }
+
+  /** Registers watches again in sectors that have got another node, or another worker on another node. */
+  renewSectors(sectors: readonly number[]): void {
+    const { topology } = this.#thread.view;
+    this.#renewWhere((row) => sectors.includes(sectorOf(topology, row)));
+  }
+
+  #renewWhere(isLost: (row: number) => boolean): void {
     for (const [cell, { pending }] of this.#watches)
       for (const watch of pending.values())
-        if (placement[this.#rowOf(watch.watched)] === thread) this.#request("watch", cell, watch);
+        if (isLost(this.#rowOf(watch.watched))) this.#request("watch", cell, watch);
+  }
+
+  /** Forgets the watchers of an agent that has left this node. They register on its next node. */
+  moved(watched: number): void {
+    this.#watchers.delete(watched);
   }
 
   /** The watches of this thread's watchers, including those whose signal's turn is open. */
@@ -192,16 +242,22 @@ export class DeathWatch {
     this.watch(cell, ref).isRestored = true;
   }
 
-  /** Registers or removes a watch of a local actor. */
-  onRequest({ verb, watcher, watched, watchId }: DeathWatchRequest): void {
-    if (verb === "unwatch") {
-      const watchers = this.#watchers.get(watched);
-      if (watchers?.delete(watcher) === true && watchers.size === 0) this.#watchers.delete(watched);
+  /** Registers or removes a watch of a local actor. `sender` is the row that the request has come from. */
+  onRequest({ verb, watcher, watched, watchId }: DeathWatchRequest, sender: number): void {
+    const registration = { watcher, watchId, target: sender };
+    const end =
+      verb === "unwatch" || this.#stopping.has(watched) ? undefined : this.#endOf(watched);
+    if (end !== undefined) {
+      this.#tell(registration, watched, end);
       return;
     }
-    const end = this.#stopping.has(watched) ? undefined : this.#endOf(watched);
-    if (end !== undefined) this.#tell(watcher, watchId, watched, end);
-    else getOrCreate(this.#watchers, watched, () => new Map()).set(watcher, watchId);
+    const watchers = getOrCreate(this.#watchers, watched, () => new Map());
+    const known: readonly Registration[] = watchers.get(watcher) ?? [];
+    const kept = known.filter((each) => each.watchId !== watchId);
+    if (verb === "watch") kept.push(registration);
+    if (kept.length > 0) watchers.set(watcher, kept.slice(-MAX_INCARNATIONS));
+    else watchers.delete(watcher);
+    if (watchers.size === 0) this.#watchers.delete(watched);
   }
 
   /** Keeps the watchers of a local actor that has ended waiting until {@link ended}. */
@@ -215,7 +271,8 @@ export class DeathWatch {
     const watchers = this.#watchers.get(watched);
     if (watchers === undefined) return;
     this.#watchers.delete(watched);
-    for (const [watcher, watchId] of watchers) this.#tell(watcher, watchId, watched, reason);
+    for (const registrations of watchers.values())
+      for (const registration of registrations) this.#tell(registration, watched, reason);
   }
 
   /** On a replacement worker: its agents start, and watch, before the old messages are back in their mailboxes. */
@@ -254,14 +311,21 @@ export class DeathWatch {
     }
   }
 
-  #tell(watcher: number, watchId: number | undefined, watched: number, reason: EndReason): void {
+  #tell(registration: Registration, watched: number, reason: EndReason): void {
     if (this.#held !== undefined) {
-      this.#held.push(() => this.#tell(watcher, watchId, watched, reason));
+      this.#held.push(() => this.#tell(registration, watched, reason));
       return;
     }
-    const signal = { type: "terminated", actor: watched, reason };
-    const [source, target] = [this.#rowOf(watched), this.#rowOf(watcher)];
-    const tag = tagOf(this.#thread.view.topology, watcher);
+    const { watcher, watchId, target } = registration;
+    const isDirect = target === this.#rowOf(watcher);
+    const signal = {
+      type: "terminated",
+      actor: watched,
+      reason,
+      ...(!isDirect && { child: watcher }),
+    };
+    const source = this.#rowOf(watched);
+    const tag = isDirect ? tagOf(this.#thread.view.topology, watcher) : undefined;
     if (watchId === undefined) this.#outbox.signal(source, target, signal, tag);
     else {
       this.#outbox.signal(source, target, { ...signal, watchId }, tag, URGENT);
@@ -275,7 +339,7 @@ export class DeathWatch {
     const request = { verb, watcher: cell.context.self, watched, watchId: id };
     const row = this.#rowOf(watched);
     if (view.placement[row] === view.thread) {
-      this.onRequest(request);
+      this.onRequest(request, cell.self);
       return;
     }
     this.#outbox.posts.control(row, 0, request, cell.self);

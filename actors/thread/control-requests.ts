@@ -235,6 +235,7 @@ export type Request =
   | { readonly verb: "quarantine"; readonly reason: string; readonly failure: FailureClass }
   | { readonly verb: "give-up" }
   | ({ readonly verb: "heal" } & HealRequest)
+  | { readonly verb: "renew-sectors"; readonly sectors: readonly number[] }
   | { readonly verb: "renew" | "deputise"; readonly thread: number };
 
 /** A worker's description of one of its agents, as text. */

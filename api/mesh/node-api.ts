@@ -167,8 +167,11 @@ export interface LostNode {
 
 /** Why a node cannot serve. */
 export interface NodeOutage {
-  /** What the node cannot reach: the shared store, or NATS while other nodes can. */
-  readonly of: "store" | "nats";
+  /**
+   * What the node cannot reach: the shared store, or NATS while other nodes can. `restore`: a role or module has
+   * restored none of the states that came from other nodes.
+   */
+  readonly of: "store" | "nats" | "restore";
   /** Only this node seems affected. The other nodes take its sectors, and it disconnects its clients. */
   readonly isLocal: boolean;
   /**
@@ -368,6 +371,8 @@ export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
   ): Promise<SharedConfig>;
   /** Resolves when every sector is run by some node. */
   join(signal?: AbortSignal): Promise<void>;
+  /** Waits for this node's share of the sectors, and rejects as `check` does. A later failure is an outage. */
+  checkRestores(check: RestoreCheck, signal?: AbortSignal): Promise<void>;
   /** Hands this node's sectors over to other nodes, if there are any, within about `drainMs`. */
   leave(drainMs: number): Promise<void>;
   /** Call before the workers stop. Sectors that are still here continue on other nodes as after a crash. */
@@ -375,6 +380,9 @@ export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
   /** Announces that this node is leaving, and disconnects. Then rejects with MESH_HANDOVER if the stop was not graceful. */
   close(): Promise<void>;
 }
+
+/** Rejects with MESH_RESTORE_FAILED if a role or module has restored none of these agents, which had stored states. */
+export type RestoreCheck = (agents: readonly number[]) => Promise<void>;
 
 /** @deprecated Use {@link FrameTransport}. */
 export type FrameWay = FrameTransport;

@@ -46,6 +46,8 @@ export function renderSilence(page: string, { silent }: Silence, style: Style): 
 export function describeOutage({ of, isLocal, needsRestart }: NodeOutage): string {
   if (needsRestart)
     return "the database has lost commits, as after a restore, and calls fail: restart this process";
+  if (of === "restore")
+    return "a role has restored none of its states on this node: fix `restore`, or start the previous release";
   const fault = `this node cannot reach ${of === "nats" ? "NATS" : "the shared store"}`;
   return `${fault}, and ${isLocal ? "sends its clients away" : "calls wait"}`;
 }

@@ -1,4 +1,5 @@
 import type { NodeOutage } from "../../api/mesh/node-api.ts";
+import type { ArrivingStates } from "./arriving-states.ts";
 import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import type { SectorLeases } from "./leases/sector-leases.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -11,6 +12,7 @@ const GRACE_MS = 3_000;
 /** Dependencies of {@link Availability}. */
 export interface AvailabilityPorts extends NodeParts<"bus" | "log"> {
   readonly endpoint: Pick<NodeEndpoint, "store" | "storeFailure">;
+  readonly arrivingStates: Pick<ArrivingStates, "isFailing" | "hasWithdrawn">;
   readonly onOutage?: (outage: NodeOutage | undefined) => void;
 }
 
@@ -48,7 +50,7 @@ export class Availability {
     const { bus, endpoint, log, onOutage } = this.#ports;
     const hasDatabase = bus.sharedStore === "postgres";
     // With JetStream, fixed agents continue without the store.
-    if (!hasDatabase && endpoint.store === undefined) return;
+    const needsStore = hasDatabase || endpoint.store !== undefined;
     const failure = endpoint.storeFailure();
     if (failure !== undefined) {
       this.#endService(failure);
@@ -58,8 +60,8 @@ export class Availability {
     this.#refusedSinceMs = refusal === undefined ? undefined : (this.#refusedSinceMs ?? nowMs);
     const outage =
       (hasDatabase ? this.#checkMessaging(nowMs) : undefined) ??
-      this.#checkStore(nowMs) ??
-      this.#checkRefusal(nowMs);
+      (needsStore ? (this.#checkStore(nowMs) ?? this.#checkRefusal(nowMs)) : undefined) ??
+      this.#checkRestores();
     if (outage?.of === this.outage?.of && outage?.isLocal === this.outage?.isLocal) return;
     this.outage = outage;
     if (outage === undefined) log.info({}, "this node serves again");
@@ -72,6 +74,11 @@ export class Availability {
     this.outage = { of: "store", isLocal: true, needsRestart: true };
     this.#ports.log.error({ error: message }, "this node cannot serve: restart the process");
     this.#ports.onOutage?.(this.outage);
+  }
+
+  #checkRestores(): NodeOutage | undefined {
+    const { isFailing, hasWithdrawn } = this.#ports.arrivingStates;
+    return isFailing ? { of: "restore", isLocal: hasWithdrawn } : undefined;
   }
 
   #checkMessaging(nowMs: number): NodeOutage | undefined {

@@ -10,6 +10,7 @@ import type {
   NodeOptions,
   NodeOutage,
   NodesStatus,
+  RestoreCheck,
   SharedConfig,
 } from "../../api/mesh/node-api.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
@@ -18,7 +19,9 @@ import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { NEWER_RUNTIME } from "../../named/calls/code-features.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { JournalTail } from "../../storage/journal/journal-tail.ts";
+import { ArrivingStates } from "./arriving-states.ts";
 import { Availability } from "./availability.ts";
+import { EndedAgents } from "./ended-agents.ts";
 import type { ArrivalBarrier } from "./gateway/arrival-barrier.ts";
 import type { HandoverPhase } from "./gateway/sector-migration.ts";
 import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
@@ -135,13 +138,15 @@ export function membership(ports: MembershipPorts): JoinedNode {
     code: ports.kinds && codeView(name, ports.kinds, () => config.current),
   });
   const parts = { ...ports, config, leases, store: endpoint.store, wait, write: writeLease };
-  const availability = new Availability(ports, leases);
+  const arrivingStates = new ArrivingStates({ ...parts, drainMs: options.drainMs, isSettled });
+  const availability = new Availability({ ...ports, arrivingStates }, leases);
   const sectorStates = new SectorStates({ ...parts, patienceMs: options.patienceMs, report });
   const handovers = new SectorHandovers({
     ...parts,
     sectorStates,
     drainMs: options.drainMs,
     report,
+    onHalted: (sector) => endedAgents.report(sector),
   });
   const peers = new NodePeers({
     ...ports,
@@ -153,6 +158,17 @@ export function membership(ports: MembershipPorts): JoinedNode {
     ...parts,
     latencyTo: (host) => peers.get(keyOf(host))?.link.clock?.boundMs ?? 0,
   });
+  const endedAgents = new EndedAgents({
+    ...parts,
+    nodes: peerKeys,
+    gossipedEpochOf: (sector) => rows.receivedEpochOf(sector),
+    canRestore: () => arrivingStates.hasPassed,
+  });
+  endpoint.watches.nodes = peerKeys;
+
+  function peerKeys(): string[] {
+    return peers.all.map(({ key }) => key);
+  }
 
   function onForeign(key: string, revision: number): void {
     if (key === CONFIG_KEY) config.onForeign(revision);
@@ -220,6 +236,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
     sectorStates.poll();
     openLink();
     noteTakeovers();
+    arrivingStates.poll();
+    reportEndedAgents();
     peers.tick(nowMs);
     const formerKey = polledKey ?? ownKey();
     polledKey = ownKey();
@@ -232,8 +250,16 @@ export function membership(ports: MembershipPorts): JoinedNode {
     }
     if (nowMs < gossipAtMs) return;
     gossipAtMs = nowMs + GOSSIP_MS;
-    if (bus.connected) endpoint.sendGossip(peers.all.map(({ key }) => key));
+    if (bus.connected) endpoint.sendGossip(peerKeys());
     if (leases.holds(sectors)) config.renew();
+  }
+
+  function reportEndedAgents(): void {
+    // The agents that this node stops at its shutdown continue on other nodes.
+    if (areMovesAbandoned) return;
+    for (let sector = 0; sector < sectors; sector++)
+      if (leases.holds(sector) && endpoint.isHere(sector) && !sectorStates.outdated.has(sector))
+        endedAgents.report(sector);
   }
 
   function writeLease(write: LeaseWrite): void {
@@ -300,6 +326,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
         sectorStates.journal?.onLeaseLost();
         endpoint.losses++;
         endpoint.losing++;
+        endpoint.gateway.onSectorLost(leaseId);
         endpoint.store?.release(leaseId);
         enqueueMove(leaseId, async () => {
           try {
@@ -339,7 +366,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
 
   async function takeOver(leaseId: number, epoch: number, holds: () => boolean): Promise<void> {
     const barrier = endpoint.barriers.beforeArrival(leaseId, epoch, {
-      nodes: () => peers.all.map(({ key }) => key),
+      nodes: peerKeys,
       lostJournals: sectorStates.lostMessagesOf(leaseId),
       // The other nodes do not act on a move while the mesh is frozen.
       isWanted: () => holds() && config.current.frozen === null,
@@ -353,7 +380,13 @@ export function membership(ports: MembershipPorts): JoinedNode {
     holds: () => boolean,
     barrier: ArrivalBarrier,
   ): Promise<void> {
-    const { states, past } = await sectorStates.fetch(leaseId, holds);
+    const location = leases.statesOf(leaseId);
+    // A lost node's sector points at its journal, and a handover without states at nothing.
+    const isHandover = typeof location === "number" || (location === undefined && !!tail);
+    const [{ states, past }, ended] = await Promise.all([
+      sectorStates.fetch(leaseId, holds),
+      endedAgents.fetch(leaseId, isHandover),
+    ]);
     if (holds() && hasNewerRecords(endpoint.topology, states)) {
       report(
         leaseId,
@@ -371,7 +404,13 @@ export function membership(ports: MembershipPorts): JoinedNode {
       await barrier.collect();
       return holds();
     };
-    await endpoint.takeOver(leaseId, epoch, states, { holds, settle, barrier }, past);
+    const onPlaced = (): void => {
+      endpoint.gateway.onSectorBack(leaseId);
+      endpoint.watches.onArrival(leaseId);
+    };
+    const tenure = { holds, settle, barrier, ended, onPlaced };
+    await endpoint.takeOver(leaseId, epoch, states, tenure, past);
+    arrivingStates.onArrival(leaseId, states, ended.unrestored);
   }
 
   /**
@@ -430,7 +469,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
     }
   }
 
-  function onLinked({ incarnation }: Peer): void {
+  function onLinked({ key, incarnation }: Peer): void {
+    endedAgents.onLinked(key);
     for (let leaseId = 0; leaseId < sectors; leaseId++)
       if (leases.hostOf(leaseId)?.incarnation === incarnation)
         enqueueMove(leaseId, async () => moved(leaseId));
@@ -494,6 +534,10 @@ export function membership(ports: MembershipPorts): JoinedNode {
       }
     },
 
+    checkRestores(check: RestoreCheck, signal?: AbortSignal): Promise<void> {
+      return arrivingStates.checkAtStart(check, signal);
+    },
+
     async leave(drainMs: number): Promise<void> {
       const endMs = clock.nowMs() + drainMs;
       const isAlone = leases.nodes.every((node) => node.name === name);
@@ -518,7 +562,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
         ) {
           await endpoint.barriers.beforeLeaving(
             ownKey(),
-            peers.all.map(({ key }) => key),
+            peerKeys(),
             Math.max(0, endMs - clock.nowMs()),
           );
           return;

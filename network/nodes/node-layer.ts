@@ -2,7 +2,13 @@
 
 import type { BackupRecord } from "../../api/mesh/backup-api.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
-import type { NodeOptions, Nodes, NodesStatus, SharedConfig } from "../../api/mesh/node-api.ts";
+import type {
+  NodeOptions,
+  Nodes,
+  NodesStatus,
+  RestoreCheck,
+  SharedConfig,
+} from "../../api/mesh/node-api.ts";
 import { NO_PEERS, type Peers } from "../../api/mesh/peers.ts";
 import type { DeviceHub } from "../../api/named/devices.ts";
 import { publishedKinds } from "../../named/calls/code-features.ts";
@@ -29,6 +35,8 @@ export type { LocalServices, NodeEndpoint, NodeEndpointPorts };
 
 /** Time between a request to stop and the stop, ms. */
 const STOP_DELAY_MS = 50;
+/** Time for a node whose start is refused to hand its sectors back, ms. */
+const HAND_BACK_MS = 10_000;
 
 /** The parts that the main thread's services take in their constructor, before a {@link NodeLayer} can exist. */
 export interface NodeSeam {
@@ -144,6 +152,19 @@ export class NodeLayer implements Nodes {
     await this.#nodes.member?.join(signal);
     await this.#publishKinds?.();
     await this.#takeOverInboxes?.();
+  }
+
+  /**
+   * Checks the states that have come from other nodes. Rejects as `check` does, after handing the sectors back: without
+   * a journal, this node has the only copy of their states.
+   */
+  async checkRestores(check: RestoreCheck, signal: AbortSignal | undefined): Promise<void> {
+    try {
+      await this.#nodes.joined.checkRestores(check, signal);
+    } catch (error) {
+      await this.leave(HAND_BACK_MS);
+      throw error;
+    }
   }
 
   /** Called just after this node starts. If the mesh is frozen, resolves when this node is frozen too. */

@@ -59,6 +59,11 @@ export class RegistryGossip {
     this.#published.clear();
   }
 
+  /** The epoch of the holder whose rows of a sector arrived last. */
+  receivedEpochOf(sector: number): number | undefined {
+    return this.#received.get(sector)?.epoch;
+  }
+
   /** Called about twice a second. */
   broadcast(nowMs: number): void {
     const { endpoint, leases } = this.#ports;
@@ -116,8 +121,12 @@ export class RegistryGossip {
     const follows =
       last?.incarnation === incarnation && last.epoch === epoch && last.number === number - 1;
     const isEnough = follows || isFullSector(endpoint.topology, rows);
-    if (isEnough && endpoint.adoptRows(sector, rows, latencyTo(host)))
-      this.#received.set(sector, { incarnation, epoch, number });
-    else bus.publish(`missed.${sector + 1}`, new Uint8Array(0));
+    if (!isEnough || !endpoint.adoptRows(sector, rows, latencyTo(host))) {
+      bus.publish(`missed.${sector + 1}`, new Uint8Array(0));
+      return;
+    }
+    this.#received.set(sector, { incarnation, epoch, number });
+    // The holder asks for this too, but not if it runs an older release or had no link to this node yet.
+    if (last?.epoch !== epoch) endpoint.watches.renewHere([sector]);
   }
 }

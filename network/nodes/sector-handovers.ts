@@ -28,6 +28,8 @@ export interface SectorHandoversPorts
   readonly drainMs: number;
   /** Reports an incident of a sector to operators. */
   readonly report: (sector: number, text: string) => void;
+  /** Called when a departing sector's agents have halted, and their registry rows still show which had ended. */
+  readonly onHalted: (sector: number) => void;
 }
 
 /**
@@ -128,7 +130,7 @@ export class SectorHandovers {
   }
 
   async #giveUp(sector: number, holds: () => boolean): Promise<void> {
-    const { endpoint, leases, sectorStates, clock, report } = this.#ports;
+    const { endpoint, leases, sectorStates, clock, report, onHalted } = this.#ports;
     // A sector that never started here passes on the states that it came with.
     let location = leases.statesOf(sector);
     let chunks: readonly StateChunk[];
@@ -138,6 +140,7 @@ export class SectorHandovers {
         drainMs: Math.min(this.#ports.drainMs, (this.deadlineMs - clock.nowMs()) / 2),
         onPhase: (phase) => this.#phases.set(sector, phase),
         async keep(states) {
+          if (holds()) onHalted(sector);
           location = await sectorStates.leave(sector, states, holds);
           if (!holds()) throw new Error("this node lost the sector's lease during the handover");
         },

@@ -41,7 +41,9 @@ const MAX_MESSAGE_TEXT = 1024;
 function isOwnBusiness(request: Request, asker: number, topology: Topology): boolean {
   if (request.verb === "abort") return true;
   if (request.verb !== "watch" && request.verb !== "unwatch") return false;
-  return rowOfRef(topology, request.watcher) === asker;
+  const watcher = rowOfRef(topology, request.watcher);
+  // Between nodes, a child's request has the agent that the child belongs to as its sender.
+  return watcher === asker || (watcher >= topology.spawnBase && asker < topology.agents);
 }
 
 /** Carries out the CONTROL frame at `word`. */
@@ -61,7 +63,7 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
     switch (request.verb) {
       case "watch":
       case "unwatch":
-        return deathWatch.onRequest(request);
+        return deathWatch.onRequest(request, asker);
       case "abort":
         return aborts.receive(asker, target, request);
       case "load-devices":
@@ -86,6 +88,8 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         return {};
       case "renew":
         return deathWatch.renew(request.thread);
+      case "renew-sectors":
+        return deathWatch.renewSectors(request.sectors);
       case "deputise":
         return assumeBackup(request.thread);
       case "heal":
@@ -122,8 +126,7 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         hooks.named?.release(sectorOf(view.topology, request.from));
         return {};
       case "states":
-        for (let agent = request.from; request.isLast && agent < request.to; agent++)
-          lifecycle.halt(agent);
+        if (request.isLast) halt(request.from, request.to);
         return {
           states: checkpoints.statesOf(request.from, request.to),
           ...(request.isLast &&
@@ -236,6 +239,13 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
     return starting.length === 0 ? {} : Promise.all(starting).then(() => ({}));
   }
 
+  /** Halts agents that move to another node. Their supervisors go too, with the restarts that they have delayed. */
+  function halt(from: number, to: number): void {
+    for (let agent = from; agent < to; agent++) lifecycle.halt(agent);
+    supervisionTree.forgetLead(clusterOf(view.topology, from));
+    supervisionTree.forgetCoordinator(sectorOf(view.topology, from));
+  }
+
   /** Starts agents that another node, or no node, was running. With `states: "none"`, local snapshots are stale. */
   function adoptAgents({ from, to, states, holdSinceMs }: MoveRequest): unknown {
     const starting: Promise<void>[] = [];
@@ -243,8 +253,11 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
     hooks.named?.adopt(sectorOf(view.topology, from), states !== "none", holdSinceMs);
     for (let agent = from; agent < to; agent++) {
       if (states === "none" && cells.cellOf(agent)?.alive !== true) checkpoints.forget(agent);
-      // It was down in the cut, or was isolated for a threat on its previous node.
-      if (staysDown(view.registry, agent)) continue;
+      // It was down in the cut, or on its previous node.
+      if (staysDown(view.registry, agent)) {
+        if (states !== "cut") lifecycle.joinEnded(agent);
+        continue;
+      }
       const ready = states === "cut" ? lifecycle.begin(agent) : lifecycle.join(agent);
       if (ready !== undefined) starting.push(ready);
     }

@@ -201,6 +201,7 @@ export class MainServices {
       ...common,
       redelivered: (thread) => this.statusReader.redelivered(thread),
       replace: (thread, reason) => workers.replace(thread, reason),
+      renewRemoteWatches: (thread) => this.nodes?.watches.onWorkerBack(thread),
     });
     this.reader = meshReader(view, this.operations.selector, this.statusReader, capabilities);
     this.adminActions = this.#createAdminActions(

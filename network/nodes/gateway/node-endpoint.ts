@@ -7,6 +7,7 @@ import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { SavedState } from "../../../actors/thread/control-requests.ts";
 import type { Cut, CutDeadLetter, CutMessage } from "../../../api/mesh/cut.ts";
+import type { Registry } from "../../../coordination/registry/registry.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { sectorOf, type Topology } from "../../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
@@ -28,6 +29,7 @@ import { RemoteRows, readRows, type SectorRows } from "./remote-rows.ts";
 import { remoteTiers } from "./remote-tiers.ts";
 import { type SectorHost, SectorMap } from "./sector-map.ts";
 import { SectorMigration } from "./sector-migration.ts";
+import { WatchRenewals } from "./watch-renewals.ts";
 
 /** Dependencies of {@link NodeEndpoint}. */
 export interface NodeEndpointPorts extends NodeGatewayParts {
@@ -84,6 +86,8 @@ export class NodeEndpoint {
   /** Each other node's clock minus ours, in ms, by the key of that node's link. */
   readonly #offsets = new Map<string, number>();
   readonly topology: Topology;
+  readonly registry: Registry;
+  readonly watches: WatchRenewals;
   readonly operations: RelayedOperations;
   readonly #thread: ThreadContext;
   readonly map: SectorMap;
@@ -102,6 +106,7 @@ export class NodeEndpoint {
     this.store = ports.agentStore;
     const { plan, view } = thread;
     this.topology = view.topology;
+    this.registry = view.registry;
     this.#thread = thread;
     const map = new SectorMap(view, plan.threads);
     const rows = new RemoteRows(plan, view, map, ports.onPopulation);
@@ -124,6 +129,7 @@ export class NodeEndpoint {
     this.gateway = gateway;
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
     this.rpc = new NodeRpc({ later: ports.later, send });
+    this.watches = new WatchRenewals(thread, ports.outbox, this.rpc);
     this.barriers = moveBarriers(this.rpc, gateway, map, ports.later, thread);
     this.sendRaisedTiers = remoteTiers({ ...ports, view, rpc: this.rpc, gateway, map });
     this.operations = new RelayedOperations(thread, gathers, gateway, map, this.rpc, {

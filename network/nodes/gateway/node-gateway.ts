@@ -94,6 +94,8 @@ export class NodeGateway implements Gateway {
   readonly #queued = new Map<string, NodeMessage[]>();
   /** By row: the latest turn that a move has interrupted. */
   readonly #interrupted = new Map<number, { beganMs: number; endedMs: number }>();
+  /** Sectors that another node has taken from this one, and that have not started here again. */
+  readonly #lostSectors = new Set<number>();
   readonly #pendingAcks: PendingAcks;
   readonly #spilled: SpilledCalls;
   readonly #lanes: LaneQueue;
@@ -394,17 +396,38 @@ export class NodeGateway implements Gateway {
     if (turns.size === 0) return;
     const endedMs = this.#thread.refreshClock();
     for (const [row, beganMs] of turns) this.#interrupted.set(row, { beganMs, endedMs });
+    this.#dropObsolete();
+  }
+
+  /**
+   * Drops the signals of a sector that another node has taken, until {@link onSectorBack}. An agent that has ended only
+   * here continues on that node, which reports its real end.
+   */
+  onSectorLost(sector: number): void {
+    this.#lostSectors.add(sector);
+    this.#dropObsolete();
+  }
+
+  /** A sector starts on this node. */
+  onSectorBack(sector: number): void {
+    this.#lostSectors.delete(sector);
+  }
+
+  #dropObsolete(): void {
     for (const [id, { slot }] of [...this.#held]) if (this.#isObsolete(slot)) this.#end(id, slot);
   }
 
   /**
-   * Whether a sector's next node makes this message again: a wake, or the call of an interrupted turn. That call could
-   * take effect twice, and either would delay this node's stop for as long as its agent is busy.
+   * Whether a sector's next node makes this message again: a wake, a signal of a lost sector, or the call of an
+   * interrupted turn. That call could take effect twice, and a wake or call would delay this node's stop for as long as its agent is busy.
    */
   #isObsolete(slot: number): boolean {
     const { view } = this.#thread;
     const at = slot + SLOT_FRAME;
-    const turn = this.#interrupted.get(Frame.source(view.custody.words, at));
+    const source = Frame.source(view.custody.words, at);
+    if (Frame.kind(view.custody.words, at) === FrameKind.SIGNAL)
+      return this.#lostSectors.has(sectorOf(view.topology, source));
+    const turn = this.#interrupted.get(source);
     if (turn === undefined) return isWakeMessage(view, slot);
     const createdMs = Frame.createdMs(view.custody.doubles, at);
     return createdMs >= turn.beganMs && createdMs <= turn.endedMs && this.#isCall({ slot });

@@ -6,6 +6,8 @@ import {
   isOver,
   NOT_STARTED,
   OFFLINE,
+  QUARANTINED,
+  STOPPED,
   VACANT_SLOT,
 } from "../../../coordination/registry/agent-state.ts";
 import { foldCluster, foldSector } from "../../../coordination/registry/aggregate.ts";
@@ -43,6 +45,15 @@ const GOSSIPED_MARKS =
 
 /** The registry rows of one sector's agents in a fixed binary format, gossiped twice a second. */
 export type SectorRows = Uint8Array;
+
+/** The fixed agents of a sector that stay down until an operator restarts them, by row. */
+export interface EndedRows {
+  readonly quarantined: readonly number[];
+  /** Stopped by their supervisor. */
+  readonly stopped: readonly number[];
+  /** Stopped by themselves. */
+  readonly finished: readonly number[];
+}
 
 /** Whether the rows cover every agent of a sector. */
 export function isFullSector({ agentsPerSector }: Topology, rows: SectorRows): boolean {
@@ -221,6 +232,19 @@ export class RemoteRows {
       // Clear the agent's circuit breaker and freeze marks, which belonged to the previous host.
       this.#mark(agent, routes.marks[agent] & RouteMark.OUTSIDE);
     }
+  }
+
+  /** Call after {@link prepare}: these agents do not start with their sector. */
+  keepDown({ quarantined, stopped, finished }: EndedRows): void {
+    const { registry } = this.#view;
+    const end = (agent: number, state: number, stoppedItself: number): void => {
+      if (registry.state[agent] === VACANT_SLOT) return;
+      registry.state[agent] = state;
+      registry.stoppedItself[agent] = stoppedItself;
+    };
+    for (const agent of quarantined) end(agent, QUARANTINED, 0);
+    for (const agent of stopped) end(agent, STOPPED, 0);
+    for (const agent of finished) end(agent, STOPPED, 1);
   }
 
   #mark(row: number, reported: number): void {

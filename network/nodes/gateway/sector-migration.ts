@@ -22,7 +22,7 @@ import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { ArrivalBarrier } from "./arrival-barrier.ts";
 import { type DurablePast, NO_PAST } from "./inbound-durable.ts";
 import type { NodeGateway } from "./node-gateway.ts";
-import type { RemoteRows } from "./remote-rows.ts";
+import type { EndedRows, RemoteRows } from "./remote-rows.ts";
 import type { SectorHost, SectorMap } from "./sector-map.ts";
 
 /** Polling interval while agents drain, ms. */
@@ -63,6 +63,10 @@ export interface Tenure {
   settle(): Promise<boolean>;
   /** Collects the messages that have waited for the sector on other nodes. */
   readonly barrier: Pick<ArrivalBarrier, "isComplete" | "collectRest" | "takeRecovered">;
+  /** The agents that had ended on the sector's last node. */
+  readonly ended?: EndedRows;
+  /** Called when the sector has become reachable here, before its agents start. */
+  onPlaced?(): void;
 }
 
 /** How far the handover of a sector has come, in the words of the error that reports it. */
@@ -159,10 +163,12 @@ export class SectorMigration {
     }
     gateway.inbound.early.arriving.delete(sector);
     rows.prepare(sector, states === "cut");
+    if (tenure.ended !== undefined) rows.keepDown(tenure.ended);
     this.listener?.onArrival(sector);
     thread.refreshClock();
     map.place(sector, true);
     map.setStarting(sector, thread.nowMs);
+    tenure.onPlaced?.();
     // Commands use the urgent lane. A held message that the worker still reads first waits there for its agent.
     const kind = typeof states === "string" ? states : states.length === 0 ? "none" : "given";
     const { barrier } = tenure;

@@ -326,6 +326,14 @@ export class SectorLeases {
     return this.nodes.some(({ name, state }) => name !== this.name && state === "alive");
   }
 
+  /** Whether another node is going to hand sectors to this one, to balance them. */
+  get isOwedSectors(): boolean {
+    const up = this.nodes.filter(({ state }) => state === "alive");
+    const share = this.#options.sectors / up.length;
+    if (this.#delaysUpgrade || this.held >= Math.floor(share)) return false;
+    return up.some(({ sectors }) => sectors > Math.ceil(share));
+  }
+
   /**
    * Sets whether this node is connected to NATS, which its next renewal publishes. Reconnecting undoes {@link resign}.
    */
