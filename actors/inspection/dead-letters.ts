@@ -4,6 +4,7 @@ import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/m
 import { attempt } from "../../coordination/primitives/values.ts";
 import { refWithTag } from "../../coordination/registry/child-ref.ts";
 import { withTreeName } from "../../coordination/topology/address.ts";
+import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
 import { childStampAt } from "../messaging/child-stamp.ts";
@@ -18,11 +19,10 @@ import {
 } from "../thread/addresses.ts";
 import { isOutside } from "../thread/message-id.ts";
 import { HEADER_VERB } from "../thread/names.ts";
+import { RecentLetters } from "./recent-letters.ts";
 import { type ReplayFilter, replayAll } from "./replay-all.ts";
 import { StoredLetters } from "./stored-letters.ts";
 
-/** Non-durable letters kept for listing and replay; older ones are only counted. */
-const KEPT = 10_000;
 /** The number of replayed letter ids that are remembered: as many letters as other nodes list of this one. */
 const REPLAYED = 1000;
 /** Length of a summary window, ms. */
@@ -67,7 +67,7 @@ export interface DeadLetterHost extends AddressView {
 /** Stores undeliverable messages with the reason. It keeps the durable ones and the latest others, and counts all. */
 export class DeadLetterStore implements DeadLetters {
   readonly #host: DeadLetterHost;
-  #letters: DeadLetter[] = [];
+  readonly #recent = new RecentLetters();
   readonly #stored = new StoredLetters((record) => {
     this.#host.erase(record);
     this.#evicted++;
@@ -118,9 +118,7 @@ export class DeadLetterStore implements DeadLetters {
       const origin = Frame.createdMs(doubles, word);
       const record = { ...facts, origin, payload: readPayload(words, word) };
       this.#stored.add({ letter, record, isOrphan: false });
-    } else this.#letters.push(letter);
-    // Trimmed in large steps, so that a flood does not move the whole list for each letter.
-    if (this.#letters.length > KEPT * 1.25) this.#letters = this.#letters.slice(-KEPT);
+    } else this.#recent.add(letter, Frame.length(words, word) - FRAME_BYTES);
     this.#host.onLetter(letter);
   }
 
@@ -151,7 +149,7 @@ export class DeadLetterStore implements DeadLetters {
   /** Deletes the letters of calls to these agents, and returns those calls with their headers. */
   deleteOf(owners: LetterOwners): unknown[] {
     const deleted = new Set(this.#all().filter(({ target }) => isOwner(owners, target)));
-    this.#letters = this.#letters.filter((letter) => !deleted.has(letter));
+    this.#recent.deleteWhere((letter) => deleted.has(letter));
     return Array.from(deleted, (letter) => {
       this.#unlist(letter.id);
       const stored = this.#stored.get(letter.id);
@@ -204,9 +202,8 @@ export class DeadLetterStore implements DeadLetters {
   /** Oldest first. */
   #all(): readonly DeadLetter[] {
     const stored = this.#stored.all().map(({ letter }) => letter);
-    return stored.length === 0
-      ? this.#letters
-      : stored.concat(this.#letters).sort((a, b) => a.id - b.id);
+    const recent = this.#recent.all();
+    return stored.length === 0 ? recent : stored.concat(recent).sort((a, b) => a.id - b.id);
   }
 
   /** Closes the summary window when it is due; called by main's timer. */
@@ -266,7 +263,7 @@ export class DeadLetterStore implements DeadLetters {
   /** Like `replay`, but a stored letter's message waits for `confirm`. False if the letter is dropped meanwhile. */
   async replayIf(id: number, confirm: ConfirmReplay | undefined): Promise<boolean> {
     const stored = this.#stored.get(id);
-    const letter = stored?.letter ?? this.#letters.find((each) => each.id === id);
+    const letter = stored?.letter ?? this.#recent.get(id);
     if (letter === undefined || this.#replaying.has(id)) return false;
     // An undecodable message would be resent as `undefined`, which would lose its bytes.
     const isUndecodable = letter.message === undefined && stored?.record.payload !== undefined;
@@ -284,7 +281,7 @@ export class DeadLetterStore implements DeadLetters {
       this.#replaying.delete(id);
     }
     if (stored !== undefined) this.#stored.delete(id);
-    else this.#letters = this.#letters.filter((each) => each.id !== id);
+    else this.#recent.deleteWhere((each) => each === letter);
     this.#unlist(id);
     return true;
   }

@@ -1,0 +1,39 @@
+import type { DeadLetter } from "../../api/mesh/mesh-api.ts";
+
+/** Non-durable letters kept for listing and replay; older ones are only counted. */
+export const KEPT_LETTERS = 10_000;
+/** Limit on their encoded messages, bytes. A decoded message can take several times as much. */
+export const MAX_LETTER_BYTES: number = 16 * 1024 * 1024;
+/** Letters are dropped in large steps, so that a flood does not move the whole list for each letter. */
+const SLACK = 1.25;
+
+/** The latest dead letters that are not durable, oldest first. It enforces their limits. */
+export class RecentLetters {
+  #kept: { readonly letter: DeadLetter; readonly bytes: number }[] = [];
+  #bytes = 0;
+
+  /** `bytes` is the size of the letter's encoded message. */
+  add(letter: DeadLetter, bytes: number): void {
+    this.#kept.push({ letter, bytes });
+    this.#bytes += bytes;
+    if (this.#kept.length <= KEPT_LETTERS * SLACK && this.#bytes <= MAX_LETTER_BYTES) return;
+    let from = 0;
+    while (this.#kept.length - from > KEPT_LETTERS || this.#bytes > MAX_LETTER_BYTES / SLACK)
+      this.#bytes -= this.#kept[from++].bytes;
+    this.#kept.splice(0, from);
+  }
+
+  get(id: number): DeadLetter | undefined {
+    return this.#kept.find(({ letter }) => letter.id === id)?.letter;
+  }
+
+  /** Deletes the letters that match. */
+  deleteWhere(matches: (letter: DeadLetter) => boolean): void {
+    this.#kept = this.#kept.filter(({ letter }) => !matches(letter));
+    this.#bytes = this.#kept.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  all(): DeadLetter[] {
+    return this.#kept.map(({ letter }) => letter);
+  }
+}
