@@ -113,6 +113,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   /** This stop is not awaited: a failure to save is logged, and a later `stop()` rejects with it. */
   readonly #abort = (): unknown => this.stop({ deadlineMs: 0 }).catch(() => {});
   readonly #droppedLines = droppedLinesCounter();
+  readonly #closeLog: () => void;
   #duty: Promise<void> = Promise.resolve();
   #stopping: Promise<void> | undefined;
   #stopTrust: (() => void) | undefined;
@@ -144,6 +145,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     const { log: level, logBodies: bodies } = settings;
     const logOptions = { level, file: options.logFile, bodies, ...shared };
     const log = createLog({ ...logOptions, thread: "main" });
+    this.#closeLog = log.close;
     this.#adapterServices = new AdapterServices(modules, settings.moduleOptions, log, systemClock);
     const seam = multiNode?.createSeam();
     const capabilityTable = createCapabilityTable(capabilities);
@@ -433,6 +435,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     await this.#adapterServices.close();
     const unlogged = await this.#mainServices.conflicts.close();
     this.#mainServices.setState("stopped");
+    this.#closeLog();
     const failure = unsaved ?? abandoned ?? unlogged;
     if (failure !== undefined) throw failure;
   }

@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert, onTestFinished, test } from "vitest";
@@ -45,6 +45,19 @@ test("a field never replaces or repeats a key of the line", () => {
     field_field_msg: "mine",
   });
   assert.lengthOf(text.match(/"(level|time|thread|msg)":/g), 4);
+});
+
+test.runIf(existsSync("/dev/fd"))("a closed log still writes, and keeps no file open", () => {
+  const directory = mkdtempSync(join(tmpdir(), "mesh-log-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, "mesh.log");
+  const before = readdirSync("/dev/fd").length;
+  const log = createLog({ level: "info", file, thread: "main" });
+  log.close();
+  log.close();
+  log.warn({}, "late");
+  assert.equal(JSON.parse(readFileSync(file, "utf8")).msg, "late");
+  assert.isAtMost(readdirSync("/dev/fd").length, before);
 });
 
 test.runIf(existsSync("/dev/full"))("lines that find the disk full are dropped and counted", () => {

@@ -5,7 +5,7 @@ import { isatty } from "node:tty";
 import { describeError, type ErrorDetails, formatError } from "../../api/actor/error-details.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
-import { openLogDestination, type WriteLine } from "./log-destination.ts";
+import { type LogDestination, openLogDestination } from "./log-destination.ts";
 import { RecentLog } from "./recent-log.ts";
 import { harmlessJson } from "./terminal-safe-json.ts";
 
@@ -24,6 +24,12 @@ export interface LogOptions {
   readonly recent?: SharedArrayBuffer;
 }
 
+/** A log that may have a file open. A worker's files are closed when its thread ends. */
+export interface ClosableLog extends Log {
+  /** Closes the file. Later lines are still written. */
+  close(): void;
+}
+
 const STDERR = 2;
 /** Keys that every line has. A field of the same name is written as `field_level` and so on. */
 const OWN_KEYS = ["level", "time", "thread", "msg"] as const;
@@ -33,7 +39,7 @@ export function droppedLinesCounter(): Int32Array {
   return new Int32Array(new SharedArrayBuffer(4));
 }
 
-const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} };
+const SILENT: ClosableLog = { debug() {}, info() {}, warn() {}, error() {}, close() {} };
 
 /** A thread that has not logged loads pino after this long, ms, because later it may be out of file descriptors. */
 const LOAD_AFTER_MS = 1_000;
@@ -49,18 +55,18 @@ function loadPino(): typeof import("pino") {
  * through main's event loop and be lost when the worker dies. A line that cannot be written is dropped and counted, and
  * the next successful line is followed by a warning with the count.
  */
-export function createLog(options: LogOptions): Log {
+export function createLog(options: LogOptions): ClosableLog {
   const { level, file, dropped } = options;
   if (level === "silent") return SILENT;
-  const writeLine = openLogDestination(file);
+  const destination = openLogDestination(file);
   let opened: Log | undefined;
   const open = (): Log | undefined => {
     // If that fails, the next line retries.
-    opened ??= attempt(() => openPino(options, writeLine));
+    opened ??= attempt(() => openPino(options, destination));
     return opened;
   };
   setTimeout(open, LOAD_AFTER_MS).unref();
-  const log = { ...SILENT };
+  const log = { ...SILENT, close: destination.close };
   for (const name of LEVELS.slice(LEVELS.indexOf(level)))
     log[name] = (...line) => {
       const target = open();
@@ -70,7 +76,10 @@ export function createLog(options: LogOptions): Log {
   return log;
 }
 
-function openPino({ level, file, thread, dropped, recent }: LogOptions, writeLine: WriteLine): Log {
+function openPino(
+  { level, file, thread, dropped, recent }: LogOptions,
+  { write: writeLine }: LogDestination,
+): Log {
   const { pino } = loadPino();
   const isRead = file === undefined && isatty(STDERR);
   const written = isRead ? readableLine : harmlessJson;
