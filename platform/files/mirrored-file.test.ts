@@ -1,7 +1,15 @@
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, dirname, join, parse, relative } from "node:path";
 import { afterAll, assert, test } from "vitest";
 import { mirrorFile } from "./mirrored-file.ts";
 
@@ -18,4 +26,58 @@ test("a mirrored module belongs to the same package as its original, and to no o
   const roots = [1, 2].map((count) => join(project, `copies-${count}`));
   assert.equal(run(await mirrorFile(roots[0], join(alone, "a.js"), text)), "function\n");
   assert.equal(run(await mirrorFile(roots[1], join(project, "a.js"), text)), "undefined\n");
+});
+
+/** Mirrors `app/src/a.mjs` of a new project into its data directory. Returns the copy, and the links' targets. */
+async function mirrored(text: string) {
+  const top = realpathSync(mkdtempSync(join(folder, "top-")));
+  const files = "app/src/near app/lib/util app/data/journal shared/far private/key".split(" ");
+  for (const file of files) {
+    mkdirSync(dirname(join(top, file)), { recursive: true });
+    writeFileSync(join(top, `${file}.mjs`), `export default "${basename(file)}";`);
+  }
+  writeFileSync(join(top, "app/package.json"), '{ "imports": { "#util": "./lib/util.mjs" } }');
+  const root = join(top, "app/data/.reloaded/1");
+  const copy = await mirrorFile(root, join(top, "app/src/a.mjs"), text);
+  const linksIn = (directory: string): string[] =>
+    readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
+      const path = join(directory, entry.name);
+      if (entry.isDirectory()) return linksIn(path);
+      return entry.isSymbolicLink() ? relative(top, readlinkSync(path)) : [];
+    });
+  const isForNode = (link: string) => /(node_modules|package\.json)$/.test(link);
+  return {
+    copy,
+    links: linksIn(root)
+      .filter((link) => !isForNode(link))
+      .sort(),
+  };
+}
+
+test("a mirror links to the module's package, but to nothing above it, nor to its own directory", async () => {
+  const { copy, links } = await mirrored(`
+    import util from "#util";
+    const name = "near";
+    console.log(util, (await import(\`./\${name}.mjs\`)).default, "/etc/hosts");`);
+  assert.equal(run(copy), "util near /etc/hosts\n");
+  assert.deepEqual(links, ["app/lib", "app/src/near.mjs"]);
+});
+
+test.each([
+  ['"../../shared/far.mjs"', "far", ["shared"]],
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: it is the module's source
+  ['`../../shared/${"far"}.mjs`', "far", ["shared"]],
+  ['["..", "..", "shared", "far.mjs"].join("/")', "far", ["shared"]],
+  ['"../../" + "shared/far.mjs"', "far", ["private", "shared"]],
+  ['"../data/journal.mjs"', "journal", ["app/data"]],
+])("a mirror also links to what the path %s names", async (path, value, further) => {
+  const { copy, links } = await mirrored(`console.log((await import(${path})).default);`);
+  assert.equal(run(copy), `${value}\n`);
+  assert.sameMembers(links, ["app/lib", "app/src/near.mjs", ...further]);
+});
+
+test("a module in the root of the file system gets no link to the rest of the machine", async () => {
+  const root = join(folder, "of-root");
+  await mirrorFile(root, join(parse(folder).root, "a.mjs"), 'new URL("./", import.meta.url);');
+  assert.includeMembers(["a.mjs", "node_modules", "package.json"], readdirSync(root));
 });

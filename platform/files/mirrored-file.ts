@@ -1,24 +1,33 @@
-import { existsSync } from "node:fs";
-import { mkdir, readdir, readlink, rmdir, symlink, unlink, writeFile } from "node:fs/promises";
+import {
+  mkdir,
+  readdir,
+  readlink,
+  realpath,
+  rmdir,
+  symlink,
+  unlink,
+  writeFile,
+} from "node:fs/promises";
 import { dirname, join, parse, relative, sep } from "node:path";
-
-/** The entries that a module may need from a directory that cannot be listed. */
-const OF_A_CLOSED_FOLDER = ["node_modules", "package.json"];
+import { neededBy, packageOf, RESOLVED_BY_NODE } from "./mirror-links.ts";
 
 /**
  * Writes `text` under the new directory `root` so that it resolves the same imports as the module `file`. The
- * directories down to that file are recreated there, and their other entries are symlinked. Node resolves symlinks
- * before loading, so the module's imports are not loaded twice. Returns the path of the written file.
+ * directories down to that file are recreated there, and the entries that the module may need are symlinked. Node
+ * resolves symlinks before loading, so the module's imports are not loaded twice. Returns the path of
+ * the written file.
  */
 export async function mirrorFile(root: string, file: string, text: string): Promise<string> {
+  await mkdir(root, { recursive: true, mode: 0o700 });
+  const isNeeded = neededBy(file, text, await realpath(root));
   let original = parse(file).root;
   let mirror = root;
   for (const step of relative(original, file).split(sep)) {
     await mkdir(mirror, { recursive: true, mode: 0o700 });
-    const names = await readdir(original).catch(() => OF_A_CLOSED_FOLDER);
+    const names = await readdir(original).catch(() => RESOLVED_BY_NODE);
     await Promise.all(
       names
-        .filter((name) => name !== step)
+        .filter((name) => name !== step && isNeeded(original, name))
         .map((name) => symlink(join(original, name), join(mirror, name))),
     );
     original = join(original, step);
@@ -59,16 +68,10 @@ export async function removeMirror(root: string, files: readonly string[]): Prom
 
 /** Adds an empty package.json, so that a module without a package does not join one that happens to contain `root`. */
 async function endPackages(root: string): Promise<void> {
-  if (!isInPackage(dirname(root))) return;
+  if (packageOf(dirname(root)) === undefined) return;
   await writeFile(join(root, "package.json"), "{}", { flag: "wx" }).catch(
     (error: NodeJS.ErrnoException) => {
       if (error.code !== "EEXIST") throw error;
     },
   );
-}
-
-function isInPackage(folder: string): boolean {
-  if (existsSync(join(folder, "package.json"))) return true;
-  const above = dirname(folder);
-  return above !== folder && isInPackage(above);
 }
