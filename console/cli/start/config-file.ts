@@ -89,7 +89,13 @@ export function readConfigFile(full: string, path: string, problems: string[]): 
       error.code === "MULTIPLE_DOCS" ? "it has several documents" : message.replace(/:$/, "");
     refuse("YAML", `${briefly(path)}: ${why}${fix === undefined ? "" : `; ${fix}`}`);
   }
-  if (document.errors.length > 0 || document.contents === null) return [];
+  if (document.errors.length > 0) return [];
+  // A file that a full disk or a failed template has emptied would otherwise start the demo.
+  if (isEmpty(document.contents))
+    return refuse(
+      "settings",
+      `${briefly(path)}: it has none; add some, or start without this file`,
+    );
   if (!yaml.isMap(document.contents))
     return refuse("keys and values", `${briefly(path)}: it is not a YAML mapping`);
 
@@ -117,6 +123,13 @@ export function readConfigFile(full: string, path: string, problems: string[]): 
       return { key, value: null, typed: undefined, place };
     }
   });
+}
+
+/** Whether a file has only white space, comments, `---` or `{}`. */
+function isEmpty(contents: Yaml.ParsedNode | null): boolean {
+  const yaml = loadYaml();
+  if (yaml.isMap(contents)) return contents.items.length === 0;
+  return contents === null || (yaml.isScalar(contents) && contents.value === null);
 }
 
 /** Why YAML would drop or change characters of a value. It never quotes the value, which may be a password. */

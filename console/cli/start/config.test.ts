@@ -187,6 +187,15 @@ test("a total determines the missing topology factors, and the value mode is an 
   assert.match(problem, /^total: expected a multiple of 3 \(agents 3\).* got 10 \(--total\)$/);
 });
 
+test.each(["", " \n\n", "# kinds: kinds.js\n", "---\n", "{}", "\ufeff"])(
+  "a file without settings is refused: %j",
+  (yaml) => {
+    assert.deepEqual(problemsOf({ yaml }), [
+      'config: expected settings, got "conf/mesh.yaml": it has none; add some, or start without this file',
+    ]);
+  },
+);
+
 describe("precedence", () => {
   const everywhere = {
     flags: { sectors: "1" },
