@@ -22,9 +22,16 @@ export function namedLog(log: Log, actor: string): AgentLog {
 export function logLineOf(given: readonly unknown[]): [fields: object, message: string] {
   const [first, ...rest] = given;
   if (first instanceof Error)
-    return [{ err: first }, rest.length === 0 ? first.message : format(...rest)];
-  if (first !== undefined && typeof first !== "object") return [{}, format(...given)];
-  if (rest.some((each) => each !== undefined)) return [first ?? {}, format(...rest)];
+    return [{ err: first }, rest.length === 0 ? first.message : messageOf(rest)];
+  if (first !== undefined && typeof first !== "object") return [{}, messageOf(given)];
+  if (rest.some((each) => each !== undefined)) return [first ?? {}, messageOf(rest)];
   const { msg, ...fields } = (first ?? {}) as { msg?: unknown; err?: unknown };
   return [fields, format(msg ?? (fields.err instanceof Error ? fields.err.message : ""))];
+}
+
+/** Fills in the placeholders. Unlike `format`, pino leaves out the arguments that have none. */
+function messageOf([text, ...values]: readonly unknown[]): string {
+  const marks = typeof text === "string" ? (text.match(/%[sdifjoO%]/g) ?? []) : [];
+  const placeholders = marks.filter((mark) => mark !== "%%").length;
+  return format(text, ...values.slice(0, placeholders));
 }

@@ -36,26 +36,35 @@ const MEANT: ReadonlyMap<string, keyof Behavior> = new Map([
 
 /** The names of a behavior's members, including those inherited from its class. */
 export function memberNames(behavior: Behavior): ReadonlySet<string> {
-  const names = new Set<string>();
+  return new Set(descriptorsOf(behavior).keys());
+}
+
+/** Reads the members without running a getter, which may need what `configure` has yet to set. */
+function descriptorsOf(behavior: Behavior): ReadonlyMap<string, PropertyDescriptor> {
+  const members = new Map<string, PropertyDescriptor>();
   for (
     let each = behavior;
     each !== null && each !== Object.prototype;
     each = Object.getPrototypeOf(each)
   )
-    for (const name of Object.getOwnPropertyNames(each)) names.add(name);
-  names.delete("constructor");
-  return names;
+    for (const [name, descriptor] of Object.entries(Object.getOwnPropertyDescriptors(each)))
+      if (!members.has(name)) members.set(name, descriptor);
+  members.delete("constructor");
+  return members;
 }
 
 /** One warning for each member of the behaviors, given with their exported names, that resembles a missing hook or setting, and is no helper. */
 export function misspelledHooks(behaviors: Iterable<readonly [string, Behavior]>): string[] {
   return [...behaviors].flatMap(([exported, behavior]) => {
-    const members = [...memberNames(behavior)].map((name) => [name, Reflect.get(behavior, name)]);
-    const code = members.map(([, value]) => (typeof value === "function" ? value : "")).join("\n");
+    const members = [...descriptorsOf(behavior)];
+    const code = members
+      .flatMap(([, { value, get, set }]) => [value, get, set])
+      .filter((each) => typeof each === "function")
+      .join("\n");
     const used = [...code.matchAll(/([\w$]+)\??\.([\w$]+)/g)]
       .filter(([, owner]) => owner === "this" || owner === exported)
       .map(([, , name]) => name);
-    return members.flatMap(([name, value]) => {
+    return members.flatMap(([name, { value }]) => {
       const meant = used.includes(name) ? undefined : meantBy(name, value, behavior);
       const subject = exported === "default" ? "the behavior" : `the behavior ${exported}`;
       if (meant === undefined) return [];

@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { defineAgent, ready } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
+import { misspelledHooks } from "../../runtime/modules/misspelled-hooks.ts";
 
 function warnings() {
   const texts = [];
@@ -26,6 +27,9 @@ test("ctx.log takes its arguments as pino does", async () => {
     log.error(new Error("jam"), "cannot print");
     log.warn({ sheets: 3 });
     log.warn({ sheets: 3 }, "100%");
+    log.warn({ id: 7 }, "order", { card: "secret" });
+    log.warn("%d%%s of", 50, "secret");
+    log.error(new Error("jam"), "in %s", "tray", "secret");
   };
   const mesh = await start({ receive }, { log: "warn" });
   await mesh.ask("office/valve-1", "print");
@@ -38,6 +42,9 @@ test("ctx.log takes its arguments as pino does", async () => {
     ["cannot print", { actor, err: { ...err, type: "Error" } }],
     ["", { actor, sheets: 3 }],
     ["100%", { actor, sheets: 3 }],
+    ["order", { actor, id: 7 }],
+    ["50%s of", { actor }],
+    ["in tray", { actor, err: { ...err, type: "Error" } }],
   ]);
 });
 
@@ -70,6 +77,17 @@ test("a behavior's helpers and constants get no warning", async () => {
     probes() {},
   });
   expect(warned).toEqual([]);
+});
+
+test("the search for misspelled hooks runs no getter, and reads its code", () => {
+  class Clerk {
+    get limit() {
+      throw new Error(`not configured: ${this.action()}`);
+    }
+    action() {}
+    stoped() {}
+  }
+  expect(misspelledHooks([["clerk", new Clerk()]])).toEqual([expect.stringContaining('"stoped"')]);
 });
 
 test("a misspelled option or event gets one warning, also from an agent", async () => {
