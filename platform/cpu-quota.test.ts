@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { quotaCores } from "./cpu-quota.ts";
+import { quotaCores, usableCores } from "./cpu-quota.ts";
 
 const coresWith = (files) => quotaCores((path) => files[path]);
 
@@ -32,4 +32,16 @@ test("version 1 of control groups has the quota in two files", () => {
 
 test("a system without control groups has no quota", () => {
   expect(coresWith({})).toBe(Number.POSITIVE_INFINITY);
+});
+
+test.each([
+  [0.25, 0.25],
+  [1.5, 1],
+  [2, 2],
+  [3.9, 3],
+  [16, 8],
+  [Number.POSITIVE_INFINITY, 8],
+])("a quota of %d on eight cores counts as %d, whether or not Node applies it", (quota, cores) => {
+  const onNode24 = Math.min(8, Math.max(1, Math.floor(quota)));
+  expect([usableCores(8, quota), usableCores(onNode24, quota)]).toEqual([cores, cores]);
 });

@@ -11,9 +11,15 @@ export type ReadSystemFile = (path: string) => string | undefined;
 
 const readSystemFile: ReadSystemFile = (path) => attempt(() => readFileSync(path, "latin1"));
 
-/** The cores that this process can keep busy. A quota can make that a fraction, also below 1. */
-export function usableCores(): number {
-  return Math.min(availableParallelism(), quotaCores());
+/**
+ * The cores that this process can keep busy: a whole number, or a fraction under a quota below one core. A larger quota
+ * is rounded down, because `availableParallelism` does that on Node 24, and ignores the quota on Node 20.
+ */
+export function usableCores(
+  available: number = availableParallelism(),
+  quota: number = quotaCores(),
+): number {
+  return Math.min(available, quota < 1 ? quota : Math.floor(quota));
 }
 
 /** The lowest quota of this process's control group and of those above it, in cores; Infinity without one. */

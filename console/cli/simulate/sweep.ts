@@ -1,9 +1,9 @@
 /** Runs one simulation for many seeds, in this process or split across child processes. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { availableParallelism } from "node:os";
 import { text } from "node:stream/consumers";
 import { parseJson } from "../../../coordination/primitives/values.ts";
+import { usableCores } from "../../../platform/cpu-quota.ts";
 import type { ScenarioFailure } from "../../../testing/scenario.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
 import { onStopSignals } from "../../command/stop-signals.ts";
@@ -58,7 +58,10 @@ export async function sweep(
   progress: Progress,
 ): Promise<Sweep> {
   const count = seeds.to - seeds.from + 1;
-  const processes = Math.min(jobs ?? availableParallelism(), Math.ceil(count / SEEDS_PER_PROCESS));
+  const processes = Math.min(
+    jobs ?? Math.ceil(usableCores()),
+    Math.ceil(count / SEEDS_PER_PROCESS),
+  );
   const script = processes > 1 ? programScript() : undefined;
   const happened: Record<string, number> = {};
   const failed: SeedRun[] = [];

@@ -12,10 +12,11 @@ import {
 } from "node:fs";
 import { createRequire } from "node:module";
 import { createServer } from "node:net";
-import { availableParallelism, freemem } from "node:os";
+import { freemem } from "node:os";
 import { dirname, join } from "node:path";
 import { attempt } from "../../../coordination/primitives/values.ts";
 import { systemClock } from "../../../platform/clock.ts";
+import { usableCores } from "../../../platform/cpu-quota.ts";
 import { openFileLimit } from "../../../platform/files/open-files.ts";
 import { is32Bit, memoryLimitBytes } from "../../../platform/heap.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
@@ -24,6 +25,7 @@ import { errorMessageOf } from "../../terminal/exit.ts";
 
 /** The properties of a machine that matter to a mesh. */
 export interface Machine {
+  /** The cores that a mesh counts, within the CPU quota. */
   readonly cores: number;
   /** Bytes of memory available to this process: the machine's total, or its container's limit. */
   readonly memoryBytes: number;
@@ -69,7 +71,7 @@ export async function inspectMachine(
   port: number,
 ): Promise<Machine> {
   return {
-    cores: availableParallelism(),
+    cores: usableCores(),
     memoryBytes: memoryLimitBytes(),
     freeBytes: Math.min(freemem(), memoryLimitBytes()),
     is32Bit: is32Bit(),
