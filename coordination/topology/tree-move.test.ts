@@ -40,6 +40,44 @@ test("through random changes, a ref reaches its own agent or none", () => {
   expect(retired.size).toBeGreaterThan(100);
 });
 
+/** Changes a tree whose agents store nothing. */
+function changed(from, tree, renamed) {
+  const move = planMove(from, topologyOf(tree), renamed);
+  return createTopology({ ...topologySize(move.to), refs: refsAfter(move, [], move.gone) });
+}
+
+const refOf = (topology, name) => toUserRef(topology, indexOfAddress(topology, name));
+
+test("through random changes, an agent without data that returns has its ref again", () => {
+  const model = new ChangingTree(randomOf(printedSeed()));
+  let topology = topologyOf(model.tree);
+  const refs = new Map([...model.agents].map(([id, name]) => [id, refOf(topology, name)]));
+  let returns = 0;
+  for (let round = 0; round < 300; round++) {
+    const before = model.agents;
+    const { renamed } = model.change();
+    topology = changed(topology, model.tree, renamed);
+    for (const [id, name] of model.agents) {
+      if (!refs.has(id)) refs.set(id, refOf(topology, name));
+      else if (!before.has(id)) returns++;
+      expect(refOf(topology, name), name).toBe(refs.get(id));
+    }
+  }
+  expect(returns).toBeGreaterThan(20);
+});
+
+test("a group and a role that return have their refs, but not a role that is renamed to theirs", () => {
+  const tree = { line: { agents: { meter: 2, gauge: 3 } }, lobby: { agents: { door: 1 } } };
+  const first = topologyOf(tree);
+  const small = changed(first, { line: { agents: { meter: 2 } } });
+  const back = changed(small, tree);
+  for (const name of ["line/gauge-3", "lobby/door"])
+    expect(refOf(back, name)).toBe(refOf(first, name));
+  expect(back.refs.table).not.toHaveProperty("reserved");
+  const renamed = changed(small, { line: { agents: { gauge: 3 } } }, { meter: "gauge" });
+  expect(fromUserRef(renamed, refOf(first, "line/gauge-3"))).toBe(-1);
+});
+
 test.each([
   [
     "an entry that was carried out",

@@ -1,8 +1,9 @@
 /** Finds each agent of a stored tree in a changed one, by its group, its role and their numbers. */
 import { isDeepStrictEqual } from "node:util";
 import { addressOf } from "./address.ts";
+import { RefReservations } from "./ref-reservations.ts";
 import { sizeInWords, type Topology, topologySize } from "./topology.ts";
-import { type GroupLayout, type PlacedTree, roleNamesOf, rowsOfTree } from "./tree.ts";
+import { type GroupLayout, identityOf, type PlacedTree, roleNamesOf, rowsOfTree } from "./tree.ts";
 import { type RefTable, runsOfRefs, toUserRef } from "./tree-refs.ts";
 
 /** New names of roles and groups, by their earlier names. It has no cycle. */
@@ -121,32 +122,21 @@ function match(
   });
 }
 
-/** The table in which each agent keeps its ref, and new agents get numbers that were never used. */
-export function refsAfter({ from, to, rows }: TreeMove, senders: readonly string[] = []): RefTable {
+/**
+ * The table in which each agent keeps its ref. `withoutData` are the rows of agents that are gone and had stored nothing.
+ * Such an agent gets its ref again if its name returns. Other new agents get numbers that were never used.
+ */
+export function refsAfter(
+  { from, to, rows }: TreeMove,
+  senders: readonly string[] = [],
+  withoutData: readonly number[] = [],
+): RefTable {
   const kept = new Map(Array.from(rows, ([row, newRow]) => [newRow, toUserRef(from, row)]));
+  const reservations = new RefReservations(from, to, rows, withoutData);
   let next = from.refs?.table.next ?? from.spawnBase;
-  const refs = rowsOfTree(to.tree).map((row) => kept.get(row) ?? next++);
-  return { next, runs: runsOfRefs(refs), senders };
-}
-
-/** The parts of an agent's name, and the numbers of its cluster and of itself, from 0. */
-interface Identity {
-  readonly group: string;
-  readonly cluster: number;
-  readonly role: string;
-  readonly nth: number;
-}
-
-function identityOf(tree: PlacedTree, row: number): Identity {
-  const [cluster, place] = [Math.floor(row / tree.agentsPerCluster), row % tree.agentsPerCluster];
-  const group = tree.groupOf[cluster];
-  const role = tree.roles[group][place];
-  return {
-    group: tree.layout[group].name,
-    cluster: tree.clustersOf[group].indexOf(cluster),
-    role: role.name,
-    nth: place - tree.roles[group].indexOf(role),
-  };
+  const refs = rowsOfTree(to.tree).map((row) => kept.get(row) ?? reservations.take(row) ?? next++);
+  const reserved = reservations.remaining();
+  return { next, runs: runsOfRefs(refs), senders, ...(reserved.length > 0 && { reserved }) };
 }
 
 /**

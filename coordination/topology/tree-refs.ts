@@ -19,7 +19,19 @@ export interface RefTable {
   readonly runs: readonly number[];
   /** The addresses that the senders of waiting messages had before a change. They are part of each `originId`. */
   readonly senders: readonly string[];
+  /** Refs that wait for their agents' names to return to the tree, the most recently removed last. Absent without any. */
+  readonly reserved?: readonly ReservedRefs[];
 }
+
+/** The consecutive refs of removed agents of one role in one cluster. `cluster` and the first agent's `nth` count from 0. */
+export type ReservedRefs = readonly [
+  group: string,
+  cluster: number,
+  role: string,
+  nth: number,
+  ref: number,
+  count: number,
+];
 
 /** The table in the index space of a topology. Both arrays have −1 where there is no agent of the tree. */
 export interface PlacedRefs {

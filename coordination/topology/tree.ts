@@ -209,3 +209,24 @@ export function rowsOfPart(tree: PlacedTree | undefined, name: string): number[]
 export function roleNamesOf(layout: TreeLayout): string[] {
   return [...new Set(layout.flatMap(({ roles }) => roles.map(({ name }) => name)))];
 }
+
+/** The parts of an agent's name, and the numbers of its cluster and of itself, from 0. */
+export interface AgentIdentity {
+  readonly group: string;
+  readonly cluster: number;
+  readonly role: string;
+  readonly nth: number;
+}
+
+/** The identity of the agent in a row of the tree. */
+export function identityOf(tree: PlacedTree, row: number): AgentIdentity {
+  const [cluster, place] = [Math.floor(row / tree.agentsPerCluster), row % tree.agentsPerCluster];
+  const group = tree.groupOf[cluster];
+  const role = tree.roles[group][place];
+  return {
+    group: tree.layout[group].name,
+    cluster: tree.clustersOf[group].indexOf(cluster),
+    role: role.name,
+    nth: place - tree.roles[group].indexOf(role),
+  };
+}

@@ -87,7 +87,9 @@ export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut
       "a handler was interrupted after a durable send, which it would repeat if kinds were added or left out. " +
         "Start the mesh with the earlier settings, and stop it gracefully",
     );
-  checkOwners(cut, move, new Set(changes?.removed));
+  const owners = ownersOf(cut);
+  checkOwners(cut, move, owners, new Set(changes?.removed));
+  const withoutData = move.gone.filter((row) => !owners.has(row));
 
   const rows = new Map([...move.rows, ...namedRows(cut.snapshots, move, nameOf)]);
   const isGone = (row: number): boolean => roleAt(from.tree, row) !== undefined && !rows.has(row);
@@ -107,7 +109,7 @@ export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut
   const moved = withChildRows({
     ...cut,
     ...guards,
-    topology: { ...topologySize(to), refs: refsAfter(move, [...senders.keys()]) },
+    topology: { ...topologySize(to), refs: refsAfter(move, [...senders.keys()], withoutData) },
     snapshots,
     messages,
     deadLetters,
@@ -122,12 +124,22 @@ export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut
   return { cut: moved, move, dropped: [...droppedOf(cut, from, isGone), ...lifted] };
 }
 
-/** Throws unless each state, message and dead letter keeps its agent, or belongs to one that is `removed`. */
-function checkOwners(cut: Cut, move: TreeMove, removed: ReadonlySet<string>): void {
-  const { from, to, gone } = move;
+/** The rows that have a state, a message or a dead letter. */
+function ownersOf(cut: Cut): ReadonlySet<number> {
   const owners = new Set(cut.snapshots.map(({ agent }) => agent));
   for (const { kind, target } of cut.messages) if (kind !== "signal") owners.add(target);
   for (const { target } of cut.deadLetters ?? []) owners.add(target);
+  return owners;
+}
+
+/** Throws unless each state, message and dead letter keeps its agent, or belongs to one that is `removed`. */
+function checkOwners(
+  cut: Cut,
+  move: TreeMove,
+  owners: ReadonlySet<number>,
+  removed: ReadonlySet<string>,
+): void {
+  const { from, to, gone } = move;
   const isOfKinds = (row: number): boolean =>
     isNamedRow(from, row) || (row >= from.coordinatorBase && row < from.orchestrator);
   if (to.named === 0 && (cut.stored !== undefined || [...owners].some(isOfKinds)))

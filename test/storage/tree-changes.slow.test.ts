@@ -114,6 +114,23 @@ test("data whose name is gone needs an entry, and its ref then reaches no agent"
   await expect(mesh.ask(kept, { relay: removed })).rejects.toThrow("still in the tree");
 }, 60_000);
 
+test("the ref of an agent without data reaches it again once the tree is changed back", async () => {
+  const { start } = newPlant();
+  const ref = await using(start(first), async (mesh) => {
+    await call(mesh, "line-1/meter-1", { add: 3 });
+    return mesh.ref("line-3/siren");
+  });
+  const smaller = { line: { ...first.line, clusters: 2 } };
+  await using(start(smaller), (mesh) =>
+    expect(() => mesh.tell(ref, {})).toThrow(UnknownActorError),
+  );
+  await using(start(smaller));
+  await using mesh = await start(first);
+  expect(await call(mesh, "line-1/meter-1", { relay: ref })).toMatchObject({
+    name: "line-3/siren",
+  });
+}, 60_000);
+
 test("a dead letter follows its agent, and is replayed to it", async () => {
   const { start } = newPlant({ restart: "temporary" });
   await using(start(first), async (mesh) => {
