@@ -51,6 +51,7 @@ import { checkStarted } from "./start/start-check.ts";
 import { AdapterServices } from "./workers/adapter-services.ts";
 import { untilBooted } from "./workers/boot.ts";
 import { contentionMonitor, systemProcessorTimes } from "./workers/contention-monitor.ts";
+import { journalCutOffStates } from "./workers/cut-off-states.ts";
 import { runDuty } from "./workers/duty.ts";
 import type { ThreadPool } from "./workers/thread-pool.ts";
 import { WorkerPool } from "./workers/worker-pool.ts";
@@ -381,7 +382,8 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
    * 5. Each worker is told to stop, and is terminated if that takes over {@link STOP_GRACE_MS} (`workers/worker-pool.ts`).
    * 6. A worker leaves its duty cycle and journals its states (`stopWorker` in `workers/worker-boot.ts`). It stops its
    *    agents in reverse order, awaits their `stopped` hooks, and journals what those have saved (`stopAll` in
-   *    `actors/lifecycle/actor-lifecycle.ts`). Messages that still arrive become dead letters.
+   *    `actors/lifecycle/actor-lifecycle.ts`). Messages that still arrive become dead letters. For a worker that does not
+   *    get that far, main journals the committed snapshots (`workers/cut-off-states.ts`).
    * 7. Main takes the workers' last answers and dead letters, and abandons every wait (`haltMain`).
    * 8. The store, the journal, the listeners and the logs are closed. A failure to save is thrown after all of them.
    */
@@ -423,6 +425,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#stopTicker?.();
     this.#stopTrust?.();
     await this.#pool.stop(STOP_GRACE_MS);
+    await journalCutOffStates(this.#pool.cutOff, this.#mainServices.dispatcher, this.journal);
     haltMain(this.#mainServices);
     await this.#duty;
     this.nodes?.stopWaiting();

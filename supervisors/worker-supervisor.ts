@@ -6,6 +6,7 @@ import type { ThreadView } from "../actors/thread/memory.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import { isUp, OFFLINE, QUARANTINED } from "../coordination/registry/agent-state.ts";
+import { FLAG_BLOCKED } from "../coordination/registry/registry.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { failOverCoordinators } from "./coordinator-failover.ts";
 import { type Hang, runningAgentOf } from "./watchdog.ts";
@@ -64,13 +65,13 @@ export class WorkerSupervisor implements PoolListener {
     const agent = runningAgentOf(controlOf(plan.memory.control, threadId));
     const fields = { worker: threadId, ...(agent >= 0 && { actor: addressIn(view, agent) }) };
     const effect = isAbandoned
-      ? "the mesh stops without its agents' hooks and unsaved changes, and the process cannot exit"
+      ? "the mesh stops without its agents' hooks and unfinished turns, and the process cannot exit"
       : "its agents are offline";
     ports.log.error(
       fields,
       `worker-${threadId} is blocked in a native call, such as execFileSync; ${effect} until the call returns`,
     );
-    if (!isAbandoned) this.#vacate(threadId);
+    if (!isAbandoned) this.#vacate(threadId, true);
   }
 
   /**
@@ -115,10 +116,15 @@ export class WorkerSupervisor implements PoolListener {
     });
   }
 
-  #vacate(thread: number): void {
+  #vacate(thread: number, isBlocked = false): void {
     const { registry, placement, topology } = this.#ports.thread.view;
-    for (let row = 0; row < topology.agents; row++)
-      if (placement[row] === thread && isUp(registry.state[row])) registry.state[row] = OFFLINE;
+    for (let row = 0; row < topology.agents; row++) {
+      if (placement[row] !== thread) continue;
+      if (isUp(registry.state[row])) registry.state[row] = OFFLINE;
+      if (registry.state[row] !== OFFLINE) continue;
+      if (isBlocked) registry.flags[row] |= FLAG_BLOCKED;
+      else registry.flags[row] &= ~FLAG_BLOCKED;
+    }
     failOverCoordinators(this.#ports.thread, this.#ports.outbox, thread);
   }
 

@@ -4,11 +4,12 @@ import {
   ACTIVE,
   DEGRADED,
   isOver,
+  OFFLINE,
   QUARANTINED,
   VACANT_SLOT,
 } from "../../coordination/registry/agent-state.ts";
 import { reportedState } from "../../coordination/registry/presence.ts";
-import { FLAG_DEGRADED } from "../../coordination/registry/registry.ts";
+import { FLAG_BLOCKED, FLAG_DEGRADED } from "../../coordination/registry/registry.ts";
 import { HEALTHY_ACTIVE_RATE } from "../../coordination/registry/summary.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
 import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts";
@@ -83,18 +84,24 @@ export function countFreeNamedRows({ registry, topology }: ThreadView): number {
   return free;
 }
 
-/** Counts the agents that are not active through no fault of the mesh: their remote system is down, or they stopped themselves. */
+/**
+ * Counts the agents that are not active through no fault of the mesh: their remote system is down, they stopped themselves,
+ * or their worker is blocked in a native call.
+ */
 export function countExpectedInactive(view: ThreadView): {
   readonly unreachable: number;
   readonly finished: number;
+  readonly blocked: number;
 } {
   const { registry } = view;
-  const counts = { unreachable: 0, finished: 0 };
+  const counts = { unreachable: 0, finished: 0, blocked: 0 };
   for (let row = 0; row < view.topology.agents; row++) {
     const reason = downReason(registry, row);
     if (reason === undefined || !isMember(view, row)) continue;
     if (reason === "unreachable") counts.unreachable++;
     else if (reason === "stopped" && registry.stoppedItself[row] !== 0) counts.finished++;
+    else if (registry.state[row] === OFFLINE && (registry.flags[row] & FLAG_BLOCKED) !== 0)
+      counts.blocked++;
   }
   return counts;
 }

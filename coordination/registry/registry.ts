@@ -116,6 +116,8 @@ export const FLAG_PROCESSING_MEASURED = 16;
 export const FLAG_LOST = 32;
 /** A topology agent is stopped because its snapshot could not be restored. Reuses a bit that only children use. */
 export const FLAG_UNRESTORED: number = FLAG_LOST;
+/** The same bit for an OFFLINE agent: its worker is blocked in a native call. Main sets and clears it. */
+export const FLAG_BLOCKED: number = FLAG_LOST;
 /** Its latency is that of the remote system it represents, so in-process hops are ignored. */
 export const FLAG_LATENCY_REPORTED = 64;
 /** It has something to do at T: its behavior has an `act`. */

@@ -87,6 +87,8 @@ interface HostedWorker {
   restarts: number;
   /** Ended, and not retried. */
   ended: boolean;
+  /** Its last incarnation has stopped its agents and journaled their states. */
+  hasStopped: boolean;
   /** Ends the back-off before the next start attempt; undefined unless the worker is backing off. */
   retryNow: (() => void) | undefined;
   failures: number;
@@ -155,6 +157,7 @@ export class WorkerPool {
         abort: new AbortController(),
         restarts: 0,
         ended: false,
+        hasStopped: false,
         retryNow: undefined,
         failures: 0,
         blameless: false,
@@ -312,12 +315,18 @@ export class WorkerPool {
     await versions.copies.close();
   }
 
+  /** After {@link stop}: the threads whose worker was dead, blocked or terminated, and so has not journaled its states. */
+  get cutOff(): number[] {
+    return this.#workers.filter(({ hasStopped }) => !hasStopped).map(({ thread }) => thread);
+  }
+
   /** Runs a worker and its successors until it stops cleanly, or its modules fail to load when the mesh starts. */
   async #host(worker: HostedWorker): Promise<void> {
     const { clock, versions, listener, log } = this.#parts;
     for (;;) {
       const lostMs = worker.restarts === 0 ? 0 : clock.nowMs();
       const end = await this.#runOnce(worker, lostMs);
+      worker.hasStopped = end === undefined;
       if (end === undefined || this.#stopping) break;
       Atomics.store(worker.control, CONTROL_STATE, ThreadState.LOST);
       await versions.pinChanged();

@@ -688,8 +688,12 @@ export class ThreadJournal implements JournalHooks {
     return this.#changed.size === 0;
   }
 
-  #state(agent: number, slot: number): boolean {
-    const { custody } = this.#thread.view;
+  /** Journals a snapshot in the custody of a worker that the stop has cut off; false if there is no space. */
+  acceptState(agent: number, slot: number, custody: WordMemory): boolean {
+    return this.hasRoom && this.#state(agent, slot, custody);
+  }
+
+  #state(agent: number, slot: number, custody: WordMemory = this.#thread.view.custody): boolean {
     const bytes = custody.words[slot + SLOT_AUX];
     const length = ENTRY_BYTES + bytes;
     const ring = this.#ring;

@@ -36,7 +36,7 @@ const WIDE_SHARE = 0.5;
 const SEVERE = rankOf("DEGRADED_SEVERE");
 /** With fewer agents unavailable, a mode that no operator has set is only reported: one of four must not halt the others. */
 const MIN_UNAVAILABLE = 10;
-const ALL_ACTIVE = { unreachable: 0, finished: 0 } as const;
+const ALL_ACTIVE = { unreachable: 0, finished: 0, blocked: 0 } as const;
 
 /** The operating mode, on main. It follows the share of active agents and enforces each mode's restrictions. */
 export class MeshModes implements Modes {
@@ -47,6 +47,7 @@ export class MeshModes implements Modes {
   #activeRate = 1;
   #isolatedRate = 0;
   #unreachable = 0;
+  #hasBlocked = false;
   /** Agents that are down, or behind an open breaker. */
   #unavailable = 0;
   /** The rank of the mode whose restrictions apply. */
@@ -85,10 +86,12 @@ export class MeshModes implements Modes {
     this.#agents = total;
     const isolated = countIsolated(view);
     this.#isolatedRate = total > 0 ? isolated / total : 0;
-    // Restricting the mesh would not bring back an agent that has stopped itself, or whose device is offline.
-    const { unreachable, finished } = active < total ? countExpectedInactive(view) : ALL_ACTIVE;
-    const well = Math.min(total, active + unreachable + finished);
+    // Restricting the mesh would not bring back an agent that has stopped itself, whose device is offline or whose worker is blocked.
+    const { unreachable, finished, blocked } =
+      active < total ? countExpectedInactive(view) : ALL_ACTIVE;
+    const well = Math.min(total, active + unreachable + finished + blocked);
     this.#unreachable = unreachable;
+    this.#hasBlocked = blocked > 0;
     this.#unavailable = Math.max(total - well, isolated);
     const from = this.mode;
     const isDue =
@@ -117,6 +120,8 @@ export class MeshModes implements Modes {
 
   #describe(rank: number): string {
     if (this.#isolatedRate > WIDE_SHARE) return "Circuit breakers refuse most traffic";
+    if (rank === 0 && this.#hasBlocked)
+      return "No restrictions, but a worker is blocked in a native call";
     if (rank === 0 && this.#unreachable > 0)
       return "No restrictions, but some agents are unreachable";
     return MODES[rank].description;

@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { closeSync, constants, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { healthOf } from "../../console/reports/health.ts";
 import { walkRunbook } from "../../console/reports/incident-runbook.ts";
@@ -134,4 +135,70 @@ test("a stop does not wait for a worker in a native call, and names it", async (
     message: expect.stringMatching(/worker-1 is blocked in a native call.*cannot exit/),
     fields: { actor: expect.stringMatching(/camera|agent-1/) },
   });
+});
+
+const PLANT = `
+  import { readFileSync } from "node:fs";
+  export const camera = {
+    init: () => ({}),
+    receive(_, pipe, ctx) {
+      while (pipe === "spin");
+      if (!ctx.envelope.redelivered) readFileSync(pipe);
+    },
+  };
+  export const meter = {
+    init: () => ({ litres: 0, notes: "x".repeat(60_000) }),
+    receive: (state, litres) => ({ state: 1, value: (state.litres += litres) }),
+    snapshot: (state) => state,
+    restore: (state) => state,
+  };`;
+
+/** Two lines on two workers. The meters' states fill the journal's ring, and no checkpoint comes by itself. */
+function newPlant(options = {}) {
+  const { directory } = projectWith({ "agent.js": PLANT });
+  const pipe = join(directory, "pipe");
+  execFileSync("mkfifo", [pipe]);
+  const release = () => closeSync(openSync(pipe, constants.O_RDWR));
+  onTestFinished(release);
+  const start = () =>
+    createMesh({
+      agent: join(directory, "agent.js"),
+      tree: { line: { clusters: 2, agents: { camera: 1, meter: 60 } } },
+      dataDir: join(directory, "data"),
+      workers: 2,
+      checkpointMs: 3_600_000,
+      log: "silent",
+      ...options,
+    });
+  return { start, pipe, release };
+}
+
+test.each(["a native call", "a loop"])(
+  "a stop keeps the answered changes of a worker that is blocked in %s",
+  async (how) => {
+    const { start, pipe, release } = newPlant({ watchdogMs: 600_000 });
+    const addToAll = (mesh) => Promise.all(mesh.select("meter").map((ref) => call(mesh, ref, 5)));
+    const mesh = await start();
+    await addToAll(mesh);
+    mesh.tell("line-1/camera", how === "a loop" ? "spin" : pipe);
+    await until("the block", () => mesh.status().workers[0].state === "blocked");
+    await mesh.stop({ deadlineMs: 0 });
+    release();
+    await using next = await start();
+    expect(await addToAll(next)).toEqual(Array(120).fill(10));
+  },
+);
+
+test("the agents of a worker in a native call do not restrict the other workers", async () => {
+  const { start, pipe, release } = newPlant();
+  await using mesh = await start();
+  mesh.tell("line-1/camera", pipe);
+  await until("the mode has counted them", () => mesh.mode.status().activeRate <= 0.5);
+  expect(mesh.mode.status().description).toContain("a worker is blocked");
+  // A worse mode would begin after five seconds.
+  await sleep(7000);
+  expect(mesh.mode.status()).toMatchObject({ mode: "FULL", restrictions: [] });
+  expect((await mesh.delegate(1, { to: "line-2/meter-1" })).answer.value).toBe(1);
+  release();
+  expect(await call(mesh, "line-1/meter-1", 1)).toBe(1);
 });
