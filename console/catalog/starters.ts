@@ -53,27 +53,36 @@ export const TYPESCRIPT: Starter = {
 
 /** `init --tree`: a plant of fixed agents under a supervision tree. Its program reads the tree from mesh.yaml. */
 export const TREE: Starter = {
-  sources: inDirectory("starter-tree", ["plant.js", "plant.test.js", "main.js", "mesh.yaml"]),
+  sources: inDirectory("starter-tree", [
+    "plant.js",
+    "plant.test.js",
+    "main.js",
+    "start.js",
+    "mesh.yaml",
+  ]),
   optional: ["starter-tree/README.md"],
   scripts: {
-    start: "mesh-30k start --config mesh.yaml",
+    start: "node start.js",
     main: "node main.js",
     test: "node --test",
   },
   dependencies: { yaml: "^2.9.1" },
-  firstCommands: ["node --test", "npx mesh-30k start --config mesh.yaml"],
+  firstCommands: ["node --test", "node start.js"],
 };
 
 /** `init --tree --typescript`. */
 export const TREE_TYPESCRIPT: Starter = {
   ...TYPESCRIPT,
   ...TREE,
-  sources: inDirectory("starter-tree-typescript", [
-    "plant.ts",
-    "plant.test.ts",
-    "main.ts",
-    "mesh.yaml",
-  ]),
+  sources: [
+    ...inDirectory("starter-tree-typescript", [
+      "plant.ts",
+      "plant.test.ts",
+      "main.ts",
+      "mesh.yaml",
+    ]),
+    "starter-tree/start.js",
+  ],
   optional: ["starter-tree-typescript/README.md", "starter-typescript/tsconfig.json"],
   scripts: {
     ...TREE.scripts,

@@ -5,13 +5,16 @@ import { createMesh } from "mesh-30k";
 import { parse } from "yaml";
 import type * as plant from "./plant.js";
 
+const { MESH_DATA = ".mesh-30k", DATABASE_URL } = process.env;
 const { agent, tree, treeChanges } = parse(readFileSync("mesh.yaml", "utf8"));
 const mesh = await createMesh<typeof plant>({
   agent,
   tree,
   treeChanges,
-  dataDir: ".mesh-30k",
+  dataDir: MESH_DATA,
   log: "warn",
+  // With a PostgreSQL database, this process is one of several nodes that share the plant.
+  ...(DATABASE_URL !== undefined && { store: DATABASE_URL, nodes: {} }),
 });
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => mesh.stop());
 

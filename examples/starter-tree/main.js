@@ -4,8 +4,17 @@ import { readFileSync } from "node:fs";
 import { createMesh } from "mesh-30k";
 import { parse } from "yaml";
 
+const { MESH_DATA = ".mesh-30k", DATABASE_URL } = process.env;
 const { agent, tree, treeChanges } = parse(readFileSync("mesh.yaml", "utf8"));
-const mesh = await createMesh({ agent, tree, treeChanges, dataDir: ".mesh-30k", log: "warn" });
+const mesh = await createMesh({
+  agent,
+  tree,
+  treeChanges,
+  dataDir: MESH_DATA,
+  log: "warn",
+  // With a PostgreSQL database, this process is one of several nodes that share the plant.
+  ...(DATABASE_URL !== undefined && { store: DATABASE_URL, nodes: {} }),
+});
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => mesh.stop());
 
 const result = await mesh.cascade(

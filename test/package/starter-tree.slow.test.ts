@@ -58,7 +58,7 @@ test.runIf(process.platform === "linux")(
       join(project.directory, "plant.js"),
       'const { receive } = pump; pump.receive = (s, m, ctx) => m !== "soon" ? receive(s, m, ctx) : void setInterval(() => { console.log("paper is low"); ctx.tell(ctx.self, "oops"); }, 1000);',
     );
-    const line = `"${process.execPath}" "${BIN}" start --config mesh.yaml --no-http --workers 1`;
+    const line = `"${process.execPath}" start.js --no-http --workers 1`;
     const { child, shows, ended } = run(project, "script", "-qec", line, "/dev/null");
     await shows(/log: \S+mesh\.log.*mesh> /s);
     child.stdin.write("tell line-1/pump-1 soon\rinspect li");
