@@ -1,0 +1,124 @@
+// Fixed agents on several nodes, when a release cannot restore their states, and when a node stops without a handover.
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished } from "vitest";
+import { isReady } from "../../dist/index.js";
+import { call, createMesh, until } from "../support/mesh.ts";
+import { temporaryDirectory } from "../support/named.ts";
+import { NatsServer } from "../support/nats-server.ts";
+import { testWith } from "../support/programs.ts";
+
+const test = testWith("nats-server");
+const GOOD = "(state) => state";
+const BAD = "(state) => state.settings.limit";
+
+const moduleWith = (restore) => `
+import { defineAgent, ready } from "${new URL("../../dist/index.js", import.meta.url)}";
+export const pump = defineAgent({
+  init: () => ({ doses: 0, heard: [] }),
+  receive(state, { dose = 0, watch }, ctx) {
+    state.doses += dose;
+    if (watch) ctx.watch(ctx.ref(watch));
+    return ready(state);
+  },
+  signal: (state, { type }) => void state.heard.push(type),
+  onFailure: "restore",
+  snapshot: (state) => state,
+  restore: ${restore},
+});`;
+
+/** A plant without data directories, so that a sector's node has the only copy of its states. */
+async function newPlant(lines) {
+  const server = await NatsServer.start();
+  onTestFinished(() => server.stop());
+  const root = temporaryDirectory();
+  const pumps = Array.from({ length: lines }, (_, i) => `line-${i + 1}/pump`);
+  const write = (name, restore) => writeFileSync(join(root, `${name}.mjs`), moduleWith(restore));
+  async function start(name, restore) {
+    write(name, restore);
+    const mesh = await createMesh({
+      agent: join(root, `${name}.mjs`),
+      tree: { line: { clusters: lines, agents: { pump: 1 } } },
+      ...{ workers: 1, watchdogMs: 60_000, log: "silent" },
+      nodes: {
+        join: server.url,
+        name,
+        leaseMs: 10_000,
+        secret: "what the nodes of this test share",
+      },
+    });
+    onTestFinished(() => mesh.stop({ deadlineMs: 0 }).catch(() => {}));
+    return mesh;
+  }
+  const dose = (mesh, amounts = pumps.map(() => 1)) =>
+    Promise.all(pumps.map((pump, i) => call(mesh, pump, { dose: amounts[i] })));
+  const untilDoses = (mesh, expected) =>
+    until("the pumps' answers", async () => {
+      const states = await Promise.all(pumps.map((pump) => call(mesh, pump, {}).catch(() => {})));
+      return states.every((state) => state?.doses === expected);
+    });
+  return { start, write, pumps, dose, untilDoses };
+}
+
+test("a node that restores no state is refused, and hands its sectors back", async () => {
+  const { start, dose, untilDoses } = await newPlant(4);
+  const good = await start("good", GOOD);
+  await dose(good);
+  await expect(start("bad", BAD)).rejects.toMatchObject({ code: "MESH_RESTORE_FAILED" });
+  await untilDoses(good, 1);
+}, 120_000);
+
+test("a state that its last node could not restore either refuses no node", async () => {
+  const { start, dose, pumps } = await newPlant(2);
+  const restore = "(state) => (state.doses === 13 ? state.settings.limit : state)";
+  const first = await start("first", restore);
+  await dose(first, [1, 13]);
+  await first.kill(pumps[1]);
+  await until("the failed restore", () => first.status().unrestored?.count === 1);
+  const second = await start("second", restore);
+  expect(second.nodes.hostOf(pumps[1])).toBe("second");
+  expect(isReady(second)).toBe(true);
+}, 120_000);
+
+test("a node that has started without sectors hands back the first that it cannot restore", async () => {
+  const { start, dose, untilDoses } = await newPlant(2);
+  const [leaving, staying] = [await start("a", GOOD), await start("b", GOOD)];
+  await dose(staying);
+  const bad = await start("c", BAD);
+  expect(isReady(bad)).toBe(true);
+  await leaving.stop();
+  await until("the outage", () => !isReady(bad));
+  expect(bad.nodes.status().outage).toEqual({ of: "restore", isLocal: true });
+  await untilDoses(staying, 1);
+  expect(isReady(bad)).toBe(false);
+}, 120_000);
+
+test("the last node keeps the sectors that it cannot restore, and is ready again after a reload", async () => {
+  const { start, write, dose, untilDoses, pumps } = await newPlant(2);
+  const good = await start("good", GOOD);
+  const bad = await start("bad", BAD);
+  const pump = pumps.find((each) => good.nodes.hostOf(each) === "good");
+  await call(good, pump, { dose: 1 });
+  await good.stop();
+  await until("the outage", () => !isReady(bad));
+  expect(bad.nodes.status().outage).toEqual({ of: "restore", isLocal: false });
+  write("bad", GOOD);
+  await bad.reload();
+  await until("the end of the outage", () => isReady(bad));
+  await dose(
+    bad,
+    pumps.map((each) => (each === pump ? 0 : 1)),
+  );
+  await untilDoses(bad, 1);
+}, 120_000);
+
+test("the agents of a node that stops without a handover run on, and no watcher hears of an end", async () => {
+  const { start, pumps, untilDoses } = await newPlant(2);
+  const [staying, leaving] = [await start("a", GOOD), await start("b", GOOD)];
+  const [watcher, watch] = staying.nodes.hostOf(pumps[0]) === "a" ? pumps : pumps.toReversed();
+  await call(staying, watcher, { watch });
+  await call(staying, watch, {});
+  await leaving.stop({ deadlineMs: 0 });
+  await untilDoses(staying, 0);
+  expect((await call(staying, watcher, {})).heard).toEqual([]);
+}, 120_000);
