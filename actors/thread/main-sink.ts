@@ -8,7 +8,7 @@ export interface MainSink {
   onDeadLetter(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void;
   onConflict(agent: number, report: unknown): void;
   /** An agent has called `ctx.emit`. */
-  onEvent?(event: unknown): void;
+  onEvent?(event: unknown, frameBytes: number): void;
   /** An agent has called `ctx.delegate`, and waits with the ask `id`. Without a request, it has given up. */
   onDelegation?(agent: number, id: number, request: unknown): void;
   /** An ask from main timed out after `waitedMs`. */

@@ -1,8 +1,9 @@
 import { Listeners } from "./listeners.ts";
 import type { EmittedEvent, MeshEvents } from "./mesh-api.ts";
 
-/** Events of agents that are kept for the first listener. */
+/** Events of agents that are kept for the first listener, and their encoded size, bytes. */
 const MAX_UNHEARD = 1_000;
+const MAX_UNHEARD_BYTES = 16 * 1024 * 1024;
 /** The number of calls of `checkUnheard`, about one a second, for which events wait before that is reported. */
 const UNHEARD_CHECKS = 5;
 
@@ -10,6 +11,7 @@ const UNHEARD_CHECKS = 5;
 export class MeshListeners extends Listeners<MeshEvents> {
   /** Agents start before the app can listen. Undefined once a listener has got their events. */
   #unheard: EmittedEvent[] | undefined = [];
+  #unheardBytes = 0;
   #checks = 0;
   readonly #onDropped: (event: EmittedEvent) => void;
 
@@ -28,14 +30,16 @@ export class MeshListeners extends Listeners<MeshEvents> {
     return super.on(event, listener);
   }
 
-  /** Passes on an event of `ctx.emit`. */
-  pass(event: EmittedEvent): void {
+  /** Passes on an event of `ctx.emit`, which had `bytes` when it was encoded. */
+  pass(event: EmittedEvent, bytes = 0): void {
+    const fits = this.#unheardBytes + bytes <= MAX_UNHEARD_BYTES;
     if (this.has("emit")) {
       this.#replayUnheard();
       this.emit("emit", event);
-    } else if (this.#unheard !== undefined && this.#unheard.length < MAX_UNHEARD)
+    } else if (this.#unheard !== undefined && this.#unheard.length < MAX_UNHEARD && fits) {
       this.#unheard.push(event);
-    else this.#onDropped(event);
+      this.#unheardBytes += bytes;
+    } else this.#onDropped(event);
   }
 
   /** Returns the first event that waits for a listener, once, when it has waited for some time. */

@@ -46,7 +46,7 @@ export function tellMain(
       return true;
     }
     case FrameKind.EVENT:
-      sink?.onEvent?.(payloadReader.decodeAt(words, bytes, word));
+      sink?.onEvent?.(payloadReader.decodeAt(words, bytes, word), Frame.length(words, word));
       return true;
     case FrameKind.DELEGATION: {
       const request = payloadReader.decodeAt(words, bytes, word);

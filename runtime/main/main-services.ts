@@ -381,7 +381,7 @@ export class MainServices {
         for (const incident of incidents as readonly WorkerIncident[])
           this.incidents.add(this.guards.take(incident));
       },
-      onEvent: (event) => this.listeners.pass(event as EmittedEvent),
+      onEvent: (event, bytes) => this.listeners.pass(event as EmittedEvent, bytes),
       onDelegation: (agent, id, request) =>
         this.#agentTasks.take(agent, id, request as DelegationRequest | undefined),
       onSilence: (agent, waitedMs) => this.guards.failures.silent(agent, waitedMs),

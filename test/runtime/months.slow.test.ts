@@ -9,7 +9,11 @@ import { projectWith } from "../support/project.ts";
 const CLERK = `
   export const clerk = {
     init: () => ({}),
-    receive: (_, text, ctx) => (text === "stop" ? ctx.stop() : ctx.log.info({}, text)),
+    receive(_, text, ctx) {
+      if (text === "stop") ctx.stop();
+      else if (text === "emit") ctx.emit("large", "x".repeat(50_000));
+      else ctx.log.info({}, text);
+    },
   };`;
 
 function optionsOfClerk() {
@@ -62,4 +66,13 @@ test("large dead letters are all counted, and only the newest are kept", async (
   expect(kept.length * text.length).toBeLessThanOrEqual(MAX_LETTER_BYTES);
   expect(kept[0].message).toEqual({ i: 500, text });
   expect(mesh.deadLetters.summary().total.stopped).toBe(500);
+});
+
+test("large events that have no listener are kept only up to 16 MiB", async () => {
+  await using mesh = await createMesh({ ...optionsOfClerk(), dataDir: undefined });
+  for (let i = 0; i < 400; i++) await mesh.ask("office/clerk", "emit");
+  let heard = 0;
+  mesh.on("emit", () => heard++);
+  await until("the kept events arrive", () => heard > 300);
+  expect(heard * 50_000).toBeLessThan(17 * 2 ** 20);
 });
