@@ -123,7 +123,11 @@ export interface ConflictLog {
   /** The conflict with this id, and its history. */
   get(conflictId: string): Promise<ConflictHistory | undefined>;
   /** Notes of inbox items, in order: of open items only, or of all. By default, those that this node wrote. */
-  inbox(openOnly: boolean, writers?: InboxWriters): Promise<readonly InboxNote[]>;
+  inbox(
+    openOnly: boolean,
+    writers?: InboxWriters,
+    only?: InboxSelection,
+  ): Promise<readonly InboxNote[]>;
   /** Quarantined data, newest first, without the data itself. */
   held(limit: number): Promise<readonly Omit<Held, "data">[]>;
   heldOf(conflictId: string): Promise<Held | undefined>;
@@ -231,6 +235,16 @@ export function forwardingLog(
   return Object.fromEntries(
     LOG_VERBS.map((verb) => [verb, async (...args: unknown[]) => call(verb, args)]),
   ) as never;
+}
+
+/** Narrows a query of inbox notes, so that it does not read the inbox's history. */
+export interface InboxSelection {
+  /** Only the notes of this item. */
+  readonly itemId?: string;
+  /** Only the notes of items whose id is one of these, or continues one with a dash. None may begin with another. */
+  readonly idPrefixes?: readonly string[];
+  /** Only this many notes, the oldest. */
+  readonly limit?: number;
 }
 
 /** In a shared store: the nodes whose inbox items are read, and the further nodes whose comments and decisions count. */

@@ -56,6 +56,19 @@ describe("a recorder", () => {
     assert.deepEqual(recorder.counts, { recorded: 50, waiting: 0, lost: 0 });
   });
 
+  test("limits large entries by their size while the log fails, and counts the rest as lost", async () => {
+    const failing = new FailingLog();
+    const { recorder, told } = recorderOf(failing.log);
+    const large = (n: number): Append => conflict(n, { received: "x".repeat(2 ** 20) });
+    failing.failing = "before";
+    recorder.begin(0);
+    recorder.add(conflict(0));
+    await until("the log fails", () => told.length > 0);
+    for (let n = 1; n <= 70; n++) recorder.add(large(n));
+    assert.deepEqual(recorder.counts, { recorded: 0, waiting: 64, lost: 7 });
+    await recorder.close(0);
+  });
+
   test("waits for the log to be open", async () => {
     const { log, memory } = new FailingLog();
     const { recorder } = recorderOf(log);

@@ -1,6 +1,6 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Append, ConflictLog, HeldSums } from "../../api/services/conflict-log.ts";
-import { whyUnwritable } from "../../coordination/conflicts/written-value.ts";
+import { whyUnwritable, writeValue } from "../../coordination/conflicts/written-value.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
@@ -8,6 +8,8 @@ import { recordableEntry } from "./recordable.ts";
 
 /** Maximum entries waiting to be written. */
 const MAX_WAITING = 20_000;
+/** Maximum characters of their text while the log cannot be written. A log that works soon takes a burst. */
+const MAX_WAITING_TEXT = 64 * 1024 * 1024;
 /** Maximum bytes of quarantined data waiting with them. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 /** Maximum entries per group commit. */
@@ -29,6 +31,8 @@ interface Waiting {
   readonly append: Append;
   /** Size of its quarantined data. */
   readonly bytes: number;
+  /** Length of the entry's text. */
+  readonly length: number;
   readonly done: (error?: Error) => void;
 }
 
@@ -53,6 +57,7 @@ export class ConflictRecorder {
   readonly #listener: RecorderListener;
   #waiting: Waiting[] = [];
   #bytes = 0;
+  #textLength = 0;
   /** The last known number of entries in the log. */
   #length = -1;
   /** The group whose write failed or has an unknown outcome. It is retried unchanged. */
@@ -114,20 +119,22 @@ export class ConflictRecorder {
     }
     const why = whyUnwritable(append.entry);
     if (why !== undefined) {
-      this.#refuse({ append, bytes, done }, why);
+      this.#refuse({ append, done }, why);
       return;
     }
-    if (this.#waiting.length >= MAX_WAITING) {
+    const { length } = writeValue(append.entry);
+    const isTooLong = this.#failures > 0 && this.#textLength + length > MAX_WAITING_TEXT;
+    if (this.#waiting.length >= MAX_WAITING || isTooLong) {
       this.#lost += append.entry.kind === "conflict" ? 1 : 0;
-      const message = `the log cannot be written, and ${MAX_WAITING} entries are already queued`;
+      const message = `the log cannot be written, and ${this.#waiting.length} entries are already queued`;
       done(new MeshError("MESH_CONFLICTS_FULL", message));
       return;
     }
     const fits = this.#bytes + bytes <= MAX_WAITING_BYTES;
     if (fits) this.#bytes += bytes;
-    this.#waiting.push(
-      fits ? { append, bytes, done } : { append: withoutData(append), bytes: 0, done },
-    );
+    this.#textLength += length;
+    const kept = fits ? { append, bytes } : { append: withoutData(append), bytes: 0 };
+    this.#waiting.push({ ...kept, length, done });
     this.#resumePending();
   }
 
@@ -188,15 +195,21 @@ export class ConflictRecorder {
       return;
     }
     this.#failedGroup = undefined;
-    this.#waiting.splice(0, members.length);
+    this.#dequeue(members.length);
     this.#lost -= lost;
-    for (const { bytes } of members) this.#bytes -= bytes;
     this.#recorded += members.length;
     if (this.#failures > 0) {
       this.#failures = 0;
       this.#listener.onRecovery(lost);
     }
     for (const { done } of members) done();
+  }
+
+  #dequeue(count: number): void {
+    for (const { bytes, length } of this.#waiting.splice(0, count)) {
+      this.#bytes -= bytes;
+      this.#textLength -= length;
+    }
   }
 
   /** The next group, preceded by a gap entry if any were lost. */
@@ -217,12 +230,11 @@ export class ConflictRecorder {
     this.#atMost = Math.ceil(members.length / 2);
     if (members.length > 1) return;
     this.#atMost = A_COMMIT;
-    this.#waiting.splice(0, 1);
-    this.#bytes -= members[0].bytes;
+    this.#dequeue(1);
     this.#refuse(members[0], error.message);
   }
 
-  #refuse({ append: { entry }, done }: Waiting, why: string): void {
+  #refuse({ append: { entry }, done }: Pick<Waiting, "append" | "done">, why: string): void {
     const error = new MeshError(
       "MESH_UNRECORDABLE",
       `an entry (${entry.kind}) was left out: ${why}`,

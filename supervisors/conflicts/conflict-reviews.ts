@@ -15,6 +15,11 @@ export function reviewedConflict({ kind, about }: InboxItem): string | undefined
   return (about as { readonly conflictId?: string } | null)?.conflictId;
 }
 
+/** The item id of a conflict's first review. Later reviews add a dash and their number. */
+function firstIdOf(conflictId: string): string {
+  return `review-${conflictId}`;
+}
+
 /** Keeps one open inbox item for each conflict that awaits human review. */
 export class ConflictReviews {
   readonly #inbox: QuestionInbox;
@@ -69,7 +74,8 @@ export class ConflictReviews {
   async notCarriedOut(conflicts: readonly Conflict[]): Promise<readonly InboxItem[]> {
     if (conflicts.length === 0) return [];
     const last = new Map<string, InboxItem>();
-    for (const item of await this.#inbox.list({ all: true })) {
+    const ids = conflicts.map(({ record }) => firstIdOf(record.conflictId));
+    for (const item of await this.#inbox.withIdPrefixes(ids)) {
       const conflictId = reviewedConflict(item);
       if (conflictId === undefined) continue;
       const other = last.get(conflictId);
@@ -96,6 +102,6 @@ export class ConflictReviews {
   async #nextId(conflictId: string): Promise<string> {
     const resolutions = (await this.#log.get(conflictId))?.resolutions ?? [];
     const reviews = resolutions.filter(({ state }) => state === "review").length;
-    return reviews === 0 ? `review-${conflictId}` : `review-${conflictId}-${reviews + 1}`;
+    return reviews === 0 ? firstIdOf(conflictId) : `${firstIdOf(conflictId)}-${reviews + 1}`;
   }
 }

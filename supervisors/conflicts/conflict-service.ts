@@ -317,8 +317,9 @@ export class ConflictService implements Conflicts {
 
   /** Releases the source and closes the review of a conflict, however it was resolved. */
   async #settle(record: ConflictRecord, resolution: Resolution): Promise<void> {
-    const { holds, reviews, lines } = this.#ports;
+    const { holds, reviews, lines, quarantine } = this.#ports;
     const { conflictId, source } = record;
+    quarantine.onResolved();
     if (source !== undefined) holds.release(source, conflictId);
     await reviews.close(resolution).catch((error: Error) => {
       lines.warn({ conflict: conflictId, error: error.message }, "its review stays in the inbox");

@@ -7,7 +7,7 @@ import type {
   InboxItem,
   Question,
 } from "../../api/services/conflict-api.ts";
-import type { ConflictLog, InboxWriters } from "../../api/services/conflict-log.ts";
+import type { ConflictLog, InboxSelection, InboxWriters } from "../../api/services/conflict-log.ts";
 import type { InboxNote } from "../../coordination/conflicts/conflict-entry.ts";
 import type { ConflictRecorder } from "./conflict-recorder.ts";
 
@@ -74,7 +74,8 @@ export class QuestionInbox implements HumanInbox {
 
   /** In a shared store: whether a node has written notes on any items, or on open ones. */
   async hasNotes(node: string, openOnly: boolean): Promise<boolean> {
-    return (await this.#ports.log.inbox(openOnly, { openedBy: [node], changedBy: [] })).length > 0;
+    const writers = { openedBy: [node], changedBy: [] };
+    return (await this.#ports.log.inbox(openOnly, writers, { limit: 1 })).length > 0;
   }
 
   on<E extends keyof InboxEvents>(event: E, listener: (item: InboxEvents[E]) => void): () => void {
@@ -90,11 +91,16 @@ export class QuestionInbox implements HumanInbox {
   }
 
   async show(itemId: string): Promise<InboxItem | undefined> {
-    return this.#open.get(itemId)?.item ?? (await this.#load(false)).get(itemId);
+    return this.#open.get(itemId)?.item ?? (await this.#load(false, { itemId })).get(itemId);
   }
 
-  async #load(openOnly: boolean): Promise<Map<string, InboxItem>> {
-    return fold(await this.#ports.log.inbox(openOnly, this.#writers), this.#ports.nowMs());
+  /** The open and the ended items whose id is one of these, or continues one with a dash. */
+  async withIdPrefixes(idPrefixes: readonly string[]): Promise<readonly InboxItem[]> {
+    return [...(await this.#load(false, { idPrefixes })).values()];
+  }
+
+  async #load(openOnly: boolean, only?: InboxSelection): Promise<Map<string, InboxItem>> {
+    return fold(await this.#ports.log.inbox(openOnly, this.#writers, only), this.#ports.nowMs());
   }
 
   async open(question: Question): Promise<InboxItem> {

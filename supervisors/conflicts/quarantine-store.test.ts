@@ -42,6 +42,33 @@ test("a full quarantine evicts data of resolved conflicts, but never open confli
   assert.equal(memory.count("conflict"), 14);
 });
 
+test("a quarantine that is full of open conflicts is searched again only after a resolution, or rarely", async () => {
+  let searches = 0;
+  const log: ConflictLog = {
+    ...promised(new MemoryLog()),
+    heldSums: async () => ({ count: 1000, bytes: 1000 }),
+    async surplus() {
+      searches++;
+      return [];
+    },
+  };
+  const nowMs = (): number => 1;
+  const recorder = { waitingData: { count: 0, bytes: 0 } } as ConflictRecorder;
+  const store = new QuarantineStore({ log, recorder, nowMs, tell: () => ACCEPTED, maxCount: 1000 });
+  await store.resetCounts();
+  const searchesAfter = async (conflicts: number): Promise<number> => {
+    for (let i = 0; i < conflicts; i++) {
+      store.take({ type: "HASH_MISMATCH" }, "message", true);
+      await new Promise(setImmediate);
+    }
+    return searches;
+  };
+  assert.equal(await searchesAfter(5), 1);
+  store.onResolved();
+  assert.equal(await searchesAfter(1), 2);
+  assert.equal(await searchesAfter(11), 3);
+});
+
 test("data that could not be recorded uses no capacity, and bytes are counted as stored", async () => {
   const memory = new MemoryLog();
   let refuses = true;

@@ -27,6 +27,8 @@ const MAX_COUNT = 10_000;
 const MAX_BYTES = 128 * 1024 * 1024;
 /** Eviction of resolved conflicts' data starts when the quarantine is within this fraction of a limit. */
 const ROOM_AT_ONCE = 0.05;
+/** A search that finds nothing to evict is repeated after a resolution, or after new data of this fraction of the items. */
+const SEARCH_AGAIN = 0.01;
 /** How long an erasure waits for conflicts that are not in the log yet, ms. */
 const SETTLE_MS = 5000;
 const DEFAULT_LIMIT = 100;
@@ -61,6 +63,7 @@ export class QuarantineStore implements Quarantine {
   #bytes = 0;
   #rejectedCount = 0;
   #eviction: Promise<void> | undefined;
+  #searchesToSkip = 0;
 
   constructor(ports: QuarantinePorts) {
     this.#ports = ports;
@@ -207,7 +210,14 @@ export class QuarantineStore implements Quarantine {
     this.#bytes -= bytes;
   }
 
+  /** Notes that a conflict was resolved, so that its data may be evicted. Other nodes' resolutions are found later. */
+  onResolved(): void {
+    this.#searchesToSkip = 0;
+  }
+
   #makeRoom(): void {
+    // A search reads the whole quarantine, which stays full for as long as its conflicts are open.
+    if (this.#searchesToSkip-- > 0) return;
     this.#eviction ??= this.#evict()
       .then(() => this.resetCounts())
       // The recorder reports log failures.
@@ -220,8 +230,11 @@ export class QuarantineStore implements Quarantine {
   async #evict(): Promise<void> {
     const { log, recorder, nowMs } = this.#ports;
     const share = 1 - 2 * ROOM_AT_ONCE;
+    // Before the search, so that a resolution during it counts.
+    this.#searchesToSkip = Math.floor(this.#maxCount * SEARCH_AGAIN);
     const surplus = await log.surplus(this.#maxCount * share, MAX_BYTES * share);
     if (surplus.length === 0) return;
+    this.#searchesToSkip = 0;
     const outcome = "evicted: its conflict was resolved";
     await Promise.all(
       surplus.map((conflictId) => {

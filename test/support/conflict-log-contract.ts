@@ -1,6 +1,6 @@
 // The contract tests that every conflict log backend must pass.
 import { assert, describe, test } from "vitest";
-import type { Append, ConflictLog } from "../../api/services/conflict-log.ts";
+import type { Append, ConflictLog, InboxSelection } from "../../api/services/conflict-log.ts";
 import { suggestStrategy } from "../../coordination/conflicts/conflict.ts";
 import type { ConflictRecord, Resolution } from "../../coordination/conflicts/conflict-entry.ts";
 
@@ -36,6 +36,10 @@ export function resolved(n: number, state: Resolution["state"] = "resolved"): Ap
     steps: [],
   };
   return { entry: { kind: "resolution", resolution } };
+}
+
+export function note(itemId: string, act: "opened" | "approved"): Append {
+  return { entry: { kind: "inbox", note: { itemId, act, atMs: 1, by: "x", text: "y" } } };
 }
 
 function operation(n: number): Append {
@@ -122,9 +126,6 @@ export function conflictLogContract(
 
     test("lists inbox questions, all or only the open ones", async () => {
       const file = await open();
-      const note = (itemId: string, act: "opened" | "approved"): Append => ({
-        entry: { kind: "inbox", note: { itemId, act, atMs: 1, by: "x", text: "y" } },
-      });
       await file.append([note("a", "opened"), note("b", "opened"), note("a", "approved")]);
       assert.deepEqual(
         (await file.inbox(true)).map(({ itemId }) => itemId),
@@ -132,6 +133,36 @@ export function conflictLogContract(
       );
       assert.lengthOf(await file.inbox(false), 3);
       assert.equal(await file.count("inbox"), 3);
+      await file.close();
+    });
+
+    test("selects inbox notes by their item, by the start of its id, or by their number", async () => {
+      const file = await open();
+      const all = ["r-1", "r-10", "r-1-2", "r-2", "r-3", "r-1"];
+      await file.append(all.map((itemId, i) => note(itemId, i < 5 ? "opened" : "approved")));
+      const selected = async (openOnly: boolean, only: InboxSelection): Promise<string[]> =>
+        (await file.inbox(openOnly, undefined, only)).map(({ itemId }) => itemId);
+      assert.deepEqual(await selected(false, { itemId: "r-1" }), ["r-1", "r-1"]);
+      assert.deepEqual(await selected(true, { itemId: "r-1" }), []);
+      const idPrefixes = ["r-3", "r-1"];
+      assert.deepEqual(await selected(false, { idPrefixes }), ["r-1", "r-1-2", "r-3", "r-1"]);
+      assert.deepEqual(await selected(true, { limit: 1 }), ["r-10"]);
+      await file.close();
+    });
+
+    test("lists a conflict that is in review again, and recent ones that were recorded out of order", async () => {
+      const file = await open();
+      await file.append([
+        conflict(9),
+        conflict(1),
+        conflict(8),
+        resolved(1),
+        resolved(1, "review"),
+      ]);
+      assert.deepEqual(await ids(file, { state: "review" }), ["conflict-1"]);
+      assert.deepEqual(await ids(file, { sinceMs: 8 }), ["conflict-8", "conflict-9"]);
+      assert.deepEqual(await ids(file, { sinceMs: 9, state: "open" }), ["conflict-9"]);
+      assert.deepEqual(await ids(file, { sinceMs: 10 }), []);
       await file.close();
     });
 

@@ -11,6 +11,8 @@ import {
   type HeldSums,
   heldBy,
   historyOf,
+  type InboxSelection,
+  type InboxWriters,
   type LogExpectation,
   type RecordedOperation,
   surplusOf,
@@ -133,11 +135,11 @@ export class MemoryLog implements ConflictFile {
     return known && historyOf(known.record, [...known.resolutions], [...known.quarantine]);
   }
 
-  inbox(openOnly: boolean): readonly InboxNote[] {
-    if (!openOnly) return [...this.#notes];
+  inbox(openOnly: boolean, _?: InboxWriters, only: InboxSelection = {}): readonly InboxNote[] {
+    const notes = this.#notes.filter(({ itemId }) => isSelected(itemId, only));
     const closed = new Set<string>();
-    for (const { act, itemId } of this.#notes) if (ENDS.has(act)) closed.add(itemId);
-    return this.#notes.filter(({ itemId }) => !closed.has(itemId));
+    for (const { act, itemId } of notes) if (openOnly && ENDS.has(act)) closed.add(itemId);
+    return notes.filter(({ itemId }) => !closed.has(itemId)).slice(0, only.limit);
   }
 
   held(limit: number): readonly Omit<Held, "data">[] {
@@ -216,6 +218,11 @@ export class MemoryLog implements ConflictFile {
   }
 
   close(): void {}
+}
+
+function isSelected(id: string, { itemId, idPrefixes }: InboxSelection): boolean {
+  if (itemId !== undefined) return id === itemId;
+  return idPrefixes?.some((prefix) => id === prefix || id.startsWith(`${prefix}-`)) ?? true;
 }
 
 /** Breaks ties by id, as the other logs do. */

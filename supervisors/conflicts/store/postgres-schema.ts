@@ -16,6 +16,7 @@ export const POSTGRES_DIALECT: LogDialect = Object.freeze({
   log: `${SCHEMA_NAME}.log`,
   held: `${SCHEMA_NAME}.held`,
   order: "place",
+  strings: "json_array_elements_text(?::text::json)",
   state: (alias: string) => `${alias}.state`,
   act: (alias: string) => `${alias}.act`,
 });

@@ -10,6 +10,7 @@ import {
   type Held,
   type HeldSums,
   historyOf,
+  type InboxSelection,
   type InboxWriters,
   type RecordedOperation,
   surplusOf,
@@ -31,6 +32,8 @@ export interface LogDialect {
   readonly held: string;
   /** The column that orders entries, across all nodes in a shared store. */
   readonly order: string;
+  /** SQL for a table of the strings in a JSON array, which is its placeholder. Its column is `value`. */
+  readonly strings: string;
   /** SQL for the state of the resolution in row `alias`. */
   state(alias: string): string;
   /** SQL for the act of the inbox note in row `alias`. */
@@ -41,11 +44,18 @@ export interface LogDialect {
 export type LogRow = Readonly<Record<string, unknown>>;
 /** The values of a query's `?` placeholders. */
 export type LogValues = readonly (string | number)[];
+/** A part of a query, with the values of its placeholders. */
+interface Clause {
+  readonly text: string;
+  readonly values: LogValues;
+}
 /** SQLite answers at once, and PostgreSQL later. */
 type Answer<IsAsync, T> = IsAsync extends true ? Promise<T> : T;
 
 /** The reading methods of `ConflictLog`. Those for the quarantine and the inbox cover only this node. */
 export abstract class SqlLog<IsAsync extends boolean> {
+  /** Whether the tables of `sqlite-pending.ts` exist. Without them, finding what is pending reads the whole log. */
+  protected hasPendingTables = false;
   readonly #dialect: LogDialect;
   /** This node's name, as a list for the placeholder of `#isOwn`. Empty if the log has a single writer. */
   readonly #own: readonly string[];
@@ -65,20 +75,29 @@ export abstract class SqlLog<IsAsync extends boolean> {
 
   list(filter: ConflictFilter): Answer<IsAsync, readonly Conflict[]> {
     const { log, order } = this.#dialect;
-    const conditions = Object.entries({
+    const isIndexed =
+      this.hasPendingTables && filter.state !== undefined && filter.state !== "resolved";
+    // The rows that the query goes through, newest first.
+    const rows = isIndexed ? "u" : "c";
+    const conditions = givenOf({
       "c.agent = ?": filter.agent,
-      "c.type = ?": filter.type,
+      [`${rows}.type = ?`]: filter.type,
       "c.priority = ?": filter.priority,
       "c.at_ms >= ?": filter.sinceMs,
+      // Ends the search at the first conflict of that time. `+ 0` makes the database find it by the index of times.
+      [`${rows}.${order} >= (SELECT min(t.${order} + 0) FROM ${log} t WHERE t.at_ms >= ?)`]:
+        filter.sinceMs,
       "c.at_ms < ?": filter.untilMs,
-      [`${this.#stateOf("c")} = ?`]: filter.state,
+      [`${isIndexed ? "u.state" : this.#stateOf("c")} = ?`]: filter.state,
       "c.node = ?": filter.own === true ? this.#own[0] : undefined,
-    }).filter((pair): pair is [string, string | number] => pair[1] !== undefined);
-    const text = `SELECT ${this.#columns}, ${this.#latestResolution("c", "r.body")} AS last FROM ${log} c
-      WHERE c.kind = 'conflict'${conditions.map(([condition]) => ` AND ${condition}`).join("")} ORDER BY c.${order} DESC LIMIT ?`;
-    const values = [...conditions.map(([, value]) => value), filter.limit ?? DEFAULT_LIMIT];
-    return this.query(text, values, (rows) =>
-      rows.map((row) => ({ ...conflictOf(row), ...this.#elsewhere(row) })),
+    });
+    const from = isIndexed
+      ? `unresolved u CROSS JOIN ${log} c WHERE c.seq = u.seq`
+      : `${log} c WHERE c.kind = 'conflict'`;
+    const text = `SELECT ${this.#columns}, ${this.#latestResolution("c", "r.body")} AS last
+      FROM ${from}${conditions.text} ORDER BY ${rows}.${order} DESC LIMIT ?`;
+    return this.query(text, [...conditions.values, filter.limit ?? DEFAULT_LIMIT], (found) =>
+      found.map((row) => ({ ...conflictOf(row), ...this.#elsewhere(row) })),
     );
   }
 
@@ -98,9 +117,13 @@ export abstract class SqlLog<IsAsync extends boolean> {
     });
   }
 
-  inbox(openOnly: boolean, writers?: InboxWriters): Answer<IsAsync, readonly InboxNote[]> {
+  inbox(
+    openOnly: boolean,
+    writers?: InboxWriters,
+    only: InboxSelection = {},
+  ): Answer<IsAsync, readonly InboxNote[]> {
     const { log, order, act } = this.#dialect;
-    const isOpen = `NOT EXISTS (SELECT 1 FROM ${log} d WHERE d.kind = 'inbox' AND d.item_id = c.item_id
+    const isOpen = `NOT EXISTS (SELECT 1 FROM ${log} d WHERE d.item_id = c.item_id
       AND ${act("d")} IN ('approved', 'denied', 'closed'))`;
     const isBy = (nodes: readonly string[]): string =>
       `c.node IN (${nodes.map(() => "?").join() || "NULL"})`;
@@ -109,9 +132,25 @@ export abstract class SqlLog<IsAsync extends boolean> {
         ? this.#isOwn
         : `(${isBy(writers.openedBy)} OR (${isBy(writers.changedBy)} AND ${act("c")} <> 'opened'))`;
     const nodes = writers === undefined ? this.#own : [...writers.openedBy, ...writers.changedBy];
-    const text = `SELECT c.body AS body FROM ${log} c
-      WHERE c.kind = 'inbox' AND ${isWanted}${openOnly ? ` AND ${isOpen}` : ""} ORDER BY c.${order}`;
-    return this.query(text, nodes, (rows) => rows.map((row) => entryOf<"inbox">(row.body).note));
+    const notes = this.#notesOf(openOnly, only);
+    const text = `SELECT c.body AS body FROM ${notes.text}
+      AND ${isWanted}${openOnly ? ` AND ${isOpen}` : ""} ORDER BY c.${order} LIMIT ?`;
+    const values = [...notes.values, ...nodes, only.limit ?? Number.MAX_SAFE_INTEGER];
+    return this.query(text, values, (rows) => rows.map((row) => entryOf<"inbox">(row.body).note));
+  }
+
+  /** The tables and the first condition for the inbox notes `c`. SQLite goes through a CROSS JOIN from the left. */
+  #notesOf(openOnly: boolean, { itemId, idPrefixes }: InboxSelection): Clause {
+    const { log, strings } = this.#dialect;
+    if (itemId !== undefined) return { text: `${log} c WHERE c.item_id = ?`, values: [itemId] };
+    if (idPrefixes !== undefined) {
+      // The dot is the character after the dash.
+      const text = `${strings} p CROSS JOIN ${log} c WHERE c.item_id >= p.value AND c.item_id < p.value || '.'`;
+      return { text, values: [JSON.stringify(idPrefixes)] };
+    }
+    if (openOnly && this.hasPendingTables)
+      return { text: `open_items o CROSS JOIN ${log} c WHERE c.item_id = o.item_id`, values: [] };
+    return { text: `${log} c WHERE c.kind = 'inbox'`, values: [] };
   }
 
   held(limit: number): Answer<IsAsync, readonly Omit<Held, "data">[]> {
@@ -130,8 +169,10 @@ export abstract class SqlLog<IsAsync extends boolean> {
   }
 
   surplus(maxCount: number, maxBytes: number): Answer<IsAsync, readonly string[]> {
-    const text = `SELECT conflict_id, at_ms, bytes ${this.#ownHeld} AND ${this.#stateOf("c")} = 'resolved'
-      ORDER BY at_ms, conflict_id`;
+    const isResolved = this.hasPendingTables
+      ? "NOT EXISTS (SELECT 1 FROM unresolved u WHERE u.conflict_id = c.conflict_id)"
+      : `${this.#stateOf("c")} = 'resolved'`;
+    const text = `SELECT conflict_id, at_ms, bytes ${this.#ownHeld} AND ${isResolved} ORDER BY at_ms, conflict_id`;
     return this.#withSums((sums) => {
       if (sums.count <= maxCount && sums.bytes <= maxBytes) return [];
       const read = (rows: readonly LogRow[]) =>
@@ -232,6 +273,17 @@ export function entryOf<Kind extends EntryKind = EntryKind>(
   body: unknown,
 ): Extract<LogEntry, { kind: Kind }> {
   return readValue(String(body)) as Extract<LogEntry, { kind: Kind }>;
+}
+
+/** The conditions that have a value, each after an AND. */
+function givenOf(conditions: Readonly<Record<string, string | number | undefined>>): Clause {
+  const given = Object.entries(conditions).filter(
+    (pair): pair is [string, string | number] => pair[1] !== undefined,
+  );
+  return {
+    text: given.map(([condition]) => ` AND ${condition}`).join(""),
+    values: given.map(([, value]) => value),
+  };
 }
 
 function conflictOf({ body, last }: LogRow): Conflict {

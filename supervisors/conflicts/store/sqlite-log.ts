@@ -43,6 +43,7 @@ import {
 } from "../../../platform/trust/logs/chain-anchor.ts";
 import { SignedCheck } from "../../../platform/trust/logs/signed-check.ts";
 import { chainEntries, type LogDialect, type LogRow, type LogValues, SqlLog } from "./sql-log.ts";
+import { addPendingTables, hasPendingTables } from "./sqlite-pending.ts";
 
 const LOCK_FILE = "conflicts.lock";
 /** The log's name, which its signatures cover. */
@@ -97,6 +98,7 @@ const DIALECT: LogDialect = {
   log: "log",
   held: "held",
   order: "seq",
+  strings: "json_each(?)",
   state: (alias) => `json_extract(${alias}.body, '$.resolution.state')`,
   act: (alias) => `json_extract(${alias}.body, '$.note.act')`,
 };
@@ -147,6 +149,7 @@ export class SqliteLog extends SqlLog<false> implements ConflictFile {
       this.#db = toRead ? openToRead(log) : openPrivateSqlite(log);
       this.#sql = cachedPrepare(this.#db);
       this.#configure(toRead);
+      this.hasPendingTables = hasPendingTables(this.#db);
       if (opened === undefined) return;
       const anchored = readAnchor(anchor, NAME);
       if (anchored === undefined && !opened.hasConflicts) this.takenOver = this.#takeOver();
@@ -174,6 +177,7 @@ export class SqliteLog extends SqlLog<false> implements ConflictFile {
     this.#db.exec("PRAGMA recursive_triggers = ON");
     this.#db.exec(SCHEMA);
     if (!this.#hasSignatures()) this.#db.exec("ALTER TABLE log ADD COLUMN signature TEXT");
+    addPendingTables(this.#db);
   }
 
   #hasSignatures(): boolean {
