@@ -32,6 +32,7 @@ import { operations } from "./operations/operations.ts";
 import { punctuality } from "./operations/punctuality.ts";
 import { release } from "./operations/release.ts";
 import { workingDay } from "./operations/working-day.ts";
+import { SOAK_EVENTS } from "./soak/events.ts";
 import { soakLoad } from "./soak/load.ts";
 import { STORED_ACTORS } from "./stored-actors/index.ts";
 import { WORKLOADS } from "./workloads/index.ts";
@@ -77,6 +78,7 @@ export const BENCHES: readonly Bench[] = [
   idle,
   timerHeartbeats,
   watchServices,
+  ...SOAK_EVENTS,
   soakLoad,
   watched,
   firstPaint,

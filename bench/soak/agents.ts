@@ -7,7 +7,7 @@ import { collectAsAfterPause } from "../agents/agent-plant.ts";
 /** What a meter is told to do. `relay` waits for a device that never replies. */
 export type MeterMessage =
   | { readonly type: "count" | "crash" | "conflict" | "refuse" | "relay" | "child" | "emit" }
-  | { readonly type: "timer" | "log" }
+  | { readonly type: "timer" | "log" | "stop" }
   | { readonly type: "pass"; readonly to: number };
 
 /** One thread's heap, bytes. */
@@ -58,6 +58,9 @@ export const meter: Behavior<{ count: number }, MeterMessage, unknown> = defineA
         break;
       case "log":
         ctx.log.info({ count: state.count }, "counted");
+        break;
+      case "stop":
+        ctx.stop();
         break;
       case "pass":
         ctx.tell(message.to, { type: "count" });

@@ -1,8 +1,5 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { argument, type Bench, parameter } from "../harness/harness.ts";
-import { askProcess } from "../harness/processes.ts";
+import { askInDirectory } from "./in-directory.ts";
 import type { LoadAnswer, LoadQuestion } from "./load-process.ts";
 
 /*
@@ -15,7 +12,7 @@ import type { LoadAnswer, LoadQuestion } from "./load-process.ts";
 const MINUTES = Number(
   argument("--minutes") ?? parameter("soak.load minutes", { smoke: 2, full: 2 }),
 );
-const SIZES = {
+const SIZES: Omit<LoadQuestion, "directory"> = {
   clusters: parameter("soak.load clusters of 30 agents", { smoke: 10, full: 1000 }),
   roundMs: parameter("soak.load round ms", { smoke: 100, full: 1000 }),
   roundsPerLine: parameter("soak.load rounds of a minute", { smoke: 3, full: 60 }),
@@ -39,12 +36,11 @@ export const soakLoad: Bench = {
     cpu: { unit: "%", better: "less" },
   },
   ours: async (measured) => {
-    const directory = mkdtempSync(join(tmpdir(), "soak-"));
-    const { rssBytes, peakBytes, cores } = await askProcess<LoadAnswer>(
+    const { rssBytes, peakBytes, cores } = await askInDirectory<LoadAnswer>(
       "soak/load-process",
-      { directory, ...SIZES } satisfies LoadQuestion,
+      SIZES,
       SOAK_LOAD_MS + START_AND_STOP_MS,
-    ).finally(() => rmSync(directory, { recursive: true, force: true }));
+    );
     measured("rss.first", rssBytes[0] / MIB);
     measured("rss.half", rssBytes[(MINUTES - 1) >> 1] / MIB);
     measured("rss.last", rssBytes[MINUTES - 1] / MIB);
