@@ -120,7 +120,7 @@ export interface Timers<Message> {
    * A timer of 2 s or more may fire up to 16 ms late, so that timers share a wakeup. It still does not drift.
    */
   every(periodMs: number, message: Message): Timer;
-  /** Resolves after `delayMs`. Rejects at the current message's deadline, and when the agent stops or restarts. */
+  /** Resolves after `delayMs`. Rejects at the deadline of the current turn's message, and when the agent stops or restarts. */
   sleep(delayMs: number): Promise<void>;
 }
 
@@ -204,10 +204,11 @@ export interface ActorContext<Message = unknown, State = unknown> {
   readonly name: string;
   /** This agent's impedance class. */
   readonly impedanceClass: ImpedanceClass;
-  /** The message of the current turn; in a continuation of `later`, that of the turn which returned it. */
+  /** The message of the current turn. Read it in the handler and pass it on: outside a turn it may be another message's (docs/later.md). */
   readonly envelope: Envelope;
   /**
-   * In a turn, and in a continuation of its `later`: aborts at the message's deadline, when the caller aborts the ask, and when the incarnation ends.
+   * In a turn: aborts at the message's deadline, when the caller aborts the ask, and when the incarnation ends. That also
+   * applies after the turn has returned `later`.
    *
    * In `init` and `restore`: aborts when the incarnation ends, and when a rollback or reload runs the hook again. Read it
    * once and pass it on, because a later read may fall into a turn.

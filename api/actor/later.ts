@@ -22,15 +22,13 @@ export interface Later {
  * Return it from `receive` to end the turn and answer later: the agent takes its next message, and the asker gets what the
  * promise gives. The result is only for returning, and has no value of its own.
  *
+ * Read `ctx.envelope` and `ctx.signal` in the handler and pass them on, and let a callback or a queued job `tell` its agent.
+ *
  * - A rejection is the asker's error, and restarts nothing. After a `tell` it is logged.
  * - The asks that the promise awaits do not block the agent, so they close no cycle.
- * - If the incarnation ends first, the asker gets an error, or times out if the worker has died.
- *   The message is not redelivered, and a warning counts the promises that were open. `mesh.stop()` waits for them until its deadline.
- * - An agent may owe as many answers as its mailbox holds messages. The turn of a further ask lasts until its promise has settled.
- * - The promise's code gets its own message's envelope, deadline and signal from `ctx`. No other turn undoes its sends, events or timers.
- * - Its changes to the state are saved once it has settled and no turn is open. A `durable` agent answers when they are on disk.
- *   If a rollback or a reload has replaced the state that it changed, that agent's asker gets an error with the cause MESH_STATE_REPLACED.
- * - An operation, such as a cascade, needs each agent's outcome. There the turn lasts until the promise has settled.
+ * - The promise is lost if the agent restarts or stops, and its message is not redelivered.
+ *
+ * docs/later.md has its deadlines and limits, and says when its changes to the state are saved.
  *
  * @example
  * const relay = defineAgent({
