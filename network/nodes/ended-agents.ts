@@ -1,5 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
-import { isUnrestored, QUARANTINED, STOPPED } from "../../coordination/registry/agent-state.ts";
+import {
+  isOver,
+  isUnrestored,
+  QUARANTINED,
+  STOPPED,
+} from "../../coordination/registry/agent-state.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
 import { namedRowsOf } from "../../coordination/topology/topology.ts";
 import type { EndedRows } from "./gateway/remote-rows.ts";
@@ -87,10 +92,11 @@ export class EndedAgents {
     const report = this.#reports.get(sector);
     const gossipedEpoch = gossipedEpochOf(sector) ?? 0;
     if (gossipedEpoch <= (report?.epoch ?? 0)) return report?.ended ?? NONE;
-    // The holder ran an older release, which only gossips its rows. Unless it has handed the sector over, that gossip
-    // may show the agents that it has stopped at its own shutdown.
+    // The holder ran an older release, which only gossips its rows. At its own shutdown, they show the agents of the
+    // sectors that it still holds as stopped.
     const gossiped = this.#read(sector);
-    const isBeforeShutdown = isHandover && gossipedEpoch === leases.epochOf(sector) - 1;
+    const isReleased = isHandover && gossipedEpoch === leases.epochOf(sector) - 1;
+    const isBeforeShutdown = isReleased && this.#hasLiveAgent(sector);
     return isBeforeShutdown ? gossiped : { ...gossiped, stopped: [], finished: [] };
   }
 
@@ -103,6 +109,12 @@ export class EndedAgents {
     const { epoch = 0, serial = 0 } = this.#reports.get(sector) ?? {};
     if (report.epoch > epoch || (report.epoch === epoch && report.serial > serial))
       this.#reports.set(sector, report);
+  }
+
+  #hasLiveAgent(sector: number): boolean {
+    const { topology, registry } = this.#ports.endpoint;
+    const to = namedRowsOf(topology, sector).from;
+    return !registry.state.subarray(sector * topology.agentsPerSector, to).every(isOver);
   }
 
   #read(sector: number): Ended {

@@ -245,8 +245,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
     if (nowMs >= rowsAtMs) {
       rowsAtMs = nowMs + ROWS_MS;
       endpoint.sweep();
-      // A new peer gets all rows anyway.
-      if (peers.all.length > 0) rows.broadcast(nowMs);
+      // A new peer gets all rows anyway. At this node's shutdown they show agents as stopped that continue elsewhere.
+      if (peers.all.length > 0 && !areMovesAbandoned) rows.broadcast(nowMs);
     }
     if (nowMs < gossipAtMs) return;
     gossipAtMs = nowMs + GOSSIP_MS;

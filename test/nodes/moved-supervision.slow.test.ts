@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { defineAgent } from "../../api/actor/behavior.ts";
 import { ready } from "../../api/actor/result.ts";
-import { AGENT_STATES } from "../../coordination/registry/agent-state.ts";
+import { AGENT_STATES, STOPPED } from "../../coordination/registry/agent-state.ts";
 import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";
 import { NodeServer } from "../support/node-network.ts";
@@ -238,6 +238,26 @@ test.each([
   await plant.pass(3_000);
   expect([plant.stateOf(jammed), plant.stateOf(retired)]).toEqual(["quarantined", state]);
 });
+
+test.each([false, true])(
+  "the agents that a node stops at its own shutdown continue elsewhere (released: %s)",
+  async (isReleased) => {
+    const plant = new Plant();
+    const staying = await plant.join();
+    const leaving = await plant.join({ isReleased });
+    const pumps = plant.pumpsOn(leaving);
+    const statesOn = ({ mesh }) => mesh.mainServices.dispatcher.view.registry.state;
+    if (!isReleased) leaving.member.abandonMoves();
+    // A simulated node never stops its workers, so this writes what they would.
+    for (const row of ROWS) if (leaving.runs(sectorOf(row))) statesOn(leaving)[row] = STOPPED;
+    await plant.pass(1_000);
+    expect(statesOn(staying)[pumps[0]] === STOPPED).toBe(isReleased);
+    if (isReleased) void leaving.stop();
+    else leaving.die();
+    await plant.pass(3_000);
+    expect(pumps.map((row) => plant.stateOf(row))).toEqual(pumps.map(() => "active"));
+  },
+);
 
 test.each(Array.from({ length: SEEDS }, (_, i) => SEED * 1_000 + i))(
   "agents that end amid random faults stay down, and each watch gets one terminated (seed %i)",
