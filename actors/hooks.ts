@@ -179,7 +179,7 @@ export interface OperationTurns {
   /** Whether the agent was READY in time and may still act, after the deadline for other turns. */
   mayAct(slot: number, agent: number): boolean;
   /** The operation envelope for the agent's turn. */
-  envelopeOf(slot: number, agent: number): OperationEnvelope;
+  envelopeOf(slot: number, agent: number): OperationEnvelope & { readonly messageId: string };
   /** The agent in whose name `respond` sends this result; −1 when it is not sent. */
   respondentOf(slot: number, agent: number, result: Result): number;
   /** Sends the agent's answer or conflict to main, if it is wanted. Throws if it cannot be encoded. */

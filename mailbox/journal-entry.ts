@@ -34,8 +34,10 @@ export const ENTRY_ITEM_BYTES = 16;
 export const HANDED_OVER = 1;
 /** A DONE entry's `where`: a dead letter that the preceding ACCEPT entry replays. */
 export const REPLAYED = 2;
-/** Outcome of an agent that was READY and has not yet acted. The other outcomes are trinary states. */
+/** Outcome of an agent that was READY and has not yet acted. */
 export const HELD = 2;
+/** Outcome of an agent that was unavailable at its send. The other outcomes are trinary states. */
+export const SKIPPED = 3;
 /** Word offset of the plan in an OPENED entry. */
 export const OPENED_DATA = 6;
 /** Bytes in a SENT entry. */
@@ -158,6 +160,14 @@ export function writeEntry(
 export function endedEntry(agent: number): Uint8Array {
   const { words, bytes } = entryMemory(new ArrayBuffer(ENTRY_BYTES));
   writeEntry(words, 0, ENTRY_BYTES, EntryKind.ENDED, agent, 0);
+  return bytes;
+}
+
+/** A CLOSED entry in a dedicated buffer. */
+export function closedEntry(operation: number): Uint8Array {
+  const { words, doubles, bytes } = entryMemory(new ArrayBuffer(OPENED_DATA * 4));
+  writeEntry(words, 0, OPENED_DATA * 4, EntryKind.CLOSED, 0, 0);
+  doubles[ENTRY_DATA >>> 1] = operation;
   return bytes;
 }
 

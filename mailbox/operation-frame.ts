@@ -54,6 +54,12 @@ export const OperationFlag = {
   LARGE: 1024,
   /** Resumed from the journal. Its devices were found by name, and may have acted while the mesh was down. */
   RECOVERED: 2048,
+  /** It also addresses agents that are unavailable when it starts. Each agent's routes and state at its send decide. */
+  ROUTED_AT_SEND: 4096,
+  /** Resumed after its T. At each agent, later operations wait for it. */
+  OVERDUE: 8192,
+  /** An earlier process may have run some of its acts, so its turns are marked as redelivered. */
+  MAY_REPEAT: 16384,
 } as const;
 
 /*

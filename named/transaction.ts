@@ -204,7 +204,8 @@ export class Transaction {
     const { run, scheduled, activation, cell } = this;
     if (run?.stored !== undefined) return run.stored.call.originId;
     if (scheduled !== undefined) return originIdOf(activation.name, scheduled.call);
-    return cell.envelope.operation?.id ?? originIdAt(cell.host.thread.view, cell.slot);
+    const { operation, messageId } = cell.envelope;
+    return operation === undefined ? originIdAt(cell.host.thread.view, cell.slot) : messageId;
   }
 
   /** Whether the action's signal has aborted for a reason other than the caller's timeout. */

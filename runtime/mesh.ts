@@ -377,7 +377,8 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
    *
    * 1. A backup that is under way ends (`backups/backed-up-mesh.ts`), and the held calls of named agents are sent.
    * 2. The state becomes "stopping". On several nodes, the sectors are handed over.
-   * 3. The mesh drains: the workers run until no message is in flight (`main/drain.ts`). Named agents are then stored.
+   * 3. The mesh drains: the workers run until no message is in flight (`main/drain.ts`), apart from operations whose T
+   *    is after the deadline. Named agents are then stored.
    * 4. Main gives up its unsent messages. The watchdog and the timers stop, so that no worker is replaced from now on.
    * 5. Each worker is told to stop, and is terminated if that takes over {@link STOP_GRACE_MS} (`workers/worker-pool.ts`).
    * 6. A worker leaves its duty cycle and journals its states (`stopWorker` in `workers/worker-boot.ts`). It stops its
@@ -405,7 +406,9 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     // A frozen mesh cannot drain; its in-flight messages are in the frozen file.
     if (!this.#mainServices.freezer.isPaused) {
       const deferred = (): number =>
-        (this.#localDevices?.deferredMessages ?? 0) + (this.nodes?.stranded ?? 0);
+        (this.#localDevices?.deferredMessages ?? 0) +
+        (this.nodes?.stranded ?? 0) +
+        this.#mainServices.gathers.countPartsDueAfter(endMs);
       await drain(this.#mainServices, endMs, deferred);
       if (this.dataDir !== undefined || this.named?.kinds.some(({ unloads }) => unloads))
         await this.named?.stop(endMs - systemClock.nowMs());

@@ -1,47 +1,77 @@
 import type { SectorShare } from "../actors/operations/orchestrator/gather.ts";
-import type {
-  OperationJournal,
-  UnfinishedOperation,
-} from "../actors/operations/orchestrator/operation-journal.ts";
+import type { OperationJournal } from "../actors/operations/orchestrator/operation-journal.ts";
+import type { UnfinishedOperation } from "../actors/operations/orchestrator/operation-record.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
+import type { StoredRoutes } from "../actors/operations/orchestrator/stored-routes.ts";
+import { operationIdOf } from "../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { Cut, CutGather } from "../api/mesh/cut.ts";
 import type { Peers } from "../api/mesh/peers.ts";
 import { carriedOperations } from "./freeze/carried-operations.ts";
 
+/** Dependencies of {@link UnfinishedOperations}. */
+export interface UnfinishedPorts {
+  readonly thread: ThreadContext;
+  readonly orchestrator: Orchestrator;
+  readonly journal: OperationJournal | undefined;
+  /** Undefined without a journal, and on several nodes, which share their routes. */
+  readonly routes: StoredRoutes | undefined;
+  readonly peers: Peers;
+}
+
+/** The errors with which a resumed operation ends as it should. */
+const ORDINARY_ENDS: readonly unknown[] = ["MESH_CANCELLED", "MESH_NOTHING_LEFT", "MESH_STOPPED"];
+
 /** Resumes operations that another process started, and logs their results. */
 export class UnfinishedOperations {
-  readonly #thread: ThreadContext;
-  readonly #orchestrator: Orchestrator;
-  readonly #journal: OperationJournal | undefined;
-  readonly #peers: Peers;
+  readonly #ports: UnfinishedPorts;
 
-  constructor(
-    thread: ThreadContext,
-    orchestrator: Orchestrator,
-    journal: OperationJournal | undefined,
-    peers: Peers,
-  ) {
-    this.#peers = peers;
-    this.#thread = thread;
-    this.#orchestrator = orchestrator;
-    this.#journal = journal;
+  constructor(ports: UnfinishedPorts) {
+    this.#ports = ports;
   }
 
   /** Resumes the operations of the starting cut and of the journal. */
   resumePending(from: Cut | undefined, nowMs: number): void {
-    const { topology } = this.#thread.view;
+    const { thread, journal } = this.#ports;
     if (from !== undefined)
-      for (const { gather, shares } of carriedOperations(from, topology).operations)
+      for (const { gather, shares } of carriedOperations(from, thread.view.topology).operations)
         this.resumeOperation(gather, shares, nowMs - from.takenMs + (from.wallOffsetMs ?? 0));
-    this.#journal?.resumePending(nowMs, (each) => this.#resumeOperation(each));
+    if (journal !== undefined) this.#resumeJournaled(journal, nowMs);
   }
 
-  /** Resumes a journaled operation, unless another node has already done so. */
-  async #resumeOperation(journaled: UnfinishedOperation): Promise<void> {
-    if (await this.#peers.hasOperation(journaled.messageId))
-      this.#journal?.forget(journaled.operation);
-    else await this.#orchestrator.resumePending(journaled);
+  #resumeJournaled(journal: OperationJournal, nowMs: number): void {
+    const { thread, orchestrator, routes } = this.#ports;
+    const unfinished = journal.takeUnfinished(nowMs);
+    routes?.restore(unfinished);
+    const prepared = unfinished.operations.map((each) => this.#prepare(journal, each));
+    // All are sent together, so that they keep their order.
+    const all = Promise.allSettled(prepared);
+    for (const [i, journaled] of unfinished.operations.entries()) {
+      const { plan, messageId, kind, agents } = journaled;
+      const operation = operationIdOf({ ...plan, messageId });
+      thread.ports.log.info({ operation, kind, agents: agents.length }, "operation resumed");
+      orchestrator
+        .resumePending(
+          journaled,
+          all.then(() => prepared[i]),
+        )
+        .catch((error) => this.#logFailure(operation, error));
+    }
+  }
+
+  /** Undefined if another node has resumed the operation. */
+  async #prepare(
+    journal: OperationJournal,
+    journaled: UnfinishedOperation,
+  ): Promise<UnfinishedOperation | undefined> {
+    const found = await journal.withDevices(journaled);
+    return (await this.#ports.peers.hasOperation(journaled.messageId)) ? undefined : found;
+  }
+
+  #logFailure(operation: string | number, error: unknown): void {
+    if (ORDINARY_ENDS.includes((error as { code?: unknown } | undefined)?.code)) return;
+    const fields = { operation, error: String(error) };
+    this.#ports.thread.ports.log.warn(fields, "operation could not be resumed");
   }
 
   /** Resumes an operation whose timestamps come from a clock that is `shiftMs` behind. */
@@ -50,13 +80,13 @@ export class UnfinishedOperations {
     shares: ReadonlyMap<number, SectorShare>,
     shiftMs: number,
   ): void {
-    const { log } = this.#thread.ports;
+    const { log } = this.#ports.thread.ports;
     const { operation, kind } = gather;
     log.info({ operation, kind, sectors: shares.size }, "operation resumed");
-    this.#orchestrator.resumeOperation(gather, shares, shiftMs).then(
+    this.#ports.orchestrator.resumeOperation(gather, shares, shiftMs).then(
       ({ operationId, status, ready, addressed }) =>
         log.info({ operation: operationId, kind, status, ready, addressed }, "operation ended"),
-      (error) => log.warn({ operation, error: String(error) }, "operation could not be resumed"),
+      (error) => this.#logFailure(operation, error),
     );
   }
 }

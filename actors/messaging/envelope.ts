@@ -77,7 +77,7 @@ export class SlotEnvelope implements TurnEnvelope {
     this.createdMs = Frame.createdMs(custody.doubles, word);
     this.deadlineMs = Frame.deadlineMs(custody.doubles, word) || Number.POSITIVE_INFINITY;
     this.redelivered = (frameFlags(type) & FrameFlag.REDELIVERED) !== 0;
-    this.messageId = operation?.id ?? messageIdOf(topology, source, this.sequence);
+    this.messageId = operation?.messageId ?? messageIdOf(topology, source, this.sequence);
     this.lamport = thread.lamport;
     if (operation !== undefined) this.operation = operation;
     if (frameKind(type) === FrameKind.ASK && (frameFlags(type) & FrameFlag.TASK) !== 0)
@@ -110,7 +110,8 @@ export class SlotEnvelope implements TurnEnvelope {
   get originId(): string {
     const cell = this.#cells.cellOf(this.#agent);
     if (cell !== undefined) this.#origins?.noteRead(cell.extras?.code ?? cell.behavior.receive);
-    return this.operation?.id ?? originIdIn(this.#thread.view.topology, this.#memory, this.#word);
+    if (this.operation !== undefined) return this.messageId;
+    return originIdIn(this.#thread.view.topology, this.#memory, this.#word);
   }
 
   get granted(): readonly string[] {

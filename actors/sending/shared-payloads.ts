@@ -3,6 +3,7 @@ import { types } from "node:util";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { RoutingStrategy, Verb } from "../../api/actor/message.ts";
 import type { Trinary } from "../../api/actor/result.ts";
+import type { CascadeStrategy } from "../../api/mesh/operation-api.ts";
 import { fence } from "../../mailbox/fence.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -23,6 +24,27 @@ export interface OperationFacts {
   readonly trinaryExpectation: Trinary;
   /** The encoded context of the span that it was sent in; absent if there was none. */
   readonly context?: Uint8Array;
+  /** Absent for a broadcast, and for an operation of version 0.9.0 or earlier. */
+  readonly request?: OperationRequestFacts;
+}
+
+/** What the caller of an operation asked for, beyond its message. A call that joins it must ask for the same. */
+export interface OperationRequestFacts {
+  /** The id that the caller chose. A later operation may have it too, so agents and nodes deduplicate by `messageId`. */
+  readonly id?: string;
+  /** Absent for a scatter-gather. */
+  readonly strategy?: CascadeStrategy;
+  /** A hash of the selection and the required capabilities. */
+  readonly selection: string;
+  /** The capabilities in the selection, whose routes apply. */
+  readonly capabilities?: readonly string[];
+  /** T, if it was given as a date, ms since the epoch. */
+  readonly dateMs?: number;
+}
+
+/** The `operationId` of the operation with these facts. */
+export function operationIdOf(facts: Pick<OperationFacts, "messageId" | "request">): string {
+  return facts.request?.id ?? facts.messageId;
 }
 
 /** The payload is corrupted: its SHA-256 differs from the one that was sent. */

@@ -21,6 +21,7 @@ import { MAX_WARNINGS, warnOnce } from "../../platform/warnings.ts";
 type Names<Options> = Readonly<Record<keyof Options, true>>;
 
 const OPERATION: Names<Operation> = {
+  id: true,
   payload: true,
   verb: true,
   at: true,

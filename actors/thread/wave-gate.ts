@@ -38,6 +38,8 @@ export const GateState = {
   FAILED: 2,
   /** The caller cancelled the operation: nothing more is sent. */
   CANCELLED: 3,
+  /** Cancelled, and the orchestrator awaits the sectors' final reports. */
+  WITHDRAWN: 4,
 } as const;
 
 /** An operation's T, the time of its final reports, and the time after which no turn begins; ms of the mesh clock. */
@@ -124,7 +126,7 @@ export class WaveGates {
     const at = gate * this.#stride;
     const state = this.state(gate, operation);
     // Too late: the outcome was decided without this sector.
-    if (state === GateState.FAILED || state === GateState.CANCELLED) return false;
+    if (state !== GateState.WAITING && state !== GateState.OPEN) return false;
     Atomics.or(this.#words, at + MAP + (sector >>> 5), 1 << (sector & 31));
     return this.confirmed(gate) >= this.#words[at + THRESHOLD] && this.open(gate, nowMs);
   }
@@ -162,8 +164,8 @@ export class WaveGates {
   }
 
   /** Stops any further sends, whatever the gate's state. */
-  cancel(gate: number): void {
-    Atomics.store(this.#words, gate * this.#stride + STATE, GateState.CANCELLED);
+  cancel(gate: number, state: number = GateState.CANCELLED): void {
+    Atomics.store(this.#words, gate * this.#stride + STATE, state);
     Atomics.add(this.#words, CHANGES, 1);
   }
 

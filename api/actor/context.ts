@@ -173,7 +173,7 @@ export interface Envelope {
 
 /** Metadata that an agent receives with the payload of a multi-agent operation. */
 export interface OperationEnvelope {
-  /** The operation's id, which is the same for all agents and for retries. */
+  /** The `operationId`, which is the same for all agents and for retries. A caller may reuse an id, so deduplicate by `originId`. */
   readonly id: string;
   readonly verb: Verb;
   /** T, when agents should be READY, ms of the mesh clock; undefined means as soon as possible. */

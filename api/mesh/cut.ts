@@ -202,6 +202,8 @@ export interface CutClasses {
   readonly timeoutMs: number;
   /** The cascade's selection; null for the whole mesh. */
   readonly select: string | null;
+  /** The selection, if it is a list. `select` then has its entries as one text. */
+  readonly selections?: readonly string[];
   /** Share of each class that must be READY, if the caller set it. Default: the class's own quorum. */
   readonly quorum?: number;
 }

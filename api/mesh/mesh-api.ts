@@ -56,6 +56,7 @@ import type { Cut, LiveCut } from "./cut.ts";
 import type { LlmAgentOptions, ModelPause } from "./llm-api.ts";
 import type { NodeOptions, NodeOutage, Nodes, NodesStatus } from "./node-api.ts";
 import type {
+  AgentSelection,
   AskGroups,
   AskSelection,
   CascadeOptions,
@@ -68,6 +69,7 @@ import type {
   GatherResult,
   LeftOut,
   Operation,
+  Operations,
   PipelineOptions,
   PipelineResult,
   PipelineStage,
@@ -494,7 +496,7 @@ export interface Mesh extends AsyncDisposable {
   /** Sends a message to every selected agent, with one copy per sector between threads, and gathers their outcomes. */
   broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult>;
   /** Refs of the agents that a selection matches: `sector-7`, `sector-7/cluster-4`, a role, a group, a class or a capability. */
-  select(selection: string): readonly ActorRef[];
+  select(selection: AgentSelection): readonly ActorRef[];
   ref(address: string): ActorRef;
   address(ref: ActorRef): string;
   /**
@@ -578,6 +580,8 @@ export interface Mesh extends AsyncDisposable {
   readonly roles: Roles;
   /** Delegated tasks in progress: listing, finding misassigned ones, and reassigning them. */
   readonly tasks: Tasks;
+  /** Lists and cancels the operations that wait for their T, or run. */
+  readonly operations: Operations;
   /** Adds and removes agents while the mesh runs. */
   readonly scale: Scale;
   /**
@@ -639,7 +643,7 @@ export interface Mesh extends AsyncDisposable {
 
 export interface BroadcastOptions extends SendOptions {
   /** The agents to send to: an address, an impedance class or a capability. Default: all agents. */
-  readonly select?: string;
+  readonly select?: AgentSelection;
   /** An agent that has not answered by then counts as TRANSIT, ms. Default 5,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;

@@ -41,6 +41,7 @@ export interface MeshServices
     | "roles"
     | "scale"
     | "tasks"
+    | "operations"
     | "deadLetters"
     | "route"
     | "traces"

@@ -18,9 +18,24 @@ import type {
 
 export type * from "../actor/delegation.ts";
 export type * from "../operation/prediction.ts";
+export type * from "./open-operations-api.ts";
+
+/**
+ * `all`, an address, a role or group of the tree, a role within a cluster or group (`feeder-2/charger`), an impedance class
+ * or a capability. A list selects the agents that any of its entries selects.
+ */
+export type AgentSelection = string | readonly string[];
 
 /** One coordinated action of many agents. */
 export interface Operation<Payload = unknown> {
+  /**
+   * Becomes the `operationId`: 1 to 128 characters, without spaces or control characters. Default: a generated id.
+   *
+   * A call with the id of an operation that waits or runs joins it and gets its result, also after a restart. The first
+   * call's options apply, and the `signal` of any caller cancels it. Another payload, verb, date or selection is refused with
+   * MESH_OPERATION_EXISTS; a delay such as "in 10m" is not compared. Once the operation has ended, the id is free.
+   */
+  readonly id?: string;
   readonly payload: Payload;
   /** What the message asks the agents to do. Default "sync". */
   readonly verb?: Verb;
@@ -75,8 +90,8 @@ export interface Operation<Payload = unknown> {
 }
 
 export interface GatherOptions {
-  /** `all`, an address, an impedance class or a capability. Default: all. */
-  readonly select?: string;
+  /** Default: all. With a T that is a date or a delay, the routes and states at each agent's send decide whether it is skipped. */
+  readonly select?: AgentSelection;
   /**
    * An agent counts if it is READY within this time of T, ms. Default 500. Devices get an extra 1 ms per eight devices
    * to report.
@@ -101,8 +116,8 @@ export interface GatherOptions {
    */
   readonly timeoutMs?: number;
   /**
-   * Ends the operation at once. Unsent copies are not sent and holding agents do not act; turns that have begun or
-   * already wait in a mailbox still run.
+   * Cancels the operation, and the call rejects once that is on disk. Unsent copies are not sent and holding agents do not
+   * act; turns that have begun or already wait in a mailbox still run.
    */
   readonly signal?: AbortSignal;
   /**
@@ -296,7 +311,7 @@ export interface CascadeResult extends Omit<GatherResult, "status"> {
 }
 
 export interface ForecastOptions {
-  readonly select?: string;
+  readonly select?: AgentSelection;
   readonly quorum?: number;
   /** As in {@link GatherOptions}. */
   readonly quorumOf?: QuorumOf;
@@ -308,8 +323,8 @@ export interface ForecastOptions {
 
 /** Selects a sample of agents to ask. */
 export interface AskSelection {
-  /** The agents to sample from: an address, an impedance class or a capability. */
-  readonly select?: string;
+  /** The agents to sample from. */
+  readonly select?: AgentSelection;
   readonly capability?: string;
   /** Size of the random sample. Default 100. */
   readonly sample?: number;
@@ -372,7 +387,7 @@ export interface PipelineResult<Value = unknown> {
  *
  * A `tell` or `ask` to an avoided agent's address is still delivered. A name (`kind:key`) stays avoided until it is
  * allowed, also when its agent is unloaded or a mesh with a data directory restarts. Other routes are kept in a frozen
- * file, but not across an ordinary restart.
+ * file, and across an ordinary restart only if that resumes an operation.
  */
 export interface Routes {
   /**

@@ -20,6 +20,8 @@ export interface Peers {
   withdrawTasks(agent: string, asks: readonly number[]): Promise<boolean> | undefined;
   /** Whether another node has the operation with this id. Rejects if a node does not answer. */
   hasOperation(messageId: string): Promise<boolean>;
+  /** Whether a live node runs a release that knows neither an operation's `id` nor its `aheadMs`. */
+  hasOlderNode(): boolean;
   /** Traces a message across nodes. */
   trace(messageId: string): Promise<Trace> | undefined;
   /** The freezer of all nodes. */
@@ -35,6 +37,7 @@ export const NO_PEERS: Peers = Object.freeze({
   tasks: () => [],
   withdrawTasks: () => undefined,
   hasOperation: async () => false,
+  hasOlderNode: () => false,
   trace: () => undefined,
   freezer: () => undefined,
 });

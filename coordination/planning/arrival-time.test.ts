@@ -9,6 +9,9 @@ test.each([
   ["in 2s", 3000],
   ["in 1m30s", 91_000],
   ["in 0.5 s", 1500],
+  ["in 10 minutes", 601_000],
+  ["In an hour and 30 Min", 5_401_000],
+  ["in 1 day, 2 secs", 86_403_000],
 ])("%s is a valid time", (at, atMs) => {
   expect(readArrivalTime(at, 1000)).toMatchObject({ kind: "time", atMs });
 });
@@ -21,6 +24,10 @@ test("the keywords now and earliest-quorum are accepted", () => {
 test.each([
   "soon",
   "in 5",
+  "in 1M",
+  "in 2 months",
+  "in 1 hour 30",
+  "in 1 hour and",
   "in",
   "",
   "5",

@@ -2,7 +2,7 @@ import { ArgumentError } from "../primitives/check.ts";
 
 /**
  * When the agents of an operation should be READY: a time (ms since the epoch, a Date, ISO 8601), `"in 500ms"` (also
- * `in 2s`, `in 1m30s`), `"now"` (as soon as possible, without a plan), or `"earliest-quorum"` (the earliest time by
+ * `in 1m30s`, `in 10 minutes`, `in 1 hour and 30 minutes`), `"now"` (as soon as possible, without a plan), or `"earliest-quorum"` (the earliest time by
  * which the quorum is expected to be READY). A time follows the wall clock when that is set, and a delay does not.
  */
 export type ArrivalTime = number | Date | string;
@@ -21,10 +21,19 @@ export type Arrival =
       readonly orLater?: boolean;
     };
 
-const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
-const DELAY = /^in\s+((?:\d+(?:\.\d+)?\s*(?:ms|s|m|h)\s*)+)$/;
+/** The spellings of each unit, and its length in ms. */
+const UNITS: readonly (readonly [RegExp, number])[] = [
+  [/^(ms|msecs?|milliseconds?)$/, 1],
+  [/^(s|secs?|seconds?)$/, 1000],
+  [/^(m|mins?|minutes?)$/, 60_000],
+  [/^(h|hrs?|hours?)$/, 3_600_000],
+  [/^(d|days?)$/, 86_400_000],
+];
+const DELAY = /^in\s+(.+)$/is;
+/** One count with its unit, and what separates it from the next. */
+const TERM = /(\d+(?:\.\d+)?|an?\b)\s*([a-z]+)(?:[\s,]+and\s+|[\s,]*)/gy;
 const EXPECTED =
-  'a time (ms of the epoch, a Date, ISO 8601), "in 500ms", "now" or "earliest-quorum"';
+  'a time (ms of the epoch, a Date, ISO 8601), "in 500ms", "in 10 minutes", "now" or "earliest-quorum"';
 
 /**
  * Parses an arrival time. `nowMs` is of the mesh clock, and `wallOffsetMs` is the wall clock minus that. Throws an
@@ -45,9 +54,16 @@ function dateMs(at: ArrivalTime): number {
   return isIso ? Date.parse(at) : Number.NaN;
 }
 
+/** NaN if the text is no duration. */
 function durationMs(text: string): number {
+  // A capital M could mean months.
+  const lower = text.replace(/[a-z]{2,}/gi, (word) => word.toLowerCase());
   let sumMs = 0;
-  for (const [, count, unit] of text.matchAll(/(\d+(?:\.\d+)?)\s*(ms|s|m|h)/g))
-    sumMs += Number(count) * UNITS[unit];
-  return sumMs;
+  let length = 0;
+  for (const [term, count, unit] of lower.matchAll(TERM)) {
+    const unitMs = UNITS.find(([spelling]) => spelling.test(unit))?.[1] ?? Number.NaN;
+    sumMs += (count.startsWith("a") ? 1 : Number(count)) * unitMs;
+    length += term.length;
+  }
+  return length === text.length ? sumMs : Number.NaN;
 }

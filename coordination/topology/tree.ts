@@ -191,9 +191,20 @@ export function rowsOfRoleIn(tree: PlacedTree, cluster: number, role: string): n
   return roles.flatMap(({ name }, place) => (name === role ? [first + place] : []));
 }
 
-/** The rows of the role or group with this name, ascending; undefined if there is none. */
+/** The rows of `cluster/role` or `group/role`, ascending; undefined if there are none. */
+function rowsOfRoleWithin(tree: PlacedTree, name: string): number[] | undefined {
+  const [place, role, ...more] = name.split("/");
+  const cluster = tree.clusterNamed.get(place);
+  const group = tree.layout.findIndex((each) => each.name === place);
+  const clusters = cluster === undefined ? (tree.clustersOf[group] ?? []) : [cluster];
+  const rows = clusters.flatMap((each) => rowsOfRoleIn(tree, each, role));
+  return rows.length === 0 || more.length > 0 ? undefined : rows;
+}
+
+/** The rows of a role, a group, or a role within a cluster or group, ascending; undefined for any other name. */
 export function rowsOfPart(tree: PlacedTree | undefined, name: string): number[] | undefined {
-  if (tree?.parts.includes(name) !== true) return undefined;
+  if (tree === undefined || typeof name !== "string") return undefined;
+  if (!tree.parts.includes(name)) return rowsOfRoleWithin(tree, name);
   const rows: number[] = [];
   for (const [group, { name: groupName }] of tree.layout.entries()) {
     const places = tree.roles[group].flatMap((role, place) =>

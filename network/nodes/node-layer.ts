@@ -123,7 +123,10 @@ export class NodeLayer implements Nodes {
         named?.events.hub.onRejoined(formerKey);
         named?.watches.refresh();
       },
-      onPeerProtocol: (lowest: number) => named?.table.setPeerProtocol(lowest),
+      onPeerProtocol: (lowest: number) => {
+        named?.table.setPeerProtocol(lowest);
+        this.services.nodes.lowestProtocol = lowest;
+      },
       onLoss: (subject: string, error: string) =>
         local.incidents.add({
           atMs: clock.nowMs(),

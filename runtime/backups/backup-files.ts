@@ -36,6 +36,7 @@ import { packageVersion } from "../../platform/version.ts";
 import { readCut, writeCut } from "../../storage/freeze/cut-file.ts";
 import { countStates } from "../../storage/freeze/cut-states.ts";
 import { copyLog } from "../../supervisors/conflicts/store/log-copier.ts";
+import { withoutOperations } from "./dropped-operations.ts";
 
 /** The name of the snapshot in a backup. */
 export const STATE = "state.mesh";
@@ -77,7 +78,7 @@ export async function writeBackup(
   const [newest] = (await readManifests(folder)).backups;
   const { path, part } = await newPlace(join(folder, name));
   try {
-    const bytes = await writeCut(join(part, STATE), cut, (written, total) =>
+    const bytes = await writeCut(join(part, STATE), withoutOperations(cut), (written, total) =>
       onProgress?.({ phase: "writing", bytes: written, totalBytes: total }),
     );
     onProgress?.({ phase: "verifying", bytes, totalBytes: bytes });

@@ -1,5 +1,10 @@
 import type { OperationRequest } from "../../actors/operations/orchestrator/operation-attempt.ts";
-import type { ScatterOptions } from "../../actors/operations/orchestrator/operation-plan.ts";
+import type { OperationResult } from "../../actors/operations/orchestrator/operation-entry.ts";
+import {
+  planOperation,
+  type ScatterOptions,
+} from "../../actors/operations/orchestrator/operation-plan.ts";
+import { requestFactsOf } from "../../actors/operations/orchestrator/operation-request.ts";
 import type { Selection } from "../../actors/operations/orchestrator/selection.ts";
 import {
   DELEGATE_MS,
@@ -9,11 +14,17 @@ import {
 } from "../../actors/operations/tasks/delegations.ts";
 import { SAMPLE } from "../../actors/operations/tasks/outside-asks.ts";
 import { runPipeline } from "../../actors/operations/tasks/pipeline.ts";
+import { checkSendOptions } from "../../actors/sending/send-options.ts";
 import type { Spans } from "../../actors/sending/spans.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
-import type { DelegationResult, GatherResult, Operation } from "../../api/mesh/operation-api.ts";
+import type {
+  CascadeStrategy,
+  DelegationResult,
+  GatherResult,
+  Operation,
+} from "../../api/mesh/operation-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import type { Span } from "../../platform/logging/telemetry.ts";
 import { USUAL_TIMEOUT_MS as USUAL_MS } from "../../supervisors/safeguards/modes.ts";
@@ -41,9 +52,10 @@ export function openIngress(
   {
     selector,
     orchestrator,
+    open,
     asks,
     delegations,
-  }: Pick<MainOperations, "selector" | "orchestrator" | "asks" | "delegations">,
+  }: Pick<MainOperations, "selector" | "orchestrator" | "open" | "asks" | "delegations">,
   modes: Safeguards["modes"],
   spans: Spans,
   thread: ThreadContext,
@@ -68,6 +80,22 @@ export function openIngress(
     return spans.run({ name }, admit, annotate);
   }
 
+  /** A call that joins an operation needs no admission. `work` gets the options with the entry and its signal. */
+  async function runOrJoin<Options extends ScatterOptions, Result extends OperationResult>(
+    operation: Operation,
+    options: Options | undefined,
+    strategy: CascadeStrategy | undefined,
+    work: (options: Options) => Promise<Result>,
+  ): Promise<Result> {
+    checkSendOptions(options);
+    const { payload, verb } = planOperation(operation, 0);
+    const request = requestFactsOf(operation, options?.select, strategy, selector);
+    const kind = strategy === undefined ? "scatter-gather" : "cascade";
+    return open.call({ kind, payload, verb, request }, options?.signal, (entry) =>
+      work({ ...(options as Options), entry, signal: entry.controller.signal }),
+    );
+  }
+
   function annotateGather(span: Span, result: Omit<GatherResult, "status">): void {
     const { operationId, quorum, addressed, ready, conflict, transit, failed, skipped } = result;
     span.setAttributes({
@@ -88,8 +116,7 @@ export function openIngress(
     operation: Operation,
     options: ScatterOptions | undefined,
   ): Request {
-    // The orchestrator reports an invalid operation.
-    const { priority, requiresCapabilities = [] } = operation ?? {};
+    const { priority, requiresCapabilities = [] } = operation;
     const { select, signal, timeoutMs } = options ?? {};
     return requestOf(name, defined({ priority, signal, timeoutMs }), select, requiresCapabilities);
   }
@@ -132,35 +159,33 @@ export function openIngress(
       );
     },
 
-    scatterGather(operation, options) {
-      const request = operationRequest("scatter", operation, options);
-      return runAdmitted(
-        "mesh scatter-gather",
-        request,
-        (leftMs) =>
-          orchestrator.scatterGather(
-            operation,
-            within(options, leftMs),
-            USUAL_MS * modes.limits.patience,
-          ),
-        annotateGather,
-      );
-    },
+    scatterGather: (operation, options) =>
+      runOrJoin(operation, options, undefined, (own) =>
+        runAdmitted(
+          "mesh scatter-gather",
+          operationRequest("scatter", operation, own),
+          (leftMs) =>
+            orchestrator.scatterGather(
+              operation,
+              within(own, leftMs),
+              USUAL_MS * modes.limits.patience,
+            ),
+          annotateGather,
+        ),
+      ),
 
     cascade(operation, options) {
+      const strategy = options?.strategy ?? "wave";
       // A parallel cascade reaches all agents at once with no gate, so the mode treats it as a scatter-gather.
-      const scatters = options?.strategy === "parallel";
-      const request = { ...operationRequest("cascade", operation, options), scatters };
-      return runAdmitted(
-        "mesh cascade",
-        request,
-        (leftMs) =>
-          orchestrator.cascade(
-            operation,
-            within(options, leftMs),
-            USUAL_MS * modes.limits.patience,
-          ),
-        annotateGather,
+      const scatters = strategy === "parallel";
+      return runOrJoin(operation, options, strategy, (own) =>
+        runAdmitted(
+          "mesh cascade",
+          { ...operationRequest("cascade", operation, own), scatters },
+          (leftMs) =>
+            orchestrator.cascade(operation, within(own, leftMs), USUAL_MS * modes.limits.patience),
+          annotateGather,
+        ),
       );
     },
 

@@ -41,6 +41,7 @@ export function localServices(
     roles: adminActions.roles,
     scale: main.scale,
     tasks: operations.tasks,
+    operations: operations.open,
     deadLetters: main.deadLetterStore,
     route: main.route,
     traces: operations.traces,

@@ -8,11 +8,14 @@ import { followWallClock } from "../../actors/operations/orchestrator/dated-oper
 import { missedQuorumOf } from "../../actors/operations/orchestrator/ended.ts";
 import { Forecasts } from "../../actors/operations/orchestrator/forecasts.ts";
 import { KpiRecorder } from "../../actors/operations/orchestrator/kpi-recorder.ts";
+import type { MeshRoutes } from "../../actors/operations/orchestrator/mesh-routes.ts";
+import { OpenOperations } from "../../actors/operations/orchestrator/open-operations.ts";
 import { OperationJournal } from "../../actors/operations/orchestrator/operation-journal.ts";
 import { Orchestrator } from "../../actors/operations/orchestrator/orchestrator.ts";
 import { Resends } from "../../actors/operations/orchestrator/resends.ts";
 import type { ScatterGather } from "../../actors/operations/orchestrator/scatter-gather.ts";
 import { Selector } from "../../actors/operations/orchestrator/selection.ts";
+import { StoredRoutes } from "../../actors/operations/orchestrator/stored-routes.ts";
 import { type DelegationPorts, Delegations } from "../../actors/operations/tasks/delegations.ts";
 import { type MeshTasks, meshTasks } from "../../actors/operations/tasks/mesh-tasks.ts";
 import { OutsideAsks } from "../../actors/operations/tasks/outside-asks.ts";
@@ -31,6 +34,7 @@ export interface MainOperationsParts {
   readonly dispatcher: Pick<ThreadComponents, "thread" | "hooks" | "spans" | "asks" | "askSender">;
   readonly gathers: ScatterGather;
   readonly requests: ControlSender;
+  readonly route: MeshRoutes;
   readonly listeners: MeshListeners;
   conflicts(): ConflictFacade;
   guards(): Safeguards;
@@ -48,6 +52,7 @@ export interface MainOperationsParts {
 export class MainOperations {
   readonly selector: Selector;
   readonly orchestrator: Orchestrator;
+  readonly open: OpenOperations;
   readonly asks: OutsideAsks;
   readonly delegations: Delegations;
   readonly tasks: MeshTasks;
@@ -112,8 +117,11 @@ export class MainOperations {
       new OperationJournal(thread, hooks, outside.journal, gathers, () =>
         outside.named?.selections(),
       );
+    this.open = new OpenOperations({ thread, gathers, journal, peers });
     this.orchestrator = new Orchestrator({
       ...ports,
+      open: this.open,
+      peers,
       journal,
       gathers,
       isRunning: main.mayOperate,
@@ -131,7 +139,10 @@ export class MainOperations {
         if (missed !== undefined) listeners.emit("quorumMissed", missed);
       },
     });
-    this.unfinished = new UnfinishedOperations(thread, this.orchestrator, journal, peers);
+    const { orchestrator } = this;
+    const storesRoutes = journal !== undefined && plan.hasNodes !== true;
+    const routes = storesRoutes ? new StoredRoutes(thread, hooks, gathers, main.route) : undefined;
+    this.unfinished = new UnfinishedOperations({ thread, orchestrator, journal, routes, peers });
 
     const { delegations } = this;
     this.tasks = meshTasks({ ...ports, peers, delegations, capabilities, requests });

@@ -162,6 +162,7 @@ export class MainServices {
       dispatcher,
       gathers,
       requests,
+      route: this.route,
       listeners,
       conflicts: () => this.conflicts,
       guards: () => this.guards,

@@ -24,6 +24,7 @@ import type {
 } from "../../api/mesh/mesh-api.ts";
 import type { MeshServices } from "../../api/mesh/mesh-services.ts";
 import type {
+  AgentSelection,
   AskGroups,
   AskSelection,
   CascadeOptions,
@@ -120,6 +121,10 @@ export abstract class MeshFacade {
 
   get tasks(): Mesh["tasks"] {
     return this.#services.tasks;
+  }
+
+  get operations(): Mesh["operations"] {
+    return this.#services.operations;
   }
 
   get deadLetters(): Mesh["deadLetters"] {
@@ -353,7 +358,7 @@ export abstract class MeshFacade {
     return this.#mainServices.operations.live;
   }
 
-  select(selection: string): readonly ActorRef[] {
+  select(selection: AgentSelection): readonly ActorRef[] {
     const { operations, dispatcher } = this.#mainServices;
     return Array.from(operations.selector.named(selection), (row) =>
       refOf(this.topology, dispatcher.view.registry, row),

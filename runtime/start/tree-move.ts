@@ -1,5 +1,6 @@
 /** Moves a data directory or a mesh snapshot to a changed tree, before the mesh starts. Loaded only for that. */
 import { join } from "node:path";
+import { isResumable } from "../../actors/operations/orchestrator/operation-record.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
@@ -73,8 +74,11 @@ export function moveDirectory(
     let keys: string | undefined;
     try {
       const recovered = journal.recover();
-      if (recovered.live.operations.size > 0) throw refusedMove(from, to, UNFINISHED);
-      const cut = cutOfJournal(recovered, predictor, systemClock.dateMs());
+      const dateMs = systemClock.dateMs();
+      for (const { opened } of recovered.live.operations.values())
+        if (isResumable(opened.value as Uint8Array, dateMs))
+          throw refusedMove(from, to, UNFINISHED);
+      const cut = cutOfJournal(recovered, predictor, dateMs);
       moved = moveSnapshot(cut, to, options);
       entries = moveEntries(recovered, moved.cut);
       const resetKeys = await prepareKeys(dataDir, moved.move);

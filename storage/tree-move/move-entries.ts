@@ -1,5 +1,5 @@
 import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
-import { doneEntry, endedEntry } from "../../mailbox/journal-entry.ts";
+import { closedEntry, doneEntry, endedEntry } from "../../mailbox/journal-entry.ts";
 import type { RecoveredJournal } from "../journal/journal-recovery.ts";
 import { entriesOfLetter, frameOfMessage } from "../journal/letter-entries.ts";
 import { stateEntry } from "../journal/seed-entries.ts";
@@ -11,6 +11,8 @@ import { stateEntry } from "../journal/seed-entries.ts";
 export function moveEntries({ live }: RecoveredJournal, moved: Cut): Uint8Array[] {
   const kept = new Set(moved.messages.map(({ origin, sequence }) => `${origin} ${sequence}`));
   const entries = Array.from(live.states.keys(), endedEntry);
+  // Their windows have passed, and their maps of agents would not fit the new tree.
+  for (const operation of live.operations.keys()) entries.push(closedEntry(operation));
   for (const [origin, messages] of [...live.messages, ...live.letters])
     for (const [sequence] of messages)
       if (!kept.has(`${origin} ${sequence}`)) entries.push(doneEntry(origin, sequence));

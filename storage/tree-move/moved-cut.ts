@@ -52,7 +52,7 @@ export interface MoveTarget {
 
 /** The reason for a refusal while an operation or a named agent's send is unfinished. */
 export const UNFINISHED =
-  "an operation is unfinished. Start with the previous tree, let it finish, stop the mesh, and then change the tree";
+  "an operation is unfinished. Start with the previous tree, let it finish or cancel it (`operations cancel`), stop the mesh, and then change the tree";
 
 /** The error of a change that is refused. `reason` includes the way out. */
 export function refusedMove(from: Topology, to: Topology, reason: string): MeshError {

@@ -26,6 +26,7 @@ import { wallNowMs } from "../../../platform/clock.ts";
 import { toDateMs } from "../../../platform/dates.ts";
 import { fromUser } from "../../cell/resolve.ts";
 import { groupLoads } from "../../inspection/group-loads.ts";
+import { operationIdOf } from "../../sending/shared-payloads.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import {
   bitsOf,
@@ -107,7 +108,7 @@ export function liveMesh(
     const { confirmed } = gathers.gateOf(gather);
     const seen = reach(gather);
     return {
-      id: facts.messageId,
+      id: operationIdOf(facts),
       verb: facts.verb,
       ...(plan.call && { call: plan.call }),
       strategy,

@@ -3,6 +3,7 @@ import type { Clock } from "../../../api/actor/ports.ts";
 import type { OperationTrace, Traces } from "../../../api/services/trace-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { datedOperationTrace } from "../../inspection/dated-traces.ts";
+import { operationIdOf } from "../../sending/shared-payloads.ts";
 import { isName, nameMember, rowAddressOf, rowIn } from "../../thread/addresses.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import {
@@ -53,7 +54,7 @@ export function operationHistory(
     const isMeant = (id: string): boolean => operationId === LAST || id === operationId;
     for (const isPart of [false, true]) {
       const out = gathers.all.findLast(
-        ({ plan }) => isMeant(plan.facts.messageId) && (plan.isPart === true) === isPart,
+        ({ plan }) => isMeant(operationIdOf(plan.facts)) && (plan.isPart === true) === isPart,
       );
       if (out !== undefined) return remember(out, "running", undefined);
       const ended = recent.findLast((one) => isMeant(one.id) && one.isPart === isPart);
@@ -76,7 +77,7 @@ export function operationHistory(
     const { openedMs } = gathers.gateOf(gather);
     return {
       operation,
-      id: plan.facts.messageId,
+      id: operationIdOf(plan.facts),
       isPart: plan.isPart === true,
       verb: plan.facts.verb,
       strategy,

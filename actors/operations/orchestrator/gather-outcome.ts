@@ -21,6 +21,7 @@ import {
   ROW_RELEASE_ERROR,
   rowFloats,
 } from "../../../mailbox/operation-frame.ts";
+import { operationIdOf } from "../../sending/shared-payloads.ts";
 import { type AddressView, addressIn, nameMember } from "../../thread/addresses.ts";
 import { meshMessageOf } from "../sector/operation-envelope.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
@@ -79,7 +80,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   const errors = (column: number): Float64Array => errorsOf(gathers, column);
   return {
     status: quorum.achieved ? "SUCCESS" : "PARTIAL",
-    operationId: plan.facts.messageId,
+    operationId: operationIdOf(plan.facts),
     arrivalMs: timed ? plan.arrivalMs + facts.wallOffsetMs : undefined,
     selected: addressed + skipped,
     addressed,

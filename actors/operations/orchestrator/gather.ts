@@ -30,11 +30,14 @@ import type { DatedTime } from "./operation-times.ts";
 const MAX_CONFLICTS = 10_000;
 
 /** Agents that finished an operation before the process ended. Those that are `ready` have acted. */
-export type EarlierOutcomes = Readonly<Pick<GatherCounts, "ready" | "conflict" | "failed">>;
+export type EarlierOutcomes = Readonly<
+  Pick<GatherCounts, "ready" | "conflict" | "failed"> & Partial<Pick<GatherCounts, "skipped">>
+>;
 
 /** The number of agents in {@link EarlierOutcomes}; 0 without any. */
 export function countEarlier(earlier: EarlierOutcomes | undefined): number {
-  return earlier === undefined ? 0 : earlier.ready + earlier.conflict + earlier.failed;
+  if (earlier === undefined) return 0;
+  return earlier.ready + earlier.conflict + earlier.failed + (earlier.skipped ?? 0);
 }
 
 /** The parameters of an operation, as its frames carry them. Times are ms of the mesh clock; a T of 0 means as soon as possible. */
@@ -369,6 +372,19 @@ export class Gather {
           if (share.stateOf(bit) === 1 && !share.has(ProgressMap.ACTED, bit) && has(from + bit))
             share.leaveOut(bit);
       });
+    }
+  }
+
+  /** At the timeout: skips those of `agents` of which their sectors have reported nothing. */
+  skipUnreported(agents: Iterable<number>, agentsPerSector: number): void {
+    for (const agent of agents) {
+      const share = this.shares.get(Math.floor(agent / agentsPerSector));
+      const bit = agent % agentsPerSector;
+      if (share === undefined || share.final || !share.addresses(bit)) continue;
+      const isKnown = share.has(ProgressMap.DONE, bit) || share.has(ProgressMap.SKIPPED, bit);
+      if (isKnown || share.late.includes(bit)) continue;
+      share.note(ProgressMap.SKIPPED, bit);
+      this.counts.skipped++;
     }
   }
 

@@ -13,6 +13,8 @@ export class MeshRoutes implements Routes {
   readonly #table: RouteTable;
   readonly #capabilities: CapabilityTable;
   readonly #nowMs: () => number;
+  /** Called when a place or a class was avoided or allowed. */
+  onChange: (() => unknown) | undefined;
 
   constructor(
     table: RouteTable,
@@ -44,11 +46,15 @@ export class MeshRoutes implements Routes {
       if (!(error instanceof ArgumentError)) throw error;
       throw new InvalidOptionError("target", target, error.expected);
     }
+    this.onChange?.();
   }
 
   allow(target: string, options: { readonly capability?: string } = {}): boolean {
     const names = this.#namesFor(target, options.capability);
-    return names?.remove(target) ?? this.#table.allow(target, this.#bitOf(options.capability));
+    if (names !== undefined) return names.remove(target);
+    const wasAvoided = this.#table.allow(target, this.#bitOf(options.capability));
+    if (wasAvoided) this.onChange?.();
+    return wasAvoided;
   }
 
   /** Routes around the source of a conflict until {@link release}, regardless of `avoid` and `allow`. */
@@ -62,15 +68,17 @@ export class MeshRoutes implements Routes {
   }
 
   list(): readonly AvoidedRoute[] {
-    const places = this.#table
-      .list()
-      .map(({ target, capabilityBit, reason, sinceMs, conflictId }) => ({
-        target,
-        sinceMs,
-        ...(capabilityBit !== undefined && { capability: this.#capabilities.names[capabilityBit] }),
-        ...defined({ reason, conflictId }),
-      }));
-    return [...places, ...(this.names?.list() ?? [])];
+    return [...this.places(), ...(this.names?.list() ?? [])];
+  }
+
+  /** The routes other than those of names. */
+  places(): readonly AvoidedRoute[] {
+    return this.#table.list().map(({ target, capabilityBit, reason, sinceMs, conflictId }) => ({
+      target,
+      sinceMs,
+      ...(capabilityBit !== undefined && { capability: this.#capabilities.names[capabilityBit] }),
+      ...defined({ reason, conflictId }),
+    }));
   }
 
   revoked(): readonly string[] {

@@ -3,16 +3,17 @@ import type { CutClasses } from "../../../api/mesh/cut.ts";
 import type { ResumeOptions } from "../../../api/mesh/operation-api.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
+import { isNamedRow, type Topology } from "../../../coordination/topology/topology.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import type { EarlierOutcomes, Gather, GatherPlan } from "./gather.ts";
-import type { JournaledOperation, UnfinishedOperation } from "./operation-journal.ts";
 import {
   type GatherSettings,
   type OperationPlan,
   planGather,
   planOperation,
 } from "./operation-plan.ts";
-import type { Routed, Selector } from "./selection.ts";
+import { dueMsOf, type JournaledOperation, type UnfinishedOperation } from "./operation-record.ts";
+import { pickAgents, type Routed, type Selector, withRows } from "./selection.ts";
 
 /** One attempt of an operation. */
 export interface Attempt extends Routed {
@@ -26,6 +27,10 @@ export interface Attempt extends Routed {
   readonly wasWave?: true;
   /** Set if it resumes a journaled operation of an earlier process. */
   readonly earlier?: EarlierOutcomes;
+  /** Set if it resumes an operation whose T has passed: that T, or else its start, ms of the mesh clock. */
+  readonly dueMs?: number;
+  /** An earlier process may have run acts of it that the journal does not have. */
+  readonly mayRepeat?: boolean;
   /** For a priority-first cascade: the classes after this one. */
   readonly next?: CutClasses;
   /** For a priority-first cascade: the conditions at the start of this phase. */
@@ -51,7 +56,7 @@ export function attemptOf(
   wallOffsetMs: number,
 ): Attempt {
   const { operation, messageId, kind, agents, plan, arrivalMs, deadlineMs, windowMs } = journaled;
-  const { next, ready, wasWave, earlier } = journaled;
+  const { next, ready, wasWave, earlier, thresholds, answers = false } = journaled;
   const leftMs = Math.max(0, deadlineMs - nowMs);
   // T was stored as a date, so it follows the wall clock, which may still be wrong this soon after a boot.
   // If T has passed, agents still run until the deadline, and act immediately.
@@ -61,32 +66,50 @@ export function attemptOf(
   const movesWithT = at.kind === "time" && deadlineMs >= arrivalMs + windowMs;
   return {
     plan: { ...plan, at, ttlMs: movesWithT ? Number.POSITIVE_INFINITY : leftMs },
-    settings: planGather({ windowMs }, 0.95, leftMs),
+    settings: { ...planGather({ windowMs, answers }, 0.95, leftMs), ...defined({ thresholds }) },
     agents,
     ready,
     shut: new Int32Array(0),
     kind,
     isWave: false,
     ...defined({ next, wasWave, earlier }),
+    ...(at.kind === "now" && { dueMs: dueMsOf(journaled) }),
+    mayRepeat: at.kind === "now" || journaled.hasActs,
     root: { operation, messageId },
   };
 }
 
+/**
+ * Adds the fixed agents that the routes exclude now, for an attempt whose sectors decide that at each send. Only main knows
+ * the routes of names, so named agents stay excluded.
+ */
+export function withShutAgents(attempt: Attempt, topology: Topology): Attempt {
+  if (attempt.shut.length === 0) return attempt;
+  const fixed = pickAgents(attempt.shut, (agent) => !isNamedRow(topology, agent));
+  const shut = pickAgents(attempt.shut, (agent) => isNamedRow(topology, agent));
+  return { ...attempt, agents: withRows(attempt.agents, fixed), shut };
+}
+
 /** The journal record of an attempt; `operation` is the number of the first attempt. */
 export function journaledOf(
-  { agents, kind, plan: { at: _, ...plan }, settings, next, isWave, wasWave, earlier }: Attempt,
+  attempt: Attempt,
   operation: number,
-  { facts, arrivalMs, deadlineMs }: GatherPlan,
+  { facts, createdMs, arrivalMs, deadlineMs }: GatherPlan,
 ): JournaledOperation {
-  const { windowMs } = settings;
+  const { agents, kind, next, isWave, wasWave, earlier, dueMs = createdMs } = attempt;
+  const { at: _, ...plan } = attempt.plan;
+  const { windowMs, thresholds, answers } = attempt.settings;
   return {
     operation,
     messageId: facts.messageId,
     kind: kind === "cascade" ? "cascade" : "scatter-gather",
     plan,
     windowMs,
+    thresholds,
+    answers,
     arrivalMs,
     deadlineMs,
+    ...(arrivalMs === 0 && { dueMs }),
     agents,
     ...((isWave || wasWave) && { wasWave: true }),
     ...defined({ next, earlier }),
@@ -173,7 +196,7 @@ export function attemptAfter(
         : `traffic is blocked to all ${shut.length} remaining agents`;
     throw new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
   }
-  const { next: _, turn: __, ...rest } = attempt;
+  const { next: _, turn: __, earlier: ___, dueMs: ____, ...rest } = attempt;
   const asked = { payload: plan.payload, at: options.at ?? "now" };
   const root = attempt.root ?? {
     operation: gather.operation,
@@ -189,7 +212,6 @@ export function attemptAfter(
     settings: {
       ...settings,
       timeoutMs: options.timeoutMs ?? Math.max(settings.timeoutMs, leastMs),
-      signal: options.signal,
       isTimeoutChosen: options.timeoutMs !== undefined,
     },
     agents,

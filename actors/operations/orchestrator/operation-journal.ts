@@ -1,50 +1,40 @@
 import { PayloadTooLargeError } from "../../../api/actor/errors.ts";
-import type { CutGather } from "../../../api/mesh/cut.ts";
+import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
-import { HELD } from "../../../mailbox/journal-entry.ts";
+import { HELD, SKIPPED } from "../../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import type { Hooks, JournalHooks } from "../../hooks.ts";
+import { operationIdOf } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import type { EarlierOutcomes } from "./gather.ts";
-import type { OperationPlan } from "./operation-plan.ts";
-import { laterClasses } from "./operation-times.ts";
 import {
-  type OutsideRecord,
-  outsideRecordOf,
-  restoreClocks,
-  withPresentRows,
-} from "./outside-record.ts";
+  dueMsOf,
+  type JournaledOperation,
+  recordOfPart,
+  type StoredRecord,
+  shifted,
+  type UnfinishedOperation,
+} from "./operation-record.ts";
+import { outsideRecordOf, restoreClocks, withPresentRows } from "./outside-record.ts";
 import type { DeviceLists } from "./place-devices.ts";
 import type { GatherRelay, UnconfirmedEnd } from "./scatter-gather.ts";
+
+/** Delay before retrying an entry for which the journal had no space, ms. */
+export const RETRY_MS = 1;
 
 const EXPIRED =
   "an operation was cut off by the end of the process, and its window has passed, so it is not resumed; of its unfinished agents, those outside the mesh that had been told T may have acted, and the others do not act";
 
-/** The journal record of an operation: what is needed to resume it after a crash of the process. */
-export interface JournaledOperation extends Pick<CutGather, "windowMs" | "next"> {
-  /** Number of its first attempt. */
-  readonly operation: number;
-  readonly messageId: string;
-  readonly kind: "scatter-gather" | "cascade";
-  readonly plan: Omit<OperationPlan, "at">;
-  /** T, ms of the mesh clock; 0 means as soon as possible. */
-  readonly arrivalMs: number;
-  /** No turn begins after it, ms of the mesh clock. */
-  readonly deadlineMs: number;
-  /** The target agents. */
-  readonly agents: Int32Array;
-  /** It began as a wave. */
-  readonly wasWave?: true;
-  /** The agents that finished in earlier processes, and are not in `agents`. */
-  readonly earlier?: EarlierOutcomes;
-}
+const COUNT_OF_OUTCOME: ReadonlyMap<number, "conflict" | "failed" | "skipped"> = new Map([
+  [-1, "conflict"],
+  [0, "failed"],
+  [SKIPPED, "skipped"],
+]);
 
-/** An operation that the previous process began and did not finish. */
-export interface UnfinishedOperation extends JournaledOperation {
-  /** Agents that were READY and whose state was restored, so they only have to act. */
-  readonly ready: readonly number[];
-  readonly outside?: OutsideRecord;
+/** See {@link OperationJournal.takeUnfinished}. `number` is that of the routes' record. */
+export interface Unfinished {
+  readonly operations: readonly UnfinishedOperation[];
+  readonly routes: { readonly number: number; readonly list: readonly AvoidedRoute[] } | undefined;
 }
 
 /** What {@link OperationJournal} needs from the mesh's journal. */
@@ -68,12 +58,6 @@ interface RecoveredOperation {
   readonly outcomes: ReadonlyMap<number, number>;
 }
 
-/** The stored form, with the agents as a bitmap. Its times are dates, because the next process has another mesh clock. */
-type Encoded = Omit<JournaledOperation, "agents"> & {
-  readonly map: Uint8Array;
-  readonly outside?: OutsideRecord;
-};
-
 /**
  * Journals operations with side effects. An operation is recorded before any agent receives it, closed when all its
  * agents' effects are on disk, and resumed if the process died in between.
@@ -87,6 +71,8 @@ export class OperationJournal {
   readonly #devices: () => Pick<DeviceLists, "rowsOfDevices"> | undefined;
   /** The ended operations whose outcomes are still in the journal. */
   readonly #retained = new Map<number, UnconfirmedEnd>();
+  /** By operation: the entries that end its record and wait for space. Each returns false until it is written. */
+  readonly #ending = new Map<number, () => boolean>();
 
   constructor(
     thread: ThreadContext,
@@ -111,6 +97,7 @@ export class OperationJournal {
     if (fault !== undefined) throw fault;
     // A retry has the number of its first attempt, and must not inherit that attempt's outcomes.
     if (this.#retained.has(operation.operation)) this.#remove(operation.operation);
+    if (this.#ending.has(operation.operation)) return false;
     const { agents, ...rest } = shifted(operation, wallOffsetMs(this.#thread.ports.clock));
     const map = new Uint8Array(Math.ceil(this.#thread.view.topology.agents / 8));
     for (const agent of agents) map[agent >>> 3] |= 1 << (agent & 7);
@@ -125,7 +112,7 @@ export class OperationJournal {
       plan,
       map,
       ...(outside && { outside }),
-    } satisfies Encoded);
+    } satisfies StoredRecord);
     if (this.#journal.opened(operation.operation, this.#codec.bytes.subarray(0, length)))
       return true;
     // An oversized payload may never fit, so fail instead of letting the caller retry.
@@ -144,8 +131,7 @@ export class OperationJournal {
       this.#remove(operation);
       return;
     }
-    this.#journal.opened(operation, recordOfPart(end.messageId));
-    this.#thread.nudge();
+    this.#end(operation, () => this.#journal.opened(operation, recordOfPart(end.messageId)));
     this.#retained.set(operation, end);
     void end.confirmed.then(() => {
       if (this.#retained.get(operation) === end) this.#remove(operation);
@@ -154,8 +140,31 @@ export class OperationJournal {
 
   #remove(operation: number): void {
     this.#retained.delete(operation);
-    this.#journal.closed(operation);
-    this.#thread.nudge();
+    this.#end(operation, () => this.#journal.closed(operation));
+  }
+
+  #end(operation: number, write: () => boolean): void {
+    const { wheel } = this.#thread;
+    const onTimer = (): void => {
+      if (this.#ending.get(operation) !== write) return;
+      if (write()) this.#ending.delete(operation);
+      else wheel.schedule(this.#thread.refreshClock() + RETRY_MS, { onTimer }, 0);
+      this.#thread.nudge();
+    };
+    this.#ending.set(operation, write);
+    onTimer();
+  }
+
+  /** Resolves when no restart resumes the operations that were forgotten so far; rejects if the write fails. */
+  async forgotten(): Promise<void> {
+    let isWaiting: boolean;
+    do {
+      isWaiting = this.#ending.size > 0;
+      await new Promise<void>((resolve, reject) => {
+        this.#journal.onDisk(resolve, reject);
+        this.#thread.nudge();
+      });
+    } while (isWaiting);
   }
 
   /** Resolves when all outcomes of operations so far are on disk; rejects if the write fails. */
@@ -163,35 +172,43 @@ export class OperationJournal {
     return this.#mesh.flushed();
   }
 
-  /** Waits for {@link flushed}, then closes the operation. */
-  async close(operation: number): Promise<void> {
+  /**
+   * Waits for {@link flushed}, then closes the operation. Unless it `isComplete`, that also waits for the disk, because a
+   * restart would make agents act that the result has left out.
+   */
+  async close(operation: number, isComplete: boolean): Promise<void> {
     await this.flushed();
     this.forget(operation);
+    if (!isComplete) await this.forgotten();
   }
 
   /**
-   * Resumes the previous process's unfinished operations. One that has expired or has no agents left is closed, unless
-   * further phases remain.
+   * What the previous process has left, once: its unfinished operations in the order of their T, and the routes that applied
+   * to them. One that has expired or has no agents left is closed, unless further phases remain.
    */
-  resumePending(nowMs: number, run: (operation: UnfinishedOperation) => Promise<unknown>): void {
-    const { log } = this.#thread.ports;
-    const unfinished = this.#unfinished(nowMs);
-    this.#mesh.resumed(unfinished.length);
-    for (const operation of unfinished) {
-      const { messageId, agents, kind } = operation;
-      log.info({ operation: messageId, kind, agents: agents.length }, "operation resumed");
-      if (operation.outside !== undefined) restoreClocks(this.#thread.view, operation.outside);
-      const resumed = operation.outside?.deviceMap
-        ? this.#withDevices(operation).then(run)
-        : run(operation);
-      resumed.catch((error) =>
-        log.warn({ operation: messageId, error: String(error) }, "operation could not be resumed"),
-      );
+  takeUnfinished(nowMs: number): Unfinished {
+    const operations: UnfinishedOperation[] = [];
+    let routes: Unfinished["routes"];
+    const { operations: records, states } = this.#mesh.takeUnfinished();
+    for (const [number, { opened, outcomes }] of records) {
+      const stored = this.#codec.decodeBytes(opened.value as Uint8Array) as StoredRecord;
+      if (stored.routes !== undefined) {
+        routes = { number, list: stored.routes };
+        continue;
+      }
+      const operation = this.#restOf(stored, outcomes, states, nowMs);
+      if (operation.agents.length > 0 || operation.next !== undefined) operations.push(operation);
+      else this.forget(number);
     }
+    this.#mesh.resumed(operations.length);
+    return { operations: operations.sort((a, b) => dueMsOf(a) - dueMsOf(b)), routes };
   }
 
-  async #withDevices(operation: UnfinishedOperation): Promise<UnfinishedOperation> {
-    const { messageId, plan, outside = {} } = operation;
+  /** The operation with the rows that its devices have in this process. */
+  async withDevices(operation: UnfinishedOperation): Promise<UnfinishedOperation> {
+    const { messageId, plan, outside } = operation;
+    if (outside !== undefined) restoreClocks(this.#thread.view, outside);
+    if (!outside?.deviceMap) return operation;
     const rowsOf = async (names: readonly string[]) =>
       (await this.#devices()?.rowsOfDevices(names)) ?? [];
     const { agents, lost } = await withPresentRows(operation.agents, outside, rowsOf);
@@ -204,58 +221,42 @@ export class OperationJournal {
     return { ...operation, agents, plan: { ...plan, isRecovered: true } };
   }
 
-  #unfinished(nowMs: number): readonly UnfinishedOperation[] {
-    const left: UnfinishedOperation[] = [];
-    const { operations, states } = this.#mesh.takeUnfinished();
-    for (const [operation, { opened, outcomes }] of operations) {
-      const stored = this.#codec.decodeBytes(opened.value as Uint8Array) as Encoded;
-      const { map, ...rest } = shifted(stored, -wallOffsetMs(this.#thread.ports.clock));
-      const agents: number[] = [];
-      const ready: number[] = [];
-      const earlier = { ready: 0, conflict: 0, failed: 0, ...rest.earlier };
-      let addressed = 0;
-      for (let agent = 0; agent < map.length * 8; agent++) {
-        if ((map[agent >>> 3] & (1 << (agent & 7))) === 0) continue;
-        addressed++;
-        const outcome = outcomes.get(agent);
-        const isHeld = outcome === HELD && this.#mesh.acts(agent);
-        // Main's behavior of named agents and devices has no `act`, although each of them has one.
-        const isHeldByName = outcome === HELD && isNamedRow(this.#thread.view.topology, agent);
-        if (outcome === undefined || isHeld || isHeldByName) agents.push(agent);
-        else earlier[outcome === -1 ? "conflict" : outcome === 0 ? "failed" : "ready"]++;
-        if (isHeld && states.has(agent)) ready.push(agent);
-      }
-      if (rest.deadlineMs <= nowMs && agents.length > 0) {
-        const { messageId, kind } = rest;
-        const fields = { operation: messageId, kind, addressed, unfinished: agents.length };
-        this.#thread.ports.log.warn(fields, EXPIRED);
-        agents.length = ready.length = 0;
-      }
-      if (agents.length > 0 || rest.next !== undefined)
-        left.push({ ...rest, agents: Int32Array.from(agents), ready, earlier });
-      else this.forget(operation);
+  /** A stored operation with only the agents that have yet to finish. */
+  #restOf(
+    stored: StoredRecord,
+    outcomes: RecoveredOperation["outcomes"],
+    states: ReadonlyMap<number, unknown>,
+    nowMs: number,
+  ): UnfinishedOperation {
+    const { map, ...rest } = shifted(stored, -wallOffsetMs(this.#thread.ports.clock));
+    const agents: number[] = [];
+    const ready: number[] = [];
+    const earlier = { ready: 0, conflict: 0, failed: 0, skipped: 0, ...rest.earlier };
+    let addressed = 0;
+    let hasActs = false;
+    for (let agent = 0; agent < map.length * 8; agent++) {
+      if ((map[agent >>> 3] & (1 << (agent & 7))) === 0) continue;
+      addressed++;
+      const outcome = outcomes.get(agent);
+      const isHeld = outcome === HELD && this.#mesh.acts(agent);
+      // Main's behavior of named agents and devices has no `act`, although each of them has one.
+      const isHeldByName = outcome === HELD && isNamedRow(this.#thread.view.topology, agent);
+      if (outcome === undefined || isHeld || isHeldByName) agents.push(agent);
+      else earlier[COUNT_OF_OUTCOME.get(outcome) ?? "ready"]++;
+      if (isHeld && states.has(agent)) ready.push(agent);
+      hasActs ||= outcome === 1;
     }
-    return left;
+    if (rest.deadlineMs <= nowMs && agents.length > 0) {
+      const operation = operationIdOf({ ...rest.plan, messageId: rest.messageId });
+      const fields = { operation, kind: rest.kind, addressed, unfinished: agents.length };
+      this.#thread.ports.log.warn(fields, EXPIRED);
+      agents.length = ready.length = 0;
+    }
+    return { ...rest, agents: Int32Array.from(agents), ready, earlier, hasActs };
   }
 
   /** Main's own part of the journal. */
   get #journal(): JournalHooks {
     return this.#hooks.journal as JournalHooks;
   }
-}
-
-/** The record under which a node journals its agents' outcomes in another node's operation. A restart resumes nothing from it. */
-export function recordOfPart(messageId: string): Uint8Array {
-  const record = { messageId, arrivalMs: 0, deadlineMs: 0, map: new Uint8Array(0) };
-  return PayloadCodec.forwarding().encodeBytes(record);
-}
-
-function shifted<T extends Omit<JournaledOperation, "agents">>(operation: T, byMs: number): T {
-  const { arrivalMs, deadlineMs, next } = operation;
-  return {
-    ...operation,
-    arrivalMs: arrivalMs === 0 ? 0 : arrivalMs + byMs,
-    deadlineMs: deadlineMs + byMs,
-    ...(next !== undefined && { next: laterClasses(next, byMs) }),
-  };
 }

@@ -12,8 +12,9 @@ import { ArgumentError } from "../../../coordination/primitives/check.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { checkSendOptions } from "../../sending/send-options.ts";
-import type { OperationFacts } from "../../sending/shared-payloads.ts";
+import type { OperationFacts, OperationRequestFacts } from "../../sending/shared-payloads.ts";
 import type { Gather } from "./gather.ts";
+import type { OperationEntry } from "./operation-entry.ts";
 import type { Selection } from "./selection.ts";
 import type { Skip } from "./skips.ts";
 
@@ -34,6 +35,7 @@ export interface OperationPlan
   readonly causationId: string | undefined;
   /** See `OperationFlag.RECOVERED`. */
   readonly isRecovered?: true;
+  readonly request?: OperationRequestFacts;
 }
 
 /** The options of a scatter-gather that the runtime starts itself. */
@@ -42,13 +44,15 @@ export interface ScatterOptions extends Omit<GatherOptions, "select"> {
   /** Called when it is sent, with `Gather.isPending`. Requires `answers`. */
   readonly onScatter?: (isPending: (agent: number) => boolean, gather: Gather) => void;
   readonly call?: Gather["plan"]["call"];
+  /** The entry of `mesh.operations` that its attempts belong to. */
+  readonly entry?: OperationEntry;
   /** Called before the result is returned, with what it is built from. */
   readonly onGathered?: (gather: Gather, skips: readonly Skip[]) => void;
 }
 
 /** How an operation is gathered, with every default filled in. */
 export interface GatherSettings
-  extends Pick<ScatterOptions, "onProgress" | "onScatter" | "onGathered" | "call"> {
+  extends Pick<ScatterOptions, "onProgress" | "onScatter" | "onGathered" | "call" | "entry"> {
   readonly select: Selection;
   readonly windowMs: number;
   /** The caller set the window, so it is not extended for the reports of devices. */
@@ -105,6 +109,8 @@ export function planOperation(
 
 /** Default timeout, ms. */
 const USUAL_MS = 5_000;
+/** The longest timeout, ms. A T may be further away. */
+const YEAR_MS = 366 * 86_400_000;
 
 /** Validates gather options like {@link planOperation}. `usualMs` is the default timeout without a T. */
 export function planGather(
@@ -113,14 +119,14 @@ export function planGather(
   usualMs: number = USUAL_MS,
 ): GatherSettings {
   checkSendOptions(options as { readonly timeoutMs?: number });
-  const { quorumOf = "addressed", onProgress, onScatter, onGathered, call } = options;
+  const { quorumOf = "addressed", onProgress, onScatter, onGathered, call, entry } = options;
   if (!QUORUM_BASES.includes(quorumOf))
     throw new InvalidOptionError("quorumOf", quorumOf, '"addressed" or "selected"');
   return {
     select: options.select,
     windowMs: within("windowMs", options.windowMs ?? 500, 0, 86_400_000),
     isWindowChosen: options.windowMs !== undefined,
-    timeoutMs: within("timeoutMs", options.timeoutMs ?? usualMs, 0, 366 * 86_400_000),
+    timeoutMs: within("timeoutMs", options.timeoutMs ?? Math.min(usualMs, YEAR_MS), 0, YEAR_MS),
     isTimeoutChosen: options.timeoutMs !== undefined,
     thresholds: {
       requiredReadyRate: within("quorum", options.quorum ?? quorum, 0, 1),
@@ -132,7 +138,7 @@ export function planGather(
     signal: options.signal,
     answers: (options.answers ?? false) || options.oneTruth === true,
     oneTruth: options.oneTruth ?? false,
-    ...defined({ onProgress, onScatter, onGathered, call }),
+    ...defined({ onProgress, onScatter, onGathered, call, entry }),
   };
 }
 
@@ -187,11 +193,12 @@ export function factsOf(
     payloadWeight: plan.weight,
     requiresCapabilities: plan.requiresCapabilities,
     trinaryExpectation: plan.trinaryExpectation,
-    ...(context !== undefined && { context }),
+    ...defined({ context, request: plan.request }),
   };
 }
 
-function readAt(at: ArrivalTime, nowMs: number, wallOffsetMs: number): Arrival {
+/** Parses `at`, or throws InvalidOptionError. */
+export function readAt(at: ArrivalTime, nowMs: number, wallOffsetMs: number): Arrival {
   try {
     return readArrivalTime(at, nowMs, wallOffsetMs);
   } catch (error) {

@@ -3,6 +3,7 @@ import type { CutClasses, CutGather } from "../../../api/mesh/cut.ts";
 import type { BroadcastOptions, BroadcastResult } from "../../../api/mesh/mesh-api.ts";
 import type {
   CascadeOptions,
+  CascadePhase,
   CascadeResult,
   Forecast,
   ForecastOptions,
@@ -11,6 +12,7 @@ import type {
   ResumeOptions,
   SkipCounts,
 } from "../../../api/mesh/operation-api.ts";
+import type { Peers } from "../../../api/mesh/peers.ts";
 import { addSkipCounts, describeSkips } from "../../../api/mesh/skip-counts.ts";
 import { writeMeaning } from "../../../coordination/conflicts/written-value.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
@@ -21,12 +23,21 @@ import { contradicting } from "../../../coordination/safeguards/disagreement.ts"
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { pauseOn } from "../../../platform/promises.ts";
+import { operationIdOf } from "../../sending/shared-payloads.ts";
 import { slowdownOf, workerTimeMs } from "../../thread/worker-time.ts";
+import { routeBitsOf } from "../sector/send-routes.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { questionOf } from "./forecasts.ts";
-import type { Gather, GatherEnd, GatherPlan, SectorShare } from "./gather.ts";
+import {
+  countEarlier,
+  type Gather,
+  type GatherEnd,
+  type GatherPlan,
+  type SectorShare,
+} from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts, progressOf, refusalsOf } from "./gather-outcome.ts";
+import type { OpenOperations } from "./open-operations.ts";
 import {
   type Attempt,
   attemptAfter,
@@ -35,8 +46,10 @@ import {
   noAgentInTime,
   type OperationRequest,
   unfinishedAgents,
+  withShutAgents,
 } from "./operation-attempt.ts";
-import type { UnfinishedOperation } from "./operation-journal.ts";
+import { OperationEntry, type OperationResult } from "./operation-entry.ts";
+import { type OperationJournal, RETRY_MS } from "./operation-journal.ts";
 import {
   changes,
   factsOf,
@@ -48,6 +61,8 @@ import {
   type ScatterOptions,
 } from "./operation-plan.ts";
 import { nowOf } from "./operation-ports.ts";
+import type { UnfinishedOperation } from "./operation-record.ts";
+import type { Asked } from "./operation-request.ts";
 import { laterClasses, type TimeLimits, timesAt } from "./operation-times.ts";
 import { afterOthers, askPeople, peopleOf, wholeAfter } from "./priority-cascade.ts";
 import { runPhases, type TurnPorts } from "./priority-phases.ts";
@@ -62,11 +77,9 @@ import { countSkips, type Skip, skippedBySectors, unroutable } from "./skips.ts"
 
 /** Share of the sectors that must confirm before a wave proceeds. */
 const SECTOR_THRESHOLD = 0.98;
-/** Delay before retrying an operation for which the journal had no space, ms. */
-const RETRY_MS = 1;
 
 const STOPPED_BUT_JOURNALED =
-  "the mesh has stopped; the operation is stored, and continues at the next start unless its window has ended, so a repeat may act twice";
+  "the mesh has stopped; the operation is stored, and continues at the next start unless its window has ended, so a repeat without its id may act twice";
 /** Number of the operating mode that restricts nothing. */
 const FULL = 0;
 /** Default quorum of a parallel cascade. */
@@ -74,6 +87,8 @@ const PARALLEL_QUORUM = 0.9;
 
 /** Dependencies of {@link Orchestrator}. */
 export interface OrchestratorPorts extends TurnPorts {
+  readonly open: OpenOperations;
+  readonly peers: Pick<Peers, "hasOlderNode">;
   /** Bits of these capabilities, low and high word. */
   readonly capabilityBits: (names: readonly string[]) => readonly [low: number, high: number];
   /** Whether the whole mesh has been frozen at any time since `sinceMs` of the mesh clock. */
@@ -238,14 +253,12 @@ export class Orchestrator {
     next: CutClasses | undefined,
     last: number,
     ended: readonly Ended[],
-  ): Promise<void> {
-    if (next === undefined) {
-      conclude(ended);
-      return;
-    }
+  ): Promise<OperationResult> {
+    if (next === undefined) return resultOf(attempt, conclude(ended), []);
     const whole = wholeAfter(attempt, next, this.#ports.selector);
     const resumed = { from: next.from, last, ended };
-    conclude((await runPhases(this.#ports, this.#attempted, whole, FULL, resumed)).ended);
+    const all = await runPhases(this.#ports, this.#attempted, whole, FULL, resumed);
+    return resultOf(attempt, conclude(all.ended), all.phases);
   }
 
   #wallOffsetMs(): number {
@@ -260,7 +273,10 @@ export class Orchestrator {
     isWave: boolean,
   ): { readonly attempt: Attempt; readonly devices: Pick<GatherResult, "leftOut"> } {
     const { selector } = this.#ports;
-    const plan = planOperation(operation, nowOf(this.#ports), this.#wallOffsetMs());
+    const plan = {
+      ...planOperation(operation, nowOf(this.#ports), this.#wallOffsetMs()),
+      ...defined({ request: settings.entry?.asked.request }),
+    };
     settings.signal?.throwIfAborted();
     // First, because its warning explains a selection that turns out to be empty.
     const devices = selector.leftOut(settings.select, plan.requiresCapabilities);
@@ -268,82 +284,137 @@ export class Orchestrator {
     return { attempt: { plan, settings, agents, shut, kind, isWave }, devices };
   }
 
-  /** Resumes a journaled operation of the previous process in its remaining time. No caller waits for the result. */
-  async resumePending(journaled: UnfinishedOperation): Promise<void> {
-    const attempt = attemptOf(journaled, nowOf(this.#ports), this.#wallOffsetMs());
-    // The process may have ended between two phases.
-    const ended = attempt.agents.length > 0 ? [await this.#run(attempt)] : [];
-    for (const { outcome } of ended) {
-      const { operationId: operation, selected, transit, skipped } = outcome;
-      if (transit + skipped === 0) continue;
-      const text =
-        "a resumed operation has ended without some of its agents, which may not have acted";
-      this.#ports.thread.ports.log.warn({ operation, selected, transit, skipped }, text);
-    }
-    await this.#runRemainingPhases(attempt, attempt.next, journaled.operation, ended);
+  /**
+   * Resumes a journaled operation of the previous process in its remaining time. It can be listed, joined and cancelled at once,
+   * and is sent when `prepared` has resolved with it; undefined there means that another node has resumed it.
+   */
+  resumePending(
+    journaled: UnfinishedOperation,
+    prepared: Promise<UnfinishedOperation | undefined>,
+  ): Promise<OperationResult> {
+    const { open, journal } = this.#ports;
+    const { plan, messageId, kind, arrivalMs, agents, earlier } = journaled;
+    const id = operationIdOf({ ...plan, messageId });
+    const recovered = { arrivalMs, selected: agents.length + countEarlier(earlier) };
+    return open.run(
+      new OperationEntry(id, { ...plan, kind }, recovered),
+      undefined,
+      async (entry) => {
+        const { signal } = entry.controller;
+        const found = await prepared;
+        if (found === undefined || signal.aborted) journal?.forget(journaled.operation);
+        signal.throwIfAborted();
+        if (found === undefined)
+          throw new MeshError("MESH_NOTHING_LEFT", `another node has resumed the operation ${id}`);
+        const attempt = withEntry(
+          attemptOf(found, nowOf(this.#ports), this.#wallOffsetMs()),
+          entry,
+        );
+        // The process may have ended between two phases.
+        const ended = attempt.agents.length > 0 ? [await this.#run(attempt)] : [];
+        for (const { outcome } of ended) this.#warnIfIncomplete(outcome);
+        return this.#runRemainingPhases(attempt, attempt.next, found.operation, ended);
+      },
+    );
   }
 
-  /**
-   * Resumes an operation from a cut, with T and all other times shifted by `shiftMs`. No caller waits for the result;
-   * it appears in `mesh.live`, the KPIs and the log.
-   */
+  #warnIfIncomplete({ operationId: operation, selected, transit, skipped }: GatherResult): void {
+    if (transit + skipped === 0) return;
+    const text =
+      "a resumed operation has ended without some of its agents, which may not have acted";
+    this.#ports.thread.ports.log.warn({ operation, selected, transit, skipped }, text);
+  }
+
+  /** Resumes an operation from a cut or another node, with T and all other times shifted by `shiftMs`. */
   async resumeOperation(
     carried: CutGather,
     shares: ReadonlyMap<number, SectorShare>,
     shiftMs: number,
-  ): Promise<GatherResult> {
+  ): Promise<OperationResult> {
     nowOf(this.#ports);
-    const { thread, capabilityBits, journal } = this.#ports;
-    const { attempt, plan } = readCarried(carried, shares, thread.codec, capabilityBits, shiftMs);
+    const { thread, capabilityBits, journal, open } = this.#ports;
+    const read = readCarried(carried, shares, thread.codec, capabilityBits, shiftMs);
+    const { plan } = read;
     const { operation, kind } = carried;
     const root = plan.root ?? operation;
-    // If the journal has no space right now, the operation runs without surviving another crash.
-    const isPromised = kind !== "broadcast" && changes(attempt.plan);
-    const isKept = isPromised && journal?.open(journaledOf(attempt, root, plan)) === true;
-    const flags = plan.flags | (isKept ? OperationFlag.JOURNALED : 0);
-    const ended = await this.#gather(attempt, operation, { ...plan, flags }, shares, []);
-    const next = attempt.next && laterClasses(attempt.next, shiftMs);
-    if (isKept) await (next === undefined ? journal.close(root) : journal.flushed());
-    await this.#runRemainingPhases(attempt, next, root, [ended]);
-    return ended.outcome;
+    const entry = new OperationEntry(operationIdOf(plan.facts), askedOf(read.attempt));
+    const attempt = withEntry(read.attempt, entry);
+    return open.run(entry, undefined, async () => {
+      // If the journal has no space right now, the operation runs without surviving another crash.
+      const isPromised = kind !== "broadcast" && changes(attempt.plan);
+      const isKept = isPromised && journal?.open(journaledOf(attempt, root, plan)) === true;
+      const gather = (flags: number): Promise<Ended> =>
+        this.#gather(attempt, operation, { ...plan, flags: plan.flags | flags }, shares, []);
+      const ended = await (isKept ? this.#journaled(journal, attempt, root, gather) : gather(0));
+      const next = attempt.next && laterClasses(attempt.next, shiftMs);
+      return this.#runRemainingPhases(attempt, next, root, [ended]);
+    });
   }
 
-  async #run(attempt: Attempt): Promise<Ended> {
+  #run(attempt: Attempt): Promise<Ended> {
+    const ended = this.#send(attempt);
+    return attempt.settings.entry?.track(ended) ?? ended;
+  }
+
+  async #send(asked: Attempt): Promise<Ended> {
     const { gathers, journal, later, thread } = this.#ports;
-    const { signal } = attempt.settings;
+    const { signal } = asked.settings;
     signal?.throwIfAborted();
+    const isWidened = this.#isRoutedAtSend(asked) && asked.turn?.refusal === undefined;
+    const attempt = isWidened ? withShutAgents(asked, thread.view.topology) : asked;
     const operation = gathers.nextOperation();
     const shares = gathers.sharesOf(attempt.agents, attempt.ready);
     const nowMs = nowOf(this.#ports);
     // The reasons are read once: routes may change while the attempt waits for the journal.
     const leftOut = unroutable(thread.view, attempt.shut);
-    const plan = this.#planGather(attempt, operation, nowMs, shares.size, leftOut);
+    // A wave does not depend on the sectors whose agents are all excluded now.
+    const sectors = attempt === asked ? shares.size : gathers.sharesOf(asked.agents).size;
+    const plan = this.#planGather(asked, operation, nowMs, sectors, leftOut);
     const { refusal, begun } = attempt.turn ?? {};
     if (refusal !== undefined || isInVain(plan.arrivalMs, plan.deadlineMs, nowMs))
       for (const share of shares.values()) share.skipAll(vainReason(refusal));
-    if (journal === undefined || !changes(attempt.plan)) {
+    const gather = (flags: number): Promise<Ended> => {
       begun?.();
-      return this.#gather(attempt, operation, plan, shares, leftOut);
-    }
+      const flagged = { ...plan, flags: plan.flags | flags };
+      return this.#gather(attempt, operation, flagged, shares, leftOut, asked.shut);
+    };
+    if (journal === undefined || !changes(attempt.plan)) return gather(0);
     const root = plan.root ?? operation;
     while (!journal.open(journaledOf(attempt, root, plan))) {
       await pauseOn(later, RETRY_MS);
       nowOf(this.#ports);
+      // A resumed operation has a record already.
+      if (signal?.aborted) journal.forget(root);
       signal?.throwIfAborted();
     }
-    begun?.();
+    return this.#journaled(journal, attempt, root, gather);
+  }
+
+  /** Gathers an attempt whose record is open under the number `root`, and closes that unless the mesh stops. */
+  async #journaled(
+    journal: OperationJournal,
+    { next }: Attempt,
+    root: number,
+    gather: (flags: number) => Promise<Ended>,
+  ): Promise<Ended> {
     let ended: Ended;
     try {
-      const flags = plan.flags | OperationFlag.JOURNALED;
-      ended = await this.#gather(attempt, operation, { ...plan, flags }, shares, leftOut);
+      ended = await gather(OperationFlag.JOURNALED);
     } catch (error) {
       if (error instanceof MeshStoppedError) throw new MeshStoppedError(STOPPED_BUT_JOURNALED);
       journal.forget(root);
       throw error;
     }
+    const { transit, skipped } = ended.outcome;
     // A phase that others follow is closed when the next one is journaled.
-    await (attempt.next === undefined ? journal.close(root) : journal.flushed());
+    await (next === undefined ? journal.close(root, transit + skipped === 0) : journal.flushed());
     return ended;
+  }
+
+  /** Whether the sectors apply the routes. A T that the mesh chooses is so near that those at the call stay valid. */
+  #isRoutedAtSend({ plan, earlier }: Attempt): boolean {
+    const isResumed = earlier !== undefined;
+    return (plan.at.kind === "time" || isResumed) && !this.#ports.peers.hasOlderNode();
   }
 
   #gather(
@@ -352,6 +423,7 @@ export class Orchestrator {
     gatherPlan: GatherPlan,
     shares: ReadonlyMap<number, SectorShare>,
     leftOut: readonly Skip[],
+    shutAtStart: Iterable<number> = [],
   ): Promise<Ended> {
     const { gathers, thread, later } = this.#ports;
     const { settings } = attempt;
@@ -362,6 +434,8 @@ export class Orchestrator {
       let fault: { readonly error: unknown } | undefined;
       let cancelTier: (() => void) | undefined;
       const abort = (): void => {
+        // A cancellation by id has withdrawn it.
+        if (gather.cancelled !== undefined) return;
         gather.cancelled = settings.signal?.reason;
         // Only calls of named agents are aborted. Other messages that wait in a mailbox still run.
         if (settings.call === undefined) gathers.end(gather, "aborted");
@@ -385,6 +459,9 @@ export class Orchestrator {
           reject(failure);
           return;
         }
+        // Their sector may be the reason why they are excluded, and then cannot say so.
+        const stillShut = [...shutAtStart].filter((agent) => !view.routes.isRoutable(agent));
+        ended.skipUnreported(stillShut, view.topology.agentsPerSector);
         look();
         const isNobody = end !== "gate-failed" && ended.addressed === 0;
         if (end !== "gate-failed" && !isNobody) this.#onGatherEnded(attempt, ended);
@@ -392,7 +469,7 @@ export class Orchestrator {
         const sectors = gathers.gateOf(ended);
         const resume: Ended["resume"] = (options, isLater) =>
           this.#resume(attempt, ended, options, isLater);
-        const skips = skippedBySectors(view, ended);
+        const skips = skippedBySectors(view, ended, routeBitsOf(thread, ended.plan.facts));
         const allSkips = [...leftOut, ...skips];
         this.#logStreaks(ended, allSkips);
         settings.onGathered?.(ended, allSkips);
@@ -427,6 +504,7 @@ export class Orchestrator {
         onReport: look,
         onEnd,
       });
+      settings.entry?.add(gather);
       settings.onScatter?.(
         (agent) => gather.isPending(agent, view.topology.agentsPerSector),
         gather,
@@ -512,6 +590,7 @@ export class Orchestrator {
     const strategy = attempt.kind === "scatter-gather" ? attempt.kind : "broadcast";
     const context = this.#ports.spans.telemetry?.activeBytes();
     const [requiresLow, requiresHigh] = this.#ports.capabilityBits(plan.requiresCapabilities);
+    const isRoutedAtSend = this.#isRoutedAtSend(attempt);
     return {
       payload: plan.payload,
       facts: factsOf(plan, messageId, strategy, ttlMs, context),
@@ -524,12 +603,11 @@ export class Orchestrator {
       ...(settings.isTimeoutChosen && { closeByMs: limits.closeByMs }),
       readyBy: plan.readyBy,
       priority: plan.priority,
-      flags: flagsOf(
-        plan,
-        settings,
-        attempt.isWave || attempt.wasWave === true,
-        attempt.agents.length,
-      ),
+      flags:
+        flagsOf(plan, settings, attempt.isWave || attempt.wasWave === true, attempt.agents.length) |
+        (isRoutedAtSend ? OperationFlag.ROUTED_AT_SEND : 0) |
+        (attempt.dueMs === undefined ? 0 : OperationFlag.OVERDUE) |
+        (attempt.mayRepeat === true ? OperationFlag.MAY_REPEAT : 0),
       // A share of the sectors that have agents in the operation.
       threshold: attempt.isWave ? Math.ceil(SECTOR_THRESHOLD * sectors) : 0,
       requiresLow,
@@ -594,17 +672,46 @@ export class Orchestrator {
       const nowMs = nowOf(this.#ports);
       return attemptAfter(attempt, gather, options, selector, nowMs, this.#wallOffsetMs(), workMs);
     };
-    const again = (): Promise<Ended> => this.#run(isLater ? afterOthers(rest()) : rest());
+    const entry = new OperationEntry(operationIdOf(gather.plan.facts), askedOf(attempt));
+    const again = (): Promise<Ended> =>
+      this.#run(withEntry(isLater ? afterOthers(rest()) : rest(), entry));
     const request: OperationRequest = {
       operation: "resume",
       agents: () => rest().agents.length,
       priority: attempt.plan.priority,
       scatters: true,
-      signal: options.signal,
+      signal: entry.controller.signal,
       timeoutMs: options.timeoutMs,
     };
-    return spans.run({ name: "mesh resume" }, () => admit(request, spans.bound(again)));
+    options.signal?.throwIfAborted();
+    let ended: Ended | undefined;
+    await this.#ports.open.run(entry, options.signal, async () => {
+      ended = await spans.run({ name: "mesh resume" }, () => admit(request, spans.bound(again)));
+      return resultOf(attempt, [ended], []);
+    });
+    return ended as Ended;
   }
+}
+
+function askedOf({ plan, kind }: Attempt): Asked {
+  return { ...plan, kind: kind === "cascade" ? kind : "scatter-gather" };
+}
+
+function withEntry(attempt: Attempt, entry: OperationEntry): Attempt {
+  return { ...attempt, settings: { ...attempt.settings, entry, signal: entry.controller.signal } };
+}
+
+/** The result for the calls that join a resumed or retried operation. */
+function resultOf(
+  { kind, plan, isWave, wasWave }: Attempt,
+  ended: readonly Ended[],
+  phases: readonly CascadePhase[],
+): OperationResult {
+  if (ended.length === 0)
+    throw new MeshError("MESH_NOTHING_LEFT", "the operation has no agent left to resume");
+  if (kind !== "cascade") return ended[0].outcome;
+  const strategy = plan.request?.strategy ?? (isWave || wasWave ? "wave" : "parallel");
+  return cascadeOutcome(strategy, ended, phases);
 }
 
 /** What another process needs besides the plan to finish an operation. */
@@ -614,7 +721,9 @@ function aboutOf({ kind, next, settings }: Attempt, { leftOut }: GatherPlan): Ga
 }
 
 function skippedByOf({ plan }: Gather, bySectors: readonly Skip[]): SkipCounts {
-  return addSkipCounts([plan.leftOut, countSkips(bySectors)]);
+  // The journal does not have the reasons.
+  const earlier = plan.earlier?.skipped ? { unavailable: plan.earlier.skipped } : undefined;
+  return addSkipCounts([plan.leftOut, earlier, countSkips(bySectors)]);
 }
 
 /** Why an attempt is sent to no sector: it has expired, or the operating mode refused it. */

@@ -1,6 +1,7 @@
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { CutClasses } from "../../../api/mesh/cut.ts";
 import type { CascadePhase, GatherResult } from "../../../api/mesh/operation-api.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import type { Registry } from "../../../coordination/registry/registry.ts";
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import {
@@ -9,7 +10,7 @@ import {
 } from "../../../coordination/topology/impedance-class.ts";
 import { conclude, type Ended } from "./ended.ts";
 import type { Attempt } from "./operation-attempt.ts";
-import { pickAgents, type Selector } from "./selection.ts";
+import { isList, pickAgents, type Selector } from "./selection.ts";
 import type { Skip } from "./skips.ts";
 
 /** Runs the phase of one class. */
@@ -98,6 +99,7 @@ function classesFrom(from: number, { plan, settings, turn }: Attempt): CutClasse
     expiresMs: Number.isFinite(expiresMs) ? expiresMs : null,
     timeoutMs,
     select: select === null ? null : String(select),
+    ...(isList(select) && { selections: select }),
     ...(quorum !== undefined && { quorum }),
   };
 }
@@ -108,13 +110,15 @@ function classesFrom(from: number, { plan, settings, turn }: Attempt): CutClasse
  */
 export function wholeAfter(
   attempt: Attempt,
-  { at, hold, expiresMs, timeoutMs, quorum, select }: CutClasses,
+  { at, hold, expiresMs, timeoutMs, quorum, select, selections }: CutClasses,
   selector: Pick<Selector, "withCapabilities">,
 ): Attempt {
-  const { root: _, next: __, earlier: ___, plan, settings, ...rest } = attempt;
-  const selected = select ?? undefined;
+  const { plan, settings, kind, isWave, wasWave } = attempt;
+  const selected = selections ?? select ?? undefined;
   return {
-    ...rest,
+    kind,
+    isWave,
+    ...defined({ wasWave }),
     // Each phase gets its original time limit, not what was left of the running phase's.
     plan: { ...plan, at, hold, ttlMs: Number.POSITIVE_INFINITY },
     settings: { ...settings, select: selected, timeoutMs, quorum },

@@ -91,6 +91,7 @@ export function readCarried(
       correlationId: facts.correlationId,
       causationId: facts.causationId,
       trinaryExpectation: facts.trinaryExpectation,
+      ...defined({ request: facts.request }),
     },
     settings: { ...planGather({ windowMs, answers }, 1, timeoutMs), thresholds },
     agents: Int32Array.from(agents),

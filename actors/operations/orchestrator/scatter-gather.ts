@@ -48,6 +48,9 @@ const REPORT_GRACE_MS = 250;
 /** How much longer to wait for reports of acts that are known to be on their way, ms. */
 const QUEUED_REPORTS_MS = 1000;
 
+/** How long a cancellation waits for the sectors' reports, ms. The progress of the others is then read from custody. */
+const WITHDRAW_MS = 1000;
+
 /** Delay before retrying frames whose lane was full, ms. */
 const RETRY_MS = 1;
 
@@ -366,7 +369,9 @@ export class ScatterGather {
     const { plan } = gather;
     const plain = operationBytes(topology.agentsPerSector);
     const bytes = share.carried ? plain + share.maps.byteLength : plain;
-    const lanes = plan.priority === 3 ? view.lanes.urgentTo : view.lanes.bulkTo;
+    // A sector must get overdue operations in the order of their T.
+    const isUrgent = plan.priority === 3 && (plan.flags & OperationFlag.OVERDUE) === 0;
+    const lanes = isUrgent ? view.lanes.urgentTo : view.lanes.bulkTo;
     const lane = lanes[thread];
     const word = lane?.tryClaim(bytes) ?? FULL;
     if (lane === undefined || word === FULL) return false;
@@ -374,7 +379,10 @@ export class ScatterGather {
     writeHeader(words, doubles, word, bytes, {
       kind: FrameKind.OPERATION,
       priority: plan.priority,
-      flags: FrameFlag.REFERENCE | (plan.facts.context === undefined ? 0 : FrameFlag.TRACED),
+      flags:
+        FrameFlag.REFERENCE |
+        (plan.facts.context === undefined ? 0 : FrameFlag.TRACED) |
+        ((plan.flags & OperationFlag.MAY_REPEAT) === 0 ? 0 : FrameFlag.REDELIVERED),
       target: coordinatorOf(topology, share.sector),
       source: topology.orchestrator,
       operation: gather.operation,
@@ -435,9 +443,12 @@ export class ScatterGather {
 
   /** Ends an operation that ran its course. A failed gate is the outcome even if a hung sector never reported. */
   #finish(gather: Gather, end: "reported" | "timeout"): void {
-    const { gates } = this.#thread.view;
-    const failed = gates.state(gather.gate, gather.operation) === GateState.FAILED;
-    this.end(gather, failed ? "gate-failed" : end);
+    if (!this.#gathers.has(gather.operation)) return;
+    const state = this.#thread.view.gates.state(gather.gate, gather.operation);
+    if (state === GateState.WITHDRAWN) {
+      this.#hedge(gather);
+      this.end(gather, "aborted");
+    } else this.end(gather, state === GateState.FAILED ? "gate-failed" : end);
   }
 
   /** Handles a RESPONSE frame: one agent's answer. */
@@ -466,6 +477,31 @@ export class ScatterGather {
     if (!this.#gathers.has(gather.operation)) return;
     this.#thread.view.gates.noteAbort(gather.gate, gather.operation);
     this.end(gather, "aborted");
+  }
+
+  /** Cancels an operation at once, and ends it when the sectors have reported the agents for which that came too late. */
+  withdraw(gather: Gather, reason: unknown): void {
+    if (!this.#gathers.has(gather.operation) || gather.cancelled !== undefined) return;
+    const { view, wheel } = this.#thread;
+    gather.cancelled = reason;
+    view.gates.noteAbort(gather.gate, gather.operation);
+    view.gates.cancel(gather.gate, GateState.WITHDRAWN);
+    view.lanes.wakeAll();
+    const onTimer = (): void => this.#finish(gather, "timeout");
+    wheel.schedule(this.#thread.refreshClock() + WITHDRAW_MS, { onTimer }, 0);
+    this.#thread.nudge();
+  }
+
+  /** The parts on this node's workers of the operations whose T is after `ms` of the mesh clock. */
+  countPartsDueAfter(ms: number): number {
+    const { placement, topology } = this.#thread.view;
+    let count = 0;
+    for (const { plan, shares } of this.all) {
+      if (plan.arrivalMs <= ms) continue;
+      for (const { sector, sent, final } of shares.values())
+        if (sent && !final && placement[coordinatorOf(topology, sector)] !== 0) count++;
+    }
+    return count;
   }
 
   /** Ends an operation with its current results; unsent messages are not sent. Idempotent. */

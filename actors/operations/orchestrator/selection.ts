@@ -1,6 +1,6 @@
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../../api/actor/errors.ts";
 import type { Log } from "../../../api/actor/ports.ts";
-import type { LeftOut } from "../../../api/mesh/operation-api.ts";
+import type { AgentSelection, LeftOut } from "../../../api/mesh/operation-api.ts";
 import { describeSkips } from "../../../api/mesh/skip-counts.ts";
 import { VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
 import {
@@ -50,7 +50,30 @@ export class RowSelection {
 }
 
 /** A user's selection, or the runtime's own; undefined for all agents. */
-export type Selection = string | RowSelection | undefined;
+export type Selection = AgentSelection | RowSelection | undefined;
+
+/** Whether a selection is a list. InvalidOptionError if that is empty, or has an entry that is no text. */
+export function isList(selection: unknown): selection is readonly string[] {
+  if (!Array.isArray(selection)) return false;
+  if (selection.length > 0 && selection.every((entry) => typeof entry === "string")) return true;
+  throw new InvalidOptionError(
+    "select",
+    selection,
+    'a text, or a list of at least one, such as ["line-1", "line-2"]',
+  );
+}
+
+/** The entries of a selection. */
+function entriesOf(selection: unknown): readonly unknown[] {
+  return isList(selection) ? selection : [selection];
+}
+
+/** The rows that are in any of the lists, ascending. */
+function union(lists: readonly Iterable<number>[]): Int32Array {
+  const rows = new Set<number>();
+  for (const list of lists) for (const row of list) rows.add(row);
+  return Int32Array.from(rows).sort();
+}
 
 /** What a task without `to` selects: all agents. */
 export const ANY_AGENT = "best_available";
@@ -104,7 +127,8 @@ export class Selector {
   }
 
   /** The agents that a selection names, without vacant places; see {@link selectAgents} and {@link NamedSelections}. */
-  named(selection: string | undefined, isLocal = true): Iterable<number> {
+  named(selection: AgentSelection | undefined, isLocal = true): Iterable<number> {
+    if (isList(selection)) return union(selection.map((entry) => this.named(entry, isLocal)));
     const rows = this.#namedRows(selection, isLocal);
     if (rows !== undefined) return rows;
     const place = this.#placeOf(selection);
@@ -136,8 +160,16 @@ export class Selector {
 
   /** The `leftOut` of a result, if the selection has one: see {@link PlaceDevices.leftOut}. */
   leftOut(selection: Selection, names: readonly string[]): { readonly leftOut?: LeftOut } {
-    const place = this.#placeOf(selection);
-    const leftOut = place && this.#devices.leftOut(place, this.#hasAll(names));
+    const places = entriesOf(selection).flatMap((entry) => this.#placeOf(entry) ?? []);
+    if (places.length === 0) return {};
+    const isCapable = this.#hasAll(names);
+    // Another entry of a list may select the devices that a place leaves out.
+    const listed = new Set(isList(selection) ? this.#agentsOf(selection) : []);
+    const isLeftOut = (row: number): boolean =>
+      isCapable(row) && !listed.has(row) && places.some(({ from, to }) => from <= row && row < to);
+    const from = Math.min(...places.map((place) => place.from));
+    const to = Math.max(...places.map((place) => place.to));
+    const leftOut = this.#devices.leftOut({ from, to }, isLeftOut);
     return leftOut ? { leftOut } : {};
   }
 
@@ -161,6 +193,15 @@ export class Selector {
 
   /** Await it before an operation: see {@link NamedSelections.refresh}. */
   refresh(selection: unknown): Promise<void> | undefined {
+    if (Array.isArray(selection)) {
+      const place = selection.find((entry) => this.#placeOf(entry));
+      const others = selection.filter((entry) => !this.#placeOf(entry));
+      // All places share one list of devices.
+      const asked = (place === undefined ? others : [place, ...others]).flatMap(
+        (entry) => this.refresh(entry) ?? [],
+      );
+      return asked.length === 0 ? undefined : Promise.all(asked).then(() => {});
+    }
     if (this.#placeOf(selection)) return this.#devices.refresh();
     return typeof selection === "string" ? this.#kinds()?.refresh(selection) : undefined;
   }
@@ -231,9 +272,15 @@ export class Selector {
 
   /** Bits of capabilities that a selection and a list of names ask for. */
   bitsFor(selection: Selection, names: readonly string[]): readonly number[] {
-    const named = typeof selection === "string" ? this.#capabilities.bitOf(selection) : -1;
-    const bits = names.map((name) => this.#capabilities.bitOf(name));
-    return named < 0 ? bits : [...bits, named];
+    const all = [...names, ...this.capabilitiesIn(selection)];
+    return all.map((name) => this.#capabilities.bitOf(name));
+  }
+
+  /** The entries of a selection that are capabilities. */
+  capabilitiesIn(selection: Selection): readonly string[] {
+    return entriesOf(selection).filter(
+      (entry): entry is string => typeof entry === "string" && this.#capabilities.bitOf(entry) >= 0,
+    );
   }
 
   #callable(agents: Int32Array): Int32Array {
@@ -246,6 +293,7 @@ export class Selector {
   /** Do not mutate the result: the list of all fixed agents, the most common selection, is cached. */
   #agentsOf(selection: Selection): Int32Array {
     if (selection instanceof RowSelection) return selection.rows;
+    if (isList(selection)) return union(selection.map((entry) => this.#agentsOf(entry)));
     if (selection !== undefined && selection !== "all") {
       const rows = this.#namedRows(selection, false);
       if (rows !== undefined) return rows;
@@ -306,7 +354,7 @@ export function selectAgents(
   const { layout } = topology.tree ?? {};
   const parts =
     layout &&
-    `a role (${roleNamesOf(layout).join(", ")}), a group (${layout.map(({ name }) => name).join(", ")}), `;
+    `a role (${roleNamesOf(layout).join(", ")}), a group (${layout.map(({ name }) => name).join(", ")}), a role within a cluster or group, `;
   throw new InvalidOptionError(
     "selection",
     selection,
@@ -315,7 +363,7 @@ export function selectAgents(
 }
 
 /** `agents` and further rows, ascending. */
-function withRows(agents: Int32Array, rows: readonly number[]): Int32Array {
+export function withRows(agents: Int32Array, rows: ArrayLike<number>): Int32Array {
   if (rows.length === 0) return agents;
   const all = new Int32Array(agents.length + rows.length);
   all.set(agents);

@@ -1,6 +1,7 @@
 import { describeSkips } from "../../../api/mesh/skip-counts.ts";
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import { operationIdOf } from "../../sending/shared-payloads.ts";
 import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { Gather } from "./gather.ts";
@@ -53,7 +54,7 @@ export function skipStreakLog(
       skippedBy.insufficient_lead_time === due.length;
     const who = due.length === 1 ? `${agents[0].actor} was` : `${due.length} agents were`;
     ports.log[isByDesign ? "info" : "warn"](
-      { operationId: plan.facts.messageId, count: due.length, skippedBy, agents },
+      { operationId: operationIdOf(plan.facts), count: due.length, skippedBy, agents },
       `${who} skipped in ${STREAK} operations in a row: ${describeSkips(skippedBy)}`,
     );
   };

@@ -49,6 +49,12 @@ function markedReason({ routes }: View, agent: number): SkipReason | undefined {
   return REASON_OF_MARKS.find(([marks]) => (mark & marks) !== 0)?.[1];
 }
 
+/** Why the routes keep an operation from an agent, also for its class or a capability; undefined if they do not. */
+function routedReason(view: View, bits: readonly number[], agent: number): SkipReason | undefined {
+  const isRoutable = bits.every((bit) => view.routes.isRoutable(agent, bit));
+  return markedReason(view, agent) ?? (isRoutable ? undefined : "avoided");
+}
+
 /** Agents that the routes exclude, each with the reason as of now. One without a mark is avoided by its class. */
 export function unroutable(view: View, agents: Iterable<number>): Skip[] {
   return Array.from(agents, (agent) => ({ agent, reason: markedReason(view, agent) ?? "avoided" }));
@@ -56,9 +62,13 @@ export function unroutable(view: View, agents: Iterable<number>): Skip[] {
 
 /**
  * The agents that the sectors of an operation skipped. Sectors report a bit, not a reason, so call this when the
- * operation ends, while routes and states are still those that the sectors saw.
+ * operation ends, while routes and states are still those that the sectors saw. For `routeBits`, see `routeBitsOf`.
  */
-export function skippedBySectors(view: View, gather: Gather): Skip[] {
+export function skippedBySectors(
+  view: View,
+  gather: Gather,
+  routeBits: readonly number[] = [],
+): Skip[] {
   const skips: Skip[] = [];
   if (gather.counts.skipped === 0) return skips;
   const { arrivalMs, createdMs } = gather.plan;
@@ -70,7 +80,8 @@ export function skippedBySectors(view: View, gather: Gather): Skip[] {
       const wouldNeedMs = arrivalMs > 0 ? refusedLeadMs(share, bit) : Number.NaN;
       if (wouldNeedMs === ABSENT_LEAD) skips.push({ agent, reason: "offline" });
       else if (Number.isNaN(wouldNeedMs)) {
-        const reason = share.skipReason ?? endedReason(view, agent) ?? markedReason(view, agent);
+        const reason =
+          share.skipReason ?? endedReason(view, agent) ?? routedReason(view, routeBits, agent);
         // A sector sends lead times only with its final report, and with a T they are the usual cause.
         const isUnreported = reason === undefined && arrivalMs > 0 && share.rows === undefined;
         if (isUnreported) skips.push({ agent, reason: "insufficient_lead_time", availableMs });

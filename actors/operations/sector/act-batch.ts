@@ -117,7 +117,9 @@ export class ActBatch {
           checkMs = Object.isFrozen(message) ? thread.nowMs + RECHECK_MS : 0;
         }
         const cell = turnRunner.idleCell(firstAgent + bit);
-        if (message === NO_MESSAGE || cell?.behavior.act === undefined) {
+        // An earlier attempt may have run the act since this one began.
+        const hasActed = part.known?.hasActed(bit) === true;
+        if (message === NO_MESSAGE || cell?.behavior.act === undefined || hasActed) {
           actLater(part, bit);
           continue;
         }

@@ -45,6 +45,12 @@ const OVERBOOKED_SHARE = 0.05;
 /** The lead time of an action that has no `prepare` or is not measured yet, if T allows it, ms. */
 const EARLY_MS = 30_000;
 
+/**
+ * A part is planned this long before twice its longest lead time, ms, which allows for any worker's queue. It is not a round
+ * number, so that planning does not fall on the T of another operation.
+ */
+const PLANNING_MS = 53_700;
+
 /** A turn that began within this time of the send has not queued behind another, ms. */
 const WAITED_MS = 5;
 
@@ -102,6 +108,23 @@ export class ArrivalPlanner implements TurnTimings {
     const firstMs = unmeasuredWorkMs(view, view.thread);
     for (let agent = from; agent < to; agent++)
       if (view.workMs[agent] > 0) view.workMs[agent] = Math.max(view.workMs[agent], firstMs);
+  }
+
+  /**
+   * When to plan a part, ms of the mesh clock; 0 for now. Until then it needs no timer for each agent, and its plan has the latest
+   * measurements. Devices are told T at once, in case they are offline later.
+   */
+  planningMs(part: SectorOperation): number {
+    const { view, nowMs } = this.#thread;
+    if (part.arrivalMs - nowMs <= 2 * PLANNING_MS) return 0;
+    let leadMs = 0;
+    for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1)) {
+      const agent = part.firstAgent + bit;
+      if (isNamedRow(view.topology, agent)) return 0;
+      leadMs = Math.max(leadMs, this.#predict(agent, part.readyBy, this.#loadOf(part, agent)));
+    }
+    const atMs = part.arrivalMs - 2 * leadMs - PLANNING_MS;
+    return atMs - nowMs > PLANNING_MS ? atMs : 0;
   }
 
   /** Starts to measure the work of a part with a T, whose agents are planned next. {@link closed} ends that. */

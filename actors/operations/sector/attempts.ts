@@ -60,7 +60,8 @@ export class Attempts {
     if (part.root === part.operation) return;
     const known = this.#priorOutcomesOf(part);
     for (const other of others) {
-      if (other.known !== undefined || keyOf(other) !== keyOf(part)) continue;
+      if (other.known !== undefined || other.root !== part.root) continue;
+      if (other.sector !== part.sector) continue;
       known.learn(other);
       other.known = known;
     }

@@ -10,13 +10,20 @@ import {
   ROW_PROCESSING,
 } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
-import { hexOf, type OperationFacts, type SharedPayloads } from "../../sending/shared-payloads.ts";
+import {
+  hexOf,
+  type OperationFacts,
+  operationIdOf,
+  type SharedPayloads,
+} from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** One agent's envelope for an operation. Read it during the turn, because the frame may be freed afterwards. */
 export class SectorOperationEnvelope implements OperationEnvelope {
   readonly id: string;
+  /** Unlike `id`, no later operation has it. */
+  readonly messageId: string;
   readonly verb: Verb;
   readonly arrivalMs: number | undefined;
   readonly acting: boolean;
@@ -34,7 +41,8 @@ export class SectorOperationEnvelope implements OperationEnvelope {
   ) {
     const { custody } = thread.view;
     const facts = payloads.factsAt(custody.words, part.slot + SLOT_FRAME);
-    this.id = facts.messageId;
+    this.id = operationIdOf(facts);
+    this.messageId = facts.messageId;
     this.verb = facts.verb;
     this.arrivalMs = part.arrivalMs || undefined;
     this.acting = acting;

@@ -50,16 +50,21 @@ export class OperationGates {
     return passed;
   }
 
-  /** Those of `parts` whose T has not come; empty if nothing was aborted or moved since the last check. */
+  /** Those of `parts` whose T has not come or that are withdrawn; empty if nothing was aborted or moved since the last check. */
   changeable(parts: Iterable<SectorOperation>): readonly SectorOperation[] {
     const { changes } = this.#thread.view.gates;
     if (changes === this.#changes) return [];
     this.#changes = changes;
-    return [...parts].filter((part) => !part.arrived);
+    return [...parts].filter((part) => !part.arrived || this.isWithdrawn(part));
   }
 
   isCancelled(part: SectorOperation): boolean {
     return this.#thread.view.gates.of(part) === GateState.CANCELLED;
+  }
+
+  /** Whether the operation is cancelled, and main awaits the part's final report. */
+  isWithdrawn(part: SectorOperation): boolean {
+    return this.#thread.view.gates.of(part) === GateState.WITHDRAWN;
   }
 
   /** The part's new times, if its T has moved. Call it when the part begins, and after each change. */

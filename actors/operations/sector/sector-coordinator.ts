@@ -1,4 +1,3 @@
-import type { OperationEnvelope } from "../../../api/actor/context.ts";
 import type { ConflictDetail, Result } from "../../../api/actor/result.ts";
 import { isOver } from "../../../coordination/registry/agent-state.ts";
 import {
@@ -10,7 +9,7 @@ import {
 import { ABSENT } from "../../../coordination/registry/presence.ts";
 import { SKIP_MARKS } from "../../../coordination/routing/routes.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
-import { HELD } from "../../../mailbox/journal-entry.ts";
+import { HELD, SKIPPED } from "../../../mailbox/journal-entry.ts";
 import { CONTROL_ARRIVAL_F64, Count, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import {
   ABSENT_LEAD,
@@ -39,8 +38,10 @@ import { OperationGates } from "./operation-gates.ts";
 import { OperationSlots } from "./operation-slots.ts";
 import { OutcomeRecorder } from "./outcome-recorder.ts";
 import { PendingActs } from "./pending-acts.ts";
+import { PostponedParts } from "./postponed-parts.ts";
 import { type Hedge, SectorOperation } from "./sector-operation.ts";
 import { SectorReports } from "./sector-reports.ts";
+import { isShutAtSend } from "./send-routes.ts";
 
 /** How long before T a large operation reports, ms. At T, its acts would delay the report. */
 const EARLY_REPORT_MS = 20;
@@ -98,6 +99,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #abortedCalls: AbortedCalls;
   readonly #heldActs: PendingActs;
   readonly #outcomes: OutcomeRecorder;
+  readonly #postponed: PostponedParts;
   readonly #attempts = new Attempts();
   readonly #parts = new Map<number, SectorOperation>();
   #last: SectorOperation | undefined;
@@ -131,6 +133,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#abortedCalls = new AbortedCalls(thread, cells, hooks);
     this.#heldActs = new PendingActs(thread, cells, hooks);
     this.#outcomes = new OutcomeRecorder(thread, hooks);
+    this.#postponed = new PostponedParts(thread, (part) => this.#resume(part));
   }
 
   /** Number of unfinished parts on this thread. */
@@ -144,6 +147,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     if (times !== undefined) part.moveTo(times);
     part.takenMs = this.#thread.refreshClock();
     this.#attempts.begin(part, this.#parts.values());
+    this.#postponed.begin(part);
     this.#parts.set(slot, part);
     this.#setCloseTimer(part);
     if (!this.#gates.confirm(part)) this.#start(part);
@@ -163,7 +167,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // After `changeable`, which marks the changes as seen.
     this.#abortedCalls.abortOpenTurns(this.#parts.values());
     for (const part of changeable) {
-      if (this.#gates.isCancelled(part)) this.#cancel(part);
+      if (this.#gates.isWithdrawn(part)) this.#withdraw(part);
+      else if (this.#gates.isCancelled(part)) this.#cancel(part);
       else if (!part.closed) this.#move(part);
     }
     return passed.length + changeable.length;
@@ -186,6 +191,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#setCloseTimer(part);
     if (releases.cancel(part.arrivalTimer)) this.#setArrivalTimers(part);
     this.#hooks.devices?.onMoved(part);
+    if (this.#postponed.lift(part)) this.#resume(part);
   }
 
   get hasGateUpdates(): boolean {
@@ -199,21 +205,54 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   #start(part: SectorOperation): void {
     const startMs = this.#thread.nowMs;
+    const planningMs = this.isOpen(part) ? this.#arrivalPlanner.planningMs(part) : 0;
+    if (planningMs > 0) {
+      part.plannedMs ||= startMs;
+      this.#postponed.postpone(part, planningMs);
+      return;
+    }
+    part.allocateRows();
     if (this.isOpen(part)) {
       // Keep the part open, or an agent that is refused at once would end it before the others are planned.
       part.open++;
       if (part.arrivalMs > 0) this.#arrivalPlanner.beginPart(part);
       if (part.isImmediate && !part.hasLeft && part.progress.isEmpty) this.#takeAll(part);
-      else
-        for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1))
-          this.#take(part, bit);
+      else this.#takeEach(part);
       part.open--;
       if (part.arrivalMs > 0) this.#setArrivalTimers(part);
     } else {
       part.open = 0;
     }
-    part.plannedMs = this.#thread.refreshClock();
-    part.meter?.planned(part, part.plannedMs - startMs);
+    const endMs = this.#thread.refreshClock();
+    part.plannedMs ||= endMs;
+    part.meter?.planned(part, endMs - startMs);
+    this.#settle(part);
+  }
+
+  /** Takes the addressed agents, except those that have yet to finish an overdue operation. */
+  #takeEach(part: SectorOperation): void {
+    const earlier = this.#postponed.earlierThan(part);
+    const { heldBack } = part;
+    part.heldBack = undefined;
+    for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1)) {
+      if (heldBack?.has(bit) === false) continue;
+      if (earlier.length > 0 && earlier.some((other) => other.isUnfinished(bit))) {
+        part.heldBack ??= new Set();
+        part.heldBack.add(bit);
+      } else this.#take(part, bit);
+    }
+    if (part.heldBack !== undefined) this.#postponed.retry(part);
+  }
+
+  /** Continues with a part that was postponed. */
+  #resume(part: SectorOperation): void {
+    if (part.heldBack === undefined) {
+      this.#start(part);
+      return;
+    }
+    part.open++;
+    if (this.isOpen(part)) this.#takeEach(part);
+    part.open--;
     this.#settle(part);
   }
 
@@ -272,7 +311,9 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     }
     if (progress.isSkipped(bit)) return;
     const state = view.registry.state[agent];
-    if (isOver(state)) {
+    // It may be healed before its send.
+    const mayReturn = part.has(OperationFlag.ROUTED_AT_SEND) && !isNamedRow(view.topology, agent);
+    if (isOver(state) && !mayReturn) {
       this.#noteSkipped(part, bit);
       return;
     }
@@ -357,6 +398,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       part.stopWaitingFor(bit);
       this.#noteSkipped(part, bit);
     } else if (sendAtMs <= nowMs || sendAtMs === Number.POSITIVE_INFINITY) {
+      if (part.has(OperationFlag.ROUTED_AT_SEND) && !this.#admits(part, bit)) return;
       // The turns of a fleet take longer than its messages.
       if (part.has(OperationFlag.LARGE)) this.#hooks.devices?.announce(part, agent, nowMs);
       this.#release(part, bit);
@@ -377,19 +419,26 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   }
 
   #send(part: SectorOperation, bit: number): void {
-    const { registry, routes } = this.#thread.view;
-    const state = registry.state[part.firstAgent + bit];
-    // Skip an agent whose breaker has opened, or whose keys were revoked, since it was selected.
-    const isShut = part.priority < 3 && (routes.marks[part.firstAgent + bit] & SKIP_MARKS) !== 0;
-    // The agents of a sector that has moved are stopped here and continue on its next node, so they are not skipped.
-    if (isShut || (isOver(state) && !part.hasLeft)) this.#noteSkipped(part, bit);
-    if (isShut || part.hasLeft || isOver(state) || !this.isOpen(part)) {
-      part.stopWaitingFor(bit);
-      this.#settle(part);
-      return;
-    }
-    const isAbsent = registry.presence[part.firstAgent + bit] === ABSENT;
+    if (!this.#admits(part, bit)) return;
+    const isAbsent = this.#thread.view.registry.presence[part.firstAgent + bit] === ABSENT;
     if (!(isAbsent && this.#awaitDevice(part, bit, true))) this.#release(part, bit);
+  }
+
+  /** Whether an agent gets its message now. If not, the part no longer waits for it. */
+  #admits(part: SectorOperation, bit: number): boolean {
+    const agent = part.firstAgent + bit;
+    const isDown = isOver(this.#thread.view.registry.state[agent]);
+    // The agents of a sector that has moved are stopped here and continue on its next node, so they are not skipped.
+    const isSkipped =
+      isShutAtSend(this.#thread, this.#payloads, part, agent) || (isDown && !part.hasLeft);
+    if (!isSkipped && !part.hasLeft && this.isOpen(part)) return true;
+    if (isSkipped) {
+      this.#noteSkipped(part, bit);
+      this.#outcomes.journal(part, bit, SKIPPED);
+    }
+    part.stopWaitingFor(bit);
+    this.#settle(part);
+    return false;
   }
 
   #noteSkipped(part: SectorOperation, bit: number): void {
@@ -482,7 +531,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return part.isHolding(bit) && this.#heldActs.mayBegin(part, bit);
   }
 
-  envelopeOf(slot: number, agent: number): OperationEnvelope {
+  envelopeOf(slot: number, agent: number): SectorOperationEnvelope {
     const part = this.#partOf(slot);
     const isActing = part.isActing(agent - part.firstAgent);
     return new SectorOperationEnvelope(this.#thread, this.#payloads, part, agent, isActing);
@@ -543,7 +592,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const isInVain = hedge !== undefined && !part.waitsFor(hedge.straggler);
     const isDropped = isActing
       ? isInVain || !this.isOpen(part) || this.#heldActs.hasLapsed(part)
-      : this.#abortedCalls.drops(part, agent);
+      : part.isWithdrawn || this.#abortedCalls.drops(part, agent);
     if (isDropped) {
       this.skip(slot, agent);
       return true;
@@ -747,7 +796,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const mayAct =
       !part.closed &&
       !part.leavesOut &&
-      part.known === undefined &&
       this.isOpen(part) &&
       nowMs + this.#heldActs.lostMs(part) < this.#heldActs.endMs(part) &&
       !isTraced(view.custody.typeOf(part.slot)) &&
@@ -816,6 +864,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       if (part.closed || !isLeft(part)) continue;
       part.hasLeft = true;
       part.holding = 0;
+      this.#cancelSends(part);
       this.#close(part);
     }
   }
@@ -845,13 +894,28 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   /** Cancels a part that was aborted before T. Running turns finish, but their outcomes are ignored. */
   #cancel(part: SectorOperation): void {
-    for (const timer of part.releases) this.#thread.releases.cancel(timer);
-    part.scheduled = 0;
+    this.#cancelSends(part);
     part.holding = 0;
     part.arrived = true;
     part.hasLeft = true;
     if (part.closed) this.#settle(part);
     else this.#close(part);
+  }
+
+  #cancelSends(part: SectorOperation): void {
+    for (const timer of part.releases) this.#thread.releases.cancel(timer);
+    part.scheduled = 0;
+  }
+
+  /** Closes a cancelled part. Its final report has as READY only the agents for which that comes too late. */
+  #withdraw(part: SectorOperation): void {
+    part.isWithdrawn = true;
+    if (part.arrived) {
+      if (!part.closed) this.#close(part);
+      return;
+    }
+    this.#heldActs.giveUp(part);
+    this.#cancel(part);
   }
 
   #partOf(slot: number): SectorOperation {
@@ -874,6 +938,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // A window of 0, or a step of the wall clock, can close a part before its T is handled.
     if (!part.hasLeft) this.#skipAbsent(part);
     part.closed = true;
+    this.#postponed.close(part);
     this.#hooks.devices?.onClosed(part);
     const { wheel } = this.#thread;
     this.#arrivalPlanner.closed(part);
@@ -881,7 +946,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     if (part.closeTimer !== 0) wheel.cancel(part.closeTimer);
     if (part.reportTimer !== 0) wheel.cancel(part.reportTimer);
     part.closeTimer = part.reportTimer = 0;
-    this.#reports.send(part, part.hasLeft ? 0 : ReportFlag.FINAL);
+    this.#reports.send(part, part.hasLeft && !part.isWithdrawn ? 0 : ReportFlag.FINAL);
     if (part.over) this.#end(part);
   }
 

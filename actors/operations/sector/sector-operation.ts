@@ -61,12 +61,12 @@ export class SectorOperation {
   readonly requiresLow: number;
   readonly requiresHigh: number;
   readonly progress: SectorProgress;
-  /** Timing rows by agent (`operation-frame.ts`); undefined if they were not requested. */
-  readonly rows: Float32Array | undefined;
+  /** Timing rows by agent (`operation-frame.ts`); undefined until {@link allocateRows}, or if they were not requested. */
+  rows: Float32Array | undefined = undefined;
   /** Floats per row. */
   readonly stride: number;
   /** Work outstanding at each agent when the message was sent to it. */
-  readonly loads: Float32Array | undefined;
+  loads: Float32Array | undefined = undefined;
   /** Entries of this operation in mailboxes, running turns of it included. */
   standing = 0;
   /** Agents whose send time is still to come. */
@@ -95,6 +95,8 @@ export class SectorOperation {
   closed = false;
   /** The part was handed off or aborted, so this thread sends no final report. */
   hasLeft = false;
+  /** `mesh.operations.cancel` has ended it, so its messages that wait in mailboxes are dropped. */
+  isWithdrawn = false;
   /** Something has changed since the final report. */
   late = false;
   /** When this thread received it, ms of the mesh clock. */
@@ -104,6 +106,12 @@ export class SectorOperation {
   closeTimer: TimerId = NO_TIMER;
   arrivalTimer: TimerId = NO_TIMER;
   reportTimer: TimerId = NO_TIMER;
+  /** Set while the part is postponed; see `postponed-parts.ts`. */
+  postponeTimer: TimerId = NO_TIMER;
+  /** The agents that have yet to finish an earlier, overdue operation. */
+  heldBack: Set<number> | undefined = undefined;
+  /** See `routeBitsOf`; undefined until it is needed. */
+  routeBits: readonly number[] | undefined = undefined;
   /** Timers of its scheduled sends, including those that have fired. */
   readonly releases: TimerId[] = [];
   /** The agent of each of these timers. */
@@ -164,10 +172,18 @@ export class SectorOperation {
     const progress = new SectorProgress(words, doubles, progressAt, this.agents);
     this.progress = committed === undefined ? progress : progress.asOf(committed);
     this.stride = rowFloats(this.arrivalMs > 0);
-    if (this.has(OperationFlag.ROWS) && committed === undefined) {
-      this.rows = new Float32Array(this.agents * this.stride).fill(Number.NaN);
-      if (this.arrivalMs > 0) this.loads = new Float32Array(this.agents);
-    }
+  }
+
+  /** Call it before the agents are planned. The rows are most of a part's memory. */
+  allocateRows(): void {
+    if (!this.has(OperationFlag.ROWS)) return;
+    this.rows = new Float32Array(this.agents * this.stride).fill(Number.NaN);
+    if (this.arrivalMs > 0) this.loads = new Float32Array(this.agents);
+  }
+
+  /** Whether agent `bit` has yet to get this part's message, to answer or to act. */
+  isUnfinished(bit: number): boolean {
+    return this.waitsFor(bit) || this.isHolding(bit) || this.heldBack?.has(bit) === true;
   }
 
   /** Changes the times, also in the frame, from which turns and a replacement thread read them. */

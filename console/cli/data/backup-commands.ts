@@ -234,11 +234,17 @@ export const restoreCommand: FrontEndCommand = frontEndCommand({
     });
     return { ...restored, dryRun };
   },
-  render: ({ backup, data, dryRun }, style) =>
+  render: ({ backup, data, dryRun, droppedOperations }, style) =>
     [
       `${style.green(dryRun ? "Would restore" : "Restored")} to ${style.bold(data)}`,
       contentsOf(backup),
       ...damageLines(backup, style),
+      ...droppedOperations.map(({ id, verb, arrivalMs }) => {
+        const at = arrivalMs === null ? "" : ` at ${new Date(arrivalMs).toISOString()}`;
+        return style.yellow(
+          `The operation ${id} (${verb}${at}) is dropped; issue it again if it is still wanted.`,
+        );
+      }),
       `as of ${new Date(backup.takenMs).toISOString()}`,
       ...(dryRun ? [] : ["Start the app or mesh as usual: it continues from this backup."]),
     ].join("\n"),

@@ -2,12 +2,19 @@
 import { chmod, copyFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Backup } from "../../../api/mesh/backup-api.ts";
+import type { Cut } from "../../../api/mesh/cut.ts";
 import { flushDirectory, flushFile } from "../../../platform/files/atomic-write.ts";
+import { closeChunks } from "../../../platform/files/file-chunks.ts";
 import { makeFolder } from "../../../platform/files/make-directory.ts";
 import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
 import { STATE, verifyBackup } from "../../../runtime/backups/backup-files.ts";
 import { writeBackupRecord } from "../../../runtime/backups/backup-record.ts";
-import { frozenFile } from "../../../storage/freeze/cut-file.ts";
+import {
+  type DroppedOperation,
+  operationsOf,
+  withoutOperations,
+} from "../../../runtime/backups/dropped-operations.ts";
+import { frozenFile, readCut, writeCut } from "../../../storage/freeze/cut-file.ts";
 import { markPendingRestore } from "../../../storage/pending-restore.ts";
 import { adoptLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
 import { checkTarget, type Filling, fillDirectory } from "./restore-directory.ts";
@@ -18,6 +25,8 @@ export interface Restored {
   readonly data: string;
   /** The snapshot that the next start loads. */
   readonly state: string;
+  /** The operations of an older backup, which do not run. */
+  readonly droppedOperations: readonly DroppedOperation[];
 }
 
 /** Options of {@link restoreBackup}. */
@@ -38,14 +47,17 @@ export async function restoreBackup(
 ): Promise<Restored> {
   const backup = await verifyBackup(from);
   await checkTarget(data);
-  const restored = { backup, data, state: frozenFile(data, backup.takenMs) };
+  const droppedOperations = await withCut(join(from, STATE), operationsOf);
+  const restored = { backup, data, state: frozenFile(data, backup.takenMs), droppedOperations };
   if (dryRun) return restored;
   async function write(part: string): Promise<void> {
     const state = frozenFile(part, backup.takenMs);
     for (const { name } of backup.files) {
       const place = name === STATE ? state : join(part, name);
       await makeFolder(dirname(place), 0o700);
-      await copyFile(join(from, name), place);
+      if (name === STATE && droppedOperations.length > 0)
+        await withCut(join(from, name), (cut) => writeCut(place, withoutOperations(cut)));
+      else await copyFile(join(from, name), place);
       // A data directory that exists keeps its mode, which may let others in.
       await chmod(place, 0o600);
       await flushFile(place);
@@ -60,4 +72,13 @@ export async function restoreBackup(
   }
   await fillDirectory(data, { write, beforeEnd });
   return restored;
+}
+
+async function withCut<T>(path: string, use: (cut: Cut) => T | Promise<T>): Promise<T> {
+  const cut = await readCut(path);
+  try {
+    return await use(cut);
+  } finally {
+    closeChunks(cut.stored);
+  }
 }

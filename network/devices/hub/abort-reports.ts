@@ -1,5 +1,6 @@
 import type { Gather, GatherEnd } from "../../../actors/operations/orchestrator/gather.ts";
 import type { GatherWatcher } from "../../../actors/operations/orchestrator/scatter-gather.ts";
+import { operationIdOf } from "../../../actors/sending/shared-payloads.ts";
 import type { ThreadPorts } from "../../../actors/thread/context.ts";
 import type { MeshEvents } from "../../../api/mesh/mesh-api.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
@@ -47,13 +48,13 @@ export class AbortReports implements GatherWatcher {
 
   async #report({ plan, shares, cancelled: reason }: Gather): Promise<void> {
     const { clock, log, later, selections, emit } = this.#ports;
-    const operationId = plan.facts.messageId;
+    const operationId = operationIdOf(plan.facts);
     const endMs = clock.nowMs() + CONFIRM_MS;
     let sectors = [...shares.keys()];
     let unreached: string[] = [];
     let isComplete = true;
     const ask = (sector: number): Promise<string[]> =>
-      selections.unreached(operationId, sector).catch(() => {
+      selections.unreached(plan.facts.messageId, sector).catch(() => {
         isComplete = false;
         return [];
       });

@@ -4,7 +4,7 @@ import {
   type GatherPlan,
   SectorShare,
 } from "../../../actors/operations/orchestrator/gather.ts";
-import { recordOfPart } from "../../../actors/operations/orchestrator/operation-journal.ts";
+import { recordOfPart } from "../../../actors/operations/orchestrator/operation-record.ts";
 import { laterClasses } from "../../../actors/operations/orchestrator/operation-times.ts";
 import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import type { OperationFacts } from "../../../actors/sending/shared-payloads.ts";

@@ -1,6 +1,6 @@
 import type { Hooks } from "../../../actors/hooks.ts";
 import type { ControlSender } from "../../../actors/messaging/control-sender.ts";
-import type { JournaledOperation } from "../../../actors/operations/orchestrator/operation-journal.ts";
+import type { JournaledOperation } from "../../../actors/operations/orchestrator/operation-record.ts";
 import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import type { ConfirmReplay } from "../../../actors/sending/write-ahead.ts";
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";

@@ -2,7 +2,7 @@ import type { Gather, SectorShare } from "../../../actors/operations/orchestrato
 import { ProgressMap } from "../../../actors/operations/sector/sector-progress.ts";
 import type { CutGather } from "../../../api/mesh/cut.ts";
 import { evictOldest, setNewest } from "../../../coordination/primitives/bounded-map.ts";
-import { HELD } from "../../../mailbox/journal-entry.ts";
+import { SKIPPED } from "../../../mailbox/journal-entry.ts";
 import type { SentAbout, SentPlan, TargetTuple } from "../transport/node-message.ts";
 
 /** Maximum remembered ids of remote operations, ends of operations, and outcome sets from lost nodes. */
@@ -170,10 +170,10 @@ export class OperationRecords {
     for (const [agent, outcome] of this.#outcomes.get(messageId) ?? []) {
       const bit = agent - from;
       if (bit < 0 || bit >= agents || !share.addresses(bit)) continue;
-      share.note(ProgressMap.DONE, bit);
+      share.note(outcome === SKIPPED ? ProgressMap.SKIPPED : ProgressMap.DONE, bit);
       if (outcome === -1) share.note(ProgressMap.CONFLICT, bit);
       else if (outcome === 0) share.note(ProgressMap.FAILED, bit);
-      else if (outcome !== HELD && holds) share.note(ProgressMap.ACTED, bit);
+      else if (outcome === 1 && holds) share.note(ProgressMap.ACTED, bit);
     }
   }
 }

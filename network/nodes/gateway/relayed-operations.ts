@@ -341,6 +341,8 @@ export class RelayedOperations implements GatherRelay {
       wheel.schedule(nowMs + POLL_MS, { onTimer: () => this.#watchGate(sent) }, 0);
       return;
     }
+    // The end of the operation follows.
+    if (state === GateState.WITHDRAWN) return;
     sent.reportedGate = state;
     this.#tellAll(sent, [NodeKind.GATE, operation, state]);
   }

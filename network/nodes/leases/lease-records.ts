@@ -12,9 +12,11 @@ import type { MessagingKind, SharedConfig } from "../../../api/mesh/node-api.ts"
 /**
  * The version of the protocol between nodes, which says what a node can read. Version 2 adds the headers of calls, 3
  * adds patched records, 4 adds stored arguments and watched queries, 5 adds avoided names, 6 adds records with results,
- * and 7 adds avoided kinds.
+ * 7 adds avoided kinds, and 8 adds operations that have an id, are routed at their sends or act ahead.
  */
-export const NODE_PROTOCOL = 7;
+export const NODE_PROTOCOL = 8;
+/** The version that adds those operations. */
+export const OPEN_OPERATIONS_PROTOCOL = 8;
 
 /** A node's heartbeat record. `dead` is written by another node, or by the node itself when it leaves. */
 export interface NodeRecord {

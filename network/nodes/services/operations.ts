@@ -1,4 +1,5 @@
 import { SectorShare } from "../../../actors/operations/orchestrator/gather.ts";
+import type { Operations } from "../../../api/mesh/operation-api.ts";
 import { sectorAddress } from "../../../coordination/topology/address.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
@@ -19,12 +20,12 @@ interface NodeReport {
 
 /** Dependencies of {@link distributedOperations}. */
 export interface DistributedOperationPorts extends NodeParts<"endpoint" | "clock" | "log"> {
-  readonly local: Pick<LocalServices, "gathers" | "unfinished" | "freezer">;
+  readonly local: Pick<LocalServices, "gathers" | "unfinished" | "freezer" | "operations">;
   readonly nodes: NodeClient;
 }
 
 /** The operations of other nodes. */
-export interface DistributedOperations {
+export interface DistributedOperations extends Operations {
   /** Whether another node has reported an operation with this id. */
   isRemote(messageId: string): Promise<boolean>;
   /** Called about once a second. */
@@ -157,6 +158,9 @@ export function distributedOperations(ports: DistributedOperationPorts): Distrib
   }
 
   return {
+    list: () => ports.local.operations.list(),
+    cancel: (id) => ports.local.operations.cancel(id),
+
     async isRemote(messageId: string): Promise<boolean> {
       const answers = nodes.others.map((node) => nodes.ask(node, "operations.had", [messageId]));
       return (await Promise.all(answers)).includes(true);

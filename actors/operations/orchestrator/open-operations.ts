@@ -1,0 +1,159 @@
+import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
+import type { CancelResult, OpenOperation, Operations } from "../../../api/mesh/operation-api.ts";
+import type { Peers } from "../../../api/mesh/peers.ts";
+import { wallOffsetMs } from "../../../platform/clock.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import { OperationEntry, type OperationResult } from "./operation-entry.ts";
+import type { OperationJournal } from "./operation-journal.ts";
+import { type Asked, checkId, checkJoin } from "./operation-request.ts";
+import type { ScatterGather } from "./scatter-gather.ts";
+
+/** Dependencies of {@link OpenOperations}. */
+export interface OpenOperationsPorts {
+  readonly thread: ThreadContext;
+  readonly gathers: ScatterGather;
+  readonly journal: OperationJournal | undefined;
+  readonly peers: Pick<Peers, "hasOlderNode">;
+}
+
+/** Runs an operation's attempts under its entry, and ends them when the entry's signal aborts. */
+type Work<Result> = (entry: OperationEntry) => Promise<Result>;
+
+/** The operations that this node coordinates, by id: calls join them, and operators list and cancel them. */
+export class OpenOperations implements Operations {
+  readonly #ports: OpenOperationsPorts;
+  /** Each with a promise that settles when it has ended, and its end is on disk if it was cancelled. */
+  readonly #entries = new Map<OperationEntry, Promise<void>>();
+
+  constructor(ports: OpenOperationsPorts) {
+    this.#ports = ports;
+  }
+
+  list(): readonly OpenOperation[] {
+    const { clock } = this.#ports.thread.ports;
+    const nowMs = clock.nowMs();
+    const offsetMs = wallOffsetMs(clock);
+    return [...this.#entries.keys()]
+      .flatMap((entry) => entry.describe(nowMs, offsetMs) ?? [])
+      .sort((a, b) => (a.arrivalMs ?? 0) - (b.arrivalMs ?? 0));
+  }
+
+  async cancel(id: string): Promise<CancelResult> {
+    checkId(id);
+    const { gathers } = this.#ports;
+    // Retries of one result can run side by side.
+    const found = [...this.#entries].filter(([entry]) => entry.id === id);
+    if (found.length === 0)
+      throw new MeshError(
+        "MESH_UNKNOWN_OPERATION",
+        `id: no operation ${id} waits or runs; it may have ended. operations lists the others`,
+      );
+    const reason = new MeshError("MESH_CANCELLED", `the operation ${id} was cancelled`);
+    for (const [entry] of found) {
+      // First, because the abort alone would end the attempts before the sectors have said who acted.
+      for (const gather of entry.gathers) gathers.withdraw(gather, reason);
+      entry.controller.abort(reason);
+    }
+    await Promise.all(found.map(([, ended]) => ended));
+    const acted = found.reduce((sum, [entry]) => sum + entry.sum(({ counts }) => counts.ready), 0);
+    return { id, acted };
+  }
+
+  /**
+   * Starts an operation, or joins the one with its id. Throws InvalidOptionError for an invalid id, MESH_OPERATION_EXISTS, and
+   * MESH_UNSUPPORTED during an upgrade.
+   */
+  call<Result extends OperationResult>(
+    asked: Asked,
+    signal: AbortSignal | undefined,
+    work: Work<Result>,
+  ): Promise<Result> {
+    const id = asked.request?.id;
+    signal?.throwIfAborted();
+    if (id === undefined) return this.run(new OperationEntry(undefined, asked), signal, work);
+    checkId(id);
+    const { thread, peers } = this.#ports;
+    if (peers.hasOlderNode())
+      throw new MeshError(
+        "MESH_UNSUPPORTED",
+        `id: a node runs a release that cannot join or cancel ${id}; finish the upgrade, or leave out the id`,
+      );
+    const copy = this.#withOwnPayload(asked);
+    const [entry, ended] = [...this.#entries].findLast(([each]) => each.id === id) ?? [];
+    if (entry === undefined || ended === undefined)
+      return this.run(new OperationEntry(id, copy), signal, work);
+    // The operation is being cancelled, so this call replaces it.
+    if (entry.controller.signal.aborted) return ended.then(() => this.call(copy, signal, work));
+    const dateMs = entry.dateMs(wallOffsetMs(thread.ports.clock));
+    checkJoin(id, this.#withOwnPayload(entry.asked), dateMs, copy);
+    return this.#await(entry, ended, signal) as Promise<Result>;
+  }
+
+  /** Runs `work` under a new entry. If that is cancelled, the result rejects only once the cancellation is on disk. */
+  run<Result extends OperationResult>(
+    entry: OperationEntry,
+    signal: AbortSignal | undefined,
+    work: Work<Result>,
+  ): Promise<Result> {
+    let end: (outcome: Promise<void>) => void = () => {};
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    // Only `cancel` and the callers need its error.
+    ended.catch(() => {});
+    this.#entries.set(entry, ended);
+    entry.result = entry.track((async () => work(entry))());
+    const onEnd = (): void => end(this.#end(entry));
+    entry.result.then(onEnd, onEnd);
+    return this.#await(entry, ended, signal) as Promise<Result>;
+  }
+
+  async #end(entry: OperationEntry): Promise<void> {
+    const { journal, thread } = this.#ports;
+    const { signal } = entry.controller;
+    try {
+      while (entry.running.size > 0) await Promise.allSettled(entry.running);
+      if (!signal.aborted) return;
+      if (entry.isStored) {
+        // The journal has kept it for the next start.
+        await entry.result.catch((error) => {
+          if (error instanceof MeshStoppedError && error !== signal.reason) throw error;
+        });
+        await journal?.forgotten();
+      }
+      if (entry.arrivalMs > 0)
+        thread.ports.log.info({ operation: entry.id }, "operation cancelled");
+    } finally {
+      this.#entries.delete(entry);
+    }
+  }
+
+  /** The entry's result for one caller, whose `signal` cancels the operation. */
+  async #await(
+    entry: OperationEntry,
+    ended: Promise<void>,
+    signal: AbortSignal | undefined,
+  ): Promise<OperationResult> {
+    const { controller } = entry;
+    const abort = (): void => controller.abort(signal?.reason);
+    const unlisten = (): void => signal?.removeEventListener("abort", abort);
+    signal?.addEventListener("abort", abort, { once: true });
+    ended.then(unlisten, unlisten);
+    try {
+      return await entry.result;
+    } catch (error) {
+      if (!controller.signal.aborted || error !== controller.signal.reason) throw error;
+      await ended;
+      if (signal?.aborted) throw signal.reason;
+      if (error instanceof MeshError && error.code === "MESH_CANCELLED") throw error;
+      const text = `the operation ${entry.id} was cancelled by the signal of another caller`;
+      throw new MeshError("MESH_CANCELLED", text, { cause: error });
+    }
+  }
+
+  /** With a copy of the payload as its agents get it, which is also how the journal returns it. */
+  #withOwnPayload(asked: Asked): Asked {
+    const { codec } = this.#ports.thread;
+    return { ...asked, payload: codec.decodeOwn(codec.encodeKeyed(asked.payload, "payload")) };
+  }
+}

@@ -1,0 +1,92 @@
+/** The records that operations have in the journal. */
+
+import type { CutGather } from "../../../api/mesh/cut.ts";
+import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import type { EarlierOutcomes } from "./gather.ts";
+import type { OperationPlan } from "./operation-plan.ts";
+import { laterClasses } from "./operation-times.ts";
+import type { OutsideRecord } from "./outside-record.ts";
+
+/** The journal record of an operation: what is needed to resume it after a crash of the process. */
+export interface JournaledOperation extends Pick<CutGather, "windowMs" | "next"> {
+  /** Number of its first attempt. */
+  readonly operation: number;
+  readonly messageId: string;
+  readonly kind: "scatter-gather" | "cascade";
+  readonly plan: Omit<OperationPlan, "at">;
+  /** T, ms of the mesh clock; 0 means as soon as possible. */
+  readonly arrivalMs: number;
+  /** No turn begins after it, ms of the mesh clock. */
+  readonly deadlineMs: number;
+  /** Without a T: its start, or the T that it had before a restart, ms of the mesh clock. */
+  readonly dueMs?: number;
+  /** These two are absent in the records of version 0.9.0 and earlier. */
+  readonly thresholds?: CutGather["thresholds"];
+  readonly answers?: boolean;
+  /** The target agents. */
+  readonly agents: Int32Array;
+  /** It began as a wave. */
+  readonly wasWave?: true;
+  /** The agents that finished in earlier processes, and are not in `agents`. */
+  readonly earlier?: EarlierOutcomes;
+}
+
+/** An operation that the previous process began and did not finish. */
+export interface UnfinishedOperation extends JournaledOperation {
+  /** Agents that were READY and whose state was restored, so they only have to act. */
+  readonly ready: readonly number[];
+  /** Some agent has acted, whatever the wall clock says of T. */
+  readonly hasActs: boolean;
+  readonly outside?: OutsideRecord;
+}
+
+/** The stored form, with the agents as a bitmap. Its times are dates, because the next process has another mesh clock. */
+export type StoredRecord = Omit<JournaledOperation, "agents"> & {
+  readonly map: Uint8Array;
+  readonly outside?: OutsideRecord;
+  /** Only in the record of {@link recordOfRoutes}. */
+  readonly routes?: readonly AvoidedRoute[];
+};
+
+/** The record under which a node journals its agents' outcomes in another node's operation. A restart resumes nothing from it. */
+export function recordOfPart(messageId: string): Uint8Array {
+  return emptyRecord({ messageId });
+}
+
+/** The record of the routes that apply to the stored operations. */
+export function recordOfRoutes(routes: readonly AvoidedRoute[]): Uint8Array {
+  return emptyRecord({ messageId: "routes", routes });
+}
+
+/** Every release reads it as an operation without agents. */
+function emptyRecord(fields: Pick<StoredRecord, "messageId" | "routes">): Uint8Array {
+  const record = { ...fields, arrivalMs: 0, deadlineMs: 0, map: new Uint8Array(0) };
+  return PayloadCodec.forwarding().encodeBytes(record);
+}
+
+/** Whether a start at `dateMs`, ms since the epoch, may resume the operation of this record. */
+export function isResumable(bytes: Uint8Array, dateMs: number): boolean {
+  const { deadlineMs, next } = PayloadCodec.forwarding().decodeBytes(bytes) as StoredRecord;
+  return deadlineMs > dateMs || next !== undefined;
+}
+
+/** The time by which resumed operations are ordered, ms; 0 for one without a T that version 0.9.0 or earlier has stored. */
+export function dueMsOf({ arrivalMs, dueMs = 0 }: JournaledOperation): number {
+  return arrivalMs || dueMs;
+}
+
+/** A record with its times later by `byMs`. */
+export function shifted<T extends Omit<JournaledOperation, "agents">>(
+  operation: T,
+  byMs: number,
+): T {
+  const { arrivalMs, deadlineMs, dueMs, next } = operation;
+  return {
+    ...operation,
+    arrivalMs: arrivalMs === 0 ? 0 : arrivalMs + byMs,
+    deadlineMs: deadlineMs + byMs,
+    ...(dueMs !== undefined && { dueMs: dueMs + byMs }),
+    ...(next !== undefined && { next: laterClasses(next, byMs) }),
+  };
+}

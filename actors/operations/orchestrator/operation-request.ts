@@ -1,0 +1,80 @@
+/** What a call of `cascade` or `scatterGather` asks for, and whether a call with the same id may join it. */
+
+import { isDeepStrictEqual } from "node:util";
+import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
+import type { CascadeStrategy, Operation } from "../../../api/mesh/operation-api.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
+import { digestOf, hexOf, type OperationRequestFacts } from "../../sending/shared-payloads.ts";
+import { type OperationPlan, readAt } from "./operation-plan.ts";
+import { isList, type Selection, type Selector } from "./selection.ts";
+
+/** Maximum characters of an operation's id. */
+export const MAX_ID_LENGTH = 128;
+/** Commands take an id as one word, and terminals print it. */
+const ID = /^[^\s\p{C}]+$/u;
+/** Hexadecimal digits that are kept of a selection's hash. */
+const SELECTION_DIGITS = 16;
+
+/** The part of an operation by which a call that joins it is checked. */
+export interface Asked extends Pick<OperationPlan, "payload" | "verb" | "request"> {
+  readonly kind: "cascade" | "scatter-gather";
+}
+
+/** Throws InvalidOptionError unless `id` can be an operation's id. */
+export function checkId(id: unknown): asserts id is string {
+  if (typeof id === "string" && id.length <= MAX_ID_LENGTH && ID.test(id)) return;
+  const expected = `a text of 1 to ${MAX_ID_LENGTH} characters, without spaces or control characters`;
+  throw new InvalidOptionError("id", id, expected);
+}
+
+/** The facts of a call whose operation is valid. `strategy` is undefined for a scatter-gather. */
+export function requestFactsOf(
+  { id, at, requiresCapabilities = [] }: Operation,
+  select: Selection,
+  strategy: CascadeStrategy | undefined,
+  selector: Pick<Selector, "capabilitiesIn">,
+): OperationRequestFacts {
+  const entries = isList(select) ? select : [String(select ?? "all")];
+  const asSet = (list: readonly string[]): string[] => [...new Set(list)].sort();
+  const text = JSON.stringify([asSet(entries), asSet(requiresCapabilities)]);
+  const arrival = readAt(at ?? "earliest-quorum", 0, 0);
+  const isDate = arrival.kind === "time" && arrival.wallOffsetMs !== undefined;
+  const capabilities = selector.capabilitiesIn(select);
+  return {
+    selection: hexOf(digestOf(new TextEncoder().encode(text))).slice(0, SELECTION_DIGITS),
+    ...defined({ id, strategy }),
+    ...(capabilities.length > 0 && { capabilities }),
+    ...(isDate && { dateMs: arrival.atMs }),
+  };
+}
+
+/**
+ * Throws MESH_OPERATION_EXISTS unless `second` asks for the same as `first`, whose T is the date `arrivalMs`. Both payloads
+ * must be as agents get them.
+ */
+export function checkJoin(
+  id: string,
+  first: Asked,
+  arrivalMs: number | undefined,
+  second: Asked,
+): void {
+  const difference = differenceOf(first, first.request?.dateMs ?? arrivalMs, second);
+  if (difference === undefined) return;
+  throw new MeshError(
+    "MESH_OPERATION_EXISTS",
+    `id: the operation ${id} has not ended, and ${difference}; cancel it first, or choose another id`,
+  );
+}
+
+function differenceOf(first: Asked, dateMs: number | undefined, second: Asked): string | undefined {
+  if (first.kind !== second.kind) return `is a ${first.kind}`;
+  if (first.verb !== second.verb) return `has the verb ${first.verb}, not ${second.verb}`;
+  if (!isDeepStrictEqual(first.payload, second.payload)) return "has another payload";
+  if (first.request !== undefined && first.request.selection !== second.request?.selection)
+    return "has another selection";
+  const askedMs = second.request?.dateMs;
+  // An ISO date has no fractions of a ms.
+  if (askedMs === undefined || Math.abs(askedMs - (dateMs ?? Number.NaN)) < 1) return undefined;
+  const iso = (ms: number): string => new Date(ms).toISOString();
+  return dateMs === undefined ? "has no T" : `has its T at ${iso(dateMs)}, not ${iso(askedMs)}`;
+}

@@ -1,0 +1,93 @@
+import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import type { Hooks } from "../../hooks.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { Gather } from "./gather.ts";
+import type { MeshRoutes } from "./mesh-routes.ts";
+import type { Unfinished } from "./operation-journal.ts";
+import { recordOfRoutes } from "./operation-record.ts";
+import type { GatherWatcher, ScatterGather } from "./scatter-gather.ts";
+
+/** Delay before retrying a record for which the journal had no space, ms. */
+const RETRY_MS = 100;
+
+const TOO_MANY =
+  "there are too many routes to store, so a waiting operation would reach these agents after a restart; avoid clusters instead of single agents";
+
+/**
+ * Keeps the avoided places in the journal while a stored operation is open. Otherwise a restart would forget them, and the
+ * operation would reach agents that an operator has taken out. Names have their own file.
+ */
+export class StoredRoutes implements GatherWatcher {
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "journal">;
+  readonly #gathers: ScatterGather;
+  readonly #routes: MeshRoutes;
+  readonly #open = new Set<Gather>();
+  /** The number of the record; undefined while the journal has none. */
+  #number: number | undefined;
+  #isStale = false;
+
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "journal">,
+    gathers: ScatterGather,
+    routes: MeshRoutes,
+  ) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#gathers = gathers;
+    this.#routes = routes;
+    routes.onChange = () => this.#open.size > 0 && this.#writeSoon();
+    gathers.watch(this);
+  }
+
+  /** Applies the previous process's routes, if it has left an operation. */
+  restore({ operations, routes }: Unfinished): void {
+    if (routes === undefined) return;
+    this.#number = routes.number;
+    if (operations.length === 0) this.#writeSoon();
+    else this.#routes.adopt(routes.list);
+  }
+
+  began(gather: Gather): void {
+    if ((gather.plan.flags & OperationFlag.JOURNALED) === 0) return;
+    this.#open.add(gather);
+    // In the operation's own cycle, so that no crash separates the two.
+    if (this.#open.size === 1 && !this.#thread.view.routes.isClear) this.#write();
+  }
+
+  ended(gather: Gather): void {
+    // The record stays, because a stop or a later phase needs it. The next operation or start replaces it.
+    this.#open.delete(gather);
+  }
+
+  /** A loop of changes writes one record. */
+  #writeSoon(delayMs = 0): void {
+    if (this.#isStale) return;
+    this.#isStale = true;
+    const onTimer = (): void => {
+      this.#isStale = false;
+      this.#write();
+    };
+    this.#thread.wheel.schedule(this.#thread.refreshClock() + delayMs, { onTimer }, 0);
+    this.#thread.nudge();
+  }
+
+  #write(): void {
+    const { journal } = this.#hooks;
+    const places = this.#routes.places();
+    if (places.length === 0) {
+      if (this.#number === undefined) return;
+      if (journal?.closed(this.#number) === true) this.#number = undefined;
+      else this.#writeSoon(RETRY_MS);
+      return;
+    }
+    const record = recordOfRoutes(places);
+    if (record.length > this.#thread.plan.maxPayloadBytes) {
+      this.#thread.ports.log.warn({ routes: places.length }, TOO_MANY);
+      return;
+    }
+    this.#number ??= this.#gathers.nextOperation();
+    if (journal?.opened(this.#number, record) !== true) this.#writeSoon(RETRY_MS);
+  }
+}

@@ -1,0 +1,47 @@
+/** `mesh.operations`: the cascades and other operations that wait for their T, or run. */
+
+import type { Verb } from "../actor/message.ts";
+
+/** An operation that waits or runs. Its counts are as of the sectors' latest reports. */
+export interface OpenOperation {
+  /** Its `operationId`. */
+  readonly id: string;
+  readonly kind: "cascade" | "scatter-gather";
+  readonly verb: Verb;
+  /** What it calls, if it is a call of `mesh.all` or `mesh.every`. */
+  readonly call?: { readonly kind: string; readonly action: string };
+  /** T, ms since the epoch; undefined if it has none. */
+  readonly arrivalMs: number | undefined;
+  /** "waiting" until T. */
+  readonly state: "waiting" | "running";
+  readonly selected: number;
+  readonly ready: number;
+  readonly conflict: number;
+  readonly skipped: number;
+  readonly acted: number;
+  /** Whether it continues after a restart. That requires a data directory, and a verb that changes something. */
+  readonly isStored: boolean;
+  /** On several nodes: the name of the node that coordinates it. */
+  readonly node?: string;
+}
+
+/** A confirmed cancellation. */
+export interface CancelResult {
+  readonly id: string;
+  /** Agents for which it came too late: their `act` had begun, or they have none and had answered READY. */
+  readonly acted: number;
+}
+
+/** The operations of `cascade`, `scatterGather` and `all` that have not ended, including those that a restart has resumed. */
+export interface Operations {
+  /** In the order of their T; those without one come first. */
+  list(): readonly OpenOperation[];
+  /**
+   * Cancels an operation, whose callers reject with MESH_CANCELLED. Resolves once the cancellation is on disk. No `act` of
+   * the operation begins after that, also after a restart.
+   *
+   * Rejects with MESH_UNKNOWN_OPERATION if no operation with this id waits or runs, and with the disk's error if the
+   * cancellation cannot be stored. The operation has then ended in this process, but a restart may resume it.
+   */
+  cancel(id: string): Promise<CancelResult>;
+}

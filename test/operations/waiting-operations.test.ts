@@ -1,0 +1,341 @@
+// An operation that waits for its T can be listed, joined and cancelled, and a restart changes nothing.
+import { describe, expect, test } from "vitest";
+import { defineAgent, defineKind, ready } from "../../dist/index.js";
+import { testMesh } from "../../dist/testing/index.js";
+
+const MINUTE = 60_000;
+const TREE = { feeder: { clusters: 2, agents: { meter: 1, charger: 4 } } };
+
+/** Two feeders. `acts` has every call of a charger's `act`, also one that a crash undoes. */
+async function plant({ prepareMs = () => 0, actMs = () => 0, ...options } = {}) {
+  const acts = [];
+  const charger = defineAgent({
+    capabilities: ["charge"],
+    init: () => ({ events: [] }),
+    receive(state, event, ctx) {
+      if (event === "crash") throw new Error("crashed");
+      const ms = prepareMs(ctx.name, event);
+      return ms === 0 ? ready(state.events) : ctx.timers.sleep(ms).then(() => ready());
+    },
+    act(state, event, ctx) {
+      const { redelivered, operation, originId } = ctx.envelope;
+      acts.push({ name: ctx.name, event, redelivered, id: operation.id, originId });
+      state.events.push(event);
+      const ms = actMs(ctx.name, event);
+      if (ms > 0) return ctx.timers.sleep(ms);
+    },
+    snapshot: (state) => state,
+    restore: (state) => state,
+  });
+  const meter = defineAgent({ init: () => ({}), receive: () => ready() });
+  const mesh = await testMesh({ agent: { charger, meter }, tree: TREE, log: "silent", ...options });
+  const shed = (operation = {}, more = {}) => {
+    const result = mesh.cascade(
+      { id: "shed", payload: "shed", at: "in 10m", ...operation },
+      { select: "charger", ...more },
+    );
+    result.catch(() => {});
+    return result;
+  };
+  return { mesh, acts, shed };
+}
+
+const codeOf = (promise) => promise.catch(({ code }) => code);
+
+describe("the list", () => {
+  test("is in the order of T, and loses an operation when it ends", async () => {
+    const { mesh, shed } = await plant();
+    const arrivalMs = Math.round(mesh.wallMs) + 20 * MINUTE;
+    shed({ id: "late", at: arrivalMs });
+    const early = shed({ id: undefined, verb: "observe" });
+    await mesh.advance(MINUTE);
+    const [first, second] = mesh.operations.list();
+    expect(first).toMatchObject({ verb: "observe", isStored: false });
+    expect(second).toEqual({
+      ...{ id: "late", kind: "cascade", verb: "sync", arrivalMs, state: "waiting", isStored: true },
+      ...{ selected: 8, ready: 0, conflict: 0, skipped: 0, acted: 0 },
+    });
+    await mesh.advance(10 * MINUTE);
+    expect((await early).operationId).toBe(first.id);
+    expect(mesh.operations.list().map(({ id }) => id)).toEqual(["late"]);
+  });
+
+  test("has a call of all, which can be cancelled", async () => {
+    const lamp = defineKind({
+      state: () => ({ on: false }),
+      actions: { set: (ctx, on) => (ctx.state.on = on), read: (ctx) => ctx.state.on },
+    });
+    const mesh = await testMesh({ kinds: { lamp }, log: "silent" });
+    await mesh.get("lamp", "a").set(false);
+    const result = codeOf(mesh.all("lamp", { at: "in 30s" }).set(true));
+    await mesh.advance(1000);
+    const [{ id, call }] = mesh.operations.list();
+    expect(call).toEqual({ kind: "lamp", action: "set" });
+    expect(await mesh.operations.cancel(id)).toEqual({ id, acted: 0 });
+    await mesh.advance(MINUTE);
+    expect([await result, await mesh.get("lamp", "a").read()]).toEqual(["MESH_CANCELLED", false]);
+  });
+});
+
+describe("a call with the id of an open operation", () => {
+  test.each(["wave", "parallel", "priority-first"])(
+    "gets its result after a restart (%s)",
+    async (strategy) => {
+      const { mesh, acts, shed } = await plant();
+      const at = new Date(mesh.wallMs + 10 * MINUTE);
+      shed({ at, payload: { kw: 0, why: "peak" } }, { strategy, select: ["charger", "meter"] });
+      await mesh.advance(MINUTE);
+      await mesh.crash();
+      const again = { at: at.toISOString(), payload: { why: "peak", kw: 0 } };
+      const results = [1, 2].map(() => shed(again, { strategy, select: ["meter", "charger"] }));
+      await mesh.advance(10 * MINUTE);
+      for (const result of await Promise.all(results))
+        expect(result).toMatchObject({
+          operationId: "shed",
+          status: "SUCCESS",
+          strategy,
+          ready: 10,
+        });
+      expect(acts).toHaveLength(8);
+      expect(acts.filter(({ id, redelivered }) => id !== "shed" || redelivered)).toEqual([]);
+    },
+  );
+
+  test("is judged by the first call's quorum, also after a restart", async () => {
+    const { mesh, shed } = await plant();
+    shed({}, { quorum: 1, quorumOf: "selected" });
+    await mesh.advance(MINUTE);
+    await mesh.crash();
+    mesh.route.avoid("feeder-1/charger-1");
+    const result = shed({ at: "in 1s" });
+    await mesh.advance(10 * MINUTE);
+    expect(await result).toMatchObject({ status: "PARTIAL", ready: 7, skipped: 1 });
+  });
+
+  test("is refused if it asks for something else", async () => {
+    const { mesh, acts, shed } = await plant();
+    const at = mesh.wallMs + 10 * MINUTE;
+    const payload = { kw: 0 };
+    shed({ at, payload });
+    await mesh.advance(1);
+    payload.kw = 5;
+    const same = { at, payload: { kw: 0 } };
+    await expect(shed({ at, payload })).rejects.toThrow("has another payload; cancel it first");
+    await expect(shed({ ...same, at: at + 1000 })).rejects.toThrow("has its T at");
+    await expect(shed({ ...same, verb: "act" })).rejects.toThrow("has the verb sync");
+    await expect(shed(same, { select: "feeder-1" })).rejects.toThrow("another selection");
+    const scattered = mesh.scatterGather({ id: "shed", ...same }, { select: "charger" });
+    expect(await codeOf(scattered)).toBe("MESH_OPERATION_EXISTS");
+    await mesh.advance(11 * MINUTE);
+    expect(acts).toHaveLength(8);
+  });
+
+  test("starts another once that has ended, with another originId", async () => {
+    const { mesh, acts, shed } = await plant();
+    for (const payload of ["monday", "tuesday"]) await shed({ payload, at: "in 1s" });
+    expect(new Set(acts.map(({ originId }) => originId)).size).toBe(2);
+    // A plan that is issued again after its T.
+    const past = shed({ at: mesh.wallMs - 1000 }, { windowMs: 10 * MINUTE });
+    expect(await codeOf(past)).toBe("MESH_NOBODY_IN_TIME");
+    expect(acts).toHaveLength(16);
+  });
+
+  test.each(["", "two words", "a\u001b[2J", "x".repeat(129), 7])("%j is no id", async (id) => {
+    const { shed } = await plant();
+    await expect(shed({ id })).rejects.toThrow("id: expected a text of 1 to 128 characters");
+  });
+});
+
+describe("a cancellation", () => {
+  test("rejects every caller, frees the id, and outlasts a crash", async () => {
+    const { mesh, acts, shed } = await plant();
+    const callers = [shed(), shed()];
+    await mesh.advance(MINUTE);
+    expect(await mesh.operations.cancel("shed")).toEqual({ id: "shed", acted: 0 });
+    expect(await Promise.all(callers.map(codeOf))).toEqual(["MESH_CANCELLED", "MESH_CANCELLED"]);
+    expect(await codeOf(mesh.operations.cancel("shed"))).toBe("MESH_UNKNOWN_OPERATION");
+    await mesh.crash();
+    expect(mesh.operations.list()).toEqual([]);
+    await mesh.advance(11 * MINUTE);
+    expect(acts).toEqual([]);
+  });
+
+  test("by a signal is on disk when its caller rejects", async () => {
+    const { mesh, acts, shed } = await plant();
+    const controller = new AbortController();
+    const callers = [shed(), shed({}, { signal: controller.signal })];
+    await mesh.advance(MINUTE);
+    controller.abort("the peak is over");
+    await expect(callers[1]).rejects.toBe("the peak is over");
+    expect(await codeOf(callers[0])).toBe("MESH_CANCELLED");
+    await mesh.crash();
+    await mesh.advance(11 * MINUTE);
+    expect(acts).toEqual([]);
+  });
+
+  test("after T counts the acts that have begun, and no other begins", async () => {
+    const { mesh, acts, shed } = await plant({
+      prepareMs: (name) => (name.startsWith("feeder-2") ? 5000 : 0),
+      actMs: (name) => (name.endsWith("-1") ? 5000 : 0),
+    });
+    shed({ at: "in 1s" }, { windowMs: MINUTE });
+    await mesh.advance(2000);
+    expect(await mesh.operations.cancel("shed")).toEqual({ id: "shed", acted: 4 });
+    await mesh.advance(MINUTE);
+    expect(acts).toHaveLength(4);
+  });
+
+  test("just before T stops agents that are READY", async () => {
+    const { mesh, acts, shed } = await plant();
+    shed({ at: "in 1s" });
+    await mesh.advance(995);
+    expect((await mesh.operations.cancel("shed")).acted).toBe(0);
+    await mesh.advance(MINUTE);
+    expect(acts).toEqual([]);
+  });
+
+  test("works in a frozen mesh", async () => {
+    const { mesh, acts, shed } = await plant();
+    shed();
+    await mesh.advance(MINUTE);
+    await mesh.freeze();
+    await mesh.operations.cancel("shed");
+    await mesh.thaw();
+    await mesh.advance(11 * MINUTE);
+    expect(acts).toEqual([]);
+  });
+
+  test("can be followed at once by a new plan under the same id", async () => {
+    const { mesh, acts, shed } = await plant();
+    shed();
+    await mesh.advance(MINUTE);
+    void mesh.operations.cancel("shed");
+    expect((await shed({ payload: "half", at: "in 2s" })).ready).toBe(8);
+    await mesh.advance(11 * MINUTE);
+    expect(acts.map(({ event }) => event)).toEqual(Array(8).fill("half"));
+  });
+});
+
+describe("an agent's state at its send decides", () => {
+  const namesOf = (acts) => new Set(acts.map(({ name }) => name.split("/")[0]));
+
+  test.each(["in 3s", "in 10m"])("for a route (%s)", async (at) => {
+    const { mesh, acts, shed } = await plant();
+    mesh.route.avoid("feeder-2");
+    const result = shed({ at });
+    await mesh.advance(1000);
+    mesh.route.allow("feeder-2");
+    mesh.route.avoid("feeder-1");
+    await mesh.advance(10 * MINUTE);
+    expect(await result).toMatchObject({ selected: 8, ready: 4, skippedBy: { avoided: 4 } });
+    expect(namesOf(acts)).toEqual(new Set(["feeder-2"]));
+  });
+
+  test("for the route of a selected capability", async () => {
+    const { mesh, acts, shed } = await plant();
+    const result = shed({}, { select: "charge" });
+    await mesh.advance(MINUTE);
+    for (const { agentClass } of mesh.agents())
+      mesh.route.avoid(agentClass, { capability: "charge" });
+    await mesh.advance(10 * MINUTE);
+    await expect(result).rejects.toMatchObject({ code: "MESH_NOBODY", skippedBy: { avoided: 8 } });
+    expect(acts).toEqual([]);
+  });
+
+  test.each(["in 3s", "in 10m"])("for a quarantine (%s)", async (at) => {
+    const { mesh, shed } = await plant();
+    const name = "feeder-1/charger-1";
+    while (mesh.status().agents.quarantined === 0) {
+      mesh.tell(name, "crash");
+      await mesh.advance(1000);
+    }
+    const result = shed({ at });
+    await mesh.advance(1000);
+    await mesh.restart(name);
+    await mesh.advance(10 * MINUTE);
+    expect(await result).toMatchObject({ ready: 8, skipped: 0 });
+  });
+
+  test("and a restart keeps the routes, but only while an operation waits", async () => {
+    const { mesh, acts, shed } = await plant();
+    mesh.route.avoid("feeder-1/charger-1");
+    shed();
+    await mesh.advance(MINUTE);
+    mesh.route.avoid("feeder-2", { reason: "a crew is at work" });
+    for (const _ of [1, 2]) {
+      await mesh.advance(MINUTE);
+      await mesh.crash();
+    }
+    expect(mesh.route.list()).toHaveLength(2);
+    await mesh.advance(10 * MINUTE);
+    expect(acts.map(({ name }) => name).sort()).toEqual(
+      [2, 3, 4].map((n) => `feeder-1/charger-${n}`),
+    );
+    await mesh.crash();
+    expect(mesh.route.list()).toEqual([]);
+  });
+});
+
+describe("operations whose T has passed at a restart", () => {
+  const WINDOW = { windowMs: 60 * MINUTE };
+
+  test("act in the order of their T at each agent, and a slow agent delays no other", async () => {
+    const { mesh, acts, shed } = await plant({
+      prepareMs: (name, event) => (event === "shed" && name.endsWith("-1") ? 20_000 : 0),
+    });
+    shed({ id: "release", payload: "release", at: "in 20m", priority: 3 }, WINDOW);
+    shed({ priority: 0 }, WINDOW);
+    await mesh.advance(MINUTE);
+    // The clock passes both times, and the process ends before it notices.
+    mesh.stepWallClock(30 * MINUTE);
+    await mesh.crash();
+    await mesh.advance(1000);
+    expect(acts).toHaveLength(12);
+    // They have no T any more, but keep their order.
+    await mesh.crash();
+    await mesh.advance(MINUTE);
+    for (const ref of mesh.select("charger"))
+      expect((await mesh.ask(ref, "read")).value).toEqual(["shed", "release"]);
+    expect(acts.every(({ redelivered }) => redelivered)).toBe(true);
+  });
+
+  test("leave out the agents that they had skipped", async () => {
+    const { mesh, acts, shed } = await plant({
+      prepareMs: (name) => (name === "feeder-2/charger-1" ? 20_000 : 0),
+    });
+    mesh.route.avoid("feeder-1");
+    shed({ at: "in 1s" }, WINDOW);
+    await mesh.advance(5000);
+    mesh.route.allow("feeder-1");
+    await mesh.advance(5000);
+    await mesh.crash();
+    const result = shed();
+    await mesh.advance(MINUTE);
+    expect(await result).toMatchObject({ selected: 8, ready: 4, skipped: 4 });
+    expect(acts).toHaveLength(4);
+  });
+});
+
+describe("select", () => {
+  test.each([
+    ["feeder-2/charger", 4],
+    ["feeder/meter", 2],
+    [["feeder-1", "feeder-2/charger", "feeder-1/meter"], 9],
+    [["meter", "charge"], 10],
+  ])("%j selects %i agents", async (select, count) => {
+    const { mesh, shed } = await plant();
+    expect(mesh.select(select)).toHaveLength(count);
+    expect((await mesh.forecast({ payload: 1 }, { select })).selected).toBe(count);
+    expect((await mesh.broadcast("hello", { select })).ready).toBe(count);
+    expect((await shed({ at: "in 1s" }, { select })).ready).toBe(count);
+  });
+
+  test.each([[[]], [["feeder-1", 2]], [["feeder-1", "feeder-3"]], ["feeder-1/pump"]])(
+    "%j is refused, and no agent acts",
+    async (select) => {
+      const { acts, shed } = await plant();
+      expect(await codeOf(shed({ at: "in 1s" }, { select }))).toBe("MESH_INVALID_OPTION");
+      expect(acts).toEqual([]);
+    },
+  );
+});
