@@ -1,6 +1,6 @@
 // Random programs give the same results with the fast paths of sends and turns as with the general code alone.
 // `SEEDS=2000 npx vitest run fast-paths` tries more of them.
-import { afterAll, expect, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { FastSender } from "../../actors/sending/fast-sender.ts";
 import { Outbox } from "../../actors/sending/outbox.ts";
 import { StagedTells } from "../../actors/sending/staged-tells.ts";
@@ -61,7 +61,7 @@ test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))("program %i", asyn
   expect(await runWith(true, program)).toEqual(general);
 });
 
-afterAll(() => {
+test("the programs take every fast path, and none while those are off", () => {
   expect([...taken.off]).toEqual([]);
-  if (SEEDS >= 10) expect([...taken.on].sort()).toEqual(Object.keys(PATHS).sort());
+  expect([...taken.on].sort()).toEqual(Object.keys(PATHS).sort());
 });

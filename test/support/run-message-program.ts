@@ -186,6 +186,7 @@ export async function runProgram(program) {
       )
       .sort(),
     operations,
-    counts: { lost, handled: messages.handled, inFlight: messages.inFlight },
+    // Not `handled`, which also counts the message of a timer that has fired just before a rollback cancelled it.
+    counts: { lost, inFlight: messages.inFlight },
   };
 }
