@@ -117,7 +117,8 @@ async function servers(
 
 function cores({ cores: count }: Machine): Check {
   const fix = "agents and the runtime share one core: use at least two";
-  return checkLine("cores", count >= 2 ? "ok" : "warn", formatCount(count, "core"), fix);
+  const found = count < 1 ? `a quota of ${count.toFixed(2)} cores` : formatCount(count, "core");
+  return checkLine("cores", count >= 2 ? "ok" : "warn", found, fix);
 }
 
 function memory({ memoryBytes, freeBytes }: Machine): Check {

@@ -51,6 +51,11 @@ test.each([
   );
 });
 
+test("a quota below one core is not shown as 0 cores", () => {
+  const [cores] = diagnose({ ...WELL, cores: 0.25 }).checks;
+  assert.include(cores, { name: "cores", grade: "warn", found: "a quota of 0.25 cores" });
+});
+
 describe("each problem is reported with its fix", () => {
   const cases: [string, Partial<Machine>, "warn" | "fail", RegExp][] = [
     ["cores", { cores: 1 }, "warn", /two/],
