@@ -165,6 +165,11 @@ export function addFlags(words: Int32Array, at: number, bits: number): void {
   words[at + FRAME_TYPE] |= bits << 16;
 }
 
+/** Clears these flags. */
+export function removeFlags(words: Int32Array, at: number, bits: number): void {
+  words[at + FRAME_TYPE] &= ~(bits << 16);
+}
+
 /** Clears these FrameFlag bits. */
 export function clearFlags(words: Int32Array, at: number, bits: number): void {
   words[at + FRAME_TYPE] &= ~(bits << 16);

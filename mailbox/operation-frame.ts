@@ -62,6 +62,19 @@ export const OperationFlag = {
   MAY_REPEAT: 16384,
 } as const;
 
+/** The upper half of the flags is how long before T the acts run, in whole ms. */
+const AHEAD_SHIFT = 16;
+
+/** The flags of an operation whose acts run `aheadMs` before T. */
+export function aheadFlags(aheadMs: number): number {
+  return aheadMs << AHEAD_SHIFT;
+}
+
+/** How long before T the acts of an operation with these flags run, ms. */
+export function aheadMsOf(flags: number): number {
+  return flags >>> AHEAD_SHIFT;
+}
+
 /*
  * The body of an ACK: a sector's report on its part of an operation. A report on many agents spans several frames, each
  * covering a range of bitmap words. The last frame has flag LAST.

@@ -23,7 +23,7 @@ import { usableCores } from "../platform/cpu-quota.ts";
 import { createLog, droppedLinesCounter } from "../platform/logging/log.ts";
 import { RecentLog, recentLogMemory } from "../platform/logging/recent-log.ts";
 import { openTelemetry } from "../platform/logging/telemetry.ts";
-import { systemLater } from "../platform/scheduler.ts";
+import { realPause, systemLater } from "../platform/scheduler.ts";
 import { startTicker } from "../platform/ticker.ts";
 import type { MeshTrustOptions } from "../platform/trust/authority/mesh-trust.ts";
 import type { PassOnRequest } from "../platform/trust/authority/token-issuer.ts";
@@ -33,6 +33,7 @@ import type { MeshJournal } from "../storage/journal/journal.ts";
 import { checkRestored, unrestoredStatus } from "../storage/restore-check.ts";
 import type { AlertBoard } from "../supervisors/alerts/alert-board.ts";
 import { Watchdog } from "../supervisors/watchdog.ts";
+import { isAdapter } from "./config/agent-modules.ts";
 import { planMesh } from "./config/mesh-plan.ts";
 import type { Settings } from "./config/options.ts";
 import { KpiFiles } from "./data/kpi-files.ts";
@@ -160,6 +161,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       from: options.from,
       journal,
       behaviors: modules.map(({ behavior }) => behavior),
+      adapters: settings.modules.map(isAdapter),
       named: named?.ports,
       ...seam,
       breakers: settings.breakers,
@@ -378,7 +380,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
    * 1. A backup that is under way ends (`backups/backed-up-mesh.ts`), and the held calls of named agents are sent.
    * 2. The state becomes "stopping". On several nodes, the sectors are handed over.
    * 3. The mesh drains: the workers run until no message is in flight (`main/drain.ts`), apart from operations whose T
-   *    is after the deadline. Named agents are then stored.
+   *    is after the deadline. The deadline is extended to the T of acts that have run ahead. Named agents are then stored.
    * 4. Main gives up its unsent messages. The watchdog and the timers stop, so that no worker is replaced from now on.
    * 5. Each worker is told to stop, and is terminated if that takes over {@link STOP_GRACE_MS} (`workers/worker-pool.ts`).
    * 6. A worker leaves its duty cycle and journals its states (`stopWorker` in `workers/worker-boot.ts`). It stops its
@@ -389,7 +391,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
    * 8. The store, the journal, the listeners and the logs are closed. A failure to save is thrown after all of them.
    */
   async #stop(deadlineMs: number): Promise<void> {
-    const endMs = systemClock.nowMs() + deadlineMs;
+    let endMs = systemClock.nowMs() + deadlineMs;
     // At most half of the time, so that a store that hangs leaves some for the drain.
     const heldCalls = this.named?.sendHeldCalls(deadlineMs / 2);
     if (heldCalls !== undefined) await heldCalls;
@@ -403,18 +405,23 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#mainServices.guards.close();
     if (this.nodes === undefined) this.#mainServices.guards.warnOfLifted();
     await this.nodes?.leave(leftMs);
+    const { gathers } = this.#mainServices;
+    endMs = gathers.prepareStop(endMs);
     // A frozen mesh cannot drain; its in-flight messages are in the frozen file.
-    if (!this.#mainServices.freezer.isPaused) {
+    if (this.#mainServices.freezer.isPaused) {
+      while (systemClock.nowMs() < gathers.heldUntilMs)
+        await realPause(gathers.heldUntilMs - systemClock.nowMs());
+    } else {
       const deferred = (): number =>
         (this.#localDevices?.deferredMessages ?? 0) +
         (this.nodes?.stranded ?? 0) +
-        this.#mainServices.gathers.countPartsDueAfter(endMs);
+        gathers.countPartsDueAfter(endMs);
       await drain(this.#mainServices, endMs, deferred);
       if (this.dataDir !== undefined || this.named?.kinds.some(({ unloads }) => unloads))
         await this.named?.stop(endMs - systemClock.nowMs());
       if (this.dataDir === undefined && this.#aborts !== undefined) {
         // No later start resumes these operations, so devices must not act on them.
-        this.#mainServices.gathers.cancelScheduled(new MeshStoppedError());
+        gathers.cancelScheduled(new MeshStoppedError());
         await this.#aborts.settled();
       }
     }
@@ -429,7 +436,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#stopTrust?.();
     await this.#pool.stop(STOP_GRACE_MS);
     await journalCutOffStates(this.#pool.cutOff, this.#mainServices.dispatcher, this.journal);
-    haltMain(this.#mainServices);
+    haltMain(this.#mainServices, true);
     await this.#duty;
     this.nodes?.stopWaiting();
     await this.#deviceParts?.directory.settled();

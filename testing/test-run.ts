@@ -310,9 +310,14 @@ export class TestRun {
     process.beginStop();
     this.#network.stop();
     try {
-      if (!process.main.freezer.isPaused) {
-        const { view } = process.main.dispatcher;
-        await driver.pass(deadlineMs, () => process.isIdle && !hasOpenLaters(view));
+      const { dispatcher, gathers } = process.main;
+      const nowMs = dispatcher.ports.clock.nowMs();
+      const endMs = gathers.prepareStop(nowMs + deadlineMs);
+      if (process.main.freezer.isPaused)
+        await driver.pass(Math.max(0, gathers.heldUntilMs - nowMs), () => false);
+      else {
+        const { view } = dispatcher;
+        await driver.pass(endMs - nowMs, () => process.isDrainedBy(endMs) && !hasOpenLaters(view));
         await this.#within(deadlineMs, process.named?.stop(deadlineMs));
       }
       await this.#within(STOP_GRACE_MS, process.stopWorkers());
@@ -321,7 +326,7 @@ export class TestRun {
       this.#calls.abandon(new MeshStoppedError());
       this.#network.reset();
       if (this.#isEnded) this.#network.close();
-      await process.halt();
+      await process.halt(true);
     }
   }
 

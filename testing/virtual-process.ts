@@ -18,6 +18,7 @@ import type { MistakeListener } from "../named/mistakes.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import type { HubParts, LocalDevices } from "../network/devices/hub/hub.ts";
 import type { Pause, Scheduler } from "../platform/scheduler.ts";
+import { isAdapter } from "../runtime/config/agent-modules.ts";
 import { planMesh } from "../runtime/config/mesh-plan.ts";
 import type { Settings } from "../runtime/config/options.ts";
 import { haltMain } from "../runtime/main/drain.ts";
@@ -178,6 +179,7 @@ export class VirtualProcess
       from,
       journal,
       mainBehaviors: behaviors,
+      adapters: settings.modules.map(isAdapter),
       breakers: settings.breakers,
       operators: machine.options.operators,
       named: code.kinds && { store, selections: () => this.named?.selections },
@@ -308,7 +310,12 @@ export class VirtualProcess
 
   /** Whether no message is in flight and every worker runs. */
   get isIdle(): boolean {
-    const { dispatcher, statusReader } = this.main;
+    return this.isDrainedBy(Number.POSITIVE_INFINITY);
+  }
+
+  /** Like {@link isIdle}, apart from the operations whose T is after `endMs` of the mesh clock. */
+  isDrainedBy(endMs: number): boolean {
+    const { dispatcher, statusReader, gathers } = this.main;
     if (!this.#host.isAlive) return true;
     return (
       this.threads.areUp &&
@@ -316,7 +323,8 @@ export class VirtualProcess
       dispatcher.outbox.waiting === 0 &&
       dispatcher.journal?.isWaiting !== true &&
       this.isWritten &&
-      statusReader.inFlight() === 0
+      dispatcher.ports.clock.nowMs() >= gathers.heldUntilMs &&
+      statusReader.inFlight() === gathers.countPartsDueAfter(endMs)
     );
   }
 
@@ -388,13 +396,13 @@ export class VirtualProcess
     this.#transition = undefined;
   }
 
-  /** Ends the process at once. What the journal has not written is lost. */
-  halt(): Promise<void> {
+  /** Ends the process at once. What the journal has not written is lost. `isStop`: it ends gracefully. */
+  halt(isStop = false): Promise<void> {
     if (!this.#host.isAlive) return Promise.resolve();
     this.#host.isAlive = false;
     this.threads.halt();
     this.main.setState("stopped");
-    haltMain(this.main);
+    haltMain(this.main, isStop);
     this.main.dispatcher.journal?.abandon();
     return this.#adapterServices.close();
   }

@@ -113,6 +113,8 @@ export class CellExtras {
   hasWaitsOrEvents = false;
   /** What the open turn has emitted. */
   events: EmittedEvent[] | undefined = undefined;
+  /** Their hold (`mailbox/hold.ts`); 0 for none. */
+  eventsHold = 0;
   /** How many of those, and of its durable sends, came after an `await`, where a callback may have made them. */
   awaitedEvents = 0;
   awaitedSends = 0;
@@ -195,7 +197,9 @@ export interface CellHost {
   ): Promise<DelegationResult>;
   emit(cell: AgentCell, name: string, value: unknown): void;
   /** Sends the events of a turn that has ended. */
-  sendEvents(cell: AgentCell, events: readonly EmittedEvent[]): void;
+  sendEvents(cell: AgentCell, events: readonly EmittedEvent[], hold: number): void;
+  /** See `StagedEffects.dropEvents`. */
+  dropStagedEvents(cell: AgentCell): void;
   /** Stops the cell, after its turn if one is open. */
   stopSoon(cell: AgentCell): void;
   stopChild(cell: AgentCell, child: number): void;
@@ -625,14 +629,16 @@ export class AgentCell implements ActorContext {
     this.extras.hasWaitsOrEvents = false;
     waits.endAll(this.self);
     registry.waitsOn[this.self] = -1;
-    const { events } = this.extras;
+    const { events, eventsHold } = this.extras;
+    this.extras.eventsHold = 0;
     this.extras.events = undefined;
     this.extras.awaitedEvents = 0;
-    if (events !== undefined) this.host.sendEvents(this, events);
+    if (events !== undefined) this.host.sendEvents(this, events, eventsHold);
   }
 
   /** Call before the end of a turn that does not commit. */
   dropEvents(): void {
+    this.host.dropStagedEvents(this);
     if (this.extras === undefined) return;
     logUndone(this, "events", this.extras.awaitedEvents);
     this.extras.events = undefined;

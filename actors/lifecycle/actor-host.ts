@@ -6,13 +6,14 @@ import type {
   TokenRequest,
 } from "../../api/actor/context.ts";
 import type { DelegationResult } from "../../api/actor/delegation.ts";
-import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { ACCEPTED, type Receipt } from "../../api/actor/receipt.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
 import { tagOf } from "../../coordination/registry/child-ref.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { toUserRef } from "../../coordination/topology/tree-refs.ts";
+import { NO_HOLD } from "../../mailbox/hold.ts";
 import { runningLater } from "../cell/callers.ts";
 import type { AgentCell, CellHost, TurnEnvelope } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
@@ -21,7 +22,7 @@ import { fromUser, resolve, resolveRef } from "../cell/resolve.ts";
 import { warnOncePerWorker } from "../cell/warn-once.ts";
 import type { Hooks } from "../hooks.ts";
 import { delegateFor } from "../messaging/agent-delegations.ts";
-import { AgentEvents } from "../messaging/agent-events.ts";
+import { keepEvent, postEvent } from "../messaging/agent-events.ts";
 import type { AskSender } from "../messaging/ask-sender.ts";
 import { bytesOfToken, type CapabilityGuard, isEnclosing } from "../messaging/capability-guard.ts";
 import { SlotEnvelope } from "../messaging/envelope.ts";
@@ -61,7 +62,6 @@ export class ActorHost implements CellHost {
   readonly #parts: ActorHostParts;
   readonly #outbox: Outbox;
   readonly #askSender: AskSender;
-  readonly #events: AgentEvents;
 
   constructor(parts: ActorHostParts) {
     this.#parts = parts;
@@ -73,7 +73,6 @@ export class ActorHost implements CellHost {
         : (cell, target, message) => tellNext(cell, this.#targetOf(cell, target), message);
     this.#outbox = parts.outbox;
     this.#askSender = parts.askSender;
-    this.#events = new AgentEvents(parts.thread, parts.outbox.posts, parts.replyRouter);
   }
 
   /** The cell of a named agent is called by the runtime, with rows. Its own `ctx` translates the refs of its actions. */
@@ -199,11 +198,27 @@ export class ActorHost implements CellHost {
   }
 
   emit(cell: AgentCell, name: string, value: unknown): void {
-    this.#events.emit(cell, name, value);
+    if (typeof name !== "string" || name === "")
+      throw new InvalidOptionError("name", name, "the name of an event, before its value");
+    const event: EmittedEvent = { agent: cell.label, name, value };
+    const { staged, posts } = this.#outbox;
+    if (staged.stageEvent(cell, event)) return;
+    if (cell.slot === 0) {
+      postEvent(this.thread, posts, cell, event, NO_HOLD);
+      this.thread.nudge();
+      return;
+    }
+    staged.flush(cell);
+    const copy = this.#parts.replyRouter.copyOf(event, "event") as EmittedEvent;
+    keepEvent(this.thread, cell, copy, this.#outbox.holdOf(cell));
   }
 
-  sendEvents(cell: AgentCell, events: readonly EmittedEvent[]): void {
-    this.#events.send(cell, events);
+  sendEvents(cell: AgentCell, events: readonly EmittedEvent[], hold: number): void {
+    for (const event of events) postEvent(this.thread, this.#outbox.posts, cell, event, hold);
+  }
+
+  dropStagedEvents(cell: AgentCell): void {
+    this.#outbox.staged.dropEvents(cell);
   }
 
   stopSoon(cell: AgentCell): void {

@@ -1,9 +1,9 @@
-import { InvalidOptionError } from "../../api/actor/errors.ts";
+/** The events of `ctx.emit`. They are posted to main in the cycle that ends their turn, and so commit with it. */
+
 import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { Posts } from "../sending/posts.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { ReplyRouter } from "./reply-router.ts";
 
 /** Events that one turn may hold back until its end. */
 const MAX_EVENTS_A_TURN = 100_000;
@@ -12,46 +12,32 @@ const TOO_MANY = `events of ctx.emit were dropped, because one turn may emit at 
 const BEHIND =
   "events of ctx.emit were dropped, because the main thread does not keep up with them";
 
-/** Sends the events of `ctx.emit` to main. They are posted in the cycle that ends their turn, and so commit with it. */
-export class AgentEvents {
-  readonly #thread: ThreadContext;
-  readonly #posts: Posts;
-  readonly #replyRouter: ReplyRouter;
-
-  constructor(thread: ThreadContext, posts: Posts, replyRouter: ReplyRouter) {
-    this.#thread = thread;
-    this.#posts = posts;
-    this.#replyRouter = replyRouter;
+/** Keeps the runtime's own copy of an event until the cell's turn ends. For `hold`, see `mailbox/hold.ts`. */
+export function keepEvent(
+  { drops }: ThreadContext,
+  cell: AgentCell,
+  event: EmittedEvent,
+  hold: number,
+): void {
+  const { more } = cell;
+  more.hasWaitsOrEvents = true;
+  more.events ??= [];
+  if (more.events.length === MAX_EVENTS_A_TURN) {
+    drops.note(TOO_MANY, cell.label);
+    return;
   }
+  more.events.push(event);
+  more.eventsHold ||= hold;
+  if (cell.busy) more.awaitedEvents++;
+}
 
-  /** See `ActorContext.emit`. */
-  emit(cell: AgentCell, name: string, value: unknown): void {
-    if (typeof name !== "string" || name === "")
-      throw new InvalidOptionError("name", name, "the name of an event, before its value");
-    const event: EmittedEvent = { agent: cell.label, name, value };
-    if (cell.slot === 0) {
-      this.#post(cell, event);
-      this.#thread.nudge();
-      return;
-    }
-    const copy = this.#replyRouter.copyOf(event, "event") as EmittedEvent;
-    const { more } = cell;
-    more.hasWaitsOrEvents = true;
-    more.events ??= [];
-    if (more.events.length === MAX_EVENTS_A_TURN) {
-      this.#thread.drops.note(TOO_MANY, cell.label);
-      return;
-    }
-    more.events.push(copy);
-    if (cell.busy) more.awaitedEvents++;
-  }
-
-  /** Sends the events of a turn that has ended. */
-  send(cell: AgentCell, events: readonly EmittedEvent[]): void {
-    for (const event of events) this.#post(cell, event);
-  }
-
-  #post(cell: AgentCell, event: EmittedEvent): void {
-    if (!this.#posts.event(cell.self, event)) this.#thread.drops.note(BEHIND, cell.label);
-  }
+/** Sends main an event. Throws if it cannot be encoded or is too long. */
+export function postEvent(
+  { drops }: ThreadContext,
+  posts: Posts,
+  cell: AgentCell,
+  event: unknown,
+  hold: number,
+): void {
+  if (!posts.event(cell.self, event, hold)) drops.note(BEHIND, cell.label);
 }

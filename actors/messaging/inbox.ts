@@ -5,6 +5,7 @@ import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameKind, frameKind, framePriority } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { writeHeader } from "../../mailbox/header.ts";
+import { isHeld } from "../../mailbox/hold.ts";
 import type { InLane } from "../../mailbox/lanes.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
@@ -25,6 +26,7 @@ import { childStampAt } from "./child-stamp.ts";
 import { ClosedMailboxes, type ClosedMailboxesParts } from "./closed-mailboxes.ts";
 import type { DeadLetterRouter } from "./dead-letter-router.ts";
 import type { DepartureQueue } from "./gateway.ts";
+import { HeldTells } from "./held-tells.ts";
 
 /** How long an ask that was withdrawn before it arrived is remembered, ms. */
 const ON_LANE_MS = 10_000;
@@ -43,6 +45,7 @@ export interface InboxParts extends ClosedMailboxesParts {
 export class Inbox implements LocalDelivery {
   readonly overflow: MailboxOverflow;
   readonly closed: ClosedMailboxes;
+  readonly held: HeldTells;
   readonly #thread: ThreadContext;
   readonly #hooks: InboxParts["hooks"];
   readonly #cells: CellTable;
@@ -61,6 +64,7 @@ export class Inbox implements LocalDelivery {
     this.#deduplicator = parts.deduplicator;
     this.overflow = parts.overflow;
     this.closed = new ClosedMailboxes(parts);
+    this.held = new HeldTells(parts.thread, parts.overflow, this);
     this.#deadLetterRouter = parts.deadLetterRouter;
     this.#aborts = parts.aborts;
   }
@@ -196,6 +200,7 @@ export class Inbox implements LocalDelivery {
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
     const type = Frame.type(words, at);
+    if (isHeld(type) && this.held.hold(slot)) return;
     const agent = Frame.target(words, at);
     const bytes = Frame.length(words, at);
     const cell = this.#cells.cellOf(agent);

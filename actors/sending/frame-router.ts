@@ -1,6 +1,7 @@
 import { PayloadTooLargeError } from "../../api/actor/errors.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
 import type { WordMemory } from "../../mailbox/copy.ts";
+import { copyWords } from "../../mailbox/copy.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind, MAX_FRAME_KIND } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { type Header, isMessage, writeHeader } from "../../mailbox/header.ts";
@@ -152,18 +153,18 @@ export class FrameRouter {
     return true;
   }
 
-  /** Writes the header and these words directly into main's lane; false when there is no space. */
-  placeWords(header: Header, words: Int32Array, length: number): boolean {
+  /** Writes the header, and its payload from word `at` of `from`, directly into main's lane; false when there is no space. */
+  placeWords(header: Header, from: Int32Array, at: number): boolean {
     const { lanes } = this.#thread.view;
     const lane = lanes.bulkTo[0];
-    const word = lane?.tryClaim(FRAME_BYTES + length * 4) ?? FULL;
+    const word = lane?.tryClaim(FRAME_BYTES + header.payload) ?? FULL;
     if (lane === undefined || word === FULL) {
       lane?.ring.wantRoom();
       return false;
     }
     const { draft } = lane;
-    writeHeader(draft.words, draft.doubles, word, FRAME_BYTES + length * 4, header);
-    draft.words.set(words.subarray(0, length), Frame.data(word));
+    writeHeader(draft.words, draft.doubles, word, FRAME_BYTES + header.payload, header);
+    copyWords(from, at, draft.words, Frame.data(word), (header.payload + 3) >> 2);
     this.#thread.dirty = true;
     return true;
   }

@@ -218,10 +218,24 @@ export class Posts {
     return this.#postUnlessBehind(this.#prepare(FrameKind.CONFLICT, agent, main, report, 1, 0, 0));
   }
 
-  /** Sends main an agent's event. False if the backlog is full; throws as {@link respond} does. */
-  event(agent: number, event: unknown): boolean {
+  /** Sends main an agent's event, with its hold (`mailbox/hold.ts`). False if the backlog is full; throws as {@link respond} does. */
+  event(agent: number, event: unknown, hold: number): boolean {
     const main = this.#thread.view.topology.orchestrator;
-    return this.#postUnlessBehind(this.#prepare(FrameKind.EVENT, agent, main, event, 1, 0, 0));
+    const length = this.#prepare(FrameKind.EVENT, agent, main, event, 1, 0, 0);
+    this.#header.hash = hold;
+    return this.#postUnlessBehind(length);
+  }
+
+  /** Like {@link event}, for `length` encoded bytes at word `at` of `from`. False, with nothing sent, if its lane is behind. */
+  encodedEvent(agent: number, from: Int32Array, at: number, length: number, hold: number): boolean {
+    const header = this.#header;
+    const main = this.#thread.view.topology.orchestrator;
+    this.#frames.address(header, FrameKind.EVENT, agent, main, 1, 0, 0);
+    header.flags = 0;
+    header.release = 0;
+    header.payload = length;
+    header.hash = hold;
+    return !this.#backlog.holdsBack(this.#queue) && this.#frames.placeWords(header, from, at);
   }
 
   /** Sends main a task for the ask `id`. False if the backlog is full; throws as {@link respond} does. */
@@ -269,10 +283,7 @@ export class Posts {
     this.#prepare(kind, source, view.topology.orchestrator, undefined, 1, operation, 0);
     this.#header.flags = 0;
     this.#header.payload = length * 4;
-    if (
-      !this.#backlog.holdsBack(this.#queue) &&
-      this.#frames.placeWords(this.#header, words, length)
-    )
+    if (!this.#backlog.holdsBack(this.#queue) && this.#frames.placeWords(this.#header, words, 0))
       return true;
     codec.adopt(new Uint8Array(words.buffer, words.byteOffset, length * 4), length * 4);
     return false;

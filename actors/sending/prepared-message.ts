@@ -2,6 +2,7 @@ import type { Receipt } from "../../api/actor/receipt.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { copyHeader, emptyHeader, type Header, isMessage, urgency } from "../../mailbox/header.ts";
+import { endOfHold, NO_HOLD } from "../../mailbox/hold.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { mailboxRowOf, NO_NAME, queueRowOf } from "./call-targets.ts";
@@ -85,6 +86,16 @@ export class PreparedMessage {
     header.flags |= this.flags;
     if (mark !== 0) this.#deliveryMode.stamp(header, mark);
     return length;
+  }
+
+  /** Makes the prepared tell wait at its receiver, unless `hold` is NO_HOLD. Its time to live then counts from T. */
+  hold(hold: number): void {
+    if (hold === NO_HOLD) return;
+    const { header } = this;
+    header.flags |= FrameFlag.HELD;
+    header.hash = hold;
+    const waitMs = endOfHold(hold, header.createdMs) - header.createdMs;
+    if (header.deadlineMs !== 0 && waitMs > 0) header.deadlineMs += waitMs;
   }
 
   /** Makes a waiting send the prepared one again. */

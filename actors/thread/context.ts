@@ -86,6 +86,8 @@ export class ThreadContext {
   readonly wheel: TimerWheel;
   /** Timers of timed operations, which need quarter-millisecond resolution. */
   readonly releases: TimerWheel;
+  /** The unfinished parts of operations whose acts run ahead of T. While it is 0, no send needs a hold. */
+  partsAhead = 0;
   readonly counters: CycleCounters;
   readonly mailboxes: Mailboxes;
   readonly runQueue: RunQueue;

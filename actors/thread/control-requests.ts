@@ -254,6 +254,8 @@ export interface InspectReply {
   /** The next message in its mailbox. */
   readonly head?: string;
   readonly senders?: readonly Sender[];
+  /** Tells that wait for their T; absent if there are none. */
+  readonly held?: number;
   /** See `NamedRouter.hasOnlyRepeats`. */
   readonly hasOnlyRepeats?: boolean;
 }

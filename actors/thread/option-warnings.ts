@@ -27,6 +27,7 @@ const OPERATION: Names<Operation> = {
   at: true,
   readyBy: true,
   hold: true,
+  aheadMs: true,
   priority: true,
   ttlMs: true,
   payloadWeight: true,

@@ -12,7 +12,9 @@ export interface OpenOperation {
   readonly call?: { readonly kind: string; readonly action: string };
   /** T, ms since the epoch; undefined if it has none. */
   readonly arrivalMs: number | undefined;
-  /** "waiting" until T. */
+  /** How long before T its acts run, ms; absent if they run at T. */
+  readonly aheadMs?: number;
+  /** "waiting" until its acts begin. */
   readonly state: "waiting" | "running";
   readonly selected: number;
   readonly ready: number;

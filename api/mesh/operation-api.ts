@@ -59,6 +59,13 @@ export interface Operation<Payload = unknown> {
    * durable sends.
    */
   readonly hold?: boolean;
+  /**
+   * Runs the acts this long before T, ms: 0 to 5,000. Their tells and events wait at their receivers, and are delivered at T.
+   * Everything else that an act does happens early, so a cancellation or a freeze must come before the acts. Default 0.
+   *
+   * It requires a T and `hold`. A selection with named agents, devices or adapters is refused with MESH_UNSUPPORTED.
+   */
+  readonly aheadMs?: number;
   /** The message's priority, from 0 (background) to 3 (critical). Default 1. */
   readonly priority?: Priority;
   /**

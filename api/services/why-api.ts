@@ -44,6 +44,8 @@ export interface Why {
   readonly unreadableState?: string;
   readonly queue: {
     readonly depth: number;
+    /** Those of `depth` that acts have sent ahead, and that wait for their T; absent if there are none. */
+    readonly held?: number;
     /** The next message, as truncated text. */
     readonly head?: string;
     /** From ten messages on: the three senders with the most. */

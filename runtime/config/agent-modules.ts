@@ -255,6 +255,11 @@ export function isUsersFile(url: string): boolean {
   return url.startsWith("file:") && !isReadyMade(url);
 }
 
+/** Whether a module is an adapter, whose agents stand for systems or processes outside the mesh. */
+export function isAdapter(url: string): boolean {
+  return isReadyMade(url) && url !== namedUrl() && url !== kindUrl("trace");
+}
+
 /** Whether a module is built into the package. */
 export function isReadyMade(url: string): boolean {
   return url === namedUrl() || [...KINDS, "isolated"].some((kind) => kindUrl(kind) === url);

@@ -102,6 +102,7 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
         return {
           ...inspectAgent(target),
           ...defined({ senders: request.withSenders ? mainSenders(thread, target) : undefined }),
+          ...defined({ held: inbox.held.countFor(target) || undefined }),
         };
       case "browse":
         return browse(target, request);

@@ -5,6 +5,7 @@ import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/regist
 import { FLAG_LOST, rowsInUse } from "../../coordination/registry/registry.ts";
 import { FrameFlag, FrameKind, frameFlags } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
+import { isHeld } from "../../mailbox/hold.ts";
 import {
   CONTROL_CURRENT_SLOT,
   CONTROL_CYCLES,
@@ -266,7 +267,8 @@ function redeliverOverflowed(dispatcher: Dispatcher, ref: number, receivers: Set
   overflow.addFlags(ref, FrameFlag.REDELIVERED);
   thread.counters.counts[Count.REDELIVERED]++;
   if (lifecycle.holdForRestore(ref)) return;
-  if (receivers.has(target)) {
+  const isWaitingForT = isHeld(overflow.typeOf(ref));
+  if (receivers.has(target) && !isWaitingForT) {
     inbox.deliverOverflowed(target, ref);
     return;
   }
@@ -281,5 +283,6 @@ function redeliverOverflowed(dispatcher: Dispatcher, ref: number, receivers: Set
   // A named agent may have another row now.
   hooks.named?.readdress(slot);
   inbox.deliver(slot);
-  if (target < topology.agents && registry.queueDepth[target] > depth) receivers.add(target);
+  const isInMailbox = !isWaitingForT && registry.queueDepth[target] > depth;
+  if (target < topology.agents && isInMailbox) receivers.add(target);
 }

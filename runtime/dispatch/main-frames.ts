@@ -46,7 +46,11 @@ export function tellMain(
       return true;
     }
     case FrameKind.EVENT:
-      sink?.onEvent?.(payloadReader.decodeAt(words, bytes, word), Frame.length(words, word));
+      sink?.onEvent?.(
+        payloadReader.decodeAt(words, bytes, word),
+        Frame.length(words, word),
+        Frame.hash(words, word),
+      );
       return true;
     case FrameKind.DELEGATION: {
       const request = payloadReader.decodeAt(words, bytes, word);

@@ -15,7 +15,7 @@ export async function drain(
   deadlineMs: number,
   deferred: () => number = () => 0,
 ): Promise<void> {
-  const { dispatcher, statusReader } = mainServices;
+  const { dispatcher, statusReader, gathers } = mainServices;
   const { outbox, journal } = dispatcher;
   for (let still = 0; still < 2 && systemClock.nowMs() < deadlineMs; ) {
     const idle =
@@ -23,16 +23,21 @@ export async function drain(
       outbox.waiting === 0 &&
       journal?.isWaiting !== true &&
       !hasOpenLaters(dispatcher.view) &&
+      systemClock.nowMs() > gathers.heldUntilMs &&
       statusReader.inFlight() === deferred();
     still = idle ? still + 1 : 0;
     await realPause(2);
   }
 }
 
-/** Call after the workers have ended: processes their last answers and dead letters, then abandons every wait. */
-export function haltMain(mainServices: MainServices): void {
+/**
+ * Call after the workers have ended: processes their last answers and dead letters, then abandons every wait. `isStop` is false
+ * for a simulated crash.
+ */
+export function haltMain(mainServices: MainServices, isStop: boolean): void {
   const { dispatcher, gathers } = mainServices;
   for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
+  if (isStop) mainServices.heldEvents.flush();
   dispatcher.asks.abandon();
   gathers.abandon();
   mainServices.operations.delegations.abandon();

@@ -88,11 +88,13 @@ export function openIngress(
     work: (options: Options) => Promise<Result>,
   ): Promise<Result> {
     checkSendOptions(options);
-    const { payload, verb } = planOperation(operation, 0);
+    const { payload, verb, aheadMs } = planOperation(operation, 0);
     const request = requestFactsOf(operation, options?.select, strategy, selector);
     const kind = strategy === undefined ? "scatter-gather" : "cascade";
-    return open.call({ kind, payload, verb, request }, options?.signal, (entry) =>
-      work({ ...(options as Options), entry, signal: entry.controller.signal }),
+    return open.call(
+      { kind, payload, verb, request, ...defined({ aheadMs }) },
+      options?.signal,
+      (entry) => work({ ...(options as Options), entry, signal: entry.controller.signal }),
     );
   }
 

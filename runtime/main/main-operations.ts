@@ -121,6 +121,7 @@ export class MainOperations {
     this.orchestrator = new Orchestrator({
       ...ports,
       open: this.open,
+      isAdapter: (agent) => outside.adapters?.[plan.moduleOf?.[agent] ?? 0] === true,
       peers,
       journal,
       gathers,

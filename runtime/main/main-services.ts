@@ -52,6 +52,7 @@ import { Dispatcher } from "../dispatch/dispatcher.ts";
 import { AgentTasks } from "./agent-tasks.ts";
 import { approvalFrom, preserverIn } from "./approvals.ts";
 import { deadLetterHost } from "./dead-letter-host.ts";
+import { HeldEvents } from "./held-events.ts";
 import { type Ingress, openIngress } from "./ingress.ts";
 import { MainOperations } from "./main-operations.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
@@ -102,6 +103,7 @@ export class MainServices {
   readonly listeners: MeshListeners = new MeshListeners(({ agent }) =>
     this.thread.drops.note(UNHEARD, agent),
   );
+  readonly heldEvents: HeldEvents;
   #droppedAtStop: DroppedMessages | undefined;
   readonly statusReader: StatusReader;
   /** True once main's duty cycle has stopped. */
@@ -138,6 +140,7 @@ export class MainServices {
     const requests = new ControlSender(thread, outbox, asks, () => this.halted);
     const gathers = new ScatterGather(thread, cells, outbox, () => this.nodes?.operations);
     this.dispatcher = dispatcher;
+    this.heldEvents = new HeldEvents(thread, listeners);
     this.requests = requests;
     this.gathers = gathers;
     this.nodes = outside.openEndpoint?.({
@@ -382,7 +385,7 @@ export class MainServices {
         for (const incident of incidents as readonly WorkerIncident[])
           this.incidents.add(this.guards.take(incident));
       },
-      onEvent: (event, bytes) => this.listeners.pass(event as EmittedEvent, bytes),
+      onEvent: (event, bytes, hold) => this.heldEvents.pass(event as EmittedEvent, bytes, hold),
       onDelegation: (agent, id, request) =>
         this.#agentTasks.take(agent, id, request as DelegationRequest | undefined),
       onSilence: (agent, waitedMs) => this.guards.failures.silent(agent, waitedMs),

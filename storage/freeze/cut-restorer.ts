@@ -36,6 +36,7 @@ import { type Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts"
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { type Header, writeHeader } from "../../mailbox/header.ts";
+import { holdUntil, MAX_AHEAD_MS, NO_HOLD } from "../../mailbox/hold.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import {
   CONTROL_COUNTS_F64,
@@ -273,7 +274,9 @@ function restoreMessage(
   checkPayload(plan, "messages", length);
   const whole = length + (firstName === undefined ? 0 : FIRST_NAME_BYTES);
   const slot = allocate(custody, FRAME_BYTES + whole);
+  const heldMs = Math.min(message.heldMs ?? 0, MAX_AHEAD_MS);
   const flags =
+    (heldMs > 0 ? FrameFlag.HELD : 0) |
     (isShared ? FrameFlag.SHARED : 0) |
     (firstName === undefined ? 0 : FrameFlag.NAMED) |
     (payload === undefined ? FrameFlag.NOTHING : bytes === undefined ? FrameFlag.NUMBER : 0) |
@@ -292,7 +295,7 @@ function restoreMessage(
     deadlineMs: message.leftMs === Number.POSITIVE_INFINITY ? 0 : nowMs + message.leftMs,
     release: payload !== undefined && "number" in payload ? payload.number : 0,
     payload: length,
-    hash: 0,
+    hash: heldMs > 0 ? holdUntil(nowMs + heldMs) : NO_HOLD,
   };
   const at = slot + SLOT_FRAME;
   writeHeader(custody.words, custody.doubles, at, FRAME_BYTES + whole, header);

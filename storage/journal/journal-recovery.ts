@@ -15,6 +15,7 @@ import { canMove, hasSameRefs, needsMove } from "../../coordination/topology/tre
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
+import { endOfHold, isHeld } from "../../mailbox/hold.ts";
 import {
   ENTRY_DATA,
   ENTRY_DETAIL,
@@ -164,6 +165,10 @@ export function messageAt(
     redelivered: true,
     deaths: 0,
     origin: Frame.operation(doubles, word),
+    // Absolute here too.
+    ...(isHeld(Frame.type(words, word)) && {
+      heldMs: endOfHold(Frame.hash(words, word), Frame.createdMs(doubles, word)),
+    }),
   };
   return firstName === undefined ? message : { ...message, firstName };
 }
@@ -185,7 +190,10 @@ export function cutOfJournal(
     .filter(({ target }) => target < targets)
     .map((message) => {
       const sender = message.sender < agents ? message.sender : -1;
-      const leftMs = message.leftMs + offsetOfOrigin(mesh, message.origin as number) - nowMs;
+      const shiftMs = offsetOfOrigin(mesh, message.origin as number) - nowMs;
+      const leftMs = message.leftMs + shiftMs;
+      if (message.heldMs !== undefined)
+        return { ...message, sender, leftMs, heldMs: message.heldMs + shiftMs };
       // A copy of each would double the memory for a long backlog.
       return sender === message.sender && leftMs === message.leftMs
         ? message

@@ -64,7 +64,7 @@ export async function readWhy(
     ...defined({ waitedFor: reply?.waitedFor, unreadableState: reply?.unreadableState }),
     queue: {
       depth: registry.queueDepth[index],
-      ...defined({ head: reply?.head, senders: reply?.senders }),
+      ...defined({ head: reply?.head, senders: reply?.senders, held: reply?.held }),
     },
     ...(!answers && worker.current !== undefined && { blockedBy: worker.current }),
     ...(stack !== undefined && { stack }),

@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { FastSender } from "../../actors/sending/fast-sender.ts";
 import { Outbox } from "../../actors/sending/outbox.ts";
-import { StagedTells } from "../../actors/sending/staged-tells.ts";
+import { StagedEffects } from "../../actors/sending/staged-effects.ts";
 import { OpenTurns } from "../../actors/turns/open-turns.ts";
 import { TurnRunner } from "../../actors/turns/turn-runner.ts";
 import { RunNextQueue } from "../../mailbox/run-next.ts";
@@ -14,20 +14,22 @@ import { runProgram } from "../support/run-message-program.ts";
 const SEEDS = Number(process.env.SEEDS ?? sizeOf({ usual: 10, release: 2000 }));
 const FIRST = (Number(process.env.SEED ?? 1) - 1) * SEEDS + 1;
 
-// The switch is only here, so the product has none. Every fast path begins at one of these three places.
+// The switch is only here, so the product has none. Every fast path begins at one of these places.
 const fastPaths = vi.hoisted(() => ({ areOn: true }));
 vi.mock("../../actors/turns/plain-turns.ts", async (original) => {
   const real = await original();
   return { ...real, isPlain: (...args) => fastPaths.areOn && real.isPlain(...args) };
 });
 wrap(FastSender, "send", (call) => fastPaths.areOn && call());
+wrap(FastSender, "sendEncoded", (call) => fastPaths.areOn && call());
 wrap(TurnRunner, "idleCell", (call) => (fastPaths.areOn ? call() : undefined));
 
 /** A method of each fast path. It returns false if the path was not taken. */
 const PATHS = {
   "a send without options": [FastSender, "send"],
   "a tell that runs next": [RunNextQueue, "push"],
-  "a staged tell": [StagedTells, "stage"],
+  "a staged tell": [StagedEffects, "stage"],
+  "a staged event": [StagedEffects, "stageEvent"],
   "an unrecorded call": [Outbox, "tellUnrecorded"],
   "a plain turn that awaits": [OpenTurns, "suspendPlain"],
   "an act in a batch": [TurnRunner, "act"],

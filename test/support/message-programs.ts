@@ -95,13 +95,15 @@ export function programOf(seed) {
   function cascade(isCrashing) {
     // Some cascades fail often, so that their restarts meet the acts of the others.
     const failureRate = isCrashing ? random.pick([0, 0.5]) : 0;
+    const aheadMs = random.pick([0, 0, 200]);
     const actOf = (agent) => {
       const job = jobFor(agent, 1, isCrashing);
+      for (const send of job.sends) send.job.isAhead = aheadMs > 0;
       if (random.happens(failureRate)) job.ending = "throw";
       return [agent, job];
     };
     return {
-      message: { priority: random.pick([1, 2]) },
+      message: { priority: random.pick([1, 2]), aheadMs },
       options: { select: random.pick(SELECTIONS), windowMs: 2000, quorum: 0.01 },
       acts: Object.fromEntries(AGENTS.map(actOf)),
     };

@@ -54,7 +54,9 @@ function behaviorsOf({ jobs, steps }, seen) {
   function send(sends, ctx) {
     return sends.flatMap(({ via, job, options, isByName, delayMs }) => {
       const target = isByName ? job.agent : ctx.ref(job.agent);
-      if (via !== "timer") seen.noteSend(ctx.name, job, options);
+      // Other sends may overtake the tells that wait for T.
+      const sender = via === "tell" && job.isAhead ? `${ctx.name} ahead of T` : ctx.name;
+      if (via !== "timer") seen.noteSend(sender, job, options);
       if (via === "timer") ctx.timers.once(delayMs, payloadOf(job));
       else if (via === "tell") ctx.tell(target, payloadOf(job), options);
       else return noteAnswer(seen, job, ctx.ask(target, payloadOf(job), PATIENT));

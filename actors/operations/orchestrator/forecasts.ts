@@ -60,6 +60,8 @@ export interface Question extends Pick<OperationPlan, "readyBy" | "weight" | "pa
   readonly windowMs: number;
   /** No turn begins later than this after `nowMs`, ms. */
   readonly ttlMs: number;
+  /** How long before T the acts run, ms. */
+  readonly aheadMs?: number;
   /** The timeout that the caller has chosen, ms. */
   readonly timeoutMs?: number | undefined;
   /** Whether the operation is journaled, if the mesh has a data directory. */
@@ -358,7 +360,8 @@ export class Forecasts {
     // A late act is better than an expired one.
     const limitMs = Math.min(ttlMs, question.timeoutMs ?? ttlMs);
     const latestMs = nowMs + Math.max(limitMs / 2, limitMs - windowMs);
-    return Math.max(readyMs + socketsMs, Math.min(Math.max(readyMs + workMs, storedMs), latestMs));
+    const wantedMs = Math.max(readyMs + workMs, storedMs) + (question.aheadMs ?? 0);
+    return Math.max(readyMs + socketsMs, Math.min(wantedMs, latestMs));
   }
 }
 
@@ -369,7 +372,7 @@ export function questionOf(
   agents: Int32Array,
   nowMs: number,
 ): Question {
-  const { readyBy, weight, payload, hold, ttlMs } = plan;
+  const { readyBy, weight, payload, hold, ttlMs, aheadMs = 0 } = plan;
   return {
     agents,
     nowMs,
@@ -377,6 +380,7 @@ export function questionOf(
     weight,
     payload,
     hold,
+    aheadMs,
     windowMs,
     ttlMs,
     timeoutMs: isTimeoutChosen ? timeoutMs : undefined,

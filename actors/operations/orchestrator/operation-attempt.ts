@@ -74,7 +74,7 @@ export function attemptOf(
     isWave: false,
     ...defined({ next, wasWave, earlier }),
     ...(at.kind === "now" && { dueMs: dueMsOf(journaled) }),
-    mayRepeat: at.kind === "now" || journaled.hasActs,
+    mayRepeat: arrivalMs - (plan.aheadMs ?? 0) <= nowMs || journaled.hasActs,
     root: { operation, messageId },
   };
 }

@@ -10,6 +10,7 @@ import {
 import { QUORUM_BASES } from "../../../coordination/planning/quorum.ts";
 import { ArgumentError } from "../../../coordination/primitives/check.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
+import { MAX_AHEAD_MS } from "../../../mailbox/hold.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { checkSendOptions } from "../../sending/send-options.ts";
 import type { OperationFacts, OperationRequestFacts } from "../../sending/shared-payloads.ts";
@@ -28,6 +29,8 @@ export interface OperationPlan
   readonly at: Arrival;
   readonly readyBy: number;
   readonly hold: boolean;
+  /** In whole ms; absent for 0. */
+  readonly aheadMs?: number;
   readonly idempotent: boolean;
   readonly priority: 0 | 1 | 2 | 3;
   readonly weight: number;
@@ -90,12 +93,21 @@ export function planOperation(
   if (trinaryExpectation !== 1 && trinaryExpectation !== 0 && trinaryExpectation !== -1)
     throw new InvalidOptionError("trinaryExpectation", trinaryExpectation, "1, 0 or -1");
   const at = readAt(operation.at ?? "earliest-quorum", nowMs, wallOffsetMs);
+  const hold = operation.hold ?? at.kind !== "now";
+  const aheadMs = Math.ceil(within("aheadMs", operation.aheadMs ?? 0, 0, MAX_AHEAD_MS));
+  if (aheadMs > 0 && (at.kind === "now" || !hold))
+    throw new InvalidOptionError(
+      "aheadMs",
+      aheadMs,
+      'no value with at: "now" or hold: false, which have no acts at a T',
+    );
   return {
     payload: operation.payload,
     verb,
     at,
     readyBy: within("readyBy", operation.readyBy ?? 0.95, 0.5, 0.999),
-    hold: operation.hold ?? at.kind !== "now",
+    hold,
+    ...(aheadMs > 0 && { aheadMs }),
     idempotent: operation.idempotent ?? LOOKING.has(verb),
     priority: operation.priority ?? 1,
     ttlMs: operation.ttlMs ?? Number.POSITIVE_INFINITY,

@@ -16,7 +16,7 @@ const ID = /^[^\s\p{C}]+$/u;
 const SELECTION_DIGITS = 16;
 
 /** The part of an operation by which a call that joins it is checked. */
-export interface Asked extends Pick<OperationPlan, "payload" | "verb" | "request"> {
+export interface Asked extends Pick<OperationPlan, "payload" | "verb" | "request" | "aheadMs"> {
   readonly kind: "cascade" | "scatter-gather";
 }
 

@@ -12,7 +12,6 @@ import type {
   ResumeOptions,
   SkipCounts,
 } from "../../../api/mesh/operation-api.ts";
-import type { Peers } from "../../../api/mesh/peers.ts";
 import { addSkipCounts, describeSkips } from "../../../api/mesh/skip-counts.ts";
 import { writeMeaning } from "../../../coordination/conflicts/written-value.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
@@ -20,12 +19,13 @@ import { deviceTrafficMs } from "../../../coordination/planning/device-traffic.t
 import { defined } from "../../../coordination/primitives/values.ts";
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
-import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import { aheadFlags, OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import { operationIdOf } from "../../sending/shared-payloads.ts";
 import { slowdownOf, workerTimeMs } from "../../thread/worker-time.ts";
 import { routeBitsOf } from "../sector/send-routes.ts";
+import { type ActsAheadPorts, checkActsAhead } from "./acts-ahead.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { questionOf } from "./forecasts.ts";
@@ -86,9 +86,8 @@ const FULL = 0;
 const PARALLEL_QUORUM = 0.9;
 
 /** Dependencies of {@link Orchestrator}. */
-export interface OrchestratorPorts extends TurnPorts {
+export interface OrchestratorPorts extends TurnPorts, Pick<ActsAheadPorts, "peers" | "isAdapter"> {
   readonly open: OpenOperations;
-  readonly peers: Pick<Peers, "hasOlderNode">;
   /** Bits of these capabilities, low and high word. */
   readonly capabilityBits: (names: readonly string[]) => readonly [low: number, high: number];
   /** Whether the whole mesh has been frozen at any time since `sinceMs` of the mesh clock. */
@@ -123,6 +122,7 @@ export class Orchestrator {
     const plan = planOperation(operation, nowMs, offsetMs);
     const settings = planGather(options, 0.95);
     const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
+    checkActsAhead(this.#ports, plan, { agents, shut });
     const question = questionOf(plan, settings, agents, nowMs);
     const arrivalMs = plan.at.kind === "time" ? plan.at.atMs : undefined;
     const limit = options.limit ?? 100;
@@ -281,6 +281,7 @@ export class Orchestrator {
     // First, because its warning explains a selection that turns out to be empty.
     const devices = selector.leftOut(settings.select, plan.requiresCapabilities);
     const { agents, shut } = selector.split(settings.select, plan.requiresCapabilities);
+    checkActsAhead(this.#ports, plan, { agents, shut });
     return { attempt: { plan, settings, agents, shut, kind, isWave }, devices };
   }
 
@@ -605,6 +606,7 @@ export class Orchestrator {
       priority: plan.priority,
       flags:
         flagsOf(plan, settings, attempt.isWave || attempt.wasWave === true, attempt.agents.length) |
+        aheadFlags(Math.floor(Math.max(0, Math.min(plan.aheadMs ?? 0, arrivalMs - nowMs)))) |
         (isRoutedAtSend ? OperationFlag.ROUTED_AT_SEND : 0) |
         (attempt.dueMs === undefined ? 0 : OperationFlag.OVERDUE) |
         (attempt.mayRepeat === true ? OperationFlag.MAY_REPEAT : 0),

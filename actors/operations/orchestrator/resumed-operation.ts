@@ -1,6 +1,6 @@
 import type { CutGather } from "../../../api/mesh/cut.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
-import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import { aheadMsOf, OperationFlag } from "../../../mailbox/operation-frame.ts";
 import type { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { OperationFacts } from "../../sending/shared-payloads.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";
@@ -83,6 +83,7 @@ export function readCarried(
       at: plan.arrivalMs === 0 ? { kind: "now" } : { kind: "time", atMs: plan.arrivalMs },
       readyBy,
       hold: (flags & OperationFlag.HOLD) !== 0,
+      ...(aheadMsOf(flags) > 0 && { aheadMs: aheadMsOf(flags) }),
       idempotent: (flags & OperationFlag.HEDGE) !== 0,
       priority: priority as 0 | 1 | 2 | 3,
       ttlMs: facts.ttlMs,

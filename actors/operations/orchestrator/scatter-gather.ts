@@ -7,6 +7,7 @@ import * as Frame from "../../../mailbox/frame-fields.ts";
 import { writeHeader } from "../../../mailbox/header.ts";
 import { Count, SLOT_AUX, SLOT_FRAME, SlotState } from "../../../mailbox/layout.ts";
 import {
+  aheadMsOf,
   OPERATION_CLOSE_F64,
   OPERATION_DIGEST,
   OPERATION_FLAGS,
@@ -50,6 +51,11 @@ const QUEUED_REPORTS_MS = 1000;
 
 /** How long a cancellation waits for the sectors' reports, ms. The progress of the others is then read from custody. */
 const WITHDRAW_MS = 1000;
+
+/** An operation whose acts ran ahead ends this long after T, so that its result does not delay their effects, ms. */
+const EFFECTS_MS = 50;
+/** A stop gives the receivers of those effects at least this long, ms. */
+const LAST_EFFECTS_MS = 1000;
 
 /** Delay before retrying frames whose lane was full, ms. */
 const RETRY_MS = 1;
@@ -122,6 +128,7 @@ export class ScatterGather {
   readonly #relay: () => GatherRelay | undefined;
   readonly #watchers: GatherWatcher[] = [];
   readonly #heldActs: PendingActs;
+  #heldUntilMs = 0;
 
   constructor(
     thread: ThreadContext,
@@ -438,7 +445,52 @@ export class ScatterGather {
 
   #reported({ gather, listener }: { gather: Gather; listener: GatherListener }): void {
     listener.onReport?.(gather);
-    if (gather.complete) this.#finish(gather, "reported");
+    if (gather.complete) this.#finishAfterEffects(gather);
+  }
+
+  /** The result of acts that ran ahead follows their effects, as any other result does. */
+  #finishAfterEffects(gather: Gather): void {
+    const { wheel, nowMs } = this.#thread;
+    const { arrivalMs, flags } = gather.plan;
+    const isEarly =
+      aheadMsOf(flags) > 0 && gather.counts.acted > 0 && nowMs < arrivalMs + EFFECTS_MS;
+    if (!isEarly || gather.cancelled !== undefined) {
+      this.#finish(gather, "reported");
+      return;
+    }
+    const onTimer = (): void => this.#finish(gather, "reported");
+    wheel.cancel(gather.timer);
+    gather.timer = wheel.schedule(arrivalMs + EFFECTS_MS, { onTimer }, 0);
+  }
+
+  /** The latest T of acts that may have run ahead, ms of the mesh clock. Their effects wait until then. */
+  get heldUntilMs(): number {
+    for (const gather of this.all) this.#noteActsAhead(gather);
+    return this.#heldUntilMs;
+  }
+
+  #noteActsAhead({ plan: { arrivalMs, flags } }: Gather): void {
+    const aheadMs = aheadMsOf(flags);
+    if (aheadMs > 0 && arrivalMs - aheadMs <= this.#thread.ports.clock.nowMs())
+      this.#heldUntilMs = Math.max(this.#heldUntilMs, arrivalMs);
+  }
+
+  /**
+   * Returns the time by which a stop with the deadline `endMs` has drained, ms of the mesh clock. That is later if acts have run
+   * ahead. Acts whose T is after the deadline are left to the next start, unless they have begun.
+   */
+  prepareStop(endMs: number): number {
+    let lastMs = 0;
+    for (const gather of this.all) {
+      const { arrivalMs, flags } = gather.plan;
+      const aheadMs = aheadMsOf(flags);
+      if (aheadMs === 0) continue;
+      const hasBegun = arrivalMs - aheadMs <= this.#thread.refreshClock();
+      if (hasBegun || arrivalMs <= endMs) lastMs = Math.max(lastMs, arrivalMs);
+      else this.end(gather, "mesh-stopped");
+    }
+    lastMs = Math.max(lastMs, this.#heldUntilMs);
+    return lastMs === 0 ? endMs : Math.max(endMs, lastMs + LAST_EFFECTS_MS);
   }
 
   /** Ends an operation that ran its course. A failed gate is the outcome even if a hung sector never reported. */
@@ -488,7 +540,11 @@ export class ScatterGather {
     view.gates.cancel(gather.gate, GateState.WITHDRAWN);
     view.lanes.wakeAll();
     const onTimer = (): void => this.#finish(gather, "timeout");
-    wheel.schedule(this.#thread.refreshClock() + WITHDRAW_MS, { onTimer }, 0);
+    wheel.schedule(
+      this.#thread.refreshClock() + (gather.complete ? 0 : WITHDRAW_MS),
+      { onTimer },
+      0,
+    );
     this.#thread.nudge();
   }
 
@@ -515,6 +571,8 @@ export class ScatterGather {
       view.gates.cancel(gather.gate);
       view.lanes.wakeAll();
     }
+    // After the gate has closed, so that no act begins that this does not know of.
+    this.#noteActsAhead(gather);
     if (end === "timeout") this.#hedge(gather);
     for (const watcher of this.#watchers) watcher.ended(gather, end);
     this.#relay()?.ended(gather, end);
@@ -571,7 +629,8 @@ export class ScatterGather {
     const nowMs = this.#thread.refreshClock();
     for (const gather of this.all) {
       // A part of another node's operation ends when that operation does.
-      if (gather.plan.arrivalMs <= nowMs || gather.plan.isPart === true) continue;
+      const { arrivalMs, flags, isPart } = gather.plan;
+      if (arrivalMs - aheadMsOf(flags) <= nowMs || isPart === true) continue;
       gather.cancelled = reason;
       this.end(gather, "aborted");
     }

@@ -36,7 +36,7 @@ interface Due {
 
 /**
  * Runs the acts of a thread's idle agents back to back at T, ahead of all other turns and without their mailboxes.
- * Their tells (`staged-tells.ts`), snapshots, answers and reports take several times as long, and follow the last act. No other code runs in between, so
+ * Their effects (`staged-effects.ts`), snapshots, answers and reports take several times as long, and follow the last act. No other code runs in between, so
  * work that an act has left behind cannot change a state before its snapshot.
  *
  * A turn whose end is deferred has changed nothing that a commit publishes, so the thread may commit at any point. If
@@ -100,7 +100,7 @@ export class ActBatch {
   #act({ part, agents }: Due, mostSuspended: number): boolean {
     const { thread, hooks, turnRunner, messageOf, actLater } = this.#parts;
     const { topology } = thread.view;
-    const { firstAgent, sector, slot } = part;
+    const { firstAgent, sector, slot, hold } = part;
     this.part = part;
     this.#from = Math.min(this.#cells.length, this.#sectorFrom.get(sector) ?? this.#cells.length);
     this.#sectorFrom.set(sector, this.#from);
@@ -126,7 +126,7 @@ export class ActBatch {
         part.standing++;
         this.#turns++;
         const isNamed = isNamedRow(topology, cell.self);
-        const result = turnRunner.act(cell, slot, message, isNamed, this.#finishSector);
+        const result = turnRunner.act(cell, slot, message, hold, isNamed, this.#finishSector);
         if (result !== NOT_DEFERRED) {
           this.#cells.push(cell);
           this.#results.push(result);

@@ -165,7 +165,7 @@ export class ArrivalPlanner implements TurnTimings {
     const leadMs = ownMs + this.#allowance.ms;
     part.row(bit, ROW_PROCESSING, view.registry.processingMs[agent]);
     part.row(bit, ROW_LEAD, leadMs);
-    const availableMs = part.arrivalMs - part.createdMs;
+    const availableMs = part.effectsMs - part.createdMs;
     // Decide by the agent's own lead, as main did when it chose T; the stall allowance only moves the send earlier.
     // Skipping for the allowance would skip all of the thread's agents, and its lateness would never be measured again.
     const isLate = ownMs > availableMs;
@@ -292,7 +292,7 @@ export class ArrivalPlanner implements TurnTimings {
       if (Number.isNaN(rows[at + ROW_RELEASE_ERROR])) continue;
       all++;
       // NaN (not READY yet) counts as late too.
-      if (!(rows[at + ROW_READY_ERROR] <= 0)) late++;
+      if (!(rows[at + ROW_READY_ERROR] <= part.aheadMs)) late++;
     }
     const { from, to } = this.#leads as LeadTimes;
     this.#allowance.observe(late, all, 1 - part.readyBy, all / (to - from));
@@ -302,7 +302,7 @@ export class ArrivalPlanner implements TurnTimings {
     for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1)) {
       const agent = part.firstAgent + bit;
       const wasTooSlow =
-        part.at(bit, ROW_LEAD) > part.arrivalMs - part.createdMs && part.progress.isSkipped(bit);
+        part.at(bit, ROW_LEAD) > part.effectsMs - part.createdMs && part.progress.isSkipped(bit);
       if (!wasTooSlow || isPerson(this.#thread.view.registry, agent)) continue;
       this.selfReported.unseen(agent);
       this.onTooSlow?.(agent);

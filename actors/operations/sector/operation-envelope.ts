@@ -44,7 +44,7 @@ export class SectorOperationEnvelope implements OperationEnvelope {
     this.id = operationIdOf(facts);
     this.messageId = facts.messageId;
     this.verb = facts.verb;
-    this.arrivalMs = part.arrivalMs || undefined;
+    this.arrivalMs = part.effectsMs || undefined;
     this.acting = acting;
     this.#thread = thread;
     this.#payloads = payloads;
@@ -64,11 +64,12 @@ export class SectorOperationEnvelope implements OperationEnvelope {
     const address = addressOf(topology, this.#agent);
     const bit = this.#agent - part.firstAgent;
     const compensation = {
-      leadTimeMs: part.at(bit, ROW_LEAD),
+      leadTimeMs: part.at(bit, ROW_LEAD) + part.aheadMs,
       expectedProcessingMs: part.at(bit, ROW_PROCESSING),
       confidence: part.at(bit, ROW_CONFIDENCE),
     };
-    return meshMessageOf(this.#payloads.factsAt(custody.words, at), part, {
+    const times = { createdMs: part.createdMs, arrivalMs: part.effectsMs, priority: part.priority };
+    return meshMessageOf(this.#payloads.factsAt(custody.words, at), times, {
       targets: [address],
       compensations: Number.isNaN(compensation.leadTimeMs) ? {} : { [address]: compensation },
       payload: this.#payloads.messageAt(custody.words, at),

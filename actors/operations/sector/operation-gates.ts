@@ -6,6 +6,8 @@ import type { SectorOperation } from "./sector-operation.ts";
 
 /** A smaller step of the wall clock may be noticed by only one thread, ms. */
 const MIN_STEP_MS = 10;
+/** T as a part computes it from the time of its acts may differ by this much, ms. */
+const ROUNDING_MS = 0.001;
 
 /** Tracks the gates of a thread's operation parts: when they open, and whether an operation was aborted or moved. */
 export class OperationGates {
@@ -72,7 +74,9 @@ export class OperationGates {
     const { view, ports } = this.#thread;
     const times = view.gates.timesOf(part.gate, part.operation);
     if (times === undefined) return undefined;
-    const hasMoved = times.arrivalMs !== part.arrivalMs || times.deadlineMs !== part.deadlineMs;
+    const hasMoved =
+      Math.abs(times.arrivalMs - part.effectsMs) > ROUNDING_MS ||
+      times.deadlineMs !== part.deadlineMs;
     if (hasMoved || part.wallOffsetMs === undefined) part.wallOffsetMs = wallOffsetMs(ports.clock);
     return hasMoved ? times : undefined;
   }

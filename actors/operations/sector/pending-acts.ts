@@ -116,8 +116,8 @@ export class PendingActs {
   }
 
   /** The latest time to begin acting, ms of the mesh clock. */
-  endMs({ arrivalMs, deadlineMs }: SectorOperation): number {
-    return Math.max(deadlineMs, arrivalMs + LEEWAY_MS);
+  endMs({ effectsMs, deadlineMs }: SectorOperation): number {
+    return Math.max(deadlineMs, effectsMs + LEEWAY_MS);
   }
 
   /** Whether any agent has yet to begin acting, and still may. */

@@ -9,6 +9,7 @@ import {
 import { ABSENT } from "../../../coordination/registry/presence.ts";
 import { SKIP_MARKS } from "../../../coordination/routing/routes.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
+import { NO_HOLD } from "../../../mailbox/hold.ts";
 import { HELD, SKIPPED } from "../../../mailbox/journal-entry.ts";
 import { CONTROL_ARRIVAL_F64, Count, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import {
@@ -20,6 +21,8 @@ import {
   ROW_READY_ERROR,
 } from "../../../mailbox/operation-frame.ts";
 import { WorkClass } from "../../../mailbox/run-queue.ts";
+import { isBesideTurn } from "../../cell/callers.ts";
+import type { AgentCell } from "../../cell/cell.ts";
 import type { Hooks, OperationTurns, Probes } from "../../hooks.ts";
 import type { Outbox } from "../../sending/outbox.ts";
 import type { SendDeduplicator } from "../../sending/send-deduplicator.ts";
@@ -212,6 +215,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       return;
     }
     part.allocateRows();
+    part.isAhead = part.aheadMs > 0;
+    if (part.isAhead) this.#thread.partsAhead++;
     if (this.isOpen(part)) {
       // Keep the part open, or an agent that is refused at once would end it before the others are planned.
       part.open++;
@@ -523,6 +528,12 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   isActing(slot: number, agent: number): boolean {
     const part = this.#partOf(slot);
     return part.isActing(agent - part.firstAgent);
+  }
+
+  holdOf(cell: AgentCell): number {
+    const part = cell.slot === 0 ? undefined : this.partIn(cell.slot);
+    if (part?.isAhead !== true || !part.isActing(cell.self - part.firstAgent)) return NO_HOLD;
+    return isBesideTurn(cell) ? NO_HOLD : part.hold;
   }
 
   mayAct(slot: number, agent: number): boolean {
@@ -952,6 +963,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   #end(part: SectorOperation): void {
     if (!this.#parts.delete(part.slot)) return;
+    if (part.isAhead) this.#thread.partsAhead--;
     this.#hedges.end(part);
     this.#attempts.end(part, this.#thread.nowMs);
     this.#deduplicator.forgetOperation(part.root);

@@ -3,8 +3,10 @@ import type { Registry } from "../../../coordination/registry/registry.ts";
 import { coordinatorOf, sectorOf } from "../../../coordination/topology/topology.ts";
 import { FRAME_BYTES } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
+import { holdUntil, NO_HOLD } from "../../../mailbox/hold.ts";
 import { SLOT_AUX, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import {
+  aheadMsOf,
   OPERATION_CLOSE_F64,
   OPERATION_FLAGS,
   OPERATION_GATE,
@@ -47,7 +49,9 @@ export class SectorOperation {
   readonly agents: number;
   readonly priority: number;
   readonly createdMs: number;
-  /** T; 0 means as soon as possible. Only {@link moveTo} changes these three times. */
+  /** How long before T the acts run, ms. */
+  readonly aheadMs: number;
+  /** When the acts run: T less `aheadMs`, or 0 for as soon as possible. Only {@link moveTo} changes these three times. */
   arrivalMs: number;
   deadlineMs: number;
   /** When the sector sends its final report; 0 if there is no limit. */
@@ -91,6 +95,8 @@ export class SectorOperation {
   readonly hedges: Map<number, Hedge> = new Map();
   /** Stragglers that have or had a hedged attempt. */
   readonly helped: Set<number> = new Set();
+  /** It has started, and its acts run ahead of T. */
+  isAhead = false;
   /** The final report has been sent. */
   closed = false;
   /** The part was handed off or aborted, so this thread sends no final report. */
@@ -158,13 +164,14 @@ export class SectorOperation {
     this.#waited = new Int32Array(mapWords(this.agents));
     this.priority = Frame.priority(words, at);
     this.createdMs = Frame.createdMs(doubles, at);
-    this.arrivalMs = Frame.release(doubles, at);
+    this.flags = words[at + OPERATION_FLAGS];
+    this.aheadMs = aheadMsOf(this.flags);
+    this.arrivalMs = this.#actsMs(Frame.release(doubles, at));
     this.deadlineMs = Frame.deadlineMs(doubles, at);
     this.closeMs = double(OPERATION_CLOSE_F64);
     this.readyBy = double(OPERATION_READY_BY_F64);
     this.weight = double(OPERATION_WEIGHT_F64);
     this.arrived = this.arrivalMs === 0;
-    this.flags = words[at + OPERATION_FLAGS];
     this.gate = words[at + OPERATION_GATE];
     this.requiresLow = words[at + OPERATION_REQUIRES_LOW];
     this.requiresHigh = words[at + OPERATION_REQUIRES_HIGH];
@@ -172,6 +179,21 @@ export class SectorOperation {
     const progress = new SectorProgress(words, doubles, progressAt, this.agents);
     this.progress = committed === undefined ? progress : progress.asOf(committed);
     this.stride = rowFloats(this.arrivalMs > 0);
+  }
+
+  #actsMs(arrivalMs: number): number {
+    // A step of the wall clock can put T near the start of the mesh clock.
+    return this.aheadMs === 0 ? arrivalMs : Math.max(Number.MIN_VALUE, arrivalMs - this.aheadMs);
+  }
+
+  /** T, at which the effects of its acts arrive, ms of the mesh clock; 0 for none. */
+  get effectsMs(): number {
+    return this.arrivalMs + this.aheadMs;
+  }
+
+  /** The hold of those effects; see `mailbox/hold.ts`. */
+  get hold(): number {
+    return this.aheadMs === 0 ? NO_HOLD : holdUntil(this.effectsMs);
   }
 
   /** Call it before the agents are planned. The rows are most of a part's memory. */
@@ -188,9 +210,9 @@ export class SectorOperation {
 
   /** Changes the times, also in the frame, from which turns and a replacement thread read them. */
   moveTo({ arrivalMs, closeMs, deadlineMs }: OperationTimes): void {
-    const byMs = arrivalMs - this.arrivalMs;
+    const byMs = this.#actsMs(arrivalMs) - this.arrivalMs;
     const at = this.slot + SLOT_FRAME;
-    this.arrivalMs = arrivalMs;
+    this.arrivalMs = this.#actsMs(arrivalMs);
     this.deadlineMs = deadlineMs;
     Frame.setRelease(this.#doubles, at, arrivalMs);
     Frame.setDeadlineMs(this.#doubles, at, deadlineMs);

@@ -12,7 +12,10 @@ import {
   REPORT_TAKEN_F64,
   REPORT_TERM,
   ReportFlag,
+  ROW_ACT_ERROR,
+  ROW_CONFIDENCE,
   ROW_FLOATS,
+  ROW_LEAD,
   ROW_READY_ERROR,
 } from "../../../mailbox/operation-frame.ts";
 import type { Hooks } from "../../hooks.ts";
@@ -96,6 +99,7 @@ export class SectorReports {
     for (let bit = part.nextBit(first * 32); bit < end; bit = part.nextBit(bit + 1)) {
       const from = bit * stride;
       for (let i = 0; i < stride; i++) floats[at + i] = rows[from + i];
+      if (part.aheadMs > 0) countFromT(floats, at, part.aheadMs);
       if (part.isLeftOut(bit)) floats[at + (stride > 1 ? ROW_READY_ERROR : 0)] = Number.NaN;
       at += stride;
       written++;
@@ -113,4 +117,12 @@ export class SectorReports {
     }
     return reached;
   }
+}
+
+/** Converts the row at `at`, whose times count from that of the acts. An act that has ended by T is on time. */
+function countFromT(floats: Float32Array, at: number, aheadMs: number): void {
+  // A skipped agent has no confidence, and its lead time is the one that it would have needed.
+  if (!Number.isNaN(floats[at + ROW_CONFIDENCE])) floats[at + ROW_LEAD] += aheadMs;
+  floats[at + ROW_READY_ERROR] -= aheadMs;
+  floats[at + ROW_ACT_ERROR] = Math.max(0, floats[at + ROW_ACT_ERROR] - aheadMs);
 }

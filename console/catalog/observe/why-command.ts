@@ -235,7 +235,8 @@ function renderWhy(why: AgentWhy, style: Style): string {
     lines.push(`- Its last message timed out, waiting on: ${escapeControls(waitedFor)}`);
   if (queue.depth > 0) {
     const head = queue.head === undefined ? "" : `, next: ${escapeControls(queue.head)}`;
-    lines.push(`- Queue: ${formatCount(queue.depth, "message")}${head}`);
+    const held = queue.held === undefined ? "" : ` (${queue.held} held until a cascade's T)`;
+    lines.push(`- Queue: ${formatCount(queue.depth, "message")}${held}${head}`);
   }
   if (queue.senders !== undefined)
     lines.push(`- Main senders: ${queue.senders.map((each) => senderOf(each, why)).join(", ")}`);

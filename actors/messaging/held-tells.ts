@@ -1,0 +1,84 @@
+import { FrameFlag } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { NO_HOLD } from "../../mailbox/hold.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { isOverflowed } from "../../mailbox/overflow-store.ts";
+import { FULL } from "../../mailbox/ring.ts";
+import type { LocalDelivery } from "../hooks.ts";
+import type { MailboxOverflow } from "../sending/mailbox-overflow.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { HeldEffects } from "../thread/held-effects.ts";
+
+/** A tell is three numbers in its list: its slot or its place in the overflow, its target, and its counted bytes. */
+const STRIDE = 3;
+
+/**
+ * The tells that wait for their T on their receiver's thread, or on main for another node. They are in custody or the
+ * overflow like any waiting message, so they outlast the worker, and they count against their receivers' limits.
+ */
+export class HeldTells {
+  readonly #thread: ThreadContext;
+  readonly #overflow: MailboxOverflow;
+  readonly #inbox: Pick<LocalDelivery, "deliver">;
+  readonly #held: HeldEffects<number>;
+  /** Main has no mailboxes and no overflow. */
+  readonly #isWorker: boolean;
+
+  constructor(
+    thread: ThreadContext,
+    overflow: MailboxOverflow,
+    inbox: Pick<LocalDelivery, "deliver">,
+  ) {
+    this.#thread = thread;
+    this.#overflow = overflow;
+    this.#inbox = inbox;
+    this.#held = new HeldEffects(thread, (tells) => this.#release(tells));
+    this.#isWorker = thread.view.thread !== 0;
+  }
+
+  /** Keeps a tell with the flag HELD. If its T has come, it makes that an ordinary tell and returns false. */
+  hold(slot: number): boolean {
+    const { view, mailboxes } = this.#thread;
+    const { words } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const tells = this.#held.listFor(Frame.hash(words, at));
+    if (tells === undefined) {
+      this.#unmark(slot);
+      return false;
+    }
+    const agent = Frame.target(words, at);
+    if (!this.#isWorker) {
+      tells.push(slot, agent, 0);
+      return true;
+    }
+    const counted = mailboxes.reserve(agent, Frame.length(words, at));
+    tells.push(this.#overflow.mayStay(slot) ? slot : this.#overflow.put(slot), agent, counted);
+    return true;
+  }
+
+  /** The number of tells that wait for an agent. */
+  countFor(agent: number): number {
+    let count = 0;
+    for (const tells of this.#held.lists)
+      for (let i = 0; i < tells.length; i += STRIDE) if (tells[i + 1] === agent) count++;
+    return count;
+  }
+
+  #release(tells: readonly number[]): number {
+    const { mailboxes } = this.#thread;
+    for (let i = 0; i < tells.length; i += STRIDE) {
+      const slot = isOverflowed(tells[i]) ? this.#overflow.load(tells[i]) : tells[i];
+      if (slot === FULL) return i;
+      if (this.#isWorker) mailboxes.unreserve(tells[i + 1], tells[i + 2]);
+      this.#unmark(slot);
+      this.#inbox.deliver(slot);
+    }
+    return tells.length;
+  }
+
+  #unmark(slot: number): void {
+    const { words } = this.#thread.view.custody;
+    Frame.removeFlags(words, slot + SLOT_FRAME, FrameFlag.HELD);
+    Frame.setHash(words, slot + SLOT_FRAME, NO_HOLD);
+  }
+}
