@@ -19,7 +19,7 @@ export interface Occurrence {
 export interface SoakEvent {
   /** It completes "Does anything grow with the number of …?". */
   readonly what: string;
-  /** Occurrences in one run, and how many of them are under way at once. Defaults: 2,000 and 50. */
+  /** Occurrences in one run, and how many of them are under way at once. Defaults: 10,000 and 50. */
   readonly perRun?: number;
   readonly atOnce?: number;
   /** What it fills up to a limit of `docs/limits.md`, MiB of heap. Default: nothing. */
@@ -88,11 +88,13 @@ export const EVENTS: Readonly<Record<string, SoakEvent>> = {
   },
   crash: {
     what: "crashes",
+    perRun: 3000,
     keptMib: 16,
     happen: (at) => assert.rejects(stateOf(at, { type: "crash" }), { code: "MESH_AGENT_FAILED" }),
   },
   relay: {
     what: "asks that time out in `later`",
+    perRun: 3000,
     atOnce: 1000,
     async happen({ mesh, meter }) {
       assert.equal((await mesh.ask(meter, { type: "relay" }, { timeoutMs: 200 })).state, 0);
@@ -100,6 +102,7 @@ export const EVENTS: Readonly<Record<string, SoakEvent>> = {
   },
   "dead-letter": {
     what: "dead letters of 50 kB",
+    perRun: 2000,
     keptMib: 16,
     atOnce: 1,
     async happen({ mesh, number }) {
@@ -110,6 +113,7 @@ export const EVENTS: Readonly<Record<string, SoakEvent>> = {
   },
   conflict: {
     what: "conflicts that a person decides",
+    perRun: 1000,
     atOnce: 10,
     async happen(at) {
       await at.mesh.inbox.deny(`review-${await raiseConflict(at)}`);
@@ -117,6 +121,7 @@ export const EVENTS: Readonly<Record<string, SoakEvent>> = {
   },
   "open-conflict": {
     what: "conflicts that stay in review",
+    perRun: 1200,
     atOnce: 10,
     keptMib: 16,
     happen: raiseConflict,
@@ -132,9 +137,14 @@ export const EVENTS: Readonly<Record<string, SoakEvent>> = {
   },
   "named-call": {
     what: "named agents that are called and destroyed",
+    perRun: 2000,
     happen: (at) => callAndDestroy(at, "add"),
   },
-  "named-run": { what: "workflow runs", happen: (at) => callAndDestroy(at, "addInStep") },
+  "named-run": {
+    what: "workflow runs",
+    perRun: 2000,
+    happen: (at) => callAndDestroy(at, "addInStep"),
+  },
   "worker-kill": {
     what: "killed workers",
     perRun: 5,
@@ -145,7 +155,7 @@ export const EVENTS: Readonly<Record<string, SoakEvent>> = {
   },
   "start-stop": {
     what: "meshes that start and stop in one process",
-    perRun: 3,
+    perRun: 10,
     atOnce: 1,
     happen: async ({ directory }) => (await startSoakMesh(join(directory, "other"), 2)).stop(),
   },

@@ -1,6 +1,7 @@
 // Repeats one event in a fresh process, and measures after the first run of it and after the tenth.
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { answer, question } from "../harness/processes.ts";
 import { usedBy } from "../harness/used.ts";
 import { EVENTS } from "./event-table.ts";
@@ -12,6 +13,8 @@ export interface EventsQuestion {
   readonly event: string;
   readonly perRun: number;
   readonly runs: number;
+  /** Time for the spare thread to start and warm up, which is no cost of an event, ms. */
+  readonly settleMs: number;
 }
 
 /** The process after a run. */
@@ -29,7 +32,7 @@ export type EventsAnswer = Readonly<Record<"early" | "late", AfterRun>>;
 
 const CLUSTERS = 10;
 
-const { directory, event, perRun, runs } = question<EventsQuestion>();
+const { directory, event, perRun, runs, settleMs } = question<EventsQuestion>();
 const { happen, atOnce = 50 } = EVENTS[event];
 mkdirSync(join(directory, "other"));
 // The failures of months come within seconds here, which must not quarantine an agent or open a breaker.
@@ -53,9 +56,13 @@ async function run(): Promise<void> {
 }
 
 async function measuredRun(): Promise<AfterRun> {
+  // Each measured run then begins with a young generation of the same size.
+  await heaps(true);
   const diskBefore = diskBytes(directory);
   const { coreMs } = await usedBy(run);
   const diskAfter = diskBytes(directory);
+  // A killed worker's spare is replaced.
+  await sleep(settleMs / 5);
   return {
     heapBytes: (await heaps(true)).reduce((sum, { used }) => sum + used, 0),
     descriptors: openDescriptors(),
@@ -65,6 +72,7 @@ async function measuredRun(): Promise<AfterRun> {
 }
 
 await run();
+await sleep(settleMs);
 const early = await measuredRun();
 for (let i = 2; i < runs; i++) await run();
 const late = await measuredRun();

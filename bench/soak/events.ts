@@ -15,12 +15,13 @@ const MIB = 2 ** 20;
 const SLACK_MIB = 2;
 const LIMIT_MS = 900_000;
 
-function soakOf([event, { what, perRun = 2000, keptMib = 0 }]: [string, SoakEvent]): Bench {
+function soakOf([event, { what, perRun = 10_000, keptMib = 0 }]: [string, SoakEvent]): Bench {
   const name = `soak.${event}`;
   const question: Omit<EventsQuestion, "directory"> = {
     event,
-    perRun: parameter(`${name} events in a run`, { smoke: Math.ceil(perRun / 200), full: perRun }),
+    perRun: parameter(`${name} events in a run`, { smoke: Math.ceil(perRun / 500), full: perRun }),
     runs: parameter(`${name} runs`, { smoke: 2, full: 10 }),
+    settleMs: parameter(`${name} settle ms`, { smoke: 0, full: 8000 }),
   };
   return {
     name,
