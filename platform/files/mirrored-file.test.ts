@@ -28,7 +28,7 @@ test("a mirrored module belongs to the same package as its original, and to no o
   assert.equal(run(await mirrorFile(roots[1], join(project, "a.js"), text)), "undefined\n");
 });
 
-/** Mirrors `app/src/a.mjs` of a new project into its data directory. Returns the copy, and the links' targets. */
+/** Mirrors a module of a new project into its data directory. Returns the copy, and the links' targets. */
 async function mirrored(text: string) {
   const top = realpathSync(mkdtempSync(join(folder, "top-")));
   const files = "app/src/near app/lib/util app/data/journal shared/far private/key".split(" ");
