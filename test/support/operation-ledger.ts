@@ -1,0 +1,320 @@
+// A ledger outside the mesh for the whole life of operations. A driver tells it the calls, acts, effects, faults and results,
+// and it checks what the manual promises. It knows nothing of the mesh, so it serves one node or several.
+// All times are dates, in ms.
+
+/** Rounding of dates, ms. */
+const TOLERANCE_MS = 1;
+/** An act may begin this long after T, however short the window is, ms. */
+const LEEWAY_MS = 100;
+/** No agent of a driver gets its message earlier than this before T, ms. */
+const LEAD_MS = 10_000;
+/** The time that a call needs to reach the disk, an effect its receiver, and a mesh to recover from a fault, ms. */
+const TRANSIT_MS = 2000;
+/** The longest time from the end of a priority-first phase to the T of the next, ms. */
+const PHASE_MS = 10_000;
+
+/** An operation as it was asked for. Its payload carries the `key`, which no other operation has. */
+export interface Plan {
+  readonly key: number;
+  /** T. The driver fills it in once the mesh has chosen it. */
+  arrivalMs: number | undefined;
+  readonly windowMs: number;
+  readonly aheadMs: number;
+  /** The number of classes of a priority-first cascade; otherwise 1. */
+  readonly phases: number;
+  /** The selected agents. */
+  readonly agents: readonly string[];
+  /** Whether T leaves every agent enough time, so that each must act unless a fault is near. */
+  readonly isAmple: boolean;
+  /** Whether its acts await between their effects and their end. */
+  readonly isAsync: boolean;
+  /** What each act sends. */
+  readonly effects: readonly Effect[];
+}
+
+export type Effect = "tell" | "durable tell" | "event";
+
+/**
+ * `worker`: workers die or stall. `crash`: a process is killed, and is down. `stop`: it stops gracefully, and is down.
+ * `freeze` and `quarantine` make agents unavailable. `route`: agents are avoided.
+ */
+export type Fault = "worker" | "crash" | "stop" | "freeze" | "quarantine" | "route";
+
+/** The counts of a `GatherResult`. */
+export type Counts = Readonly<
+  Record<
+    "selected" | "addressed" | "ready" | "conflict" | "transit" | "skipped" | "coverage",
+    number
+  >
+>;
+
+/** The rule that was broken, and how. */
+export interface Violation {
+  readonly rule: string;
+  readonly detail: string;
+}
+
+/** One call of an agent's `act`. Its index in the ledger is what the agent stores. */
+interface Act {
+  readonly entry: Entry;
+  readonly agent: string;
+  readonly atMs: number;
+  /** The T of its phase. */
+  readonly arrivalMs: number;
+  /** The latest start of a process before it; 0 for the first. */
+  readonly startMs: number;
+}
+
+interface Entry {
+  readonly plan: Plan;
+  readonly calledMs: number;
+  readonly acts: Act[];
+  readonly results: Counts[];
+  /** By effect and agent: the arrivals that were not marked as repeats, or 0 if all were. */
+  readonly arrivals: Map<string, number>;
+  /** Something may have ended it early, such as a cancellation that was not confirmed. */
+  mayBeEnded?: true;
+  cancelled?: { readonly acted: number | undefined };
+  /** A backup was restored after its call. */
+  isDropped?: true;
+}
+
+interface Period {
+  readonly fault: Fault;
+  readonly agents: readonly string[] | undefined;
+  readonly fromMs: number;
+  toMs: number;
+}
+
+const ANY_FAULT: readonly Fault[] = ["worker", "crash", "stop", "freeze", "quarantine", "route"];
+
+export class OperationLedger {
+  readonly violations: Violation[] = [];
+  readonly #nowMs: () => number;
+  readonly #entries = new Map<number, Entry>();
+  readonly #acts: Act[] = [];
+  readonly #periods: Period[] = [];
+  /** By agent: the acts in its state at the latest audit, in their order. */
+  readonly #states = new Map<string, readonly Act[]>();
+  #startMs = 0;
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
+
+  /** The first call of an operation. Calls that join it need no entry. */
+  called(plan: Plan): void {
+    const entry = { plan, calledMs: this.#nowMs(), acts: [], results: [], arrivals: new Map() };
+    this.#entries.set(plan.key, entry);
+  }
+
+  /**
+   * An `act` begins. `arrivalMs` is the T in its envelope. Returns the number that the act appends to its agent's state as
+   * its last step.
+   */
+  act(key: number, agent: string, redelivered: boolean, arrivalMs: number | undefined): number {
+    const entry = this.#entries.get(key);
+    const { plan, acts } = entry;
+    const atMs = this.#nowMs();
+    // The T of a later phase, or one that the driver has not heard of yet, is known only from the envelope.
+    const ownMs = plan.phases > 1 || plan.arrivalMs === undefined ? arrivalMs : plan.arrivalMs;
+    const firstMs = Math.max(plan.arrivalMs ?? 0, ownMs ?? 0);
+    const accuse = (rule: string, text: string) => this.#accuse(rule, entry, `${agent} ${text}`);
+    if (atMs < firstMs - plan.aheadMs - TOLERANCE_MS)
+      accuse("early", `acted ${firstMs - atMs} ms before T`);
+    const lastMs = Math.min(this.#endMs(entry), (ownMs ?? Infinity) + windowOf(plan));
+    if (atMs > lastMs + TOLERANCE_MS) accuse("late", `acted ${atMs - lastMs} ms after the window`);
+    if (entry.cancelled) accuse("cancelled", "acted after the cancellation was confirmed");
+    if (entry.isDropped) accuse("restored", "acted after a backup was restored");
+    if (entry.results.length > 0) accuse("counts", "acted after the result");
+    if (!plan.agents.includes(agent)) accuse("selection", "acted without being selected");
+    if (!redelivered && acts.some((act) => act.agent === agent))
+      accuse("unmarked", "acted again without redelivered");
+    const sendMs = (plan.arrivalMs ?? atMs) - plan.aheadMs - LEAD_MS;
+    const isAvoided = ({ fault, agents, fromMs, toMs }: Period) =>
+      fault === "route" && agents.includes(agent) && fromMs < sendMs && toMs > atMs;
+    if (this.#periods.some(isAvoided)) accuse("avoided", "acted although it was avoided");
+    const act = { entry, agent, atMs, arrivalMs: firstMs, startMs: this.#startMs };
+    acts.push(act);
+    return this.#acts.push(act) - 1;
+  }
+
+  /** An effect of `agent`'s act reaches its receiver. `redelivered` is that of the receiver's envelope. */
+  arrived(key: number, agent: string, effect: Effect, redelivered = false): void {
+    const entry = this.#entries.get(key);
+    const acts = entry.acts.filter((act) => act.agent === agent);
+    const accuse = (rule: string, text: string) =>
+      this.#accuse(rule, entry, `the ${effect} of ${agent} ${text}`);
+    const earlyMs = Math.min(...acts.map((act) => act.arrivalMs)) - this.#nowMs();
+    if (earlyMs > TOLERANCE_MS) accuse("early effect", `arrived ${earlyMs} ms before T`);
+    const name = `${effect} ${agent}`;
+    const count = (entry.arrivals.get(name) ?? 0) + (redelivered ? 0 : 1);
+    entry.arrivals.set(name, count);
+    // A backup has the messages that were on their way.
+    if (entry.isDropped && effect !== "event") return;
+    // A crash repeats acts with their effects. A worker's death does so only for the tells of an act that awaits.
+    const repeats = acts.slice(1).filter((act, i) => {
+      if (effect === "tell" && entry.plan.isAsync) return true;
+      return this.#had(["crash"], agent, acts[i].atMs, act.atMs);
+    });
+    if (count > 1 + repeats.length) accuse("repeated effect", `arrived ${count} times`);
+  }
+
+  /** A cancellation was requested, or the call was refused. */
+  mayHaveEnded(key: number): void {
+    this.#entries.get(key).mayBeEnded = true;
+  }
+
+  /** A cancellation was confirmed: by `cancel` with its `acted`, or by the rejection of a caller. */
+  cancelled(key: number, acted?: number): void {
+    const entry = this.#entries.get(key);
+    entry.mayBeEnded = true;
+    entry.cancelled = { acted: acted ?? entry.cancelled?.acted };
+  }
+
+  /** A caller has got a result. */
+  ended(key: number, result: Counts): void {
+    const entry = this.#entries.get(key);
+    const { selected, addressed, ready, conflict, transit, skipped, coverage } = result;
+    const counts = { selected, addressed, ready, conflict, transit, skipped, coverage };
+    const text = JSON.stringify(counts);
+    const addsUp = addressed + skipped === selected && ready + conflict + transit === addressed;
+    if (!addsUp || selected !== entry.plan.agents.length)
+      this.#accuse("counts", entry, `${text} does not add up to ${entry.plan.agents.length}`);
+    if (entry.results.some((other) => JSON.stringify(other) !== text))
+      this.#accuse("counts", entry, `${text} differs from another caller's result`);
+    entry.results.push(counts);
+  }
+
+  /** A fault begins, for these agents or for all. Call what it returns when the fault is over. */
+  fault(fault: Fault, agents?: readonly string[]): () => void {
+    const period = { fault, agents, fromMs: this.#nowMs(), toMs: Infinity };
+    this.#periods.push(period);
+    return () => {
+      period.toMs = Math.min(period.toMs, this.#nowMs());
+    };
+  }
+
+  /** The mesh starts again. The operations whose T has passed by now are overdue. */
+  starting(): void {
+    this.#startMs = this.#nowMs();
+  }
+
+  /** The mesh starts from a backup, which has no operations and earlier states. Audit the states before that. */
+  restoring(): void {
+    for (const entry of this.#entries.values()) entry.isDropped = true;
+  }
+
+  /** Checks the agents' states: by agent, the numbers that its acts have appended. A removed agent keeps its last state. */
+  audit(states: ReadonlyMap<string, readonly number[]>): void {
+    for (const [agent, numbers] of states) {
+      const acts = numbers.map((number) => this.#acts[number]);
+      this.#states.set(agent, acts);
+      this.#checkState(agent, acts);
+    }
+    for (const entry of this.#entries.values()) {
+      if (entry.isDropped) continue;
+      const kept = [...this.#states.values()].flat().filter((act) => act.entry === entry);
+      this.#checkCounts(entry, kept);
+      for (const act of kept) this.#checkEffects(act);
+      if (this.#nowMs() > this.#endMs(entry) + TRANSIT_MS) this.#checkCoverage(entry, kept);
+    }
+  }
+
+  #checkState(agent: string, acts: readonly Act[]): void {
+    const isOverdue = ({ entry, startMs }: Act) => entry.plan.arrivalMs <= startMs;
+    for (const [i, act] of acts.entries())
+      for (const before of acts.slice(0, i)) {
+        const { entry } = act;
+        if (act.agent !== agent) this.#accuse("once", entry, `${agent} has ${act.agent}'s state`);
+        if (before.entry === entry) this.#accuse("once", entry, `${agent} changed its state twice`);
+        const isSwapped = before.entry.plan.arrivalMs > entry.plan.arrivalMs + TOLERANCE_MS;
+        if (isSwapped && isOverdue(before) && isOverdue(act))
+          this.#accuse("order", entry, `${agent} acted after operation ${before.entry.plan.key}`);
+      }
+  }
+
+  /** `kept` are the operation's acts that the states have. */
+  #checkCounts(entry: Entry, kept: readonly Act[]): void {
+    const begun = new Set(entry.acts.map(({ agent }) => agent)).size;
+    const facts = `${begun} agents began to act and ${kept.length} finished`;
+    const acted = entry.cancelled?.acted;
+    if (acted !== undefined && (acted < kept.length || acted > begun))
+      this.#accuse("acted", entry, `cancel said that ${acted} had acted, but ${facts}`);
+    const [result] = entry.results;
+    if (result === undefined) return;
+    const { ready, transit, coverage, selected } = result;
+    // The agents of a worker that does not report count as transit, and may have acted.
+    const unknown = this.#isNear(["worker", "freeze"], entry) ? transit : 0;
+    const isTrue =
+      Math.round(coverage * selected) <= kept.length &&
+      kept.length <= ready + unknown &&
+      ready <= begun;
+    if (!isTrue) this.#accuse("counts", entry, `${JSON.stringify(result)}, but ${facts}`);
+  }
+
+  #checkEffects({ entry, agent, atMs, arrivalMs }: Act): void {
+    const dueMs = Math.max(atMs, arrivalMs) + TRANSIT_MS;
+    const isDelayed = this.#had(["freeze", "crash", "stop"], undefined, atMs, dueMs);
+    if (this.#nowMs() < dueMs || (isDelayed && !this.#isCalm())) return;
+    // A stop of a frozen mesh drains nothing.
+    const isFrozen = this.#had(["freeze"], undefined, atMs, dueMs);
+    const mayBeLost =
+      this.#had(["crash"], undefined, atMs, dueMs) ||
+      (isFrozen && this.#had(["crash", "stop"], undefined, atMs, Infinity));
+    for (const effect of entry.plan.effects)
+      if (!entry.arrivals.has(`${effect} ${agent}`) && (effect === "durable tell" || !mayBeLost))
+        this.#accuse("lost effect", entry, `the ${effect} of ${agent} never arrived`);
+  }
+
+  /** Faults long before T change nothing. */
+  #checkCoverage(entry: Entry, kept: readonly Act[]): void {
+    const { plan, calledMs, mayBeEnded } = entry;
+    if (!plan.isAmple || mayBeEnded) return;
+    if (this.#had(["crash"], undefined, calledMs, calledMs + TRANSIT_MS)) return;
+    for (const agent of plan.agents)
+      if (!kept.some((act) => act.agent === agent) && !this.#isNear(ANY_FAULT, entry, agent))
+        this.#accuse("missed", entry, `${agent} never acted`);
+  }
+
+  /** The latest time at which an act may begin. A later phase waits for a thaw. */
+  #endMs({ plan }: Entry): number {
+    const { arrivalMs = Infinity, phases } = plan;
+    let endMs = arrivalMs + phases * windowOf(plan) + (phases - 1) * PHASE_MS;
+    for (const { fault, fromMs, toMs } of phases > 1 ? this.#periods : [])
+      if (fault === "freeze" && fromMs <= endMs && toMs >= arrivalMs) endMs += toMs - fromMs;
+    return endMs;
+  }
+
+  /** Whether one of the faults was present between an operation's first send and its end. */
+  #isNear(faults: readonly Fault[], entry: Entry, agent?: string): boolean {
+    const { arrivalMs = entry.calledMs, aheadMs } = entry.plan;
+    return this.#had(faults, agent, arrivalMs - aheadMs - LEAD_MS, this.#endMs(entry));
+  }
+
+  /** Whether all that a freeze or a restart has delayed has had time to arrive. */
+  #isCalm(): boolean {
+    const nowMs = this.#nowMs();
+    return !this.#had(["freeze", "crash", "stop"], undefined, nowMs - TRANSIT_MS, nowMs);
+  }
+
+  #had(faults: readonly Fault[], agent: string | undefined, fromMs: number, toMs: number): boolean {
+    return this.#periods.some(
+      (period) =>
+        faults.includes(period.fault) &&
+        (agent === undefined || (period.agents?.includes(agent) ?? true)) &&
+        period.fromMs <= toMs &&
+        period.toMs >= fromMs,
+    );
+  }
+
+  #accuse(rule: string, { plan }: Entry, text: string): void {
+    const detail = `operation ${plan.key}: ${text}`;
+    if (!this.violations.some((each) => each.detail === detail))
+      this.violations.push({ rule, detail });
+  }
+}
+
+function windowOf({ windowMs }: Plan): number {
+  return Math.max(windowMs, LEEWAY_MS);
+}
