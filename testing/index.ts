@@ -17,6 +17,7 @@ export type {
   AgentDefinition,
   AgentTestMesh,
   Definitions,
+  NextTree,
   Scenario,
   TestAgents,
   TestClientOptions,

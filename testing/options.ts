@@ -11,7 +11,7 @@ import { readTree, withTree } from "../runtime/config/tree-option.ts";
 import { isBehavior } from "../runtime/modules/behavior-modules.ts";
 import { FAULT_MIXES, type FaultMixName } from "./fault-mixes.ts";
 import { type ScriptedLlm, ScriptedModel } from "./scripted-model.ts";
-import type { Definitions, TestMeshOptions } from "./test-mesh-api.ts";
+import type { Definitions, NextTree, TestMeshOptions } from "./test-mesh-api.ts";
 
 /** The options of `createMesh` that mean the same in a test. */
 const MESH_OPTIONS = [
@@ -135,6 +135,15 @@ export function readTestOptions(options: TestMeshOptions & Definitions): TestSet
   return { code, mesh, seed, startMs, realWaitMs, faults, strict, model, clients };
 }
 
+/** The options of a mesh that has a tree, with another one. Throws InvalidOptionError. */
+export function withOtherTree(options: MeshOptions, { tree, treeChanges }: NextTree): MeshOptions {
+  if (options.tree === undefined)
+    throw new InvalidOptionError("tree", tree, "none, because the mesh started without a tree");
+  const topology = { spawnCapacity: options.topology?.spawnCapacity ?? SPAWN_CAPACITY };
+  const next = tree === undefined ? options.tree : withStandIns(tree);
+  return withNamedRows(withTree({ ...options, topology, tree: next, treeChanges }));
+}
+
 /** A test mesh loads no files and reaches no services, so a role's export stands in for its own `agent`. */
 function withStandIns(tree: Tree): Tree {
   const groups = readTree(tree).map(({ name, roles }) => {
@@ -179,4 +188,13 @@ function isObject(value: unknown): value is object {
 export function checkDuration(field: string, ms: number): void {
   if (typeof ms !== "number" || !(ms >= 0 && ms < LATEST_MS))
     throw new InvalidOptionError(field, ms, "a finite number of ms, 0 or more");
+}
+
+/** The `downMs` among the options of `crash`. Throws InvalidOptionError. */
+export function readDowntime(options: unknown): number {
+  if (!isObject(options) || Object.keys(options).some((name) => name !== "downMs"))
+    throw new InvalidOptionError("options", options, "an object such as { downMs: 60_000 }");
+  const { downMs = 0 } = options as { readonly downMs?: number };
+  checkDuration("downMs", downMs);
+  return downMs;
 }

@@ -4,7 +4,7 @@ import type { ActorRef } from "../api/actor/ref.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
 import type { LlmAgentOptions } from "../api/mesh/llm-api.ts";
 import type { Mesh, MeshOptions, MeshWithKinds } from "../api/mesh/mesh-api.ts";
-import type { WithTree } from "../api/mesh/tree.ts";
+import type { Tree, TreeChanges, WithTree } from "../api/mesh/tree.ts";
 import type { UntypedKinds } from "../api/named/handle.ts";
 import type { AgentOptions, Link } from "../client/api.ts";
 import type { ConnectOptions, MeshClient } from "../client/mesh/api.ts";
@@ -23,6 +23,9 @@ export interface Definitions {
   readonly kinds?: object | undefined;
   readonly agent?: AgentDefinition | undefined;
 }
+
+/** For `redeploy` of a mesh with a `tree`: the next tree, and its renames and removals, as for `createMesh`. */
+export type NextTree = Pick<MeshOptions, "tree" | "treeChanges">;
 
 /**
  * The options of `testMesh` besides the definitions. These defaults differ from `createMesh`: `seed` 1, `workers` 2,
@@ -100,7 +103,7 @@ export interface TestControls {
   advance(ms: number): Promise<void>;
   /**
    * Lets time pass until no message is in flight; timers and schedules do not count. Rejects with MESH_TIMEOUT after
-   * `timeoutMs` of virtual time, by default 60,000.
+   * `timeoutMs` of virtual time, by default 60,000. It waits for an operation only if its T is within that time.
    *
    * @example
    * await mesh.get("counter", "visits", { oneWay: true }).add(1);
@@ -111,14 +114,14 @@ export interface TestControls {
   endFaults(): Promise<void>;
   /**
    * Kills the process and starts it again from its simulated data directory. Open calls reject with MESH_STOPPED.
-   * Handles and listeners keep working.
+   * Handles and listeners keep working. `downMs` is the virtual time that passes before the start, by default 0.
    *
    * @example
    * await mesh.get("counter", "visits").add(1);
    * await mesh.crash();
    * await mesh.get("counter", "visits").add(1); // 2
    */
-  crash(): Promise<void>;
+  crash(options?: { readonly downMs?: number }): Promise<void>;
   /**
    * Kills the worker of an agent (`lamp:porch`, an address or a ref), or without one every worker, and resolves when
    * the successor runs. Unfinished messages are delivered again.
@@ -134,10 +137,10 @@ export interface TestControls {
    * const upgraded = await mesh.redeploy({ kinds: { counter: counterV2 } });
    */
   redeploy<Kinds extends object>(
-    next: Definitions & { readonly kinds: Kinds },
+    next: Definitions & NextTree & { readonly kinds: Kinds },
   ): Promise<TestMesh<Kinds>>;
-  /** The same with a new `agent`, or with unchanged code. */
-  redeploy(next?: Definitions): Promise<this>;
+  /** The same with a new `agent` or `tree`, or with unchanged code. */
+  redeploy(next?: Definitions & NextTree): Promise<this>;
 }
 
 /** The network and the clock of a client or device in a test. */
@@ -194,9 +197,14 @@ export interface AgentTestMesh<Message = unknown, Answer = unknown>
 /** The same for a mesh with a `tree`. `Roles` is the type of `agent`. */
 export type TreeTestMesh<Roles = object> = WithTree<Mesh, Roles> &
   Omit<TestControls, "redeploy"> & {
-    /** Stops the mesh cleanly and starts it again on the same data, with new roles or with unchanged code. */
+    /**
+     * Stops the mesh cleanly and starts it again on the same data, with new roles, a new tree or unchanged code. If the data
+     * cannot follow the tree, it rejects with MESH_JOURNAL_MISMATCH, and the mesh is down until the next `redeploy`.
+     */
     redeploy<Next extends object = Roles & object>(next?: {
-      readonly agent: Next;
+      readonly agent?: Next;
+      readonly tree?: Tree<NoInfer<Next>>;
+      readonly treeChanges?: TreeChanges;
     }): Promise<TreeTestMesh<Next>>;
   };
 

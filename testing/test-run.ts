@@ -1,6 +1,7 @@
 import { hasOpenLaters } from "../actors/cell/open-laters.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../api/actor/errors.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
+import type { Cut } from "../api/mesh/cut.ts";
 import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";
 import type { ClientPort } from "../api/named/client-port.ts";
 import type { WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
@@ -18,7 +19,7 @@ import { ARMED_MS, FaultInjector } from "./fault-injector.ts";
 import { FAULT_MIXES } from "./fault-mixes.ts";
 import { lazyLog } from "./lazy-log.ts";
 import { OpenCalls } from "./open-calls.ts";
-import { type Code, checkDuration, readCode, type TestSettings } from "./options.ts";
+import { type Code, checkDuration, readCode, readDowntime, type TestSettings } from "./options.ts";
 import { Disk } from "./simulator/disk.ts";
 import { EventTrace } from "./simulator/event-trace.ts";
 import { JournalDisk } from "./simulator/journal-disk.ts";
@@ -27,11 +28,13 @@ import { SeededRandom } from "./simulator/random.ts";
 import { VirtualTime } from "./simulator/virtual-time.ts";
 import type {
   Definitions,
+  NextTree,
   TestClientOptions,
   TestDeviceOptions,
   TestMesh,
 } from "./test-mesh-api.ts";
 import { TestNetwork } from "./test-network.ts";
+import { planTreeChange } from "./tree-change.ts";
 import { virtualDevices } from "./virtual-devices.ts";
 import { type Machine, VirtualProcess } from "./virtual-process.ts";
 
@@ -60,8 +63,10 @@ export class TestRun {
   readonly #watches: LocalWatches;
   /** In a strict mesh, the warnings that have not failed the test yet: their codes, by text. */
   readonly #mistakes = new Map<string, MistakeCode>();
+  readonly #emptyDisk: () => JournalDisk;
   #code: Code;
   #process!: VirtualProcess;
+  #refs: readonly number[] = [];
   #starts = 0;
   #stopping: Promise<void> | undefined;
   /** Ends what the latest `configure` has opened. */
@@ -77,6 +82,7 @@ export class TestRun {
     const diskChance = new SeededRandom(seed, "disk");
     const mix = FAULT_MIXES[faults];
     this.#code = code;
+    this.#emptyDisk = () => new JournalDisk(() => diskChance.next());
     this.machine = {
       options,
       settings,
@@ -85,7 +91,7 @@ export class TestRun {
       oracle: new Oracle(seed, time, trace, settings.topology.agents),
       chance: new SeededRandom(seed, "threads"),
       log: lazyLog(settings.log),
-      journalDisk: new JournalDisk(() => diskChance.next()),
+      journalDisk: this.#emptyDisk(),
       conflictDisk: new Disk(time),
       store: new MemoryStore(),
       slowDisk: mix.slowDisk,
@@ -116,11 +122,12 @@ export class TestRun {
 
   #controls(driven: DrivenPorts): object {
     const { time, settings } = this.machine;
-    const { topology, seed } = settings;
-    const rows = Array.from({ length: this.#code.agent ? topology.agents : 0 }, (_, row) => row);
+    const refs = (): readonly number[] => this.#refs;
     return {
-      seed,
-      refs: rows.filter((row) => isOccupiedAtStart(topology, row)),
+      seed: settings.seed,
+      get refs(): readonly number[] {
+        return refs();
+      },
       get nowMs(): number {
         return time.currentMs;
       },
@@ -155,9 +162,10 @@ export class TestRun {
         await this.#driver.pass(ARMED_MS + 1);
         await this.settle();
       },
-      crash: async () => {
+      crash: async (options: unknown = {}) => {
+        const downMs = readDowntime(options);
         if (this.#isEnded) throw new MeshStoppedError();
-        await this.#restart();
+        await this.#restart(downMs);
         await this.#checkStart();
       },
       crashWorker: this.#crashWorker.bind(this),
@@ -168,19 +176,25 @@ export class TestRun {
     };
   }
 
-  /** Starts the first process, or the next one after a clean stop. */
-  async start(): Promise<void> {
+  /** Starts the first process, or the next one after {@link stop}. A mesh snapshot `from` replaces the journal. */
+  async start(from?: Cut): Promise<void> {
+    const { topology } = this.machine.settings;
+    const rows = Array.from({ length: this.#code.agent ? topology.agents : 0 }, (_, row) => row);
+    this.#refs = rows.filter((row) => isOccupiedAtStart(topology, row));
     this.#configured.abort();
     this.#configured = new AbortController();
     const context = { signal: this.#configured.signal };
     await this.#code.agent?.configure?.(this.machine.options.agentOptions, context);
     await configureKinds(this.#code.kinds, this.machine.options.agentOptions, context);
-    await this.#boot();
+    await this.#boot(from);
     await this.#checkStart();
   }
 
-  async #boot(): Promise<void> {
-    const process = new VirtualProcess(this.machine, this.#code, ++this.#starts);
+  async #boot(from?: Cut): Promise<void> {
+    const journalDisk = from === undefined ? this.machine.journalDisk : this.#emptyDisk();
+    const machine = { ...this.machine, journalDisk };
+    const process = new VirtualProcess(machine, this.#code, ++this.#starts, from);
+    this.machine.journalDisk = journalDisk;
     this.#process = process;
     this.#stopping = undefined;
     for (const each of this.#subscriptions) each.remove = each.add(process);
@@ -221,9 +235,11 @@ export class TestRun {
   /** See `TestControls.settle`. */
   async settle(timeoutMs: number = SETTLE_MS): Promise<void> {
     checkDuration("timeoutMs", timeoutMs);
-    await this.#driver.pass(timeoutMs, () => this.#process.isIdle && this.#network.isIdle);
+    const endMs = this.machine.time.currentMs + timeoutMs;
+    const isIdle = (): boolean => this.#process.isDrainedBy(endMs);
+    await this.#driver.pass(timeoutMs, () => isIdle() && this.#network.isIdle);
     this.#throwMistakes();
-    if (this.#process.isIdle) return;
+    if (isIdle()) return;
     const { inFlight } = this.#process.status().messages;
     const text = `settle: after ${timeoutMs} ms of virtual time, messages are still in flight (${inFlight})`;
     throw new MeshError("MESH_TIMEOUT", text);
@@ -252,7 +268,7 @@ export class TestRun {
     };
   }
 
-  async #restart(): Promise<void> {
+  async #restart(downMs = 0): Promise<void> {
     // A dying process tells nobody.
     for (const each of this.#subscriptions) each.remove();
     this.#calls.abandon(new MeshStoppedError());
@@ -260,6 +276,7 @@ export class TestRun {
     this.#process.named?.watches.close();
     const halting = this.#process.halt();
     this.machine.journalDisk.crash();
+    if (downMs > 0) await Promise.all([halting, this.#driver.pass(downMs)]);
     await Promise.all([halting, this.#boot()]);
   }
 
@@ -274,10 +291,13 @@ export class TestRun {
     await this.#calls.watch(Promise.resolve());
   }
 
-  async #redeploy(next: Definitions | undefined): Promise<TestMesh> {
+  async #redeploy(next: (Definitions & NextTree) | undefined): Promise<TestMesh> {
     if (this.#isEnded) throw new MeshStoppedError();
-    const given =
-      next === undefined ? this.#code : readCode(next, this.machine.options.tree !== undefined);
+    const { options } = this.machine;
+    const hasTree = (next?.tree ?? next?.treeChanges) !== undefined;
+    const change = hasTree ? planTreeChange(this.machine, next as NextTree) : undefined;
+    const keepsCode = next === undefined || (hasTree && (next.kinds ?? next.agent) === undefined);
+    const given = keepsCode ? this.#code : readCode(next, options.tree !== undefined);
     for (const name of ["kinds", "agent"] as const)
       if (given[name] !== undefined && this.#code[name] === undefined)
         throw new InvalidOptionError(
@@ -285,20 +305,22 @@ export class TestRun {
           given[name],
           "none, because the mesh started without it",
         );
-    await this.#stop(DRAIN_MS);
+    await this.stop(DRAIN_MS);
+    const from = change?.();
     this.#code = { kinds: given.kinds ?? this.#code.kinds, agent: given.agent ?? this.#code.agent };
-    await this.start();
+    await this.start(from);
     return this.mesh;
   }
 
   async #end(deadlineMs: number = DRAIN_MS): Promise<void> {
     this.#isEnded = true;
     this.#watches.closeAll();
-    await this.#stop(deadlineMs).finally(() => this.#configured.abort());
+    await this.stop(deadlineMs).finally(() => this.#configured.abort());
     this.#throwMistakes();
   }
 
-  #stop(deadlineMs: number): Promise<void> {
+  /** Stops the process gracefully. */
+  stop(deadlineMs: number): Promise<void> {
     this.#stopping ??= this.#shutDown(this.#process, deadlineMs);
     return this.#stopping;
   }

@@ -6,6 +6,7 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Log } from "../api/actor/ports.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
+import type { Cut } from "../api/mesh/cut.ts";
 import type { Mesh, MeshOptions, MeshStatus } from "../api/mesh/mesh-api.ts";
 import type { Devices } from "../api/named/device-access.ts";
 import type { LogEntry } from "../api/services/log-api.ts";
@@ -50,14 +51,15 @@ const SEGMENT_BYTES = 256 * 1024;
 
 /** What outlasts a process: the settings, the clock and the simulated data directory. */
 export interface Machine {
-  readonly options: MeshOptions;
-  readonly settings: Settings;
+  /** These two change with the tree. */
+  options: MeshOptions;
+  settings: Settings;
   readonly time: VirtualTime;
   readonly trace: EventTrace;
   readonly oracle: Oracle;
   readonly chance: SeededRandom;
   readonly log: Log & { read(): readonly LogEntry[] };
-  readonly journalDisk: JournalDisk;
+  journalDisk: JournalDisk;
   readonly conflictDisk: Disk;
   readonly store: AgentStore;
   readonly slowDisk: boolean;
@@ -104,6 +106,8 @@ export class VirtualProcess
   readonly #modules: readonly MainModule[];
   readonly #devices: SimulatedDevices | undefined;
   readonly #journal: SimulatedJournal;
+  /** The agents that start with a stored state. */
+  readonly #restored: readonly number[];
   readonly #adapterServices: AdapterServices;
   /** By thread: the calls of its named agents that main has not answered, and their waits for the model. */
   readonly #namedCalls: { open: number }[] = [];
@@ -111,8 +115,8 @@ export class VirtualProcess
   /** Set while the workers start or stop, which may await the user's hooks. */
   #transition: "start" | "stop" | undefined = "start";
 
-  /** Recovers the journal. Throws what `createMesh` would for the same code and data. */
-  constructor(machine: Machine, code: Code, number: number) {
+  /** Recovers the journal, or fills an empty one from `snapshot`. Throws what `createMesh` would for the same code and data. */
+  constructor(machine: Machine, code: Code, number: number, snapshot?: Cut) {
     super();
     const { settings, time, log, store } = machine;
     const { seed, moduleOf } = settings;
@@ -142,6 +146,7 @@ export class VirtualProcess
         checkpointMs: settings.checkpointMs,
         predictor: settings.predictor,
         isCopied: false,
+        from: snapshot,
         isInstant: !machine.slowDisk,
         acts: (agent) =>
           behaviorAt(behaviors[moduleOf?.[agent] ?? 0], settings.topology, agent).act !== undefined,
@@ -149,7 +154,8 @@ export class VirtualProcess
       () => this.#host.isAlive,
     );
     this.#journal = journal;
-    const from = journal.cut;
+    const from = snapshot ?? journal.cut;
+    this.#restored = from?.snapshots.map(({ agent }) => agent) ?? [];
     const memory = modules.map(({ shared }) => shared);
     const facts = { capabilities: capabilities.names, memory };
     const plan = planMesh(
@@ -291,9 +297,8 @@ export class VirtualProcess
   /** Rejects as `createMesh` does if no agent could start, or none could restore its state. */
   async checkStart(pause: Pause): Promise<void> {
     const { dispatcher, incidents } = this.main;
-    const restored = this.#journal.cut?.snapshots.map(({ agent }) => agent) ?? [];
     const incidentsOf = (agent: number) => incidents.of(addressOf(this.topology, agent));
-    await checkRestored(dispatcher.thread, restored, incidentsOf, pause);
+    await checkRestored(dispatcher.thread, this.#restored, incidentsOf, pause);
     this.#devices?.hub.twins.check(this.#devices.hub.kinds.values());
     await checkStarted(dispatcher, () => incidents.list(), undefined, pause);
   }
@@ -308,12 +313,7 @@ export class VirtualProcess
     return this.#host.isAlive && this.#transition === "start";
   }
 
-  /** Whether no message is in flight and every worker runs. */
-  get isIdle(): boolean {
-    return this.isDrainedBy(Number.POSITIVE_INFINITY);
-  }
-
-  /** Like {@link isIdle}, apart from the operations whose T is after `endMs` of the mesh clock. */
+  /** Whether every worker runs and no message is in flight, apart from the operations whose T is after `endMs` of the mesh clock. */
   isDrainedBy(endMs: number): boolean {
     const { dispatcher, statusReader, gathers } = this.main;
     if (!this.#host.isAlive) return true;

@@ -23,7 +23,11 @@ import { closeChunks } from "../../platform/files/file-chunks.ts";
 import { whileLocked } from "../../platform/locks/directory-lock.ts";
 import { hasKeys } from "../../platform/trust/keys/key-files.ts";
 import type { TreeChangedError } from "../../storage/journal/journal.ts";
-import { BY_BACKUP, cutOfJournal } from "../../storage/journal/journal-recovery.ts";
+import {
+  BY_BACKUP,
+  cutOfJournal,
+  type RecoveredJournal,
+} from "../../storage/journal/journal-recovery.ts";
 import { StoppedJournal } from "../../storage/journal/stopped-journal.ts";
 import { moveEntries } from "../../storage/tree-move/move-entries.ts";
 import {
@@ -53,6 +57,17 @@ export function moveSnapshot(cut: Cut, to: Topology, { treeChanges }: MeshOption
   return moveCut(cut, { to, changes: treeChanges, nameOf });
 }
 
+/** Throws MESH_JOURNAL_MISMATCH if a start at `dateMs`, ms since the epoch, would resume an operation of the journal. */
+export function checkFinished(
+  { live }: RecoveredJournal,
+  from: Topology,
+  to: Topology,
+  dateMs: number,
+): void {
+  for (const { opened } of live.operations.values())
+    if (isResumable(opened.value as Uint8Array, dateMs)) throw refusedMove(from, to, UNFINISHED);
+}
+
 /**
  * Backs up a single node's directory, and moves its journal in one batch. Rejects with MESH_JOURNAL_MISMATCH before it has
  * changed anything, or with the error of the backup, the keys or the disk.
@@ -75,9 +90,7 @@ export function moveDirectory(
     try {
       const recovered = journal.recover();
       const dateMs = systemClock.dateMs();
-      for (const { opened } of recovered.live.operations.values())
-        if (isResumable(opened.value as Uint8Array, dateMs))
-          throw refusedMove(from, to, UNFINISHED);
+      checkFinished(recovered, from, to, dateMs);
       const cut = cutOfJournal(recovered, predictor, dateMs);
       moved = moveSnapshot(cut, to, options);
       entries = moveEntries(recovered, moved.cut);

@@ -14,6 +14,7 @@ import {
   topologySize,
 } from "../../coordination/topology/topology.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
+import { endedEntry } from "../../mailbox/journal-entry.ts";
 import { controlOf, highestEpoch } from "../../mailbox/lanes.ts";
 import { CELL_BYTES, JOURNAL_BATCHES } from "../../mailbox/layout.ts";
 import type { Ring } from "../../mailbox/ring.ts";
@@ -27,7 +28,9 @@ import {
 } from "../../storage/journal/journal-recovery.ts";
 import { isCopied, JournalTail } from "../../storage/journal/journal-tail.ts";
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
+import { entriesOfLetter } from "../../storage/journal/letter-entries.ts";
 import { carriedClocks, recordedOffsetMs, withOffset } from "../../storage/journal/run-clocks.ts";
+import { inheritedEntries } from "../../storage/journal/seed-entries.ts";
 import type { JournalDisk } from "./journal-disk.ts";
 import { SeededRandom } from "./random.ts";
 import { startRingAt } from "./ring-positions.ts";
@@ -58,6 +61,8 @@ export interface SimulatedJournalOptions {
   readonly isInstant?: boolean;
   /** Whether an agent has an `act` hook. */
   readonly acts?: (agent: number) => boolean;
+  /** The mesh snapshot that a mesh with an empty journal starts from. */
+  readonly from?: Cut | undefined;
 }
 
 /** The journal of a simulated node: the real writer, recovery and tail, on a disk that takes virtual time. */
@@ -114,7 +119,7 @@ export class SimulatedJournal implements RunningJournal {
     };
     const plan = {
       run: id + run,
-      restored: this.cut !== undefined,
+      restored: this.cut !== undefined || options.from !== undefined,
       ringBytes,
       checkpointMs,
       memory: new SharedArrayBuffer(journalBytes(workers + 1, ringBytes)),
@@ -136,6 +141,10 @@ export class SimulatedJournal implements RunningJournal {
     const { read, live } = this.#recovered;
     const { run, epoch } = this.#mesh;
     const { control } = plan.memory;
+    const { from } = this.#options;
+    const letters = (from?.deadLetters ?? []).flatMap(entriesOfLetter);
+    // Any entry has the table of refs written.
+    const inherited = from ? [endedEntry(0), ...inheritedEntries(plan), ...letters] : [];
     this.#inside = inside;
     this.#writer = new JournalWriter(
       {
@@ -159,8 +168,11 @@ export class SimulatedJournal implements RunningJournal {
         sequence: read.sequence,
         ordinal: read.ordinal,
         live: live.map(({ ordinal }) => ordinal),
+        inherited,
       },
     );
+    // No agent runs before the snapshot is on disk.
+    while (from !== undefined && this.#writer.pump());
   }
 
   /** Advances the writer if it can proceed; true if it did. */

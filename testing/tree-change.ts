@@ -1,0 +1,34 @@
+import type { Cut } from "../api/mesh/cut.ts";
+import { createTopology } from "../coordination/topology/topology.ts";
+import { hasSameNames, needsMove } from "../coordination/topology/tree-move.ts";
+import { withRefs } from "../runtime/config/named-topology.ts";
+import { readOptions } from "../runtime/config/options.ts";
+import { checkFinished, moveSnapshot } from "../runtime/start/tree-move.ts";
+import { cutOfJournal, recoverJournal } from "../storage/journal/journal-recovery.ts";
+import { withOtherTree } from "./options.ts";
+import type { NextTree } from "./test-mesh-api.ts";
+import type { Machine } from "./virtual-process.ts";
+
+/**
+ * Checks the next tree of a test mesh, or throws InvalidOptionError. Call the result while the mesh is stopped: it gives the
+ * machine that tree, and returns the snapshot to start from if the data has moved. If it throws MESH_JOURNAL_MISMATCH, nothing
+ * has changed.
+ */
+export function planTreeChange(machine: Machine, next: NextTree): () => Cut | undefined {
+  const options = withOtherTree(machine.options, next);
+  const { topology: to, predictor } = readOptions(options);
+  return () => {
+    const recovered = recoverJournal(machine.journalDisk);
+    const from = recovered.mesh && createTopology(recovered.mesh.topology);
+    let moved: Cut | undefined;
+    if (from !== undefined && needsMove(from, to, options.treeChanges?.renamed)) {
+      const dateMs = machine.time.dateMs();
+      checkFinished(recovered, from, to, dateMs);
+      moved = moveSnapshot(cutOfJournal(recovered, predictor, dateMs), to, options).cut;
+    }
+    const kept = from !== undefined && hasSameNames(from, to) ? from.refs?.table : undefined;
+    machine.options = withRefs(options, moved?.topology.refs ?? kept);
+    machine.settings = readOptions(machine.options);
+    return moved;
+  };
+}
