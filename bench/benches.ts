@@ -31,7 +31,7 @@ import { firstCascade, firstCascadeBusy } from "./operations/first-cascade.ts";
 import { operations } from "./operations/operations.ts";
 import { punctuality } from "./operations/punctuality.ts";
 import { release } from "./operations/release.ts";
-import { workingDay } from "./operations/working-day.ts";
+import { WORKING_DAYS } from "./operations/working-day.ts";
 import { SOAK_EVENTS } from "./soak/events.ts";
 import { soakLoad } from "./soak/load.ts";
 import { STORED_ACTORS } from "./stored-actors/index.ts";
@@ -52,7 +52,7 @@ export const BENCHES: readonly Bench[] = [
   linkTell,
   trust,
   values,
-  workingDay,
+  ...WORKING_DAYS,
   tellingActAtT,
   computingActAtT,
   fixedActAtT,

@@ -3,7 +3,7 @@ import type { Bench } from "./harness/harness.ts";
 
 /** Acting at T, heartbeats, mailboxes, calls, durable calls and a cascade. Each needs only Node. */
 const NAMES = [
-  "working-day",
+  "working-day.tells-ahead",
   "workload.heartbeats",
   "workload.ping-pong",
   "workload.ping-pong-cross",

@@ -12,20 +12,23 @@ const READINGS = 5;
 /** V8 keeps an unused hidden class for two collections. */
 const COLLECTIONS = 4;
 
+/** What an act sends: a tell to its own line's gateway, one to another line's, or an event. */
+export type Effect = "tells" | "across" | "events";
+
 /**
- * `start` and `due` come from the agent's own timers, and `open` is the cascade. `report` answers a valve's lateness, or
- * when a gateway got its last `opened`, by round and in ms after T. `collect` collects its thread's garbage.
+ * `start` and `due` come from the agent's own timers, and `open` is the cascade. `report` answers, for each of a valve's acts
+ * or a gateway's `opened`, its round and its time in ms after T. `collect` collects its thread's garbage.
  */
 export type PlantMessage =
   | { readonly type: "start" | "due" | "report" | "collect" }
   | { readonly type: "beat"; readonly from: number; readonly bar: number }
   | { readonly type: "reading"; readonly bar: number }
-  | { readonly type: "open"; readonly round: number }
+  | { readonly type: "open"; readonly round: number; readonly effect: Effect }
   | { readonly type: "opened"; readonly round: number; readonly arrivalMs: number };
 
 interface Member<Stored> {
   readonly stored: Stored;
-  /** By round, ms after T. */
+  /** Round, ms after T, round, … */
   readonly lateMs: number[];
 }
 
@@ -37,6 +40,8 @@ interface Gateway extends Member<{ opened: number }> {
 
 interface Valve extends Member<{ round: number }> {
   readonly gateway: number;
+  /** The gateway of a line that is as likely to be on any other worker. */
+  readonly far: number;
   bar: number;
 }
 
@@ -71,22 +76,30 @@ export const gateway: Behavior<Gateway, PlantMessage, number[] | undefined> = de
         ctx.tell(state.valves[state.sent++ % VALVES], { type: "reading", bar: ctx.random.next() });
     else if (message.type === "opened") {
       state.stored.opened++;
-      state.lateMs[message.round] = ctx.clock.nowMs() - message.arrivalMs;
+      state.lateMs.push(message.round, ctx.clock.nowMs() - message.arrivalMs);
     } else if (message.type === "start") ctx.timers.every(READINGS_MS, { type: "due" });
     else if (message.type === "collect") return collectAsAfterPause();
-    else return ready(Array.from(state.lateMs, (ms) => ms ?? Number.NaN));
+    else return ready(state.lateMs);
     return undefined;
   },
   snapshot: ({ stored }) => stored,
   restore: startGateway,
 });
 
-function startValve(stored: Valve["stored"], ctx: ActorContext): Valve {
-  startWithin(BEAT_MS, ctx);
-  return { stored, gateway: ctx.find(gateway), bar: 0.5, lateMs: [] };
+let lines = 1;
+
+/** `options` is the number of lines. */
+export function configure(options: number): void {
+  lines = options;
 }
 
-/** Sends heartbeats to its gateway. Its act reads the clock, changes the stored state, and tells the gateway. */
+function startValve(stored: Valve["stored"], ctx: ActorContext): Valve {
+  startWithin(BEAT_MS, ctx);
+  const far = ctx.ref(`line-${1 + ((ctx.self * 7919) % lines)}/gateway`);
+  return { stored, gateway: ctx.find(gateway), far, bar: 0.5, lateMs: [] };
+}
+
+/** Sends heartbeats to its gateway. Its act reads the clock, changes the stored state, and sends its effect. */
 export const valve: Behavior<Valve, PlantMessage, number[] | undefined> = defineAgent({
   init: (ctx): Valve => startValve({ round: -1 }, ctx),
   receive(state, message: PlantMessage, ctx) {
@@ -94,16 +107,21 @@ export const valve: Behavior<Valve, PlantMessage, number[] | undefined> = define
     else if (message.type === "due")
       ctx.tell(state.gateway, { type: "beat", from: ctx.self, bar: state.bar });
     else if (message.type === "start") ctx.timers.every(BEAT_MS, { type: "due" });
-    else if (message.type === "report")
-      return ready(Array.from(state.lateMs, (ms) => ms ?? Number.NaN));
+    else if (message.type === "report") return ready(state.lateMs);
     return undefined;
   },
   act(state, message, ctx) {
-    const { round } = message as Extract<PlantMessage, { type: "open" }>;
+    const { round, effect } = message as Extract<PlantMessage, { type: "open" }>;
     const arrivalMs = ctx.envelope.operation?.arrivalMs as number;
-    state.lateMs[round] = ctx.clock.nowMs() - arrivalMs;
+    state.lateMs.push(round, ctx.clock.nowMs() - arrivalMs);
     state.stored.round = round;
-    ctx.tell(state.gateway, { type: "opened", round, arrivalMs });
+    if (effect === "events") ctx.emit("opened", { round, arrivalMs });
+    else
+      ctx.tell(effect === "tells" ? state.gateway : state.far, {
+        type: "opened",
+        round,
+        arrivalMs,
+      });
   },
   snapshot: ({ stored }) => stored,
   restore: startValve,

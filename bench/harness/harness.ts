@@ -62,10 +62,11 @@ export function argument(name: string): string | undefined {
   return at < 0 ? undefined : process.argv[at + 1];
 }
 
-/** The sizes of one bench by name; their names begin with the bench's. */
+/** The sizes of one bench by name; their names begin with the bench's, or with `group.*` for all of a group. */
 export function parametersOf(bench: string): ReadonlyMap<string, number> {
-  const own = [...sizes].filter(([name]) => name.startsWith(`${bench} `));
-  return new Map(own.map(([name, value]) => [name.slice(bench.length + 1), value]));
+  const owners = [`${bench} `, `${bench.split(".")[0]}.* `];
+  const own = [...sizes].filter(([name]) => owners.some((owner) => name.startsWith(owner)));
+  return new Map(own.map(([name, value]) => [name.slice(name.indexOf(" ") + 1), value]));
 }
 
 /** Runs a bench `runs` times and gives a figure for each of its metrics. */

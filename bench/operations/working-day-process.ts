@@ -3,7 +3,8 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Mesh } from "../../index.ts";
-import { collectAsAfterPause, VALVES } from "../agents/agent-plant.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { collectAsAfterPause, type Effect, VALVES } from "../agents/agent-plant.ts";
 import { startMesh } from "../harness/mesh.ts";
 import { peakRssBytes } from "../harness/peak-memory.ts";
 import { answer, question } from "../harness/processes.ts";
@@ -11,6 +12,8 @@ import { answer, question } from "../harness/processes.ts";
 /** A new mesh under its steady load, which cascades once for each of `rounds`. */
 export interface DayQuestion {
   readonly lines: number;
+  readonly effect: Effect;
+  readonly aheadMs: number;
   /** What precedes each cascade, besides `gapMs`. */
   readonly rounds: readonly ("start" | "gap" | "pause" | "neighbours")[];
   readonly gapMs: number;
@@ -23,10 +26,10 @@ export interface DayQuestion {
 export interface DayRound {
   /** From the call to T. */
   readonly waitMs: number;
-  /** By valve that has acted: how long after T its `act` read the clock. */
+  /** By valve that has acted: how long after it was due its `act` read the clock. */
   readonly lateMs: number[];
-  /** How long after T the last message of those acts was handled. */
-  readonly arrivedMs: number;
+  /** By effect of those acts: how long after T its receiver read the clock. */
+  readonly effectsMs: number[];
 }
 
 /** What the process answers. */
@@ -41,12 +44,17 @@ const NEIGHBOURS = 3;
 /** Ends by itself, in case this process is killed. */
 const COMPUTING = "console.log(); for (const end = Date.now() + 20_000; Date.now() < end; );";
 
-const { lines, rounds, gapMs, settleMs, dataDir } = question<DayQuestion>();
+const { lines, effect, aheadMs, rounds, gapMs, settleMs, dataDir } = question<DayQuestion>();
 answer(await workingDay());
 
 async function workingDay(): Promise<DayAnswer> {
   const tree = { line: { clusters: lines, agents: { gateway: 1, valve: VALVES } } };
-  await using mesh = await startMesh("agents/agent-plant", { tree, dataDir });
+  await using mesh = await startMesh("agents/agent-plant", { tree, dataDir, agentOptions: lines });
+  const events: number[] = [];
+  mesh.on("emit", ({ value }) => {
+    const { round, arrivalMs } = value as { round: number; arrivalMs: number };
+    events.push(round, systemClock.nowMs() - arrivalMs);
+  });
   const results: { readonly waitMs: number; readonly ready: number }[] = [];
   for (const [round, before] of rounds.entries()) {
     if (before === "pause") await collectEverywhere(mesh);
@@ -54,7 +62,7 @@ async function workingDay(): Promise<DayAnswer> {
     const neighbours = before === "neighbours" ? await startNeighbours() : [];
     const calledMs = Date.now();
     const { ready, arrivalMs = Number.NaN } = await mesh
-      .cascade({ payload: { type: "open", round } }, { select: "valve" })
+      .cascade({ payload: { type: "open", round, effect }, aheadMs }, { select: "valve" })
       .finally(() => Promise.all(neighbours.map(stop)));
     results.push({ waitMs: arrivalMs - calledMs, ready });
   }
@@ -62,14 +70,17 @@ async function workingDay(): Promise<DayAnswer> {
   const peakBytes = peakRssBytes();
   const [valves, gateways] = [await reportsOf(mesh, "valve"), await reportsOf(mesh, "gateway")];
   const measured = results.map(({ waitMs, ready }, round) => {
-    const lateMs = valves.map((report) => report[round]).filter(Number.isFinite);
+    const timesOf = (reports: readonly number[][]): number[] =>
+      reports.flatMap((pairs) => pairs.filter((_, i) => i % 2 === 1 && pairs[i - 1] === round));
+    const lateMs = timesOf(valves).map((ms) => ms + aheadMs);
+    const effectsMs = timesOf([...gateways, events]);
     assert.equal(lateMs.length, ready, `the agents that acted in round ${round}`);
+    assert.equal(effectsMs.length, ready, `the effects in round ${round}`);
     assert.ok(
-      lateMs.every((ms) => ms >= 0),
-      `an agent acted before T in round ${round}`,
+      effectsMs.every((ms) => ms >= 0),
+      `an effect arrived before T in round ${round}`,
     );
-    const arrivedMs = Math.max(...gateways.map((report) => report[round]).filter(Number.isFinite));
-    return { waitMs, lateMs, arrivedMs };
+    return { waitMs, lateMs, effectsMs };
   });
   return { rounds: measured, peakBytes };
 }

@@ -1,4 +1,4 @@
-import { VALVES } from "../agents/agent-plant.ts";
+import { type Effect, VALVES } from "../agents/agent-plant.ts";
 import { withDirectory } from "../capacity/directory.ts";
 import { type Bench, type Measured, type Metric, median, parameter } from "../harness/harness.ts";
 import { askProcess } from "../harness/processes.ts";
@@ -12,15 +12,17 @@ import type { DayAnswer, DayQuestion } from "./working-day-process.ts";
  *   start ─▶ first ─▶ four more ─▶ warm ─▶ pause ─▶ paused ─▶ one more ─▶ three processes compute ─▶ busy
  *
  * Every agent has a snapshot, the mesh has a data directory, and it chooses each T. The pause is four full collections on
- * each thread, which is what V8 does to an idle heap within minutes. Each `act` reads the clock. A median is of the
- * valves that acted, and a share is of all valves. `wait` is the time from the call to T, and `arrived` the time from T
- * until the acts' last message has been handled.
+ * each thread, which is what V8 does to an idle heap within minutes. Each `act` has one effect: a tell to its gateway, a tell to
+ * any line's gateway, or an event. `effect` and `arrived` are the median and the last time from T until a receiver reads the
+ * clock, and `within50` is the share of all valves whose effect took at most 50 ms. `median` is the lateness of the acts
+ * themselves, and `wait` the time from the call to T. Each effect is measured with acts at T, and with `aheadMs`.
  *
- * Erlang's processes have the same load, but store nothing. They prepare and answer, and T is 150 ms after the last answer.
+ * Erlang's processes have the same load, but store nothing. They prepare and answer, and act 150 ms after the last answer.
+ * Acts that run ahead use `send_after` with T. One process takes all events.
  */
-const LINES = parameter("working-day lines of 30 agents", { smoke: 10, full: 1_000 });
-const GAP_MS = parameter("working-day gap ms", { smoke: 10, full: 1_000 });
-const SETTLE_MS = parameter("working-day settle ms", { smoke: 10, full: 8_000 });
+const LINES = parameter("working-day.* lines of 30 agents", { smoke: 10, full: 1_000 });
+const GAP_MS = parameter("working-day.* gap ms", { smoke: 10, full: 1_000 });
+const SETTLE_MS = parameter("working-day.* settle ms", { smoke: 10, full: 8_000 });
 const ROUNDS: DayQuestion["rounds"] = [
   "start",
   "gap",
@@ -35,22 +37,27 @@ const ROUNDS: DayQuestion["rounds"] = [
 /** The rounds that are reported. */
 const REPORTED = { first: 0, warm: 5, paused: 6, busy: 8 };
 const TOLERANCE_MS = 50;
+const AHEAD_MS = parameter("working-day.* ahead ms", { smoke: 50, full: 500 });
 
 const OF_EACH_ROUND: Readonly<Record<string, Metric>> = {
   acted: { unit: "%", better: "more", goal: 100 },
-  median: { unit: "ms", better: "less", goal: TOLERANCE_MS },
-  within50: { unit: "%", better: "more" },
-  wait: { unit: "ms", better: "less" },
+  effect: { unit: "ms", better: "less" },
   arrived: { unit: "ms", better: "less" },
+  within50: { unit: "%", better: "more" },
+  median: { unit: "ms", better: "less", goal: TOLERANCE_MS },
+  wait: { unit: "ms", better: "less" },
 };
 
-async function measure(measured: Measured, dataDir: string): Promise<void> {
+async function measure(
+  measured: Measured,
+  variant: Pick<DayQuestion, "effect" | "aheadMs" | "dataDir">,
+): Promise<void> {
   const question: DayQuestion = {
     lines: LINES,
     rounds: ROUNDS,
     gapMs: GAP_MS,
     settleMs: SETTLE_MS,
-    dataDir,
+    ...variant,
   };
   const { rounds, peakBytes } = await askProcess<DayAnswer>(
     "operations/working-day-process",
@@ -58,29 +65,46 @@ async function measure(measured: Measured, dataDir: string): Promise<void> {
   );
   const percent = (valves: number): number => (100 * valves) / (LINES * VALVES);
   for (const [name, round] of Object.entries(REPORTED)) {
-    const { lateMs, waitMs, arrivedMs } = rounds[round];
+    const { lateMs, waitMs, effectsMs } = rounds[round];
     measured(`${name}.acted`, percent(lateMs.length));
+    measured(`${name}.effect`, median(effectsMs));
+    measured(
+      `${name}.arrived`,
+      effectsMs.reduce((a, b) => Math.max(a, b), 0),
+    );
+    measured(`${name}.within50`, percent(effectsMs.filter((ms) => ms <= TOLERANCE_MS).length));
     measured(`${name}.median`, median(lateMs));
-    measured(`${name}.within50`, percent(lateMs.filter((ms) => ms <= TOLERANCE_MS).length));
     measured(`${name}.wait`, waitMs);
-    measured(`${name}.arrived`, arrivedMs);
   }
   measured("peak", peakBytes / 2 ** 20);
 }
 
-/** The main job as it is used: rarely, amid other work, on agents that store their states. */
-export const workingDay: Bench = {
-  name: "working-day",
-  question:
-    "How punctual are 30,000 stored agents under load: at first, after a pause, and next to busy processes?",
-  metrics: {
-    ...Object.fromEntries(
-      Object.keys(REPORTED).flatMap((name) =>
-        Object.entries(OF_EACH_ROUND).map(([key, metric]) => [`${name}.${key}`, metric]),
-      ),
-    ),
-    peak: { unit: "MiB", better: "less" },
-  },
-  ours: (measured) => withDirectory((dataDir) => measure(measured, dataDir)),
-  peers: { Erlang: erlang("day", [LINES, GAP_MS, SETTLE_MS], { module: "peers/erlang_day" }) },
+const EFFECTS: Readonly<Record<Effect, string>> = {
+  tells: "tells within a worker",
+  across: "tells across workers",
+  events: "events",
 };
+
+function workingDay(effect: Effect, aheadMs: number): Bench {
+  const acts = aheadMs === 0 ? "acts at T" : `acts ${aheadMs} ms ahead`;
+  const sizes = [LINES, GAP_MS, SETTLE_MS, aheadMs];
+  return {
+    name: `working-day.${effect}${aheadMs === 0 ? "" : "-ahead"}`,
+    question: `How punctual are the ${EFFECTS[effect]} of 30,000 stored agents under load, with ${acts}: at first, after a pause, and next to busy processes?`,
+    metrics: {
+      ...Object.fromEntries(
+        Object.keys(REPORTED).flatMap((name) =>
+          Object.entries(OF_EACH_ROUND).map(([key, metric]) => [`${name}.${key}`, metric]),
+        ),
+      ),
+      peak: { unit: "MiB", better: "less" },
+    },
+    ours: (measured) => withDirectory((dataDir) => measure(measured, { effect, aheadMs, dataDir })),
+    peers: { Erlang: erlang(effect, sizes, { module: "peers/erlang_day" }) },
+  };
+}
+
+/** The main job as it is used: rarely, amid other work, on agents that store their states. */
+export const WORKING_DAYS: readonly Bench[] = (Object.keys(EFFECTS) as Effect[]).flatMap(
+  (effect) => [workingDay(effect, 0), workingDay(effect, AHEAD_MS)],
+);

@@ -1,5 +1,5 @@
 %% The bench working-day, which operations/working-day.ts describes. Compiled and run by peer-erlang.ts:
-%%   erl -noshell -pa DIRECTORY -run erlang_day main day LINES GAP_MS SETTLE_MS
+%%   erl -noshell -pa DIRECTORY -run erlang_day main tells|across|events LINES GAP_MS SETTLE_MS AHEAD_MS
 %% Prints one line a metric, `NAME VALUE`.
 -module(erlang_day).
 -export([main/1]).
@@ -14,11 +14,19 @@
 -define(NEIGHBOURS, 3).
 -define(COMPUTING, "console.log(); for (const end = Date.now() + 20_000; Date.now() < end; );").
 
-main(["day" | Sizes]) ->
-    [Lines, GapMs, SettleMs] = [list_to_integer(Size) || Size <- Sizes],
+main([Effect | Sizes]) ->
+    [Lines, GapMs, SettleMs, AheadMs] = [list_to_integer(Size) || Size <- Sizes],
     {Gateways, OfLines} = lists:unzip([line() || _ <- lists:seq(1, Lines)]),
     Valves = lists:append(OfLines),
-    After = fun(Ms, Neighbours) -> timer:sleep(Ms), cascade(Gateways, Valves, Neighbours) end,
+    Listener = spawn(fun() -> gateway({}, 0, #{}, []) end),
+    All = list_to_tuple(Gateways),
+    [Valve ! {receiver, case Effect of
+                            "tells" -> Gateway;
+                            "across" -> element(rand:uniform(Lines), All);
+                            "events" -> Listener
+                        end}
+     || {Gateway, OfLine} <- lists:zip(Gateways, OfLines), Valve <- OfLine],
+    After = fun(Ms, Neighbours) -> timer:sleep(Ms), cascade([Listener | Gateways], Valves, AheadMs, Neighbours) end,
     First = After(SettleMs, 0),
     Warm = lists:last([After(GapMs, 0) || _ <- lists:seq(1, 5)]),
     [erlang:garbage_collect(Process) || Process <- processes()],
@@ -29,23 +37,28 @@ main(["day" | Sizes]) ->
      || {Round, Metrics} <- [{first, First}, {warm, Warm}, {paused, Paused}, {busy, Busy}], {Name, Value} <- Metrics],
     halt(0).
 
-cascade(Gateways, Valves, NeighbourCount) ->
+cascade(Receivers, Valves, AheadMs, NeighbourCount) ->
     Neighbours = start_neighbours(NeighbourCount),
     CalledMs = erlang:monotonic_time(millisecond),
     [Valve ! {prepare, self()} || Valve <- Valves],
     [receive ready -> ok end || _ <- Valves],
-    T = erlang:monotonic_time(millisecond) + ?SECOND_PHASE_MS,
-    [Valve ! {at, T} || Valve <- Valves],
+    T = erlang:monotonic_time(millisecond) + ?SECOND_PHASE_MS + AheadMs,
+    [Valve ! {at, T - AheadMs, T} || Valve <- Valves],
     timer:sleep(max(0, T - erlang:monotonic_time(millisecond)) + ?QUIET_MS),
     LateMs = lists:sort(reports(Valves)),
-    ArrivedMs = lists:max(reports(Gateways)),
+    EffectsMs = effects(Receivers, length(Valves), []),
     [os:cmd("kill " ++ integer_to_list(Pid)) || Pid <- Neighbours],
     Count = length(Valves),
     [{acted, 100 * length(LateMs) / Count},
+     {effect, lists:nth((Count + 1) div 2, EffectsMs)},
+     {arrived, lists:last(EffectsMs)},
+     {within50, 100 * length([Ms || Ms <- EffectsMs, Ms =< ?TOLERANCE_MS]) / Count},
      {median, lists:nth((Count + 1) div 2, LateMs)},
-     {within50, 100 * length([Ms || Ms <- LateMs, Ms =< ?TOLERANCE_MS]) / Count},
-     {wait, T - CalledMs},
-     {arrived, ArrivedMs}].
+     {wait, T - CalledMs}].
+
+%% Asks the receivers until all effects have arrived.
+effects(_, Count, Known) when length(Known) >= Count -> lists:sort(Known);
+effects(Receivers, Count, Known) -> effects(Receivers, Count, lists:append([Known | reports(Receivers)])).
 
 reports(Agents) ->
     [Agent ! {report, self()} || Agent <- Agents],
@@ -58,8 +71,8 @@ start_neighbours(Count) ->
     [receive {Port, {data, _}} -> element(2, erlang:port_info(Port, os_pid)) end || Port <- Ports].
 
 line() ->
-    Gateway = spawn(fun() -> receive {valves, All} -> start(?READINGS_MS), gateway(All, 0, #{}, 0) end end),
-    Valves = [spawn(fun() -> start(?BEAT_MS), valve(Gateway, 0.5, none) end) || _ <- lists:seq(1, ?VALVES)],
+    Gateway = spawn(fun() -> receive {valves, All} -> start(?READINGS_MS), gateway(All, 0, #{}, []) end end),
+    Valves = [spawn(fun() -> receive {receiver, To} -> start(?BEAT_MS), valve({Gateway, To}, 0.5, none) end end) || _ <- lists:seq(1, ?VALVES)],
     Gateway ! {valves, list_to_tuple(Valves)},
     {Gateway, Valves}.
 
@@ -79,17 +92,18 @@ gateway(Valves, Sent, Pressures, LateMs) ->
             due_at(DueMs + ?READINGS_MS),
             [element((Sent + I) rem ?VALVES + 1, Valves) ! {reading, rand:uniform()} || I <- lists:seq(1, ?READINGS)],
             gateway(Valves, Sent + ?READINGS, Pressures, LateMs);
-        {opened, T} -> gateway(Valves, Sent, Pressures, since(T));
-        {report, To} -> To ! {late, LateMs}, gateway(Valves, Sent, Pressures, LateMs)
+        {opened, T} -> gateway(Valves, Sent, Pressures, [since(T) | LateMs]);
+        {report, To} -> To ! {late, LateMs}, gateway(Valves, Sent, Pressures, [])
     end.
 
 %% A valve reports only once it has acted.
-valve(Gateway, Bar, LateMs) ->
+valve({Gateway, Receiver} = Peers, Bar, LateMs) ->
     receive
-        {reading, Next} -> valve(Gateway, Next, LateMs);
-        {due, DueMs} -> due_at(DueMs + ?BEAT_MS), Gateway ! {beat, self(), Bar}, valve(Gateway, Bar, LateMs);
-        {prepare, From} -> From ! ready, valve(Gateway, Bar, none);
-        {at, T} -> erlang:send_after(T, self(), {act, T}, [{abs, true}]), valve(Gateway, Bar, LateMs);
-        {act, T} -> Ms = since(T), Gateway ! {opened, T}, valve(Gateway, Bar, Ms);
-        {report, To} when LateMs =/= none -> To ! {late, LateMs}, valve(Gateway, Bar, LateMs)
+        {reading, Next} -> valve(Peers, Next, LateMs);
+        {due, DueMs} -> due_at(DueMs + ?BEAT_MS), Gateway ! {beat, self(), Bar}, valve(Peers, Bar, LateMs);
+        {prepare, From} -> From ! ready, valve(Peers, Bar, none);
+        {at, ActMs, T} -> erlang:send_after(ActMs, self(), {act, ActMs, T}, [{abs, true}]), valve(Peers, Bar, LateMs);
+        {act, T, T} -> Ms = since(T), Receiver ! {opened, T}, valve(Peers, Bar, Ms);
+        {act, ActMs, T} -> Ms = since(ActMs), erlang:send_after(T, Receiver, {opened, T}, [{abs, true}]), valve(Peers, Bar, Ms);
+        {report, To} when LateMs =/= none -> To ! {late, LateMs}, valve(Peers, Bar, LateMs)
     end.
