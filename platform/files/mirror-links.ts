@@ -20,7 +20,7 @@ export function packageOf(directory: string): string | undefined {
 
 /**
  * Returns whether the module `file`, whose source is `text`, may need an entry of a directory above it. It may need its
- * whole package, or without one its directory. Beyond that it needs what Node looks for, and what its relative paths name.
+ * whole package, or without one its directory. Beyond that it needs what Node looks for, and what its source names.
  * The entry that leads to the mirror `root` would form a cycle, so it is needed only if the source has its name.
  */
 export function neededBy(
@@ -33,10 +33,13 @@ export function neededBy(
   const paths = text.replace(STRING_GAP, "/").match(RELATIVE_PATH) ?? [];
   const named = paths.map((path) => resolve(here, path));
   const words = new Set(text.split(/["'`/]/));
+  // Such a module can climb without a relative path, as with `dirname(import.meta.dirname)`.
+  const knowsItsPlace = text.includes("import.meta");
   return (directory, name) => {
     const entry = join(directory, name);
     if (RESOLVED_BY_NODE.includes(name) || named.some((path) => isWithin(path, entry))) return true;
-    if (!isWithin(directory, project) && !named.includes(directory)) return false;
+    if (!isWithin(directory, project) && !named.includes(directory))
+      return knowsItsPlace && words.has(name);
     const isFileSystemRoot = dirname(directory) === directory;
     return isFileSystemRoot || isWithin(root, entry) ? words.has(name) : true;
   };

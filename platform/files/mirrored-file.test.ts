@@ -76,6 +76,14 @@ test.each([
   assert.sameMembers(links, ["app/lib", "app/src/near.mjs", ...further]);
 });
 
+test("a mirror links to what a module names after climbing from its own place", async () => {
+  const { copy, links } = await mirrored(`
+    import { dirname as up } from "node:path";
+    console.log((await import(up(up(up(import.meta.url))) + "/shared/far.mjs")).default);`);
+  assert.equal(run(copy), "far\n");
+  assert.sameMembers(links, ["app/lib", "app/src/near.mjs", "shared"]);
+});
+
 test("a module in the root of the file system gets no link to the rest of the machine", async () => {
   const root = join(folder, "of-root");
   await mirrorFile(root, join(parse(folder).root, "a.mjs"), 'new URL("./", import.meta.url);');
