@@ -3,7 +3,8 @@
 # Neither server is published. compose.yaml adds TLS and a role with the fewest privileges.
 name: mesh-30k-nodes
 
-x-node: &node
+x-node: &node # Ahead of other containers when the cores are busy, so that agents act at T. With cgroup v2, this is about CPUWeight=1000.
+  cpu_shares: 26000
   build: { context: .., dockerfile: deploy/Dockerfile }
   init: true
   restart: unless-stopped

@@ -24,6 +24,8 @@ x-mesh: &mesh
   security_opt:
     - no-new-privileges:true
   mem_limit: 2g
+  # Ahead of other containers when the cores are busy, so that agents act at T. With cgroup v2, this is about CPUWeight=1000.
+  cpu_shares: 26000
 
 x-environment: &environment
   MESH_STORE: postgres://mesh_writer@postgres/mesh

@@ -134,6 +134,8 @@ spec:
             timeoutSeconds: 5
           resources:
             requests:
+              # The request is also the pod's CPU weight, which keeps agents punctual next to busy pods. A CPU limit
+              # would throttle the burst at T.
               cpu: "2"
               memory: 1Gi
             limits:

@@ -121,6 +121,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   #stopTrust: (() => void) | undefined;
   #stopTicker: (() => void) | undefined;
   #kpiFiles: KpiFiles | undefined;
+  #measureContention: () => void = () => {};
 
   constructor(
     settings: Settings,
@@ -161,6 +162,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       from: options.from,
       journal,
       behaviors: modules.map(({ behavior }) => behavior),
+      measureContention: () => this.#measureContention(),
       adapters: settings.modules.map(isAdapter),
       named: named?.ports,
       ...seam,
@@ -294,7 +296,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#duty = runDuty(dispatcher, () => main.halted);
     await this.journal?.begin(this.#plan, log, (incident) => incidents.add(incident));
     const readTimes = systemProcessorTimes(this.#plan.memory.control, this.#plan.threads);
-    const measureContention = contentionMonitor(dispatcher.view, readTimes);
+    this.#measureContention = contentionMonitor(dispatcher.view, readTimes);
     this.#pool.start();
     this.#watchdog.start();
     const total = main.scale.status().agents;
@@ -316,12 +318,12 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     await checkStarted(dispatcher, () => incidents.list(), this.#signal);
     this.#stopListening = await this.#deviceParts?.listen(log);
     onProgress?.({ ready: total, total });
-    measureContention();
+    this.#measureContention();
     const steps = new WallStepDetector(systemClock);
     this.#stopTicker = startTicker(
       () => TICK_MS,
       () => {
-        measureContention();
+        this.#measureContention();
         if (steps.takeStepMs() !== 0) this.journal?.recordClockStep();
         main.tick();
         this.nodes?.tick();

@@ -69,6 +69,8 @@ export interface ThreadPorts {
    * lengths of a closure's arrays into its code only while the thread has a single instance of it.
    */
   readonly isWarmUp?: boolean;
+  /** On a real main thread: measures now how much other processes slow the workers down. */
+  readonly measureContention?: (() => void) | undefined;
   /** Called at each failpoint; a throw ends the cycle at that point. Only the simulator sets it. */
   readonly failpoint?: (point: Failpoint) => void;
 }

@@ -10,6 +10,10 @@ const PRIOR_RUN_MS = 100;
 /** The highest {@link contentionBetween}. On a machine that is still busier, no choice of T is reliable. */
 const MAX_CONTENTION = 7;
 
+/** What an operator can do when other processes delay the workers. `nice` counts only within a cgroup or an autogroup. */
+export const PRIORITY_ADVICE =
+  "give the mesh priority: CPUWeight=1000 in its systemd unit, cpu_shares in Compose, or nice -n -10 for processes of one session";
+
 /** The processor time used so far, read at `atMs` of a monotonic clock. All times are ms. */
 export interface ProcessorTimes {
   readonly atMs: number;

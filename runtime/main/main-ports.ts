@@ -54,6 +54,8 @@ export interface MainServicesPorts {
   readonly journal?: RunningJournal | undefined;
   /** Behaviors by module. Main reads their settings but runs no agents. */
   readonly behaviors?: readonly Behavior[];
+  /** See `ThreadPorts.measureContention`. */
+  readonly measureContention?: () => void;
   /** By module: whether it is an adapter. */
   readonly adapters?: readonly boolean[];
   /** Set in a mesh with named agents. */

@@ -133,7 +133,16 @@ export class MainServices {
     const random = seededRandom(plan.seed);
     const session = outside.openSession?.(epoch);
     const warn = (text: string, code?: string): void => warnOnce(plan, text, code);
-    const main = { clock, random, log, warn, sink: this.#sink(), ...(session && { session }) };
+    const { measureContention } = outside;
+    const main = {
+      clock,
+      random,
+      log,
+      warn,
+      sink: this.#sink(),
+      measureContention,
+      ...(session && { session }),
+    };
     const dispatcher = new Dispatcher(plan, view, main);
     const { thread, hooks, cells, outbox, asks } = dispatcher;
     const { listeners } = this;

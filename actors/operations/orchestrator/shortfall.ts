@@ -1,6 +1,7 @@
 /** Says what was too slow in an operation that missed its quorum, and how much time it needs. */
 
 import type { GatherResult } from "../../../api/mesh/operation-api.ts";
+import { PRIORITY_ADVICE } from "../../../coordination/planning/contention.ts";
 import type { QuorumDecision, QuorumOf } from "../../../coordination/planning/quorum.ts";
 import { MARK_ACTED, MARK_READY, markIn } from "../../../coordination/registry/operation-mark.ts";
 import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
@@ -8,6 +9,7 @@ import { coordinatorOf } from "../../../coordination/topology/topology.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { diskTimesOf } from "../../thread/disk-times.ts";
 import { stalledMs } from "../../thread/stalls.ts";
+import { contentionOf } from "../../thread/worker-time.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import type { Gather } from "./gather.ts";
 import { learnFromMiss } from "./seen-slowdown.ts";
@@ -16,6 +18,9 @@ import { learnFromMiss } from "./seen-slowdown.ts";
 const STALLED_SHARE = 0.8;
 /** Fewer agents than this share do not show the rate of the disk or the workers. */
 const MIN_DONE_SHARE = 0.1;
+
+/** Other processes have caused a miss if they add this share to the time of the workers. */
+const MIN_CONTENTION = 0.5;
 
 const CAUSES = {
   workers: "the workers were too slow or too busy",
@@ -37,6 +42,21 @@ interface Judged {
  * to the earliest T, by the estimates that the operation has just updated.
  */
 export function withShortfall(
+  result: GatherResult,
+  judged: Judged,
+  thread: ThreadContext,
+  forecastMs: () => number,
+): QuorumDecision {
+  const quorum = withCause(result, judged, thread, forecastMs);
+  if (quorum.achieved || (quorum.cause !== "workers" && quorum.cause !== "acts")) return quorum;
+  // The other processes may have begun since the last measurement.
+  thread.ports.measureContention?.();
+  if (contentionOf(thread.view) < MIN_CONTENTION) return quorum;
+  const recommendation = `${quorum.recommendation}; other processes were using the cores, so ${PRIORITY_ADVICE}`;
+  return { ...quorum, recommendation };
+}
+
+function withCause(
   result: GatherResult,
   { gather, agents, quorumOf, wasFrozen }: Judged,
   thread: ThreadContext,

@@ -1,5 +1,6 @@
 /** `doctor`: checks whether this machine can run a mesh. No running mesh is needed. */
 
+import { PRIORITY_ADVICE } from "../../../coordination/planning/contention.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { readStore } from "../../../platform/databases/store-plan.ts";
 import { MIN_NODE, requiredNode } from "../../../platform/node-version.ts";
@@ -31,6 +32,8 @@ const DEFAULT_AGENTS = 30_000;
 const TIGHT_MEMORY = 2 * GIB;
 /** Below this, no useful mesh fits, bytes. */
 const MIN_MEMORY = GIB / 4;
+/** From this share of the cores on, other processes delay a cascade. */
+const BUSY_SHARE = 0.6;
 const FEW_FILES = 1_024;
 const MIN_FILES = 256;
 const LITTLE_DISK = 2 * GIB;
@@ -75,6 +78,7 @@ export const doctorCommand: FrontEndCommand = frontEndCommand({
 export function diagnose(machine: Machine, ofServers: Diagnosis["checks"] = []): Diagnosis {
   const runtime = [
     cores,
+    otherProcesses,
     memory,
     addresses,
     memoryLimit,
@@ -119,6 +123,13 @@ function cores({ cores: count }: Machine): Check {
   const fix = "agents and the runtime share one core: use at least two";
   const found = count < 1 ? `a quota of ${count.toFixed(2)} cores` : formatCount(count, "core");
   return checkLine("cores", count >= 2 ? "ok" : "warn", found, fix);
+}
+
+/** Absent while the cores have time left. */
+function otherProcesses({ busyShare }: Machine): Check | undefined {
+  if (busyShare < BUSY_SHARE) return undefined;
+  const found = `they use ${Math.round(100 * busyShare)}% of the cores now, which can make agents miss T`;
+  return checkLine("other processes", "warn", found, PRIORITY_ADVICE);
 }
 
 function memory({ memoryBytes, freeBytes }: Machine): Check {

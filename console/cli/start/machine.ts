@@ -19,14 +19,21 @@ import { systemClock } from "../../../platform/clock.ts";
 import { usableCores } from "../../../platform/cpu-quota.ts";
 import { openFileLimit } from "../../../platform/files/open-files.ts";
 import { is32Bit, memoryLimitBytes } from "../../../platform/heap.ts";
+import { otherProcessesMeter } from "../../../platform/processor-times.ts";
+import { realPause } from "../../../platform/scheduler.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
 import { socketPath } from "../../process/socket-path.ts";
 import { errorMessageOf } from "../../terminal/exit.ts";
+
+/** How long the use of the cores is measured, ms. The system counts it in steps of 10 ms. */
+const BUSY_SAMPLE_MS = 250;
 
 /** The properties of a machine that matter to a mesh. */
 export interface Machine {
   /** The cores that a mesh counts, within the CPU quota. */
   readonly cores: number;
+  /** The share of the cores' time that other processes use now, 0 to 1. */
+  readonly busyShare: number;
   /** Bytes of memory available to this process: the machine's total, or its container's limit. */
   readonly memoryBytes: number;
   readonly freeBytes: number;
@@ -72,6 +79,7 @@ export async function inspectMachine(
 ): Promise<Machine> {
   return {
     cores: usableCores(),
+    busyShare: await busyShare(),
     memoryBytes: memoryLimitBytes(),
     freeBytes: Math.min(freemem(), memoryLimitBytes()),
     is32Bit: is32Bit(),
@@ -87,6 +95,15 @@ export async function inspectMachine(
     port: { number: port, trouble: await portError(port) },
     socket: socketOf(data, frontEnd.env),
   };
+}
+
+async function busyShare(): Promise<number> {
+  const read = otherProcessesMeter();
+  const [before, fromMs] = [read(), systemClock.nowMs()];
+  await realPause(BUSY_SAMPLE_MS);
+  const { othersMs, cores } = read();
+  const share = (othersMs - before.othersMs) / (systemClock.nowMs() - fromMs) / cores;
+  return Math.min(1, Math.max(0, share));
 }
 
 /** Whether the kernel's cgroup controller for memory is on. `read` returns a file's text, or undefined without it. */
