@@ -5,9 +5,9 @@ import * as plant from "./plant.js";
 
 // A test mesh runs in virtual time: `advance` takes none.
 const start = () => testMesh({ agent: plant, tree: { line: { agents: { gateway: 1, pump: 2 } } } });
-const setSpeed = { payload: { type: "set-speed", speed: 5 }, at: "in 2s" };
+const setSpeed = { payload: { type: "set-speed", speed: 5 }, at: "in 2s", aheadMs: 200 };
 
-test("all pumps change their speed at T, and not before", async () => {
+test("the gateway gets the new speeds at T, and not before", async () => {
   const mesh = await start();
   const speeds = async () => {
     const answer = await mesh.ask("line/gateway", { type: "status" });
@@ -16,7 +16,7 @@ test("all pumps change their speed at T, and not before", async () => {
   };
   const cascade = mesh.cascade(setSpeed, { select: "pump" });
   await mesh.advance(1_900);
-  assert.deepEqual(await speeds(), [0, 0]);
+  assert.deepEqual(await speeds(), []);
   await mesh.advance(2_000);
   assert.equal((await cascade).ready, 2);
   assert.deepEqual(await speeds(), [5, 5]);

@@ -4,19 +4,18 @@ import { type ActorContext, defineAgent, ready, refuse } from "mesh-30k";
 /** The cascade of main.ts. Agents prepare in `receive`, and all `act` at the same moment T. */
 type SetSpeed = { type: "set-speed"; speed: number };
 type Status = { type: "status" };
-type Heartbeat = { type: "heartbeat"; from: string; speed: number };
+type Heartbeat = { type: "heartbeat" };
+type Speed = { type: "speed"; from: string; speed: number };
 type Beat = { type: "beat" };
 
 const HEARTBEAT_MS = 1_000;
 
-/** Collects the heartbeats of its line. */
+/** Collects the heartbeats and speeds of its line. */
 export const gateway = defineAgent({
   init: () => ({ heartbeats: 0, speeds: {} as Record<string, number> }),
-  receive(state, message: Heartbeat | Status | SetSpeed) {
-    if (message?.type === "heartbeat") {
-      state.heartbeats++;
-      state.speeds[message.from] = message.speed;
-    }
+  receive(state, message: Heartbeat | Speed | Status | SetSpeed) {
+    if (message?.type === "heartbeat") state.heartbeats++;
+    if (message?.type === "speed") state.speeds[message.from] = message.speed;
     return ready(state);
   },
   // With these two hooks, the state is stored, and survives a crash or a restart.
@@ -34,7 +33,7 @@ export const pump = defineAgent({
     switch (message?.type) {
       case "beat":
         state.litres += state.speed;
-        ctx.tell(ctx.find(gateway), { type: "heartbeat", from: ctx.name, speed: state.speed });
+        ctx.tell(ctx.find(gateway), { type: "heartbeat" });
         return ready();
       case "set-speed":
         // A refusal is an answer, and the pump continues.
@@ -46,8 +45,11 @@ export const pump = defineAgent({
         throw new Error(`unknown message: ${JSON.stringify(message)}`);
     }
   },
-  act(state, message) {
-    if (message.type === "set-speed") state.speed = message.speed;
+  // With `aheadMs`, this runs before T, and its tell arrives at T.
+  act(state, message, ctx) {
+    if (message.type !== "set-speed") return;
+    state.speed = message.speed;
+    ctx.tell(ctx.find(gateway), { type: "speed", from: ctx.name, speed: state.speed });
   },
   snapshot: (state) => state,
   restore(state, ctx) {

@@ -18,7 +18,7 @@ const mesh = await createMesh({
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => mesh.stop());
 
 const result = await mesh.cascade(
-  { payload: { type: "set-speed", speed: 5 }, at: "in 1s" },
+  { payload: { type: "set-speed", speed: 5 }, at: "in 1s", aheadMs: 200 },
   { select: "pump" },
 );
 console.log(`${result.ready} of ${result.selected} pumps have changed their speed at T`);

@@ -3,14 +3,12 @@ import { defineAgent, ready, refuse } from "mesh-30k";
 
 const HEARTBEAT_MS = 1_000;
 
-/** Collects the heartbeats of its line. */
+/** Collects the heartbeats and speeds of its line. */
 export const gateway = defineAgent({
   init: () => ({ heartbeats: 0, speeds: {} }),
   receive(state, message) {
-    if (message?.type === "heartbeat") {
-      state.heartbeats++;
-      state.speeds[message.from] = message.speed;
-    }
+    if (message?.type === "heartbeat") state.heartbeats++;
+    if (message?.type === "speed") state.speeds[message.from] = message.speed;
     return ready(state);
   },
   // With these two hooks, the state is stored, and survives a crash or a restart.
@@ -28,7 +26,7 @@ export const pump = defineAgent({
     switch (message?.type) {
       case "beat":
         state.litres += state.speed;
-        ctx.tell(ctx.find(gateway), { type: "heartbeat", from: ctx.name, speed: state.speed });
+        ctx.tell(ctx.find(gateway), { type: "heartbeat" });
         return ready();
       case "set-speed":
         // A refusal is an answer, and the pump continues.
@@ -40,8 +38,11 @@ export const pump = defineAgent({
         throw new Error(`unknown message: ${JSON.stringify(message)}`);
     }
   },
-  act(state, message) {
-    if (message.type === "set-speed") state.speed = message.speed;
+  // With `aheadMs`, this runs before T, and its tell arrives at T.
+  act(state, message, ctx) {
+    if (message.type !== "set-speed") return;
+    state.speed = message.speed;
+    ctx.tell(ctx.find(gateway), { type: "speed", from: ctx.name, speed: state.speed });
   },
   snapshot: (state) => state,
   restore(state, ctx) {
