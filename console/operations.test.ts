@@ -2,6 +2,7 @@
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import type { FakeMesh } from "../test/support/fake-mesh.ts";
 import { Host } from "../test/support/host.ts";
+import { cascadeCommand } from "./catalog/operation-commands.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 
@@ -61,6 +62,11 @@ describe("forecast", () => {
   host.refuses([
     [["forecast", "--at", "soon"], /at: expected now, earliest-quorum, "in 500ms" or .*got "soon"/],
     [["forecast", "--at", "500ms"], /at: expected now, .*got "500ms"/],
+    [
+      ["forecast", "--at", "in", "1", "hour", "and", "30", "minuts"],
+      /got "in 1 hour and 30 minuts"/,
+    ],
+    [["forecast", "--ahead", "6s"], /ahead: expected a duration .* from 0ms to 5s, got "6s"/],
     [["forecast", "--ready-by", "0.2"], /readyBy: expected a share from 0\.5 to 0\.999/],
     [["forecast", "--verb", "jump"], /verb: expected one of observe, orient, .*got "jump"/],
   ]);
@@ -103,6 +109,22 @@ describe("cascade and scatter", () => {
         '"strategy":"parallel"}',
       `scatterGather {"payload":null,"verb":"observe","hold":true} {}`,
     ]);
+  });
+
+  test("take an id, a list, --ahead, and a delay without quotes", async () => {
+    const line =
+      "--at in 1 hour and 5 minutes act go --id shed --ahead 1s --select sector-1,sector-2";
+    const { calls } = await host.say("scatter", ...line.split(" "), "--select", "sector-3");
+    assert.deepEqual(calls, [
+      'scatterGather {"payload":"go","verb":"act","id":"shed","at":"in 1 hour and 5 minutes","aheadMs":1000} ' +
+        '{"select":["sector-1","sector-2","sector-3"]}',
+    ]);
+  });
+
+  test("an act on a list that has all agents needs a step-up", () => {
+    const needs = (select) => cascadeCommand.needOf({ verb: "act", select }).stepUp;
+    const lists = [["sector-1", "all"], "sector-1,all", "sector-1,sector-2"];
+    assert.deepEqual(lists.map(needs), [true, true, false]);
   });
 
   test("one cascade as text", async () => {

@@ -17,7 +17,7 @@ import {
   say,
   styleOf,
 } from "./command/front-end.ts";
-import type { MeshConnection } from "./command/mesh-connection.ts";
+import type { LaterResult, MeshConnection } from "./command/mesh-connection.ts";
 import { type Call, isUnfinishedCall, readCall } from "./command/method-call.ts";
 import { type Form, perform, report } from "./command/perform.ts";
 import { isForRepl, readTyped, type TypedLine } from "./command/typed-line.ts";
@@ -312,7 +312,8 @@ export class Repl {
         ? undefined
         : (reasonToConfirm(typed, line) ?? (await this.#questionOf(typed)));
       if (reason !== undefined) return await this.#confirm(asked, line, reason);
-      return await perform(configured, { ...typed, form, signal, reach, onData });
+      const onLater = form === "page" ? this.#laterOf(command) : undefined;
+      return await perform(configured, { ...typed, form, signal, reach, onData, onLater });
     } catch (error) {
       // The address or kind is unknown, so nothing ran. The line may be a sentence instead.
       const isUnknown =
@@ -370,12 +371,26 @@ export class Repl {
       signal: this.#dialogueSignal,
       order,
       reach: () => this.#line,
+      onLater: this.#laterOf(call.command),
       onData: (heard) => {
         this.#noteStop(call);
         data = heard;
       },
     });
     return { data, exitCode };
+  }
+
+  /** Shows a command's later result above the line being typed. Undefined unless a person reads the output. */
+  #laterOf(command: Command): ((later: LaterResult) => void) | undefined {
+    if (!this.interactive || !this.#frontEnd.stdout.isTTY) return undefined;
+    return ({ title, data }) => {
+      const show = (text: string): void => {
+        if (!this.#ended) this.notice(`${escapeControls(title)} has ended: ${text}`);
+      };
+      data
+        .then((result) => command.render(result, styleOf(this.#frontEnd)))
+        .then(show, (error) => show(errorMessageOf(error)));
+    };
   }
 
   /** Notes that this session stopped the mesh, so that the disconnect is not reported as a loss. */

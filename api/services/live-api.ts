@@ -1,6 +1,7 @@
 /** Types of `mesh.live`, the data for visualizations. Everything is read from shared memory on demand. */
 
 import type { ArrivalErrorCounts } from "../../coordination/kpis/kpis.ts";
+import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
 import type { Verb } from "../actor/message.ts";
 import type { ActorRef } from "../actor/ref.ts";
 
@@ -15,13 +16,23 @@ export interface Live {
    * - `impedance`: the score ÷ 4, 0 to 250; 254 for a vacant place; 255 for an agent that is not up.
    * - `state`: the state code, 0 to 7; 4 also for a slow agent.
    * - `class`: 0 to 5.
-   * - `operation`: the {@link OperationMark} for agents of the newest operation, else 0.
+   * - `operation`: the {@link OperationMark} for agents of the first of {@link operations}, else 0. While all of those
+   *   wait, it is of the operation that ran last.
    */
   cells(column: CellColumn, into: Uint8Array): void;
-  /** Running operations, newest first, at most eight. */
+  /** At most eight open operations: first those that run, the nearest to its T or start first, then the others by T. */
   operations(): readonly LiveOperation[];
   /** Running operations that involve any of these agents. With several nodes, only those known to this node. */
   operationsOf(agents: readonly ActorRef[]): AgentOperations;
+  /**
+   * For each agent, the latest operation that has selected it, even if it was skipped. One that waits and has no answer
+   * yet counts only if its T is within `withinMs` from now. With several nodes, an operation of
+   * another node counts only for this node's agents.
+   */
+  latestOperationsOf(
+    agents: readonly ActorRef[],
+    withinMs?: number,
+  ): readonly (LatestOperation | undefined)[];
   /** The time since the last cascade of this node in which any of these agents was READY, ms; undefined if there was none. */
   sinceCascadeMs(agents: readonly ActorRef[]): number | undefined;
   /** The last 60 ended operations, oldest first. */
@@ -92,6 +103,8 @@ export interface LiveOperation {
   /** T; undefined means as soon as possible. */
   readonly arrivalMs: number | undefined;
   readonly hold: boolean;
+  /** T is over 10 s away, and no agent has answered or all have. Those without an outcome then count as `planned`. */
+  readonly isWaiting?: true;
   readonly sectors: { readonly expected: number; readonly confirmed: number };
   readonly clusters: { readonly expected: number; readonly reached: number };
   readonly agents: OperationCounts;
@@ -100,8 +113,17 @@ export interface LiveOperation {
 /** The running operations that involve a set of agents. */
 export interface AgentOperations {
   readonly count: number;
-  /** At most eight of them, newest first. */
+  /** At most eight of them, in the order of {@link Live.operations}. */
   readonly newest: readonly LiveOperation[];
+}
+
+/** The latest operation that has selected an agent. */
+export interface LatestOperation {
+  readonly id: string;
+  /** Undefined if another node started it. */
+  readonly kind: OperationKind | undefined;
+  /** {@link Live.endedCount} just after its end; absent while it is open. */
+  readonly endedCount?: number;
 }
 
 /** An operation that has ended. */

@@ -10,7 +10,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE_OR_CALL,
   PRIORITY,
-  SELECT,
+  SELECT_LIST,
   TTL,
   tellOptions,
   timeoutParameter,
@@ -77,7 +77,7 @@ export const broadcastCommand: MeshCommand = meshCommand({
     "acknowledged.",
   parameters: {
     message: MESSAGE_OR_CALL,
-    select: SELECT,
+    select: SELECT_LIST,
     quorum: option(
       "share",
       share(0, 1),

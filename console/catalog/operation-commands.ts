@@ -1,9 +1,11 @@
 /** Commands that coordinate agents: forecast, scatter, cascade. */
 
+import { randomBytes } from "node:crypto";
 import { VERBS } from "../../api/actor/message.ts";
 import type { Forecast, Operation, OperationProgress } from "../../api/mesh/operation-api.ts";
 import { QUORUM_BASES } from "../../coordination/planning/quorum.ts";
 import { defined } from "../../coordination/primitives/values.ts";
+import { MAX_AHEAD_MS } from "../../mailbox/hold.ts";
 import { systemClock } from "../../platform/clock.ts";
 import {
   type Arguments,
@@ -16,7 +18,7 @@ import {
   callWords,
   messageOf,
   PRIORITY,
-  SELECT,
+  SELECT_LIST,
   TTL,
   tellOptions,
   timeoutParameter,
@@ -27,16 +29,27 @@ import {
   durationOption,
   flagOption,
   option,
+  textOption,
 } from "../command/parameters.ts";
+import { entriesOf } from "../command/selection.ts";
 import { anything, arrivalTime, choice, share } from "../command/values.ts";
+import { renderScheduled, type Scheduled } from "../reports/open-operations.ts";
 import { renderForecast, renderOperation } from "../reports/operation-page.ts";
 import {
   type OperationDocument,
   type OperationHead,
   OperationTally,
 } from "../reports/operation-report.ts";
+import { codeOf } from "../terminal/exit.ts";
 import { DAY_MS, formatNumber } from "../terminal/format.ts";
-import { agentsToResume, keepIfUnfinished, resumeCascade } from "./unfinished-cascade.ts";
+import type { Style } from "../terminal/style.ts";
+import { DISTANT_MS, delayOf, runOrSchedule } from "./distant-operation.ts";
+import {
+  agentsToResume,
+  idToResume,
+  keepIfUnfinished,
+  resumeCascade,
+} from "./unfinished-cascade.ts";
 
 const STRATEGIES = ["wave", "parallel", "priority-first"] as const;
 /** Default number of skipped agents listed, few enough to leave the figures on screen. */
@@ -46,7 +59,9 @@ const PROGRESS_EVERY_MS = 100;
 const WITH_RESUME: readonly string[] = ["resume", "at", "timeout", "dryRun"];
 const REPORT_HELP =
   "p50Ms to p99Ms are percentiles of the time until the quorum was READY. With --count, counts are totals, and " +
-  "errors across agents are the medians of the runs. Exit code 1 if a quorum was missed.";
+  "errors across agents are the medians of the runs. Exit code 1 if a quorum was missed. " +
+  `At a terminal's prompt, it returns at once if T is over ${DISTANT_MS / 1000}s away, and the result is shown later. ` +
+  "Elsewhere it waits, and Ctrl-C or a hang-up cancels the operation.";
 
 /** Help text that explains the positional arguments of these commands. */
 const WORDS_HELP =
@@ -73,9 +88,10 @@ const OPERATION = {
   at: {
     schema: arrivalTime().optional(),
     help:
-      'when agents should be READY: "in 500ms", a time, earliest-quorum (default; the soonest the quorum is ' +
+      'when agents should be READY: "in 500ms", "in 10 minutes", a time, earliest-quorum (default; the soonest the quorum is ' +
       "expected) or now (each as soon as it can)",
     value: "time",
+    takesWords: true,
     complete: ["earliest-quorum", "now"],
   },
   readyBy: option(
@@ -83,7 +99,12 @@ const OPERATION = {
     share(0.5, 0.999),
     "target probability that each agent is READY by then (default: 0.95)",
   ),
-  select: SELECT,
+  ahead: durationOption(
+    0,
+    MAX_AHEAD_MS,
+    "run the acts this long before the target time, and deliver their tells and events at it (default: 0ms)",
+  ),
+  select: SELECT_LIST,
   quorum: option("share", share(0, 1), "share of agents that must be READY (default: 0.95)"),
   quorumOf: choiceOption(
     "agents",
@@ -94,6 +115,11 @@ const OPERATION = {
 
 /** Parameters for sending the operation and gathering its results. */
 const GATHER = {
+  id: textOption(
+    "id",
+    "an id without spaces",
+    "name of the operation; a call with the id of one that waits or runs joins it (default: generated)",
+  ),
   window: durationOption(
     0,
     DAY_MS,
@@ -117,6 +143,7 @@ const GATHER = {
 } satisfies Parameters;
 
 type Given = Arguments<typeof OPERATION & typeof GATHER>;
+type Outcome = OperationDocument | Scheduled;
 
 /** `forecast`: predicts the result of an operation. */
 export const forecastCommand: MeshCommand = meshCommand({
@@ -158,9 +185,8 @@ export const scatterCommand: MeshCommand = meshCommand({
   changed: () => true,
   actsOnAll,
   check: checkHold,
-  run: (session, args) =>
-    repeated(session, args, { command: "scatter", verb: args.verb ?? "sync" }),
-  render: renderOperation,
+  run: (session, args) => operate(session, args, { command: "scatter", verb: args.verb ?? "sync" }),
+  render: renderOutcome,
   failed: missed,
 });
 
@@ -170,7 +196,8 @@ export const cascadeCommand: MeshCommand = meshCommand({
   help: "Run an operation down the tree, tier by tier, and report on its quorum.",
   details:
     `${WORDS_HELP} ${REPORT_HELP} --resume retries the agents that were neither READY nor in CONFLICT, at once or at --at. ` +
-    "Agents that have acted are not asked again. It covers the cascades of all consoles of this process, but not those of a program.",
+    "Agents that have acted are not asked again. It covers the cascades of all consoles of this process, but not those of a program. " +
+    "It is refused once any later operation has selected one of those agents.",
   parameters: {
     ...OPERATION,
     quorum: {
@@ -189,13 +216,14 @@ export const cascadeCommand: MeshCommand = meshCommand({
     "cascade sync --strategy wave --count 50",
     `cascade act '{"add": 1}' --at "in 500ms" --hold`,
     "cascade 'market closed early' --select sector-7 --quorum 90% --json",
+    `cascade act '"shed"' --id shed-0412 --at "in 10 minutes" --select sector-1,sector-2`,
     "cascade --resume",
   ],
   changes: true,
   changed: () => true,
   // The arguments of a resume do not say what it does.
   actsOnAll: (args) => args.resume === true || actsOnAll(args),
-  touches: ({ resume, select = "all" }, mesh) => (resume ? agentsToResume(mesh) : select),
+  touches: ({ resume, at, select = "all" }, mesh) => (resume ? agentsToResume(mesh, at) : select),
   check: (args, refuse) => {
     checkHold(args, refuse);
     const other = Object.keys(args).find((name) => !WITH_RESUME.includes(name));
@@ -207,23 +235,25 @@ export const cascadeCommand: MeshCommand = meshCommand({
   },
   run: (session, { strategy = "wave", resume, ...args }) =>
     resume
-      ? resumeCascade(session.mesh, {
-          ...defined({ at: args.at, timeoutMs: args.timeout }),
-          signal: session.signal,
-        })
-      : repeated(session, args, { command: "cascade", verb: args.verb ?? "sync", strategy }),
-  render: renderOperation,
+      ? runOrSchedule(session, idToResume(session.mesh), (signal) =>
+          resumeCascade(session.mesh, {
+            ...defined({ at: args.at, timeoutMs: args.timeout }),
+            signal,
+          }),
+        )
+      : operate(session, args, { command: "cascade", verb: args.verb ?? "sync", strategy }),
+  render: renderOutcome,
   failed: missed,
 });
 
 /** Builds the operation from the arguments. Unset ones are omitted, so that the mesh's defaults apply. */
 function operationOf(words: Partial<Given>): Operation {
-  const { verb, message, at, readyBy, hold, noHold, priority, ttl } = words;
+  const { id, verb, message, at, ahead: aheadMs, readyBy, hold, noHold, priority, ttl } = words;
   const holds = hold ?? (noHold === undefined ? undefined : !noHold);
   return {
     payload: message ?? null,
     verb: verb ?? "sync",
-    ...defined({ at, readyBy, hold: holds }),
+    ...defined({ id, at, aheadMs, readyBy, hold: holds }),
     ...tellOptions(priority, ttl),
   };
 }
@@ -237,7 +267,23 @@ function checkHold(
 
 /** Only `act` on the whole mesh requires a step-up; the other verbs do not. */
 function actsOnAll({ verb, select = "all" }: Pick<Given, "verb" | "select">): boolean {
-  return verb === "act" && select === "all";
+  return verb === "act" && entriesOf(select).includes("all");
+}
+
+/** Runs the operation of `scatter` or `cascade`. One that may return to a prompt needs its id beforehand. */
+async function operate(session: MeshSession, args: Given, head: OperationHead): Promise<Outcome> {
+  const isSingle = (args.count ?? 1) === 1;
+  const run = (id: string | undefined): Promise<Outcome> =>
+    runOrSchedule(session, isSingle ? id : undefined, (signal) =>
+      repeated({ ...session, signal }, { ...args, id }, head),
+    );
+  const mayReturn = session.onLater !== undefined && isSingle && delayOf(args.at) > DISTANT_MS;
+  if (args.id !== undefined || !mayReturn) return run(args.id);
+  return run(`${head.command}-${randomBytes(4).toString("hex")}`).catch((error) => {
+    // Ids are refused during a rolling upgrade, before anything is sent. The prompt then waits.
+    if (codeOf(error) !== "MESH_UNSUPPORTED") throw error;
+    return run(undefined);
+  });
 }
 
 /** Runs an operation `count` times in sequence. The caller can cancel between or during runs. */
@@ -263,13 +309,14 @@ async function repeated(
       tell(progressLine(head, nth, count, progress));
     };
     const options = defined({ select, quorum, quorumOf, windowMs, timeoutMs, signal, onProgress });
+    const countAtCall = mesh.live.endedCount;
     const result = await (strategy === undefined
       ? mesh.scatterGather(operation, options)
       : mesh.cascade(operation, { ...options, strategy }));
     hasEnded = true;
     tally.add(result);
     if (strategy !== undefined)
-      unfinished = { ...unfinished, ...keepIfUnfinished(mesh, head, result) };
+      unfinished = { ...unfinished, ...keepIfUnfinished(mesh, { head, result, countAtCall }) };
   }
   return { ...tally.document(), ...unfinished };
 }
@@ -286,6 +333,10 @@ function progressLine(
   return `${which}: ${counts}${conflicts}; ${tier}, ${formatNumber(sectors)} sectors reported`;
 }
 
-function missed({ achieved, count }: OperationDocument): boolean {
-  return achieved < count;
+function renderOutcome(outcome: Outcome, style: Style): string {
+  return "scheduled" in outcome ? renderScheduled(outcome, style) : renderOperation(outcome, style);
+}
+
+function missed(outcome: Outcome): boolean {
+  return "achieved" in outcome && outcome.achieved < outcome.count;
 }

@@ -1,21 +1,36 @@
 /** The last cascade of any console that has left agents out, for `cascade --resume`. */
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { CascadeResult, GatherResult, ResumeOptions } from "../../api/mesh/operation-api.ts";
+import type {
+  AgentOutcome,
+  CascadeResult,
+  GatherResult,
+  ResumeOptions,
+} from "../../api/mesh/operation-api.ts";
+import type { LatestOperation } from "../../api/services/live-api.ts";
 import {
   type OperationDocument,
   type OperationHead,
   OperationTally,
 } from "../reports/operation-report.ts";
 import { codeOf } from "../terminal/exit.ts";
+import { delayOf } from "./distant-operation.ts";
 
 type Result = GatherResult | CascadeResult;
 
-interface Unfinished {
+/** A cascade of a console that has ended. */
+export interface EndedCascade {
   readonly head: OperationHead;
   readonly result: Result;
-  /** An agent that it has left out, and that a later cascade has reached. A resume would undo that cascade. */
-  readonly overtaken?: string | undefined;
+  /** `live.endedCount` at its call. */
+  readonly countAtCall: number;
+  /** For a resume: the ids of the attempts before it. */
+  readonly earlierIds?: readonly string[];
+}
+
+interface Unfinished extends EndedCascade {
+  /** `live.endedCount` at the end of its last attempt. A later operation may have the same id. */
+  readonly countAtEnd: number;
 }
 
 /** Agents that a result names. */
@@ -26,29 +41,26 @@ const unfinishedOf = new WeakMap<Mesh, Unfinished>();
 /** Keeps a result if it has left agents out, and returns what its document says about that. */
 export function keepIfUnfinished(
   mesh: Mesh,
-  head: OperationHead,
-  result: Result,
+  cascade: EndedCascade,
 ): Pick<OperationDocument, "unfinished"> {
+  const { result } = cascade;
   const count = result.selected - result.ready - result.conflict;
-  if (count === 0) {
-    noteOvertaken(mesh, result);
-    return {};
-  }
-  unfinishedOf.set(mesh, { head, result });
-  return { unfinished: { count, examples: leftOutOf(result).slice(0, NAMED) } };
-}
-
-function noteOvertaken(mesh: Mesh, later: Result): void {
-  const last = unfinishedOf.get(mesh);
-  if (last === undefined || last.overtaken !== undefined) return;
-  const leftOut = new Set(leftOutOf(last.result));
-  const reached = [...later.outcomes()].map(({ name, address }) => name ?? address);
-  unfinishedOf.set(mesh, { ...last, overtaken: reached.find((agent) => leftOut.has(agent)) });
+  if (count === 0) return {};
+  const unfinished = { ...cascade, countAtEnd: mesh.live.endedCount };
+  unfinishedOf.set(mesh, unfinished);
+  const examples = leftOutOf(result).slice(0, NAMED).map(nameOf);
+  const isOvertaken = overtakingOf(mesh, unfinished) !== undefined;
+  return { unfinished: { count, examples, ...(isOvertaken && { isOvertaken }) } };
 }
 
 /** The agents that a resume would ask. Throws MESH_NOTHING_LEFT if there is nothing to resume. */
-export function agentsToResume(mesh: Mesh): string[] {
-  return leftOutOf(lastOf(mesh).result);
+export function agentsToResume(mesh: Mesh, at: ResumeOptions["at"]): string[] {
+  return leftOutOf(lastOf(mesh, at).result).map(nameOf);
+}
+
+/** The id under which a resume would run. */
+export function idToResume(mesh: Mesh): string | undefined {
+  return unfinishedOf.get(mesh)?.result.operationId;
 }
 
 /** Retries those agents, under the id of the cascade. Rejects with MESH_NOTHING_LEFT if none can be reached. */
@@ -56,13 +68,15 @@ export async function resumeCascade(
   mesh: Mesh,
   options: ResumeOptions,
 ): Promise<OperationDocument> {
-  const last = lastOf(mesh);
+  const last = lastOf(mesh, options.at);
   const head = { ...last.head, isResumed: true as const };
   // At once, so that two consoles cannot both resume it.
   unfinishedOf.delete(mesh);
   const result = await last.result.resume(options).catch((error: Error) => {
     // After a cancellation, the earlier result no longer says which agents have acted.
-    if (options.signal?.aborted !== true && !unfinishedOf.has(mesh)) unfinishedOf.set(mesh, last);
+    const isCancelled = options.signal?.aborted === true || codeOf(error) === "MESH_CANCELLED";
+    if (!isCancelled && !unfinishedOf.has(mesh))
+      unfinishedOf.set(mesh, { ...last, countAtEnd: mesh.live.endedCount });
     if (codeOf(error) !== "MESH_NOTHING_LEFT") throw error;
     throw new MeshError(
       "MESH_NOTHING_LEFT",
@@ -71,25 +85,55 @@ export async function resumeCascade(
   });
   const tally = new OperationTally(head);
   tally.add(result);
-  return { ...tally.document(), ...keepIfUnfinished(mesh, head, result) };
+  const resumed = { ...last, head, result, earlierIds: [...idsOf(last)] };
+  return { ...tally.document(), ...keepIfUnfinished(mesh, resumed) };
 }
 
-function lastOf(mesh: Mesh): Unfinished {
+function lastOf(mesh: Mesh, at: ResumeOptions["at"]): Unfinished {
   const last = unfinishedOf.get(mesh);
-  if (last?.overtaken !== undefined)
+  if (last === undefined)
     throw new MeshError(
       "MESH_NOTHING_LEFT",
-      `resume: a later cascade has reached ${last.overtaken}, and the earlier one could undo it; start a new cascade for the agents that still need one`,
+      "resume: no cascade of a console has agents left since this process started; a program resumes its own with result.resume()",
     );
-  if (last !== undefined) return last;
+  const later = overtakingOf(mesh, last, delayOf(at));
+  if (later === undefined) return last;
+  const { agent, id, kind = "operation", endedCount } = later;
+  const reaches = endedCount === undefined ? "is about to reach" : "has reached";
   throw new MeshError(
     "MESH_NOTHING_LEFT",
-    "resume: no cascade of a console has agents left since this process started; a program resumes its own with result.resume()",
+    `resume: a later ${kind} ${reaches} ${agent}, and the earlier cascade could undo it (${id}); start a new cascade for the agents that still need one`,
   );
 }
 
-function leftOutOf(result: Result): string[] {
-  return [...result.outcomes()].flatMap(({ state, name, address }) =>
-    state === 0 ? (name ?? address) : [],
-  );
+/** An operation that comes between the cascade and a resume in `delayMs`, at an agent that was left out. */
+function overtakingOf(
+  mesh: Mesh,
+  cascade: Unfinished,
+  delayMs = 0,
+): (LatestOperation & { readonly agent: string }) | undefined {
+  const leftOut = leftOutOf(cascade.result);
+  const ownIds = idsOf(cascade);
+  const refs = leftOut.map(({ address }) => mesh.ref(address));
+  for (const [index, latest] of mesh.live.latestOperationsOf(refs, delayMs).entries()) {
+    if (latest === undefined) continue;
+    const { id, endedCount = Number.POSITIVE_INFINITY } = latest;
+    if (endedCount > (ownIds.has(id) ? cascade.countAtEnd : cascade.countAtCall))
+      return { ...latest, agent: nameOf(leftOut[index]) };
+  }
+  return undefined;
+}
+
+/** Each phase of a priority-first cascade may have its own id. */
+function idsOf({ result, earlierIds = [] }: EndedCascade): Set<string> {
+  const phases = "phases" in result ? result.phases.map((phase) => phase.result) : [];
+  return new Set([...earlierIds, ...[result, ...phases].map(({ operationId }) => operationId)]);
+}
+
+function leftOutOf(result: Result): AgentOutcome[] {
+  return [...result.outcomes()].filter(({ state }) => state === 0);
+}
+
+function nameOf({ name, address }: AgentOutcome): string {
+  return name ?? address;
 }

@@ -30,6 +30,7 @@ import { traceCommand } from "../catalog/observe/trace-command.ts";
 import { watchCommand } from "../catalog/observe/watch-command.ts";
 import { whyCommand } from "../catalog/observe/why-command.ts";
 import { cascadeCommand, forecastCommand, scatterCommand } from "../catalog/operation-commands.ts";
+import { operationsCommand } from "../catalog/operations-command.ts";
 import { operatorsCommand } from "../catalog/operators-command.ts";
 import { quarantineCommand } from "../catalog/quarantine-command.ts";
 import { circuitsCommand } from "../catalog/repair/circuits-command.ts";
@@ -115,6 +116,7 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
   "Act on many agents at one time": [
     cascadeCommand,
     scatterCommand,
+    operationsCommand,
     forecastCommand,
     whatIfCommand,
   ],

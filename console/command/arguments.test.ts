@@ -99,6 +99,7 @@ describe("the command table", () => {
       "forecast",
       "scatter",
       "cascade",
+      "operations",
       "delegate",
       "pipeline",
       "reassign",

@@ -74,7 +74,7 @@ function parse(
     options[name] = { type: value === undefined ? "boolean" : "string" };
   options.help.short = "h";
   // Not strict, because the errors of parseArgs offer no suggestions.
-  const { tokens, positionals } = parseArgs({
+  const { tokens } = parseArgs({
     args: [...words],
     options,
     allowPositionals: true,
@@ -82,9 +82,13 @@ function parse(
     tokens: true,
   });
   const values: Record<string, unknown> = {};
-  for (const token of tokens) {
+  const positionals: string[] = [];
+  for (let at = 0; at < tokens.length; at++) {
+    const token = tokens[at];
+    if (token.kind === "positional") positionals.push(token.value);
     if (token.kind !== "option") continue;
-    const { name, rawName, value, inlineValue } = token;
+    const { name, rawName, inlineValue } = token;
+    let { value } = token;
     const flag = flags.get(name);
     if (flag === undefined) {
       const known = [...flags.keys()].map((each) => `--${each}`);
@@ -99,9 +103,30 @@ function parse(
       const wanted = command.parameters[name]?.value ?? "value";
       throw usageError(command.name, `${rawName} needs a value: ${rawName} <${wanted}>`);
     }
+    if (flag.takesWords && value !== undefined) {
+      const next = tokens
+        .slice(at + 1)
+        .map((each) => (each.kind === "positional" ? each.value : ""));
+      const parts = wordsOfValue(flag, [value, ...next]);
+      value = parts.join(" ");
+      at += parts.length - 1;
+    }
     values[name] = flag.repeats ? [values[name] ?? [], value ?? true].flat() : (value ?? true);
   }
   return { values, positionals };
+}
+
+/**
+ * The leading words that make a flag's value; an empty word ends them. If the next word could continue the value, as in
+ * `in 1 hour and 30 minuts`, they are all taken, so that the value is refused instead of cut short.
+ */
+function wordsOfValue({ schema }: Parameter, given: readonly string[]): readonly string[] {
+  const words = given.slice(0, Math.max(1, [...given, ""].indexOf("")));
+  const isValid = (count: number): boolean =>
+    schema.safeParse(words.slice(0, count).join(" ")).success;
+  if (isValid(1)) return words.slice(0, 1);
+  const count = words.findLastIndex((_, index) => isValid(index + 1)) + 1;
+  return count === 0 || /^(?:and$|\d)/i.test(words[count] ?? "") ? words : words.slice(0, count);
 }
 
 function placePositionals(

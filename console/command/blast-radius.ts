@@ -46,6 +46,7 @@ const EXAMPLES = 3;
 export function targetOf(args: Readonly<Record<string, unknown>>): string {
   for (const name of TARGET_ARGUMENTS) {
     const value = args[name];
+    if (name === "select" && Array.isArray(value)) return value.join(",");
     if (typeof value === "string" && value !== "best_available" && value !== "auto") return value;
   }
   return "all";

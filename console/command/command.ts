@@ -11,6 +11,7 @@
  */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { AgentSelection } from "../../api/mesh/operation-api.ts";
 import type { ConflictLog } from "../../api/services/conflict-log.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { maskLogin } from "../../platform/logging/mask-login.ts";
@@ -30,9 +31,10 @@ import {
   targetOf,
 } from "./blast-radius.ts";
 import type { FrontEnd } from "./front-end.ts";
-import type { CommandStreams, MeshConnection } from "./mesh-connection.ts";
+import type { CommandStreams, LaterResult, MeshConnection } from "./mesh-connection.ts";
 import { forNamedAgents } from "./named-arguments.ts";
 import { flagOption } from "./parameters.ts";
+import { splitSelection } from "./selection.ts";
 import { schemaOf, type ValueType } from "./values.ts";
 
 /** How a command uses a file argument. `elsewhere` means that the file need not be a frozen mesh. */
@@ -51,6 +53,8 @@ export interface Parameter<T = unknown> {
   readonly isLeftOut?: (flags: readonly string[], words: readonly string[]) => boolean;
   /** May be given several times; the schema then takes a list. */
   readonly repeats?: boolean;
+  /** The flag's value may be several words without quotes, such as `in 10 minutes`. */
+  readonly takesWords?: boolean;
   /** Placeholder for the value in help, such as `N`. A parameter without one is a boolean flag. */
   readonly value?: string;
   /** Converts command-line text to a value, for arguments that are not plain text (messages). */
@@ -94,6 +98,8 @@ export interface MeshSession {
   readonly watch?: CommandWatch | undefined;
   /** Present for a command with {@link MeshCommandSpec.streams}. */
   readonly streams?: CommandStreams | undefined;
+  /** Present if the caller is a person at a prompt, to whom a command may return before a long wait. */
+  readonly onLater?: ((later: LaterResult) => void) | undefined;
 }
 
 /** The caller of a command, and the gate that authorizes it. */
@@ -292,12 +298,17 @@ export function meshCommand<const P extends Parameters, Data>(
     role: destroys ? "admin" : changes === false ? leastRole : "operate",
     run: async (session, given) => {
       const { mesh } = session;
-      const args = forNamedAgents(mesh, spec.name, given);
+      const args = forNamedAgents(
+        mesh,
+        spec.name,
+        withSelectionSplit(mesh, spec.parameters, given),
+      );
       if (!isPlanned(args)) return spec.run(session, args);
       await spec.find?.(mesh, args);
       // Reject a target that the command itself would reject, such as a worker.
-      if (touches === undefined) mesh.select(targetOf(args));
-      const radius = blastRadius(mesh, spec.name, touches ? touches(args, mesh) : targetOf(args));
+      const target = Array.isArray(args.select) ? args.select : targetOf(args);
+      if (touches === undefined) mesh.select(target);
+      const radius = blastRadius(mesh, spec.name, touches ? touches(args, mesh) : target);
       return {
         ...radius,
         notes: [...radius.notes, ...((await spec.warnings?.(args, mesh)) ?? [])],
@@ -315,6 +326,11 @@ export function meshCommand<const P extends Parameters, Data>(
     isUndoable: (args) => changed !== false && changesWith(args),
     changed: (data) => (changed === undefined ? !failed(data) : changed !== false && changed(data)),
   });
+}
+
+function withSelectionSplit(mesh: Mesh, { select }: Parameters, args: Given): Given {
+  if (select?.repeats !== true || args.select === undefined) return args;
+  return { ...args, select: splitSelection(mesh, args.select as AgentSelection) };
 }
 
 /** `--dry-run`, added to every command that changes the mesh. */

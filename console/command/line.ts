@@ -20,7 +20,7 @@ import {
   type MeshCommand,
   type MeshSession,
 } from "./command.ts";
-import type { CommandStreams, MeshConnection, Size } from "./mesh-connection.ts";
+import type { CommandStreams, LaterResult, MeshConnection, Size } from "./mesh-connection.ts";
 import { checkNamedFiles } from "./named-file.ts";
 import { actOf } from "./operator-acts.ts";
 import { followed } from "./undo-entries.ts";
@@ -54,16 +54,20 @@ export async function runOnMesh(
   watch?: CommandWatch,
   order?: string,
   streams?: CommandStreams,
+  onLater?: (later: LaterResult) => void,
 ): Promise<unknown> {
   const command = meshCommandNamed(commands, name);
   if (command.streams !== undefined && streams === undefined)
     throw new UsageError(elsewhere(command));
   const args = checkArguments(command, given);
   signal.throwIfAborted();
+  const onPlainLater: MeshSession["onLater"] =
+    onLater && (({ title, data }) => onLater({ title, data: data.then(toPlain) }));
   const running = throughAuthorizer({ mesh, watch }, command, args, async () => {
     // The caller may have disconnected while asked for a step-up.
     signal.throwIfAborted();
-    return performOnMesh({ commands, mesh, signal, tell, watch, streams }, command, args, order);
+    const request = { commands, mesh, signal, tell, watch, streams, onLater: onPlainLater };
+    return performOnMesh(request, command, args, order);
   });
   // Do not make the caller wait for work that cannot be cancelled: its worker may hang.
   return untilAborted(watch ? visibleTo(watch.caller.role, running) : running, [signal]);
@@ -196,7 +200,8 @@ export function localLine(
     onProgress,
     order,
     streams,
-  ) => runOnMesh(commands, mesh, command, args, signal, onProgress, watch, order, streams);
+    onLater,
+  ) => runOnMesh(commands, mesh, command, args, signal, onProgress, watch, order, streams, onLater);
   const again = watch && { ...watch, isWatch: true };
   return {
     size: sizeOf(mesh),

@@ -23,6 +23,13 @@ export interface CommandStreams {
   read(): Promise<Uint8Array | undefined>;
 }
 
+/** The final result of a command that has returned before its work has ended. */
+export interface LaterResult {
+  /** Names the work for the user. */
+  readonly title: string;
+  readonly data: Promise<unknown>;
+}
+
 /** A connection to a mesh. */
 export interface MeshConnection {
   readonly size: Size;
@@ -32,7 +39,7 @@ export interface MeshConnection {
   readonly gone: AbortSignal;
   /**
    * Runs a command and returns its data as plain JSON. `onProgress` receives progress messages. Commands confirmed
-   * together share an `order` and are undone together.
+   * together share an `order` and are undone together. With `onLater`, a command may return before a long wait.
    */
   call(
     command: string,
@@ -41,6 +48,7 @@ export interface MeshConnection {
     onProgress?: (progress: string) => void,
     order?: string,
     streams?: CommandStreams,
+    onLater?: (later: LaterResult) => void,
   ): Promise<unknown>;
   /** Runs a command now and every `everyMs`, until it fails or the returned function is called. */
   watch(

@@ -3,6 +3,7 @@
 import { inspect } from "node:util";
 import type { Priority, TellOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
+import type { AgentSelection } from "../../api/mesh/operation-api.ts";
 import { attempt, defined } from "../../coordination/primitives/values.ts";
 import { DAY_MS, formatDuration } from "../terminal/format.ts";
 import { NAME } from "../terminal/names.ts";
@@ -10,7 +11,7 @@ import type { Style } from "../terminal/style.ts";
 import { escapeLines } from "../terminal/text-width.ts";
 import type { Parameter } from "./command.ts";
 import { durationOption } from "./parameters.ts";
-import { anything, text, wholeNumber } from "./values.ts";
+import { anything, text, textOrList, wholeNumber } from "./values.ts";
 
 /** All words that follow, as one message. */
 export const MESSAGE: Parameter = Object.freeze({
@@ -34,6 +35,14 @@ export const SELECT: Parameter<string | undefined> = Object.freeze({
   value: "selection",
   complete: "address",
 } as const);
+
+/** {@link SELECT} for a command that takes a list. */
+export const SELECT_LIST: Parameter<AgentSelection | undefined> = Object.freeze({
+  ...SELECT,
+  schema: textOrList("all, an address, an impedance class or a capability").optional(),
+  help: `${SELECT.help}; for several, repeat the flag or separate them with commas`,
+  repeats: true,
+});
 
 /** `--priority`. */
 export const PRIORITY: Parameter<number | undefined> = Object.freeze({

@@ -60,14 +60,18 @@ export function forNamedAgents(mesh: Mesh, command: string, args: Given): Given 
   // Devices can be selected by capability too.
   const mayBeCapability =
     mesh.devices !== undefined && (args[field] ?? args.capability) !== undefined;
-  if (hasOnlyKinds && !mayBeCapability && !isNameIn(mesh, args[field])) {
+  const entries = [args[field]].flat();
+  if (hasOnlyKinds && !mayBeCapability && !entries.every((entry) => isNameIn(mesh, entry))) {
     const example = exampleFor(kinds, command, field, args.task ?? args.message);
     refuse(field, `this mesh has only named agents, so give an action and a kind: ${example}`);
   }
-  const kind = kindOf(args[field]);
+  const selected = [...new Set(entries.map(kindOf))];
+  const kind = selected.find((each) => each !== undefined);
   if (kind === undefined || command === "ask") return args;
   const sent = command === "delegate" ? "task" : "message";
-  if (isDevicePayload(mesh, kind.name, args[sent])) return args;
+  if (selected.every((each) => !each || isDevicePayload(mesh, each.name, args[sent]))) return args;
+  if (selected.length > 1)
+    refuse(field, `${field}: a call is for one kind, so select only agents of ${kind.name}`);
   if (kind.remote === true) return { ...args, [sent]: [kind.name, ...callIn(command, args[sent])] };
   const given = args[sent] === undefined ? [] : [args[sent]];
   // An action with the name of a verb has been read as the verb.

@@ -41,13 +41,14 @@ const LIFTED_THREAT = 4;
 const MAX_WORDS = 160;
 /** Cap on the share counted for a scale-down, because drained agents finish their work first. */
 const MAX_DRAINED = 0.2;
-/** Commands that only give the mesh work. */
+/** Commands that only give the mesh work, or take it back. */
 const WORK: ReadonlySet<string> = new Set([
   "tell",
   "ask",
   "broadcast",
   "scatter",
   "cascade",
+  "operations",
   "delegate",
   "pipeline",
   "reassign",

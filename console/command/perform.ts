@@ -21,7 +21,7 @@ import { STANDARD_STREAM, withStreams } from "./file-streams.ts";
 import { type FrontEnd, print, printJson, say, styleOf } from "./front-end.ts";
 import { helpOf, overview, usageOf } from "./help.ts";
 import { withInterruptionNotice } from "./interruption-notice.ts";
-import type { CommandStreams, MeshConnection } from "./mesh-connection.ts";
+import type { CommandStreams, LaterResult, MeshConnection } from "./mesh-connection.ts";
 import { mistypedJson } from "./mistyped-json.ts";
 import type { TypedLine } from "./typed-line.ts";
 
@@ -52,6 +52,8 @@ export interface Performance extends TypedLine {
   ) => Promise<unknown>;
   /** Receives the data before it is printed. */
   readonly onData?: (data: unknown) => void;
+  /** Lets the command return before a long wait, and receives its final result. */
+  readonly onLater?: ((later: LaterResult) => void) | undefined;
 }
 
 /** Runs a command, prints its data and returns its exit code. Errors are thrown, not printed. */
@@ -96,13 +98,22 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
   if (command.show !== undefined && what.once !== true)
     return command.show(frontEnd, line, invocation.args);
   const ticker = frontEnd.stderr.isTTY === true ? new Ticker(frontEnd.stderr) : undefined;
-  const onProgress = ticker && ((progress: string): void => ticker.show(progress));
+  let hasReturned = false;
+  const onProgress =
+    ticker &&
+    ((progress: string): void => {
+      if (!hasReturned) ticker.show(progress);
+    });
+  const { signal, order, onLater } = what;
   const running = call((streams) =>
-    line.call(command.name, invocation.args, what.signal, onProgress, what.order, streams),
+    line.call(command.name, invocation.args, signal, onProgress, order, streams, onLater),
   );
-  if (command.isEndless) return untilInterrupted(running, what.signal);
+  if (command.isEndless) return untilInterrupted(running, signal);
   // Clear the progress line before an error is printed, too.
-  const data = await running.finally(() => ticker?.done());
+  const data = await running.finally(() => {
+    hasReturned = true;
+    ticker?.done();
+  });
   const code = finish(summary, command, data, what);
   const isEnding = command.endsMesh?.(invocation.args) && command.changesWith(invocation.args);
   // Wait for the mesh to exit, so that `stop && start` finds the data directory free.

@@ -192,7 +192,7 @@ describe("arrival times", () => {
   refuses(type, /expected now, earliest-quorum, "in 500ms" or a time/, [
     "500ms",
     "soon",
-    "in a minute",
+    "in a while",
     "2030",
     "",
     Number.NaN,

@@ -241,6 +241,16 @@ export function text(expected: string, mayBeEmpty = false): ValueType<string> {
   });
 }
 
+/** Reads a text, or a list of texts. A list of one becomes its text. */
+export function textOrList(expected: string): ValueType<string | readonly string[]> {
+  const json = { type: ["string", "array"], minLength: 1, items: { type: "string" }, minItems: 1 };
+  const entries = lines(expected);
+  return value(expected, json, (raw) => {
+    const list = entries.safeParse([raw].flat()).data ?? [];
+    return list.length > 1 ? list : list[0];
+  });
+}
+
 /** Reads a sector or cluster (`sector-7`, `sector-7/cluster-4`, or just `7`, `7/4`), or `orchestrator` for all. */
 export function group(): ValueType<string> {
   const pattern = /^(?:orchestrator|(?:sector-)?(\d+)(?:\/(?:cluster-)?(\d+))?)$/i;

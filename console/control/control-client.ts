@@ -9,7 +9,12 @@ import { attempt } from "../../coordination/primitives/values.ts";
 import { PendingRequests, type Waiter } from "../../platform/pending-requests.ts";
 import { Deferred, withDeadline } from "../../platform/promises.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
-import type { CommandStreams, MeshConnection, Size } from "../command/mesh-connection.ts";
+import type {
+  CommandStreams,
+  LaterResult,
+  MeshConnection,
+  Size,
+} from "../command/mesh-connection.ts";
 import type { Role } from "../operator/role.ts";
 import { pidPath, socketAddress, socketPath } from "../process/socket-path.ts";
 import { ConsoleError, NoMeshError, RemoteError } from "../terminal/exit.ts";
@@ -25,6 +30,7 @@ const LOADING_MS = 120_000;
 interface Pending extends Waiter {
   readonly onProgress?: ((progress: string) => void) | undefined;
   readonly streams?: CommandStreams | undefined;
+  readonly onLater?: ((later: LaterResult) => void) | undefined;
 }
 
 /** A mesh connection over a Unix socket or a named pipe. */
@@ -38,6 +44,9 @@ export class ControlClient implements MeshConnection {
   pid!: number;
   #sendsAlerts = false;
   #sendsNotices = false;
+  #sendsLater = false;
+  /** The final results of calls that have returned early, by their ids. */
+  readonly #later = new Map<number, Deferred<unknown>>();
   #onNotice: ((line: string) => void) | undefined;
   #onAlert: ((alert: Alert) => void) | undefined;
 
@@ -84,6 +93,7 @@ export class ControlClient implements MeshConnection {
     onProgress?: (progress: string) => void,
     order?: string,
     streams?: CommandStreams,
+    onLater?: (later: LaterResult) => void,
   ): Promise<unknown> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
@@ -99,6 +109,7 @@ export class ControlClient implements MeshConnection {
         reject,
         onProgress,
         streams,
+        onLater,
         cleanUp: () => signal?.removeEventListener("abort", onAbort),
       });
       signal?.addEventListener("abort", onAbort, { once: true });
@@ -106,6 +117,7 @@ export class ControlClient implements MeshConnection {
         ...(onProgress && { progress: true }),
         ...(order && { order }),
         ...(streams && { streams: true }),
+        ...(onLater && this.#sendsLater && { later: true }),
       };
       this.#send({ id, command, arguments: args, ...more });
     });
@@ -162,6 +174,7 @@ export class ControlClient implements MeshConnection {
       this.pid = pid;
       this.#sendsAlerts = response.hello.sendsAlerts === true;
       this.#sendsNotices = response.hello.sendsNotices === true;
+      this.#sendsLater = response.hello.sendsLater === true;
       const message =
         `the mesh is version ${version} and uses a different control protocol ` +
         `(${protocol}, expected ${PROTOCOL})`;
@@ -175,14 +188,26 @@ export class ControlClient implements MeshConnection {
       const error = new RemoteError(response.error.code, response.error.message);
       if (response.error.cause !== undefined) error.cause = reviveError(response.error.cause);
       if (response.id === null) this.#lose(error);
-      else this.#pending.take(response.id)?.reject(error);
+      else (this.#takeLater(response.id) ?? this.#pending.take(response.id))?.reject(error);
     } else if ("progress" in response) {
       this.#pending.get(response.id)?.onProgress?.(response.progress);
     } else if ("output" in response || "input" in response) {
       void this.#serveStreams(response.id, "output" in response ? response.output : undefined);
     } else {
-      this.#pending.get(response.id)?.resolve(response.data);
+      const { id, data, later: title } = response;
+      const pending = this.#pending.get(id);
+      (this.#takeLater(id) ?? pending)?.resolve(data);
+      if (title === undefined || pending?.onLater === undefined) return;
+      const final = new Deferred<unknown>();
+      this.#later.set(id, final);
+      pending.onLater({ title, data: final.promise });
     }
+  }
+
+  #takeLater(id: number): Deferred<unknown> | undefined {
+    const final = this.#later.get(id);
+    this.#later.delete(id);
+    return final;
   }
 
   /** Writes a call's output, or else reads its input. If that fails, the call is cancelled with the error. */

@@ -3,11 +3,12 @@
 import type { Socket } from "node:net";
 import type { ErrorDetails } from "../../api/actor/error-details.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { withinMs } from "../../platform/promises.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import { packageVersion } from "../../platform/version.ts";
 import { repeat, runOnMesh, stopStartingMesh } from "../command/line.ts";
-import type { CommandStreams } from "../command/mesh-connection.ts";
+import type { CommandStreams, LaterResult } from "../command/mesh-connection.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";
 import { type Caller, includes, ownerOf, RefusedError } from "../operator/role.ts";
 import { followIncidents } from "../reports/incident-notices.ts";
@@ -54,7 +55,7 @@ export function serveConnection(
   socket.on("data", (chunk) => lines.push(chunk));
   socket.on("close", () => {
     lines.close();
-    endAll();
+    endAll("the console that waited for it has hung up or was ended");
     for (const following of [stopAlerts, stopNotices]) void following?.then((stop) => stop());
   });
   send({
@@ -65,6 +66,7 @@ export function serveConnection(
       size,
       sendsAlerts: true,
       sendsNotices: true,
+      sendsLater: true,
     },
   });
 
@@ -119,13 +121,19 @@ export function serveConnection(
     const { id } = request;
     // No progress is sent after the result.
     const tell = (progress: string): unknown => inFlight.has(id) && offer({ id, progress });
-    try {
-      send({ id, data: await run(request, signal, request.progress ? tell : undefined) });
-    } catch (error) {
+    const refuse = (error: unknown): void =>
       fail(id, codeOf(error), errorMessageOf(error), agentCauseOf(error));
-    } finally {
-      inFlight.delete(id);
-    }
+    let title: string | undefined;
+    const onLater = (later: LaterResult): void => {
+      title = later.title;
+      // The request is no longer in flight by then, so waiting results do not count against the limit.
+      later.data.finally(() => answered).then((data) => send({ id, data }), refuse);
+    };
+    const answered = run(request, signal, request.progress ? tell : undefined, onLater)
+      .then((data) => send({ id, data, ...defined({ later: title }) }))
+      .catch(refuse);
+    await answered;
+    inFlight.delete(id);
   }
 
   function watch(request: CallRequest, everyMs: number, signal: AbortSignal): void {
@@ -143,9 +151,10 @@ export function serveConnection(
   }
 
   async function run(
-    { id, command, arguments: args, everyMs, order, streams: hasStreams }: CallRequest,
+    { id, command, arguments: args, everyMs, order, streams: hasStreams, later }: CallRequest,
     signal: AbortSignal,
     tell?: (progress: string) => void,
+    onLater?: (later: LaterResult) => void,
   ): Promise<unknown> {
     let started = await withinMs(mesh, STARTING_MS);
     const watcher = authorizer && { authorizer, caller, isWatch: everyMs !== undefined };
@@ -157,7 +166,18 @@ export function serveConnection(
       started = await mesh;
     }
     const streams = hasStreams ? streamsOf(id, signal) : undefined;
-    return runOnMesh(commands, started, command, args, signal, tell, watcher, order, streams);
+    return runOnMesh(
+      commands,
+      started,
+      command,
+      args,
+      signal,
+      tell,
+      watcher,
+      order,
+      streams,
+      later ? onLater : undefined,
+    );
   }
 
   /** Each chunk waits for the client's reply, so neither side buffers more than one. */
@@ -184,13 +204,14 @@ export function serveConnection(
     };
   }
 
-  function end(id: number): void {
-    inFlight.get(id)?.abort(new Error("cancelled"));
+  /** The log and the audit log show the `reason`. */
+  function end(id: number, reason = "cancelled"): void {
+    inFlight.get(id)?.abort(new Error(reason));
     inFlight.delete(id);
   }
 
-  function endAll(): void {
-    for (const id of [...inFlight.keys()]) end(id);
+  function endAll(reason: string): void {
+    for (const id of [...inFlight.keys()]) end(id, reason);
   }
 
   function fail(id: number | null, code: string, message: string, cause?: ErrorDetails): void {
@@ -211,7 +232,7 @@ export function serveConnection(
   }
 
   return () => {
-    endAll();
+    endAll("cancelled, because the mesh is stopping");
     socket.end();
     // A client that never reads must not delay shutdown.
     setTimeout(() => socket.destroy(), LAST_WORDS_MS).unref();

@@ -16,6 +16,10 @@
  *   server  {"id":5,"output":"…"}                        or {"id":5,"input":true}, zero or more times
  *   client  {"reply":5}                                  for input with "bytes" in base64, until there are none left
  *
+ *   client  {"id":6,"command":"cascade","arguments":{…},"later":true}   only if the greeting has "sendsLater":true
+ *   server  {"id":6,"data":{…},"later":"…"}              a return before a long wait, with the work's title
+ *   server  {"id":6,"data":{…}}                          its final result or error; "cancel" has no effect by then
+ *
  *   client  {"as":{"face":"mcp","role":"observe"}}       lowers the role of this connection
  *
  *   client  {"alerts":true}                              only if the greeting has "sendsAlerts":true
@@ -52,6 +56,8 @@ export interface Hello {
   readonly sendsAlerts?: true;
   /** Absent in version 0.8.0 and earlier. */
   readonly sendsNotices?: true;
+  /** Absent in version 0.9.0 and earlier. */
+  readonly sendsLater?: true;
 }
 
 /** A line from the client. */
@@ -75,6 +81,8 @@ export interface CallRequest {
   readonly order?: string;
   /** The client takes output and gives input. Not allowed with `everyMs`. */
   readonly streams?: boolean;
+  /** The client takes a second, final result. Not allowed with `everyMs`. */
+  readonly later?: boolean;
 }
 
 /** Says that the output of the request with this id was written, or has its next input. */
@@ -98,7 +106,12 @@ export type Response =
   | { readonly hello: Hello }
   | { readonly alert: Alert }
   | { readonly notice: string }
-  | { readonly id: number; readonly data: unknown; readonly more?: boolean }
+  | {
+      readonly id: number;
+      readonly data: unknown;
+      readonly more?: boolean;
+      readonly later?: string;
+    }
   | { readonly id: number; readonly progress: string }
   | { readonly id: number; readonly output: string }
   | { readonly id: number; readonly input: true }
@@ -144,6 +157,7 @@ function requestOf(document: unknown): Request | undefined {
     progress,
     order,
     streams,
+    later,
     ...surplus
   } = fields;
   if (Object.keys(surplus).length > 0) return undefined;
@@ -153,9 +167,10 @@ function requestOf(document: unknown): Request | undefined {
     if (progress !== undefined && progress !== true) return undefined;
     if (order !== undefined && !isOrder(order)) return undefined;
     if (streams !== undefined && streams !== true) return undefined;
-    return { ...call, ...defined({ progress, order, streams }) };
+    if (later !== undefined && later !== true) return undefined;
+    return { ...call, ...defined({ progress, order, streams, later }) };
   }
-  if ((progress ?? order ?? streams) !== undefined) return undefined;
+  if ((progress ?? order ?? streams ?? later) !== undefined) return undefined;
   const inRange = isCount(everyMs) && everyMs >= MIN_EVERY_MS && everyMs <= MAX_EVERY_MS;
   return inRange ? { ...call, everyMs } : undefined;
 }

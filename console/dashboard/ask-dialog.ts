@@ -5,6 +5,8 @@ import { byId, type Content, element, fill } from "./dom.ts";
 export interface Question {
   readonly title: string;
   readonly confirm: string;
+  /** The button that changes nothing. Default "Cancel". */
+  readonly dismiss?: string;
   /** True if the action cannot be undone, or stops the mesh. */
   readonly danger?: boolean;
   readonly body: readonly Content[];
@@ -15,7 +17,16 @@ export interface Question {
 }
 
 /** Shows the dialog and runs the action on confirmation. Only one dialog is open at a time. */
-export function ask({ title, confirm, danger = false, isSeen = false, body, act }: Question): void {
+export function ask(question: Question): void {
+  const {
+    title,
+    confirm,
+    dismiss = "Cancel",
+    danger = false,
+    isSeen = false,
+    body,
+    act,
+  } = question;
   const dialog = byId<HTMLDialogElement>("dialog");
   const button = byId<HTMLButtonElement>("dialog-confirm");
   const cancel = byId("dialog-cancel");
@@ -25,7 +36,7 @@ export function ask({ title, confirm, danger = false, isSeen = false, body, act 
   button.className = danger ? "danger" : "primary";
   button.hidden = false;
   button.disabled = false;
-  cancel.textContent = "Cancel";
+  cancel.textContent = dismiss;
   button.onclick = async () => {
     button.disabled = true;
     if (isSeen) dialog.close();

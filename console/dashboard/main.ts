@@ -25,6 +25,7 @@ import { openLoad } from "./panels/panel-load.ts";
 import { showOperation } from "./panels/panel-operation.ts";
 import { openRuns } from "./panels/panel-runs.ts";
 import { showStatus } from "./panels/panel-status.ts";
+import { openWaiting } from "./panels/panel-waiting.ts";
 import { Travel } from "./panels/travel-chart.ts";
 import { openSearch } from "./search-box.ts";
 import { DashboardSession, RequestRefusedError } from "./session.ts";
@@ -73,6 +74,7 @@ function openDashboard(session: DashboardSession): void {
   viewSwitch.mark(view);
   follow.checked = !matchMedia("(prefers-reduced-motion: reduce)").matches;
   openLists(session);
+  openWaiting(session);
   openAccount(session);
   drawOperation();
   addEventListener("resize", () => showArrivals(ended, theme));
@@ -96,7 +98,7 @@ function openDashboard(session: DashboardSession): void {
     if (message.events !== undefined) events.add(message.events);
     if (message.samples !== undefined) addSamples(message.samples, message.ended !== undefined);
     if (message.status !== undefined) {
-      showStatus(message.status as Status);
+      showStatus(message.status as Status, nowMs);
       showActs(message.status as Status);
       drawOperation();
     }

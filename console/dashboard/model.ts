@@ -24,6 +24,11 @@ export interface Status {
   readonly conflictsLastHour: number;
   readonly mode: string;
   readonly lastCascadeMs: number | null;
+  /** Absent if none waits. */
+  readonly waitingOperations?: {
+    readonly count: number;
+    readonly next: { readonly arrivalMs: number };
+  };
   readonly uptimeMs: number;
   readonly state: string;
   /** The frozen scopes: `all`, or addresses. */

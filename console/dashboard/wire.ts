@@ -102,7 +102,8 @@ export interface FeedSample {
  *
  * - `hello` comes first.
  * - `status` and `kpis` come once a second, and so does `kinds` in a mesh that has any.
- * - `operations` comes with each frame of cells while any are in flight, and once more when none is left.
+ * - `operations` comes with each frame of cells while any are in flight, and once more when none is left. It leaves out
+ *   those that only wait for a distant T.
  * - `ended` first has all remembered operations, then each one as it ends.
  * - `events` and `samples` come with `status`: all that are kept if `ended` is present too, otherwise only new ones.
  */

@@ -12,6 +12,7 @@ import {
   type FeedMessage,
 } from "../dashboard/wire.ts";
 import { type KindTable, kindsOf } from "../reports/kind-counts.ts";
+import { waitingOf } from "../reports/open-operations.ts";
 import { statusDocument } from "../reports/status.ts";
 import { toPlain } from "../terminal/plain.ts";
 import { EventLog } from "./event-log.ts";
@@ -162,7 +163,8 @@ export class FeedSource {
 
   #reportOperations(): void {
     const { live } = this.#mesh;
-    const operations = live.operations();
+    // The status has those that wait, so they cost no message in each frame.
+    const operations = live.operations().filter(({ isWaiting }) => !isWaiting);
     const fresh = live.endedCount - this.#endedSeen;
     const ended = fresh > 0 ? live.endedOperations().slice(-fresh) : [];
     this.#endedSeen = live.endedCount;
@@ -180,7 +182,7 @@ export class FeedSource {
     const { operations, hourly, daily, monthly, breakers, ...kpis } = this.#mesh.kpis();
     return {
       nowMs: this.#nowMs(),
-      status: toPlain(statusDocument(status, this.#kinds)),
+      status: toPlain({ ...statusDocument(status, this.#kinds), ...waitingOf(this.#mesh) }),
       kpis: toPlain(kpis),
     };
   }

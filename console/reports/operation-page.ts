@@ -67,15 +67,30 @@ export function renderOperation(document: OperationDocument, style: Style): stri
   );
 }
 
-function resumeLines({ unfinished }: OperationDocument, style: Style): string[] {
+function resumeLines(document: OperationDocument, style: Style): string[] {
+  const { unfinished } = document;
   if (unfinished === undefined) return [];
   const { count, examples } = unfinished;
   const names = [...examples.map(shownAddress), ...(count > examples.length ? ["…"] : [])].join(
     ", ",
   );
   return [
-    `${style.yellow(`${formatCount(count, "agent")} left out`)} (${names}); to finish: cascade --resume`,
+    `${style.yellow(`${formatCount(count, "agent")} left out`)} (${names}); ${resumeAdvice(document)}`,
   ];
+}
+
+/** Suggests a resume only while one can help, so that following the advice comes to an end. */
+function resumeAdvice(document: OperationDocument): string {
+  const { unfinished, isResumed, refused, failed, ready, conflict, count } = document;
+  if (unfinished?.isOvertaken)
+    return "a resume could undo a later operation, so start a new cascade";
+  if (count === 1 && refused === unfinished?.count)
+    return "all refused, and would refuse again until the cause is fixed";
+  if (isResumed && ready + conflict === 0)
+    return `the resume finished none of them, so find the cause with ${failed > 0 ? "inspect" : "why"}`;
+  return refused === 0
+    ? "to finish: cascade --resume"
+    : "for those that did not refuse: cascade --resume";
 }
 
 /** The page of `forecast`. */

@@ -60,7 +60,12 @@ export interface OperationDocument
   /** Set for `cascade --resume`, whose counts are of the agents that were left. */
   readonly isResumed?: true;
   /** The agents that `cascade --resume` would retry: their number, and the first few. Absent if there are none. */
-  readonly unfinished?: { readonly count: number; readonly examples: readonly string[] };
+  readonly unfinished?: {
+    readonly count: number;
+    readonly examples: readonly string[];
+    /** A later operation has selected one of them, so a resume is refused. */
+    readonly isOvertaken?: true;
+  };
   /** Number of operations aggregated. */
   readonly count: number;
   /** How many of them reached their quorum. */

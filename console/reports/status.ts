@@ -9,10 +9,12 @@ import {
   formatNumber,
   formatShare,
   present,
+  shortened,
 } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { type Concern, concernLines, recommendationFor } from "./concerns.ts";
 import { type KindTable, kindLines } from "./kind-counts.ts";
+import { describeT, type WaitingOperations } from "./open-operations.ts";
 import { describeOutage } from "./silent-nodes.ts";
 
 /** The status as `status --json` and the end of `start --json` print it. */
@@ -29,6 +31,8 @@ export interface StatusDocument extends Omit<MeshStatus, "workers" | "lastCascad
   /** The named agents, devices and services that need attention, and what to do; absent if there are none. */
   readonly concerns?: readonly Concern[];
   readonly recommendation?: string | null;
+  /** Absent if no operation waits for its T. */
+  readonly waitingOperations?: WaitingOperations;
 }
 
 /** Builds the status document, with defaults for fields that the mesh has not reported. */
@@ -59,6 +63,16 @@ function taskLine({ tasks }: StatusDocument): string[] {
   return [`Tasks: ${formatNumber(tasks.waiting)} waiting, ${formatNumber(tasks.running)} running`];
 }
 
+/** No lines while no operation waits. */
+function waitingLines({ waitingOperations: waiting }: StatusDocument): string[] {
+  if (waiting === undefined) return [];
+  const next = `${shortened(waiting.next.id, SHOWN_ID)} at ${describeT(waiting.next)}`;
+  return [`Waiting operations: ${formatNumber(waiting.count)}`, `Next: ${next}`];
+}
+
+/** Maximum characters of an operation's id, so that the box fits a terminal. */
+const SHOWN_ID = 24;
+
 /** Renders the status box. */
 export function renderStatus(status: StatusDocument, style: Style): string {
   const { agents, sectors, overflow, stalled, journal, droppedLogLines = 0 } = status;
@@ -79,6 +93,7 @@ export function renderStatus(status: StatusDocument, style: Style): string {
     `Conflicts (last hour): ${formatNumber(status.conflictsLastHour)}`,
     `Mode: ${styleState(status.mode, style)}`,
     `Last cascade: ${cascade}`,
+    ...waitingLines(status),
     ...circuitLine(status, style),
     ...taskLine(status),
     overflow && `Messages in overflow: ${overflowColour(formatNumber(overflow.messages))}`,

@@ -163,3 +163,38 @@ test("an observer sees the agent and its routing, and is offered no action", asy
   await reads("#agent .notice", "Routed around with all of sector-2");
   expect(await page.locator("#agent-actions button:visible").count()).toBe(0);
 });
+
+async function schedule(ids) {
+  for (const [nth, id] of ids.entries())
+    mesh.cascade({ id, payload: "read", at: `in ${nth + 1}h` }).catch(() => {});
+  await until("they are listed", () => mesh.operations.list().length === ids.length);
+}
+
+test("waiting operations are listed as text and cancelled, and do not take over the map", async () => {
+  const id = `<img/src=x/onerror=alert(1)>${"w".repeat(100)}`;
+  await schedule([id, ...Array.from({ length: 99 }, (_, i) => `plan-${i}`)]);
+  await open();
+  await reads("#status", "100, next in");
+  await reads("#waiting-title", "(100)");
+  await reads("#waiting li", id);
+  expect(await page.locator("#waiting img").count()).toBe(0);
+  await reads("#operation", "None yet");
+  await shoot("waiting");
+  await page.getByRole("button", { name: `Cancel ${id}` }).click();
+  await shoot("waiting-cancel");
+  await page.getByRole("button", { name: "Keep it" }).click();
+  expect(mesh.operations.list()).toHaveLength(100);
+  await page.getByRole("button", { name: "Cancel plan-98" }).click();
+  await page.click("#dialog-confirm");
+  await reads("#dialog-body", "cancelled plan-98; no agent has acted");
+  await reads("#waiting-title", "(99)");
+  expect(mesh.operations.list().at(-1).id).toBe("plan-97");
+});
+
+test("an observer sees what waits, and cannot cancel it", async () => {
+  await schedule(["shed"]);
+  await open(PHONE, "observe");
+  await reads("#waiting li", "shed");
+  expect(await page.locator("#waiting button").count()).toBe(0);
+  await shoot("waiting-phone");
+});

@@ -47,6 +47,10 @@ export class FakeLive implements Live {
     return { count: this.out.length, newest: this.out };
   }
 
+  latestOperationsOf(): ReturnType<Live["latestOperationsOf"]> {
+    return [];
+  }
+
   endedOperations(): readonly EndedOperation[] {
     return this.past;
   }

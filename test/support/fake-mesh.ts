@@ -83,6 +83,10 @@ export class FakeMesh {
     paused: () => [],
     reassign: async () => ({ tasks: [], released: [] }),
   };
+  readonly operations: Mesh["operations"] = {
+    list: () => [],
+    cancel: async (id) => ({ id, acted: 0 }),
+  };
   readonly live: FakeLive;
   readonly roles = { coordinator: () => ({ home: "worker-2" }) };
   readonly circuits: Circuits = fakeCircuits((address) => this.ref(address));

@@ -37,7 +37,9 @@ import {
 } from "../orchestrator/gather.ts";
 import type { KpiRecorder } from "../orchestrator/kpi-recorder.ts";
 import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
+import { LatestOperations } from "./latest-operations.ts";
 import { momentsOf } from "./operation-timings.ts";
+import { answersOf, isWaiting, nearestFirst, targetMsOf } from "./waiting.ts";
 
 /** Running operations that are listed at once. */
 const MAX_LIVE = 8;
@@ -51,6 +53,12 @@ const NOT_UP = 255;
 const NOBODY = 254;
 const MARKS = 8;
 
+/** An operation's number, and the agents that may have its marks. */
+interface Marked {
+  readonly operation: number;
+  readonly shares: readonly Pick<SectorShare, "sector" | "map">[];
+}
+
 /** Implements `mesh.live`: reads the registry for visualizations, and keeps the results of recent operations. */
 export function liveMesh(
   view: ThreadView,
@@ -61,20 +69,17 @@ export function liveMesh(
   const { registry, topology } = view;
   const recent: EndedOperation[] = [];
   let endedCount = 0;
-  let latestShares: readonly Pick<SectorShare, "sector" | "map">[] = [];
-  let latestOperation = 0;
+  const latest = new LatestOperations(topology.agents);
+  let lastRun: Marked = { operation: 0, shares: [] };
 
   gathers.watch({
-    began({ operation, shares }: Gather): void {
-      latestOperation = operation;
-      // Keep only the bitmaps: the gather itself has a row for each agent.
-      latestShares = Array.from(shares.values(), ({ sector, map }) => ({ sector, map }));
-    },
     ended(gather: Gather, end: GatherEnd): void {
       endedCount++;
+      if (!waits(gather)) lastRun = markedBy(gather);
+      if (end !== "gate-failed" && hasBegun(gather)) latest.add(gather, endedCount, clock.nowMs());
       if (recent.length === MAX_ENDED) recent.shift();
       recent.push({
-        ...describe(gather, countsOf(gather)),
+        ...describe(gather, true),
         endedMs: wallNowMs(clock),
         end,
         moments: momentsOf(gather),
@@ -82,6 +87,18 @@ export function liveMesh(
       });
     },
   });
+
+  function waits(gather: Gather): boolean {
+    return isWaiting(gather, clock.nowMs());
+  }
+
+  function hasBegun(gather: Gather): boolean {
+    return !waits(gather) || answersOf(gather) > 0;
+  }
+
+  function openGathers(): Gather[] {
+    return nearestFirst(gathers.all, clock.nowMs());
+  }
 
   function fillImpedance(into: Uint8Array): void {
     for (let row = 0; row < topology.agents; row++) {
@@ -94,19 +111,22 @@ export function liveMesh(
 
   function fillMarks(into: Uint8Array): void {
     into.fill(0, 0, topology.agents);
-    for (const { sector, map } of latestShares)
+    const running = openGathers().find((gather) => !waits(gather));
+    const { operation, shares } = running === undefined ? lastRun : markedBy(running);
+    for (const { sector, map } of shares)
       for (const bit of bitsOf(map)) {
         const agent = sector * topology.agentsPerSector + bit;
-        into[agent] = markIn(registry.mark[agent], latestOperation);
+        into[agent] = markIn(registry.mark[agent], operation);
       }
   }
 
-  function describe(gather: Gather, agents: OperationCounts = countMarks(gather)): LiveOperation {
+  function describe(gather: Gather, hasEnded = false): LiveOperation {
     const { plan, shares } = gather;
     const { facts, flags, createdMs } = plan;
     const strategy = strategyOf(plan);
     const { confirmed } = gathers.gateOf(gather);
-    const seen = reach(gather);
+    const isUnsent = waits(gather);
+    const seen = reach(gather, isUnsent);
     return {
       id: operationIdOf(facts),
       verb: facts.verb,
@@ -115,9 +135,10 @@ export function liveMesh(
       createdMs: toDateMs(clock, createdMs),
       arrivalMs: toDateMs(clock, plan.arrivalMs) || undefined,
       hold: (flags & OperationFlag.HOLD) !== 0,
+      ...(isUnsent && { isWaiting: true }),
       sectors: { expected: shares.size, confirmed: strategy === "wave" ? confirmed : seen.sectors },
       clusters: { expected: seen.expected, reached: seen.reached },
-      agents,
+      agents: hasEnded || isUnsent ? countsOf(gather, isUnsent) : countMarks(gather),
     };
   }
 
@@ -133,20 +154,25 @@ export function liveMesh(
     counts[MARK_ACTED] += ready;
     counts[MARK_CONFLICT] += conflict;
     counts[MARK_FAILED] += failed;
+    // Another operation of the same agents overwrites their marks.
+    const reported = gather.counts;
     return {
       selected: gather.selected + gather.leftOut,
       planned: counts[MARK_PLANNED],
       sent: counts[MARK_SENT],
-      ready: counts[MARK_READY] + counts[MARK_ACTED],
-      acted: counts[MARK_ACTED],
-      conflict: counts[MARK_CONFLICT],
-      failed: counts[MARK_FAILED],
-      skipped: counts[MARK_SKIPPED] + gather.leftOut,
+      ready: Math.max(reported.ready, counts[MARK_READY] + counts[MARK_ACTED]),
+      acted: Math.max(reported.acted, counts[MARK_ACTED]),
+      conflict: Math.max(reported.conflict, counts[MARK_CONFLICT]),
+      failed: Math.max(reported.failed, counts[MARK_FAILED]),
+      skipped: Math.max(reported.skipped, counts[MARK_SKIPPED]) + gather.leftOut,
     };
   }
 
   /** The sectors and clusters (`reached`) in which an agent has the operation's mark, and the clusters addressed. */
-  function reach(gather: Gather): Record<"sectors" | "expected" | "reached", number> {
+  function reach(
+    gather: Gather,
+    isUnsent: boolean,
+  ): Record<"sectors" | "expected" | "reached", number> {
     const { agentsPerCluster, agentsPerSector } = topology;
     let sectors = 0;
     let expected = 0;
@@ -160,6 +186,7 @@ export function liveMesh(
         for (let bit = from; bit < from + agentsPerCluster && !isReached; bit++) {
           if (!share.addresses(bit)) continue;
           isAddressed = true;
+          if (isUnsent) break;
           isReached = markIn(registry.mark[first + bit], gather.operation) !== 0;
         }
         if (isAddressed) expected++;
@@ -195,8 +222,16 @@ export function liveMesh(
     },
 
     operations(): readonly LiveOperation[] {
-      const newest = gathers.all.reverse().slice(0, MAX_LIVE);
-      return newest.map((gather) => describe(gather));
+      const nearest = openGathers().slice(0, MAX_LIVE);
+      return nearest.map((gather) => describe(gather));
+    },
+
+    latestOperationsOf(agents, withinMs = 0) {
+      const untilMs = clock.nowMs() + withinMs;
+      const open = gathers.all.filter(
+        (gather) => hasBegun(gather) || targetMsOf(gather) <= untilMs,
+      );
+      return latest.read(rowsOf(agents), open);
     },
 
     sinceCascadeMs(agents: readonly ActorRef[]): number | undefined {
@@ -210,7 +245,7 @@ export function liveMesh(
           const addressed = shares.get(sector)?.map;
           return addressed?.some((word, at) => (word & map[at]) !== 0) === true;
         });
-      const found = gathers.all.reverse().filter(takesPart);
+      const found = openGathers().filter(takesPart);
       const newest = found.slice(0, MAX_LIVE).map((gather) => describe(gather));
       return { count: found.length, newest };
     },
@@ -221,11 +256,20 @@ export function liveMesh(
   };
 }
 
-/** Counts from the sectors' reports. */
-function countsOf({ selected: inShares, leftOut, counts }: Gather): OperationCounts {
+/** Keeps only the bitmaps: the gather itself has a row for each agent. */
+function markedBy({ operation, shares }: Gather): Marked {
+  return { operation, shares: Array.from(shares.values(), ({ sector, map }) => ({ sector, map })) };
+}
+
+/** Counts from the sectors' reports. With `isUnsent`, the agents without an outcome are planned, and otherwise sent to. */
+function countsOf(
+  { selected: inShares, leftOut, counts }: Gather,
+  isUnsent: boolean,
+): OperationCounts {
   const { ready, acted, conflict, failed } = counts;
   const selected = inShares + leftOut;
   const skipped = counts.skipped + leftOut;
-  const sent = selected - ready - conflict - failed - skipped;
-  return { selected, planned: 0, sent, ready, acted, conflict, failed, skipped };
+  const rest = selected - ready - conflict - failed - skipped;
+  const [planned, sent] = isUnsent ? [rest, 0] : [0, rest];
+  return { selected, planned, sent, ready, acted, conflict, failed, skipped };
 }

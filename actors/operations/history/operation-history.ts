@@ -16,6 +16,7 @@ import {
 import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { selectRange } from "../orchestrator/selection.ts";
 import { type ShareRecord, slowestPaths, type TierRecord, tiersOf } from "./operation-tiers.ts";
+import { isWaiting } from "./waiting.ts";
 
 /** Ended operations that are kept. */
 const MAX_ENDED = 60;
@@ -25,7 +26,7 @@ export const MAX_ROW_BYTES: number = 16 * 1_048_576;
 const PATHS = 20;
 export const MAX_PATHS = 10_000;
 
-/** The alias for the newest operation. */
+/** The alias for the newest operation that does not only wait for a distant T. */
 const LAST = "last";
 
 /** A running or ended operation. */
@@ -52,8 +53,11 @@ export function operationHistory(
   /** The newest attempt with this id, which retries share. Prefers a whole operation to a part. */
   function find(operationId: string): Remembered {
     const isMeant = (id: string): boolean => operationId === LAST || id === operationId;
+    const open = gathers.all.filter(
+      (gather) => operationId !== LAST || !isWaiting(gather, clock.nowMs()),
+    );
     for (const isPart of [false, true]) {
-      const out = gathers.all.findLast(
+      const out = open.findLast(
         ({ plan }) => isMeant(operationIdOf(plan.facts)) && (plan.isPart === true) === isPart,
       );
       if (out !== undefined) return remember(out, "running", undefined);
@@ -90,7 +94,8 @@ export function operationHistory(
       endedMs,
       shares: Array.from(shares.values(), shareRecord),
       // Later operations overwrite the marks of one that has ended.
-      marks: endedMs === undefined ? view.registry.mark : undefined,
+      marks:
+        endedMs === undefined && !isWaiting(gather, clock.nowMs()) ? view.registry.mark : undefined,
     };
   }
 

@@ -2,6 +2,7 @@ import type { SentRefusal } from "../../../api/actor/refusal.ts";
 import type { ConflictDetail, Trinary } from "../../../api/actor/result.ts";
 import type { SkipCounts, SkipReason } from "../../../api/mesh/operation-api.ts";
 import type { LiveOperation } from "../../../api/services/live-api.ts";
+import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
 import { mapWords, popCount } from "../../../coordination/primitives/bitmap.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import {
@@ -279,6 +280,8 @@ export class Gather {
   timer = 0;
   /** The reason, if the caller or the mesh has aborted the operation. */
   cancelled: unknown;
+  /** What was called, and the selected agents that are in no share. Undefined for a part of another node's operation. */
+  request: { readonly kind: OperationKind; readonly shut: Int32Array } | undefined;
 
   constructor(
     operation: number,

@@ -121,8 +121,8 @@ export class OpenOperations implements Operations {
         });
         await journal?.forgotten();
       }
-      if (entry.arrivalMs > 0)
-        thread.ports.log.info({ operation: entry.id }, "operation cancelled");
+      const fields = { operation: entry.id, reason: signal.reason?.message };
+      if (entry.arrivalMs > 0) thread.ports.log.info(fields, "operation cancelled");
     } finally {
       this.#entries.delete(entry);
     }

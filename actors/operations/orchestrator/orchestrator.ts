@@ -196,6 +196,7 @@ export class Orchestrator {
       const plan = this.#planGather(attempt, operation, nowMs, shares.size, leftOut);
       const about = aboutOf(attempt, plan);
       const gather = gathers.scatter(operation, { ...plan, flags: 0 }, shares, { about, onEnd });
+      gather.request = { kind: attempt.kind, shut: attempt.shut };
       onCounting?.(() => {
         const { ready, conflict } = gathers.countsSoFar(gather);
         const failed = conflict + gather.refusals.size;
@@ -505,6 +506,7 @@ export class Orchestrator {
         onReport: look,
         onEnd,
       });
+      gather.request = { kind: attempt.kind, shut: attempt.shut };
       settings.entry?.add(gather);
       settings.onScatter?.(
         (agent) => gather.isPending(agent, view.topology.agentsPerSector),

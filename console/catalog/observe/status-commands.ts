@@ -12,6 +12,7 @@ import { GROUP_OR_NAME, groupOrName, needsTree } from "../../command/values.ts";
 import { concernsOf } from "../../reports/concerns.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
 import { type NameReport, nameReport, renderNameReport } from "../../reports/name-report.ts";
+import { waitingOf } from "../../reports/open-operations.ts";
 import {
   type PlaceReport,
   placeReport,
@@ -55,7 +56,7 @@ export const statusCommand: MeshCommand = meshCommand({
     checkPlace(mesh, "status", "target", target);
     if (target === undefined || target === "orchestrator") {
       const [kinds, concerns] = await Promise.all([kindsOf(mesh), concernsOf(mesh)]);
-      return statusDocument(mesh.status(), kinds, concerns);
+      return { ...statusDocument(mesh.status(), kinds, concerns), ...waitingOf(mesh) };
     }
     if (target.includes(":")) return nameReport(mesh, target);
     return withConcerns(placeReport(mesh, target), await concernsOf(mesh, target));

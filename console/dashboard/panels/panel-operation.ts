@@ -62,7 +62,9 @@ function head(operation: Operation, nowMs: number, missedQuorum: string | undefi
 function when({ createdMs, arrivalMs, endedMs, end }: Operation, nowMs: number): string {
   if (endedMs !== undefined) {
     const how = end === undefined || end === "reported" ? "" : `, ${ENDS[end]}`;
-    return `${milliseconds(endedMs - createdMs)}, ${duration(Math.max(0, nowMs - endedMs))} ago${how}`;
+    const tookMs = endedMs - createdMs;
+    const took = tookMs < 60_000 ? milliseconds(tookMs) : duration(tookMs);
+    return `${took}, ${duration(Math.max(0, nowMs - endedMs))} ago${how}`;
   }
   if (arrivalMs === undefined) return "as soon as each can";
   const leftMs = arrivalMs - nowMs;

@@ -4,8 +4,8 @@ import type { Status, Worker } from "../model.ts";
 import { table } from "../tables.ts";
 import { count, duration, share } from "../words.ts";
 
-/** Shows a status. */
-export function showStatus(status: Status): void {
+/** Shows a status as of `nowMs` on the mesh's clock. */
+export function showStatus(status: Status, nowMs: number): void {
   const { agents, sectors, lastCascadeMs } = status;
   const active = agents.total === 0 ? 1 : agents.active / agents.total;
   byId("uptime").textContent = `up ${duration(status.uptimeMs)}`;
@@ -38,6 +38,7 @@ export function showStatus(status: Status): void {
     ),
     fact("Mode", status.mode, status.mode === "FULL" ? "good" : "poor"),
     fact("Last cascade", lastCascadeMs === null ? "never" : `${duration(lastCascadeMs)} ago`),
+    ...waitingFacts(status, nowMs),
     ...(status.frozen ?? []).map(({ scope, agents: standing }) =>
       fact("FROZEN", `${scope}, ${count(standing)} agents`, "poor"),
     ),
@@ -53,6 +54,12 @@ export function showStatus(status: Status): void {
     workers.map((worker) => ({ ...worker, name: `${name}/${worker.name}` })),
   );
   showWorkers([...status.workerDetails, ...elsewhere]);
+}
+
+function waitingFacts({ waitingOperations: waiting }: Status, nowMs: number): HTMLElement[] {
+  if (waiting === undefined) return [];
+  const left = duration(Math.max(0, waiting.next.arrivalMs - nowMs));
+  return [fact("Waiting operations", `${count(waiting.count)}, next in ${left}`)];
 }
 
 /** The nodes of the mesh and their problems; empty for a single process. */

@@ -44,8 +44,10 @@ export class Travel {
     if (id !== this.#id || last === undefined) return undefined;
     const zeroMs = arrivalMs ?? createdMs;
     const endMs = Math.max(last.atMs, zeroMs + AFTER_MS);
+    // The hours that an operation has waited would leave no room for its samples.
+    const startMs = Math.max(createdMs, samples[0].atMs - AFTER_MS);
     const x = (ms: number): number =>
-      LEFT + ((ms - createdMs) / Math.max(1, endMs - createdMs)) * (width - LEFT - RIGHT);
+      LEFT + ((ms - startMs) / Math.max(1, endMs - startMs)) * (width - LEFT - RIGHT);
     const y = (share: number): number => FLOOR - share * (FLOOR - TOP);
     const svg = drawing("svg", {
       viewBox: `0 0 ${width} ${HEIGHT}`,

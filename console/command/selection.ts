@@ -1,0 +1,17 @@
+/** `--select` with several entries. */
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { AgentSelection } from "../../api/mesh/operation-api.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
+
+/** The entries of a selection, split at commas. */
+export function entriesOf(selection: AgentSelection): string[] {
+  return [selection].flat().flatMap((text) => text.split(",").map((entry) => entry.trim()));
+}
+
+/** Splits the texts that the mesh does not know as a whole, because a key or a capability may contain a comma. */
+export function splitSelection(mesh: Mesh, selection: AgentSelection): AgentSelection {
+  const isList = (text: string): boolean =>
+    text.includes(",") && attempt(() => mesh.select(text)) === undefined;
+  const entries = [selection].flat().flatMap((text) => (isList(text) ? entriesOf(text) : text));
+  return entries.length === 1 ? entries[0] : entries;
+}

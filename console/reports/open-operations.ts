@@ -1,0 +1,69 @@
+/** The operations that wait or run, for `operations`, `status` and the prompt. */
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { OpenOperation } from "../../api/mesh/operation-api.ts";
+import { wallClock } from "../../platform/clock.ts";
+import { formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
+import type { Style } from "../terminal/style.ts";
+import { tableOf } from "../terminal/table.ts";
+
+/** The operations that wait for their T. */
+export interface WaitingOperations {
+  readonly count: number;
+  /** The one with the earliest T. */
+  readonly next: Pick<OpenOperation, "id" | "arrivalMs">;
+}
+
+/** What a command returns to a prompt instead of a result that is still far off. */
+export interface Scheduled {
+  readonly scheduled: OpenOperation;
+}
+
+/** The member of a status document; none if no operation waits. */
+export function waitingOf({ operations }: Mesh): { waitingOperations?: WaitingOperations } {
+  const waiting = operations.list().filter(({ state }) => state === "waiting");
+  if (waiting.length === 0) return {};
+  const [{ id, arrivalMs }] = waiting;
+  return { waitingOperations: { count: waiting.length, next: { id, arrivalMs } } };
+}
+
+/** `18:00:00.000Z (in 9m 58s)`, or `none` without a T. */
+export function describeT({ arrivalMs }: Pick<OpenOperation, "arrivalMs">): string {
+  if (arrivalMs == null) return "none";
+  const leftMs = arrivalMs - wallClock.nowMs();
+  const left = leftMs > 0 ? `in ${formatDuration(leftMs)}` : `${formatDuration(-leftMs)} ago`;
+  return `${formatMoment(arrivalMs)} (${left})`;
+}
+
+/** The table of `operations`. */
+export function renderOpenOperations(operations: readonly OpenOperation[], style: Style): string {
+  const has = (field: "aheadMs" | "node"): boolean => operations.some((each) => each[field]);
+  return tableOf(operations, "no operation waits or runs", style, {
+    ID: ({ id }) => id,
+    WHAT: ({ kind, verb, call }) => (call ? `all ${call.kind}.${call.action}` : `${verb} ${kind}`),
+    STATE: ({ state }) => state,
+    T: describeT,
+    AHEAD: has("aheadMs") && { right: ({ aheadMs }) => (aheadMs ? formatDuration(aheadMs) : "–") },
+    AGENTS: { right: ({ selected }) => formatNumber(selected) },
+    READY: { right: ({ ready }) => formatNumber(ready) },
+    ACTED: { right: ({ acted }) => formatNumber(acted) },
+    STORED: ({ isStored }) => (isStored ? "yes" : style.yellow("no")),
+    NODE: has("node") && (({ node }) => node ?? "–"),
+  });
+}
+
+/** What the prompt prints when it returns before T. */
+export function renderScheduled({ scheduled }: Scheduled, style: Style): string {
+  const { id, verb, kind, isStored } = scheduled;
+  const restart = isStored ? "" : style.yellow(" It does not survive a restart of the mesh.");
+  return [
+    `${style.green("scheduled")} ${id}: ${verb} ${kind} at ${describeT(scheduled)}`,
+    `It continues if you leave, and its result is shown here.${restart}`,
+    `to cancel: operations cancel ${typedId(id)}`,
+  ].join("\n");
+}
+
+/** An id as an argument that a shell and the prompt read back. */
+function typedId(id: string): string {
+  const word = /^[\p{L}\p{N}_./:%@+-]+$/u.test(id) ? id : `'${id.replaceAll("'", `'\\''`)}'`;
+  return id.startsWith("-") ? `-- ${word}` : word;
+}
