@@ -56,7 +56,8 @@ export function forNamedAgents(mesh: Mesh, command: string, args: Given): Given 
     );
 
   const field = command === "ask" && args.address === undefined ? "select" : SELECTED_BY[command];
-  if (field === undefined) return args;
+  // A resume has the selection and the message of its cascade.
+  if (field === undefined || args.resume === true) return args;
   // Devices can be selected by capability too.
   const mayBeCapability =
     mesh.devices !== undefined && (args[field] ?? args.capability) !== undefined;

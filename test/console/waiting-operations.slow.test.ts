@@ -260,3 +260,24 @@ test("mesh.live follows the operation that runs, however many wait", async () =>
   expect(mesh.live.operations().map(({ id }) => id)).toEqual(["near", "far"]);
   await near;
 });
+
+test("named agents are selected by a repeated --select, and resumed", async () => {
+  const dataDir = newDirectory();
+  const kinds = new URL("../agents/console-kinds.mjs", import.meta.url);
+  await openMesh({ kinds, maxActive: 64, dataDir });
+  const page = async (line) => {
+    const { stdout, stderr } = await commandLine(dataDir, line);
+    return stderr + stdout;
+  };
+  const set = "cascade set red --strategy parallel --at now --timeout 20s";
+  for (const key of ["a,b", "c", "d"]) await page(`ask lamp:${key} set blue`);
+  expect(await page(`${set} --select lamp:a,b`)).toContain("cascade to 1 agent\n");
+  expect(await page(`${set} --select lamp:c --select sector-1`)).toMatch(/^error: /);
+  await page("route avoid lamp:c");
+  expect(await page(`${set} --select lamp:a,b --select lamp:c`)).toContain("(lamp:c); to finish");
+  await page("route allow lamp:c");
+  await page(`${set} --select lamp:d`);
+  expect(await page("cascade --resume --dry-run")).toContain("(lamp:c)");
+  await page("broadcast set green --select lamp:*");
+  expect(await page("cascade --resume")).toContain("a later broadcast has reached lamp:c");
+});

@@ -1,5 +1,7 @@
+import { resolveRef } from "../../actors/cell/resolve.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { refOf } from "../../coordination/registry/child-ref.ts";
 import { loadTraceMix } from "../demo/traces.ts";
 import type { Fault } from "./faults.ts";
 import type { LivePicture } from "./live-picture.ts";
@@ -22,8 +24,11 @@ export type Loss =
   | { readonly kind: "worker"; readonly thread: number }
   | { readonly kind: "sector"; readonly sector: number };
 
-/** The methods of a mesh that run operations. */
-export type OperableMesh = Pick<Mesh, "cascade" | "scatterGather" | "forecast">;
+/** The members of a mesh that the commands for operations use. */
+export type OperableMesh = Pick<
+  Mesh,
+  "cascade" | "scatterGather" | "forecast" | "live" | "ref" | "select"
+>;
 
 /** The options of a what-if simulation. */
 export interface WhatIfOptions extends Pick<SimulationOptions, "seed" | "faults" | "onProgress"> {
@@ -111,8 +116,13 @@ function faultOf(loss: Loss): Fault {
 }
 
 function operable(mesh: MeshInUse): OperableMesh {
-  const { ingress, orchestrator } = mesh.mainServices;
+  const { ingress, orchestrator, operations, dispatcher } = mesh.mainServices;
+  const { topology, registry } = dispatcher.view;
   return {
+    live: operations.live,
+    ref: (address) => resolveRef(dispatcher.thread, address),
+    select: (selection) =>
+      Array.from(operations.selector.named(selection), (row) => refOf(topology, registry, row)),
     cascade: (operation, options) => {
       mesh.runFor(OPERATION_MS);
       return ingress.cascade(operation, options);

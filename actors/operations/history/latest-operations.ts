@@ -1,6 +1,6 @@
 import type { LatestOperation } from "../../../api/services/live-api.ts";
 import { operationIdOf } from "../../sending/shared-payloads.ts";
-import { bitsOf, type Gather } from "../orchestrator/gather.ts";
+import type { Gather } from "../orchestrator/gather.ts";
 import { targetMsOf } from "./waiting.ts";
 
 interface Entry extends LatestOperation {
@@ -47,7 +47,9 @@ function write(
   const note = (row: number): void => {
     if ((entries[row]?.dueMs ?? 0) <= entry.dueMs) entries[row] = entry;
   };
-  for (const { sector, agents, map } of gather.shares.values())
-    for (const bit of bitsOf(map)) note(sector * agents + bit);
+  for (const share of gather.shares.values()) {
+    const first = share.sector * share.agents;
+    for (let bit = 0; bit < share.agents; bit++) if (share.addresses(bit)) note(first + bit);
+  }
   for (const row of gather.request?.shut ?? []) note(row);
 }

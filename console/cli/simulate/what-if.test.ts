@@ -31,6 +31,14 @@ describe("what-if", () => {
     assert.notMatch(calls.join("\n"), /cascade|scatter|kill/);
   });
 
+  test("takes a list, and a cascade that leaves agents out", async () => {
+    const line = "cascade --strategy parallel --at now --timeout 2s --select sector-1,sector-2";
+    const { out } = await host.say("what-if", line, "--kill", "sector-2", "--json");
+    const { last } = JSON.parse(out) as Document;
+    assert.equal(last.selected, 16);
+    assert.property(last, "unfinished");
+  });
+
   test("with a sector lost exits with 1, in one JSON document", async () => {
     const line = "scatter act --at now --timeout 2s";
     const { code, out } = await host.say("what-if", line, "--kill", "sector-2", "--json");
