@@ -6,6 +6,7 @@ import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";
 import type { ClientPort } from "../api/named/client-port.ts";
 import type { WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
 import { isOccupiedAtStart } from "../coordination/topology/topology.ts";
+import { toUserRef } from "../coordination/topology/tree-refs.ts";
 import type { MistakeCode } from "../named/mistakes.ts";
 import { configureKinds } from "../named/named-agent.ts";
 import { MemoryStore } from "../named/stores/memory-store.ts";
@@ -180,7 +181,8 @@ export class TestRun {
   async start(from?: Cut): Promise<void> {
     const { topology } = this.machine.settings;
     const rows = Array.from({ length: this.#code.agent ? topology.agents : 0 }, (_, row) => row);
-    this.#refs = rows.filter((row) => isOccupiedAtStart(topology, row));
+    const occupied = rows.filter((row) => isOccupiedAtStart(topology, row));
+    this.#refs = occupied.map((row) => toUserRef(topology, row));
     this.#configured.abort();
     this.#configured = new AbortController();
     const context = { signal: this.#configured.signal };

@@ -1,4 +1,4 @@
-import { resolve } from "../actors/cell/resolve.ts";
+import { resolveRef } from "../actors/cell/resolve.ts";
 import { behaviorAt } from "../actors/cell/role-behaviors.ts";
 import { withOpenCircuits } from "../actors/inspection/open-circuits.ts";
 import { coordinatorOfName } from "../actors/thread/addresses.ts";
@@ -367,7 +367,7 @@ export class VirtualProcess
     const { thread, view } = this.main.dispatcher;
     if (typeof agent === "string" && named?.kinds.some(({ name }) => agent.startsWith(`${name}:`)))
       return view.placement[coordinatorOfName(topology, agent)];
-    return view.placement[rowOfRef(topology, resolve(thread, agent) as ActorRef)];
+    return view.placement[rowOfRef(topology, resolveRef(thread, agent))];
   }
 
   status(): MeshStatus {

@@ -75,7 +75,8 @@ describe("redeploy with a tree", () => {
     const { mesh, read } = await plant();
     const [ref] = mesh.select("line-2/meter-2");
     await mesh.redeploy({ tree: treeOf({ meter: 3 }, 3) });
-    expect(mesh.refs).toHaveLength(9);
+    expect(mesh.refs).toEqual(mesh.select("meter"));
+    for (const agent of [...mesh.refs, "line-3/meter-3"]) await mesh.crashWorker(agent);
     expect([await read(), await read("line-3/meter-3")]).toEqual([[7], []]);
     await mesh.redeploy({
       agent: { gauge: meter },
