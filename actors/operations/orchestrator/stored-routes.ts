@@ -26,6 +26,7 @@ export class StoredRoutes implements GatherWatcher {
   /** The number of the record; undefined while the journal has none. */
   #number: number | undefined;
   #isStale = false;
+  #isRetrying = false;
 
   constructor(
     thread: ThreadContext,
@@ -53,7 +54,7 @@ export class StoredRoutes implements GatherWatcher {
     if ((gather.plan.flags & OperationFlag.JOURNALED) === 0) return;
     this.#open.add(gather);
     // In the operation's own cycle, so that no crash separates the two.
-    if (this.#open.size === 1 && !this.#thread.view.routes.isClear) this.#write();
+    if (this.#open.size === 1 || this.#isStale) this.#write();
   }
 
   ended(gather: Gather): void {
@@ -61,25 +62,32 @@ export class StoredRoutes implements GatherWatcher {
     this.#open.delete(gather);
   }
 
-  /** A loop of changes writes one record. */
-  #writeSoon(delayMs = 0): void {
+  /** A loop of changes writes one record. No timer, because a stop would not wait for it. */
+  #writeSoon(): void {
     if (this.#isStale) return;
     this.#isStale = true;
+    queueMicrotask(() => this.#isStale && this.#write());
+  }
+
+  #retry(): void {
+    if (this.#isRetrying) return;
+    this.#isRetrying = true;
     const onTimer = (): void => {
-      this.#isStale = false;
+      this.#isRetrying = false;
       this.#write();
     };
-    this.#thread.wheel.schedule(this.#thread.refreshClock() + delayMs, { onTimer }, 0);
-    this.#thread.nudge();
+    this.#thread.wheel.schedule(this.#thread.refreshClock() + RETRY_MS, { onTimer }, 0);
   }
 
   #write(): void {
+    this.#isStale = false;
+    this.#thread.nudge();
     const { journal } = this.#hooks;
     const places = this.#routes.places();
     if (places.length === 0) {
       if (this.#number === undefined) return;
       if (journal?.closed(this.#number) === true) this.#number = undefined;
-      else this.#writeSoon(RETRY_MS);
+      else this.#retry();
       return;
     }
     const record = recordOfRoutes(places);
@@ -88,6 +96,6 @@ export class StoredRoutes implements GatherWatcher {
       return;
     }
     this.#number ??= this.#gathers.nextOperation();
-    if (journal?.opened(this.#number, record) !== true) this.#writeSoon(RETRY_MS);
+    if (journal?.opened(this.#number, record) !== true) this.#retry();
   }
 }
