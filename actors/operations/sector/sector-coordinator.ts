@@ -227,6 +227,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       if (part.arrivalMs > 0) this.#setArrivalTimers(part);
     } else {
       part.open = 0;
+      // A dead worker may have left agents that are READY.
+      this.#heldActs.giveUp(part);
     }
     const endMs = this.#thread.refreshClock();
     part.plannedMs ||= endMs;
@@ -953,7 +955,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#hooks.devices?.onClosed(part);
     const { wheel } = this.#thread;
     this.#arrivalPlanner.closed(part);
-    if (part.holding > 0) this.#heldActs.giveUp(part);
+    if (part.holding > 0 || part.heldBack !== undefined) this.#heldActs.giveUp(part);
     if (part.closeTimer !== 0) wheel.cancel(part.closeTimer);
     if (part.reportTimer !== 0) wheel.cancel(part.reportTimer);
     part.closeTimer = part.reportTimer = 0;

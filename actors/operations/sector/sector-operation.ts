@@ -269,6 +269,8 @@ export class SectorOperation {
     if (this.holding === 0) return agents;
     for (let i = 0; i < agents.length; i++)
       agents[i] = this.mapWord(i) & this.progress.holdingWord(i);
+    // One that was READY before a restart acts when its turn has come.
+    for (const bit of this.heldBack ?? []) agents[bit >>> 5] &= ~(1 << (bit & 31));
     return agents;
   }
 
