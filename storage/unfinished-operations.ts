@@ -1,6 +1,9 @@
 import type { SectorShare } from "../actors/operations/orchestrator/gather.ts";
 import type { OperationJournal } from "../actors/operations/orchestrator/operation-journal.ts";
-import type { UnfinishedOperation } from "../actors/operations/orchestrator/operation-record.ts";
+import {
+  dueMsOf,
+  type UnfinishedOperation,
+} from "../actors/operations/orchestrator/operation-record.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
 import type { StoredRoutes } from "../actors/operations/orchestrator/stored-routes.ts";
 import { operationIdOf } from "../actors/sending/shared-payloads.ts";
@@ -44,18 +47,23 @@ export class UnfinishedOperations {
     const unfinished = journal.takeUnfinished(nowMs);
     routes?.restore(unfinished);
     const prepared = unfinished.operations.map((each) => this.#prepare(journal, each));
-    // All are sent together, so that they keep their order.
+    // All are sent together, so that their sectors can keep their order.
     const all = Promise.allSettled(prepared);
+    // A sector does not know of the classes that a cascade has yet to run, so later overdue operations wait for its end.
+    let phased: Promise<unknown> = all;
     for (const [i, journaled] of unfinished.operations.entries()) {
       const { plan, messageId, kind, agents } = journaled;
       const operation = operationIdOf({ ...plan, messageId });
       thread.ports.log.info({ operation, kind, agents: agents.length }, "operation resumed");
-      orchestrator
+      const turn = dueMsOf(journaled) <= nowMs ? phased : all;
+      const ended = orchestrator
         .resumePending(
           journaled,
-          all.then(() => prepared[i]),
+          turn.then(() => prepared[i]),
         )
         .catch((error) => this.#logFailure(operation, error));
+      if (journaled.next !== undefined || plan.request?.strategy === "priority-first")
+        phased = Promise.all([phased, ended]);
     }
   }
 

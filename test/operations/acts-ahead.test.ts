@@ -114,6 +114,15 @@ test("a durable tell waits for T also after a crash", async () => {
   expectAt(T, effects, VALVES);
 });
 
+test("a plan that is issued again between its acts and T, after a crash, acts once", async () => {
+  const { mesh, open, T, acts } = await plant(ACTS["a durable tell"]);
+  open({ at: T, aheadMs: 1500 });
+  await mesh.advance(1000);
+  await mesh.crash();
+  expect(await open({ at: T, aheadMs: 1500 })).toMatchObject({ ready: VALVES, coverage: 1 });
+  expect(acts).toHaveLength(VALVES);
+});
+
 test("an act's effects keep their order across T, and an ask is early", async () => {
   const { open, T, effects } = await plant(async (ctx, gateway) => {
     ctx.tell(gateway, 1);

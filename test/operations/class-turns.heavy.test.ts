@@ -103,7 +103,7 @@ test("a graceful stop between two classes defers the next class to the next star
       await using again = await start({ topology, dataDir });
       await until("the second class", async () => (await turnsOf(again, SECOND)).every(Boolean));
       expect(await turnsOf(again, SECOND)).toEqual(each(1));
-      await until("the end", () => again.live.endedCount === 1);
+      await until("the end", () => again.operations.list().length === 0);
     }
     await using third = await start({ topology, dataDir });
     expect(third.journal?.status().restored.operations).toBe(0);

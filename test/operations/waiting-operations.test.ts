@@ -194,6 +194,15 @@ describe("a cancellation", () => {
     expect(acts).toEqual([]);
   });
 
+  test("does not count agents that were READY on a worker that has died", async () => {
+    const { mesh, acts, shed } = await plant();
+    shed({ at: "in 1s" });
+    await mesh.advance(995);
+    const cancelled = mesh.operations.cancel("shed");
+    await mesh.crashWorker();
+    expect([(await cancelled).acted, acts]).toEqual([0, []]);
+  });
+
   test("works in a frozen mesh", async () => {
     const { mesh, acts, shed } = await plant();
     shed();
@@ -274,6 +283,26 @@ describe("an agent's state at its send decides", () => {
     await mesh.crash();
     expect(mesh.route.list()).toEqual([]);
   });
+
+  test("and a stop keeps a route of its last moment", async () => {
+    const { mesh, shed } = await plant();
+    shed();
+    await mesh.advance(MINUTE);
+    mesh.route.avoid("feeder-2");
+    await mesh.redeploy();
+    expect(mesh.route.list()).toMatchObject([{ target: "feeder-2" }]);
+  });
+
+  test("and a restart does not bring back the routes of an earlier operation", async () => {
+    const { mesh, shed } = await plant();
+    mesh.route.avoid("feeder-2");
+    await shed({ at: "in 1s" });
+    mesh.route.allow("feeder-2");
+    shed();
+    await mesh.advance(MINUTE);
+    await mesh.crash();
+    expect(mesh.route.list()).toEqual([]);
+  });
 });
 
 describe("operations whose T has passed at a restart", () => {
@@ -299,6 +328,18 @@ describe("operations whose T has passed at a restart", () => {
     expect(acts.every(({ redelivered }) => redelivered)).toBe(true);
   });
 
+  test("delay an agent that is READY for a later T, which then acts once", async () => {
+    const isSlow = (name, event) => event === "shed" && name.endsWith("-1");
+    const { mesh, acts, shed } = await plant({ actMs: (...of) => (isSlow(...of) ? 20_000 : 0) });
+    shed({ at: "in 1s" }, WINDOW);
+    shed({ id: "release", payload: "release", at: "in 1010ms" }, WINDOW);
+    await mesh.advance(1005);
+    await mesh.crash();
+    await mesh.advance(MINUTE);
+    const events = acts.filter(({ name }) => name === "feeder-1/charger-1").map((act) => act.event);
+    expect(events).toEqual(["shed", "shed", "release"]);
+  });
+
   test("leave out the agents that they had skipped", async () => {
     const { mesh, acts, shed } = await plant({
       prepareMs: (name) => (name === "feeder-2/charger-1" ? 20_000 : 0),
@@ -313,6 +354,57 @@ describe("operations whose T has passed at a restart", () => {
     await mesh.advance(MINUTE);
     expect(await result).toMatchObject({ selected: 8, ready: 4, skipped: 4 });
     expect(acts).toHaveLength(4);
+  });
+});
+
+describe("a priority-first cascade", () => {
+  // The feeder acts first.
+  const agents = (name) => ({ charger: { count: 2, class: name } });
+  const tree = {
+    feeder: { agents: agents("CLASS_C_PERSISTENT") },
+    depot: { agents: agents("CLASS_A_EDGE") },
+  };
+  const BY_CLASS = { strategy: "priority-first", windowMs: 60 * MINUTE };
+  const slowDepot = (name, event) => (name.startsWith("depot") && event === "shed" ? 5000 : 0);
+
+  test("runs no class after its window, and then blocks no change of the tree", async () => {
+    const { mesh, acts, shed } = await plant({ tree });
+    shed({}, { strategy: "priority-first" });
+    await mesh.advance(MINUTE);
+    await mesh.crash({ downMs: 60 * MINUTE });
+    await mesh.advance(MINUTE);
+    expect(acts).toEqual([]);
+    expect(mesh.operations.list()).toEqual([]);
+    await mesh.redeploy({ tree: { depot: tree.depot }, treeChanges: { removed: ["feeder"] } });
+  });
+
+  test.each([1, 2])("ends before a later overdue operation (%i crashes)", async (crashes) => {
+    const { mesh, shed } = await plant({ tree, prepareMs: slowDepot });
+    shed({}, BY_CLASS);
+    shed({ id: "release", payload: "release", at: "in 11m" }, { windowMs: 60 * MINUTE });
+    await mesh.advance(MINUTE);
+    for (let i = 0; i < crashes; i++) {
+      await mesh.crash({ downMs: 15 * MINUTE });
+      await mesh.advance(1000);
+    }
+    await mesh.advance(MINUTE);
+    for (const ref of mesh.select("charger"))
+      expect((await mesh.ask(ref, "read")).value).toEqual(["shed", "release"]);
+  });
+
+  test.each(["result", "cancel"])("counts the classes before a restart (%s)", async (how) => {
+    const { mesh, shed } = await plant({ tree, prepareMs: slowDepot });
+    shed({}, BY_CLASS);
+    await mesh.advance(10 * MINUTE + 1000);
+    await mesh.crash();
+    if (how === "cancel") expect((await mesh.operations.cancel("shed")).acted).toBe(2);
+    else expect(await shed({}, BY_CLASS)).toMatchObject({ selected: 4, ready: 4, coverage: 1 });
+  });
+
+  test("skips a class whose agents are all avoided", async () => {
+    const { mesh, shed } = await plant({ tree });
+    mesh.route.avoid("depot");
+    expect(await shed({ at: undefined }, BY_CLASS)).toMatchObject({ ready: 2, skipped: 2 });
   });
 });
 

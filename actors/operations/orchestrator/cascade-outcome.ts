@@ -78,22 +78,22 @@ function quorumOf(ended: readonly Ended[], counts: QuorumDecision): QuorumDecisi
   for (const { gather, outcome, facts, nobody } of ended) {
     const { quorum } = outcome;
     if (quorum.achieved) continue;
-    const reason = `${classNameOf(gather, facts)}: ${nobody?.message ?? quorum.reason}`;
+    const reason = `${classNameOf(gather, facts) ?? "before the restart"}: ${nobody?.message ?? quorum.reason}`;
     return { ...quorum, ...counted, reason };
   }
   return { ...counted, achieved: true, decision: "PROCEED" };
 }
 
-/** The class of a phase: that of any of its agents, even if it was sent to none. */
+/** The class of a phase: that of any of its agents, even if it was sent to none. Undefined if a restart has left it no agent. */
 function classNameOf(
   { shares }: Gather,
   { topology, leftOut, classOf = topology.classOf }: OutcomeFacts,
-): string {
+): string | undefined {
   const { agentsPerSector } = topology;
   for (const share of shares.values())
     for (const bit of share.bits())
       return IMPEDANCE_CLASSES[classOf[share.sector * agentsPerSector + bit]].name;
-  return IMPEDANCE_CLASSES[classOf[leftOut[0].agent]].name;
+  return leftOut[0] && IMPEDANCE_CLASSES[classOf[leftOut[0].agent]].name;
 }
 
 /** A copy of a result with some members overridden. */

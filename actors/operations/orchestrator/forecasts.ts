@@ -349,7 +349,7 @@ export class Forecasts {
     const sendMs = DISPATCH_MS + agents.length * DISPATCH_MS_AN_AGENT;
     // Even with a quorum of 0, choose a T at which one agent can be READY. Where skips count against the quorum, a T
     // that skips as many agents as it allows would leave no room for one that is late.
-    const share = isOfSelected ? 1 : Math.max(quorum, 1 / counted.length);
+    const share = isOfSelected ? 1 : Math.max(quorum, 1 / Math.max(1, counted.length));
     const readyMs = earliestArrivalMs(nowMs, counted, share) + sendMs;
     const bareMs = workerTimeMs(this.#plan, this.#view, agents);
     const workMs =

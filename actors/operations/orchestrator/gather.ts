@@ -32,13 +32,23 @@ const MAX_CONFLICTS = 10_000;
 
 /** Agents that finished an operation before the process ended. Those that are `ready` have acted. */
 export type EarlierOutcomes = Readonly<
-  Pick<GatherCounts, "ready" | "conflict" | "failed"> & Partial<Pick<GatherCounts, "skipped">>
+  Pick<GatherCounts, "ready" | "conflict" | "failed"> &
+    Partial<Record<"skipped" | "transit", number>>
 >;
 
 /** The number of agents in {@link EarlierOutcomes}; 0 without any. */
 export function countEarlier(earlier: EarlierOutcomes | undefined): number {
   if (earlier === undefined) return 0;
-  return earlier.ready + earlier.conflict + earlier.failed + (earlier.skipped ?? 0);
+  const { ready, conflict, failed, skipped = 0, transit = 0 } = earlier;
+  return ready + conflict + failed + skipped + transit;
+}
+
+/** The outcomes of all of `parts`. */
+export function sumEarlier(parts: readonly EarlierOutcomes[]): Required<EarlierOutcomes> {
+  const sum = { ready: 0, conflict: 0, failed: 0, skipped: 0, transit: 0 };
+  for (const part of parts)
+    for (const key of Object.keys(sum) as (keyof EarlierOutcomes)[]) sum[key] += part[key] ?? 0;
+  return sum;
 }
 
 /** The parameters of an operation, as its frames carry them. Times are ms of the mesh clock; a T of 0 means as soon as possible. */
@@ -299,7 +309,10 @@ export class Gather {
     this.gate = gate;
     this.values = values;
     const { earlier } = plan;
-    if (earlier !== undefined) Object.assign(this.counts, earlier, { acted: earlier.ready });
+    if (earlier !== undefined) {
+      const { ready, conflict, failed, skipped = 0 } = earlier;
+      Object.assign(this.counts, { ready, conflict, failed, skipped, acted: ready });
+    }
     let selected = countEarlier(earlier);
     for (const share of shares.values()) {
       selected += share.selected;

@@ -61,8 +61,10 @@ export class KpiRecorder extends KpiStats {
     for (const { outcome, gather, facts, ...attempt } of attempts) {
       for (const key of ["addressed", "ready", "conflict", "transit", "skipped"] as const)
         sum[key] += outcome[key];
-      if (outcome.arrivalMs !== undefined)
-        sum.timed += outcome.addressed - countEarlier(gather.plan.earlier);
+      // The agents that finished before a restart have no times.
+      const { earlier } = gather.plan;
+      const untimed = countEarlier(earlier) - (earlier?.skipped ?? 0);
+      if (outcome.arrivalMs !== undefined) sum.timed += outcome.addressed - untimed;
       const ready = errorsOf([gather], ROW_READY_ERROR);
       const holds = (gather.plan.flags & OperationFlag.HOLD) !== 0;
       const arrival = holds ? errorsOf([gather], ROW_ACT_ERROR) : ready;
@@ -72,7 +74,7 @@ export class KpiRecorder extends KpiStats {
       }
       for (const error of arrival) if (Math.abs(error) <= CLOSE_MS) sum.within50++;
       if (holds && outcome.arrivalMs !== undefined)
-        sum.unreported += Math.max(0, outcome.ready - arrival.length);
+        sum.unreported += Math.max(0, outcome.ready - (earlier?.ready ?? 0) - arrival.length);
       elapsedMs += outcome.elapsedMs;
       if (quorumMs !== undefined)
         quorumMs = outcome.quorumMs === undefined ? undefined : quorumMs + outcome.quorumMs;

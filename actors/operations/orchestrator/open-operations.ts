@@ -55,7 +55,7 @@ export class OpenOperations implements Operations {
       entry.controller.abort(reason);
     }
     await Promise.all(found.map(([, ended]) => ended));
-    const acted = found.reduce((sum, [entry]) => sum + entry.sum(({ counts }) => counts.ready), 0);
+    const acted = found.reduce((sum, [entry]) => sum + entry.ready, 0);
     return { id, acted };
   }
 

@@ -27,8 +27,12 @@ export interface Attempt extends Routed {
   readonly wasWave?: true;
   /** Set if it resumes a journaled operation of an earlier process. */
   readonly earlier?: EarlierOutcomes;
-  /** Set if it resumes an operation whose T has passed: that T, or else its start, ms of the mesh clock. */
+  /** For a later phase: the outcomes of those before it, which only its journal record has. */
+  readonly before?: EarlierOutcomes;
+  /** For a resumed attempt or a later phase: the operation's first T, or else its start, ms of the mesh clock. */
   readonly dueMs?: number;
+  /** It resumes an operation whose T has passed. */
+  readonly isOverdue?: boolean;
   /** An earlier process may have run acts of it that the journal does not have. */
   readonly mayRepeat?: boolean;
   /** For a priority-first cascade: the classes after this one. */
@@ -73,7 +77,8 @@ export function attemptOf(
     kind,
     isWave: false,
     ...defined({ next, wasWave, earlier }),
-    ...(at.kind === "now" && { dueMs: dueMsOf(journaled) }),
+    dueMs: dueMsOf(journaled),
+    isOverdue: at.kind === "now",
     mayRepeat: arrivalMs - (plan.aheadMs ?? 0) <= nowMs || journaled.hasActs,
     root: { operation, messageId },
   };
@@ -96,7 +101,9 @@ export function journaledOf(
   operation: number,
   { facts, createdMs, arrivalMs, deadlineMs }: GatherPlan,
 ): JournaledOperation {
-  const { agents, kind, next, isWave, wasWave, earlier, dueMs = createdMs } = attempt;
+  const { agents, kind, next, isWave, wasWave, dueMs = arrivalMs || createdMs } = attempt;
+  // A resumed phase has those before it among its `earlier`.
+  const earlier = attempt.earlier ?? attempt.before;
   const { at: _, ...plan } = attempt.plan;
   const { windowMs, thresholds, answers } = attempt.settings;
   return {
@@ -109,7 +116,7 @@ export function journaledOf(
     answers,
     arrivalMs,
     deadlineMs,
-    ...(arrivalMs === 0 && { dueMs }),
+    ...(dueMs !== arrivalMs && { dueMs }),
     agents,
     ...((isWave || wasWave) && { wasWave: true }),
     ...defined({ next, earlier }),
@@ -196,7 +203,7 @@ export function attemptAfter(
         : `traffic is blocked to all ${shut.length} remaining agents`;
     throw new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
   }
-  const { next: _, turn: __, earlier: ___, dueMs: ____, ...rest } = attempt;
+  const { kind, wasWave, mayRepeat } = attempt;
   const asked = { payload: plan.payload, at: options.at ?? "now" };
   const root = attempt.root ?? {
     operation: gather.operation,
@@ -207,7 +214,8 @@ export function attemptAfter(
     ? 0
     : Math.max(Math.ceil(2 * workMs(agents)), settings.windowMs);
   return {
-    ...rest,
+    kind,
+    ...defined({ wasWave, mayRepeat }),
     plan: { ...plan, at: planOperation(asked, nowMs, wallOffsetMs).at },
     settings: {
       ...settings,

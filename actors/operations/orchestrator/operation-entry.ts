@@ -16,6 +16,7 @@ export type OperationResult = GatherResult | CascadeResult;
 export interface Recovered {
   readonly arrivalMs: number;
   readonly selected: number;
+  readonly acted: number;
 }
 
 /** One operation from its call to its end, through all its phases. */
@@ -70,6 +71,12 @@ export class OperationEntry {
     return Math.round(arrivalMs + (dated?.wallOffsetMs ?? wallOffsetMs));
   }
 
+  /** The agents that are READY. Once its attempts are withdrawn, those are the ones that have begun to act. */
+  get ready(): number {
+    if (this.gathers.length === 0) return this.#recovered?.acted ?? 0;
+    return this.sum(({ counts }) => counts.ready);
+  }
+
   /** The sum of `count` over its attempts. */
   sum(count: (gather: Gather) => number): number {
     return this.gathers.reduce((total, gather) => total + count(gather), 0);
@@ -90,7 +97,7 @@ export class OperationEntry {
       ...defined({ aheadMs: asked.aheadMs }),
       state: nowMs < this.arrivalMs - (asked.aheadMs ?? 0) ? "waiting" : "running",
       selected: gathers.length === 0 ? (this.#recovered?.selected ?? 0) : selected,
-      ready: this.sum(({ counts }) => counts.ready),
+      ready: this.ready,
       conflict: this.sum(({ counts }) => counts.conflict),
       skipped: this.sum(({ counts, leftOut }) => counts.skipped + leftOut),
       acted: this.sum(({ counts }) => counts.acted),

@@ -9,6 +9,7 @@ import { operationIdOf } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import {
   dueMsOf,
+  hasLapsed,
   type JournaledOperation,
   recordOfPart,
   type StoredRecord,
@@ -184,7 +185,7 @@ export class OperationJournal {
 
   /**
    * What the previous process has left, once: its unfinished operations in the order of their T, and the routes that applied
-   * to them. One that has expired or has no agents left is closed, unless further phases remain.
+   * to them. The others are closed.
    */
   takeUnfinished(nowMs: number): Unfinished {
     const operations: UnfinishedOperation[] = [];
@@ -197,7 +198,9 @@ export class OperationJournal {
         continue;
       }
       const operation = this.#restOf(stored, outcomes, states, nowMs);
-      if (operation.agents.length > 0 || operation.next !== undefined) operations.push(operation);
+      // If all have acted ahead, it keeps its id until T, so that a call of it does not make them act again.
+      const isOpen = operation.agents.length > 0 || operation.next || operation.arrivalMs > nowMs;
+      if (isOpen && !hasLapsed(operation, nowMs)) operations.push(operation);
       else this.forget(number);
     }
     this.#mesh.resumed(operations.length);
@@ -231,7 +234,7 @@ export class OperationJournal {
     const { map, ...rest } = shifted(stored, -wallOffsetMs(this.#thread.ports.clock));
     const agents: number[] = [];
     const ready: number[] = [];
-    const earlier = { ready: 0, conflict: 0, failed: 0, skipped: 0, ...rest.earlier };
+    const earlier = { ready: 0, conflict: 0, failed: 0, skipped: 0, transit: 0, ...rest.earlier };
     let addressed = 0;
     let hasActs = false;
     for (let agent = 0; agent < map.length * 8; agent++) {
@@ -246,10 +249,12 @@ export class OperationJournal {
       if (isHeld && states.has(agent)) ready.push(agent);
       hasActs ||= outcome === 1;
     }
-    if (rest.deadlineMs <= nowMs && agents.length > 0) {
+    const losesClasses = rest.next !== undefined && hasLapsed(rest, nowMs);
+    if (losesClasses || (rest.deadlineMs <= nowMs && agents.length > 0)) {
       const operation = operationIdOf({ ...rest.plan, messageId: rest.messageId });
       const fields = { operation, kind: rest.kind, addressed, unfinished: agents.length };
       this.#thread.ports.log.warn(fields, EXPIRED);
+      earlier.transit += agents.length;
       agents.length = ready.length = 0;
     }
     return { ...rest, agents: Int32Array.from(agents), ready, earlier, hasActs };

@@ -19,7 +19,7 @@ export interface JournaledOperation extends Pick<CutGather, "windowMs" | "next">
   readonly arrivalMs: number;
   /** No turn begins after it, ms of the mesh clock. */
   readonly deadlineMs: number;
-  /** Without a T: its start, or the T that it had before a restart, ms of the mesh clock. */
+  /** If it is not `arrivalMs`: the operation's first T, or without one its start, ms of the mesh clock. */
   readonly dueMs?: number;
   /** These two are absent in the records of version 0.9.0 and earlier. */
   readonly thresholds?: CutGather["thresholds"];
@@ -28,7 +28,7 @@ export interface JournaledOperation extends Pick<CutGather, "windowMs" | "next">
   readonly agents: Int32Array;
   /** It began as a wave. */
   readonly wasWave?: true;
-  /** The agents that finished in earlier processes, and are not in `agents`. */
+  /** The agents that finished in earlier processes or phases, and are not in `agents`. */
   readonly earlier?: EarlierOutcomes;
 }
 
@@ -67,13 +67,21 @@ function emptyRecord(fields: Pick<StoredRecord, "messageId" | "routes">): Uint8A
 
 /** Whether a start at `dateMs`, ms since the epoch, may resume the operation of this record. */
 export function isResumable(bytes: Uint8Array, dateMs: number): boolean {
-  const { deadlineMs, next } = PayloadCodec.forwarding().decodeBytes(bytes) as StoredRecord;
-  return deadlineMs > dateMs || next !== undefined;
+  const record = PayloadCodec.forwarding().decodeBytes(bytes) as StoredRecord;
+  return !hasLapsed(record, dateMs);
+}
+
+/** Whether nothing of it may run at `nowMs`. The remaining classes of a cascade end with the window, if it has a T. */
+export function hasLapsed(
+  { deadlineMs, next }: Pick<JournaledOperation, "deadlineMs" | "next">,
+  nowMs: number,
+): boolean {
+  return deadlineMs <= nowMs && next?.at.kind !== "now";
 }
 
 /** The time by which resumed operations are ordered, ms; 0 for one without a T that version 0.9.0 or earlier has stored. */
-export function dueMsOf({ arrivalMs, dueMs = 0 }: JournaledOperation): number {
-  return arrivalMs || dueMs;
+export function dueMsOf({ arrivalMs, dueMs }: JournaledOperation): number {
+  return dueMs ?? arrivalMs;
 }
 
 /** A record with its times later by `byMs`. */

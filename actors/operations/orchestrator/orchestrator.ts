@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
 import type { CutClasses, CutGather } from "../../../api/mesh/cut.ts";
 import type { BroadcastOptions, BroadcastResult } from "../../../api/mesh/mesh-api.ts";
@@ -297,13 +298,17 @@ export class Orchestrator {
     const { open, journal } = this.#ports;
     const { plan, messageId, kind, arrivalMs, agents, earlier } = journaled;
     const id = operationIdOf({ ...plan, messageId });
-    const recovered = { arrivalMs, selected: agents.length + countEarlier(earlier) };
+    const recovered = {
+      arrivalMs,
+      selected: agents.length + countEarlier(earlier),
+      acted: earlier?.ready ?? 0,
+    };
     return open.run(
       new OperationEntry(id, { ...plan, kind }, recovered),
       undefined,
       async (entry) => {
         const { signal } = entry.controller;
-        const found = await prepared;
+        const found = await Promise.race([prepared, once(signal, "abort").then(() => undefined)]);
         if (found === undefined || signal.aborted) journal?.forget(journaled.operation);
         signal.throwIfAborted();
         if (found === undefined)
@@ -312,10 +317,10 @@ export class Orchestrator {
           attemptOf(found, nowOf(this.#ports), this.#wallOffsetMs()),
           entry,
         );
-        // The process may have ended between two phases.
-        const ended = attempt.agents.length > 0 ? [await this.#run(attempt)] : [];
-        for (const { outcome } of ended) this.#warnIfIncomplete(outcome);
-        return this.#runRemainingPhases(attempt, attempt.next, found.operation, ended);
+        // Also without agents, because its result counts those that had finished.
+        const ended = await this.#run(attempt);
+        this.#warnIfIncomplete(ended.outcome);
+        return this.#runRemainingPhases(attempt, attempt.next, found.operation, [ended]);
       },
     );
   }
@@ -610,7 +615,7 @@ export class Orchestrator {
         flagsOf(plan, settings, attempt.isWave || attempt.wasWave === true, attempt.agents.length) |
         aheadFlags(Math.floor(Math.max(0, Math.min(plan.aheadMs ?? 0, arrivalMs - nowMs)))) |
         (isRoutedAtSend ? OperationFlag.ROUTED_AT_SEND : 0) |
-        (attempt.dueMs === undefined ? 0 : OperationFlag.OVERDUE) |
+        (attempt.isOverdue === true ? OperationFlag.OVERDUE : 0) |
         (attempt.mayRepeat === true ? OperationFlag.MAY_REPEAT : 0),
       // A share of the sectors that have agents in the operation.
       threshold: attempt.isWave ? Math.ceil(SECTOR_THRESHOLD * sectors) : 0,
@@ -711,8 +716,6 @@ function resultOf(
   ended: readonly Ended[],
   phases: readonly CascadePhase[],
 ): OperationResult {
-  if (ended.length === 0)
-    throw new MeshError("MESH_NOTHING_LEFT", "the operation has no agent left to resume");
   if (kind !== "cascade") return ended[0].outcome;
   const strategy = plan.request?.strategy ?? (isWave || wasWave ? "wave" : "parallel");
   return cascadeOutcome(strategy, ended, phases);

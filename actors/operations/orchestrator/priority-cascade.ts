@@ -9,6 +9,7 @@ import {
   impedanceClassIndex,
 } from "../../../coordination/topology/impedance-class.ts";
 import { conclude, type Ended } from "./ended.ts";
+import { sumEarlier } from "./gather.ts";
 import type { Attempt } from "./operation-attempt.ts";
 import { isList, pickAgents, type Selector } from "./selection.ts";
 import type { Skip } from "./skips.ts";
@@ -74,6 +75,7 @@ export async function cascadeByClass(
     const isLater = from > 0 || ended.some(({ nobody }) => nobody === undefined);
     const one = await run({
       ...(isLater ? afterOthers(whole) : whole),
+      ...(ended.length > 0 && afterPhases(whole, ended)),
       agents,
       shut,
       settings: { ...settings, thresholds },
@@ -86,6 +88,17 @@ export async function cascadeByClass(
   if (ended.length === 0 && from === 0)
     throw new MeshError("MESH_NOBODY", "select: expected agents of the classes A to E, got none");
   return { ended, phases };
+}
+
+/** What the journal keeps of the finished phases. */
+function afterPhases(whole: Attempt, ended: readonly Ended[]): Pick<Attempt, "before" | "dueMs"> {
+  const { arrivalMs, createdMs } = ended[0].gather.plan;
+  // A result's `transit` includes its `failed`.
+  const outcomes = ended.map(({ outcome: { ready, conflict, failed, skipped, transit } }) => ({
+    ...{ ready, conflict, failed, skipped },
+    transit: transit - failed,
+  }));
+  return { before: sumEarlier(outcomes), dueMs: whole.dueMs ?? (arrivalMs || createdMs) };
 }
 
 function classesFrom(from: number, { plan, settings, turn }: Attempt): CutClasses {
@@ -113,12 +126,12 @@ export function wholeAfter(
   { at, hold, expiresMs, timeoutMs, quorum, select, selections }: CutClasses,
   selector: Pick<Selector, "withCapabilities">,
 ): Attempt {
-  const { plan, settings, kind, isWave, wasWave } = attempt;
+  const { plan, settings, kind, isWave, wasWave, dueMs } = attempt;
   const selected = selections ?? select ?? undefined;
   return {
     kind,
     isWave,
-    ...defined({ wasWave }),
+    ...defined({ wasWave, dueMs }),
     // Each phase gets its original time limit, not what was left of the running phase's.
     plan: { ...plan, at, hold, ttlMs: Number.POSITIVE_INFINITY },
     settings: { ...settings, select: selected, timeoutMs, quorum },

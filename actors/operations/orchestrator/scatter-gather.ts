@@ -236,7 +236,7 @@ export class ScatterGather {
     this.#thread.nudge();
     // All agents were skipped or had reported earlier. End in a later tick: the caller has no `gather` yet.
     if (gather.complete)
-      wheel.schedule(this.#thread.nowMs, { onTimer: () => this.#finish(gather, "reported") }, 0);
+      wheel.schedule(this.#thread.nowMs, { onTimer: () => this.#finishAfterEffects(gather) }, 0);
     return gather;
   }
 
