@@ -70,13 +70,17 @@ interface Entry {
   readonly calledMs: number;
   readonly acts: Act[];
   readonly results: Counts[];
-  /** By effect and agent: the arrivals that were not marked as repeats, or 0 if all were. */
-  readonly arrivals: Map<string, number>;
   /** Something may have ended it early, such as a cancellation that was not confirmed. */
   mayBeEnded?: true;
   cancelled?: { readonly acted: number | undefined };
   /** A backup was restored after its call. */
   isDropped?: true;
+}
+
+interface Arrival {
+  readonly entry: Entry;
+  readonly agent: string;
+  readonly effect: Effect;
 }
 
 interface Period {
@@ -93,6 +97,7 @@ export class OperationLedger {
   readonly #nowMs: () => number;
   readonly #entries = new Map<number, Entry>();
   readonly #acts: Act[] = [];
+  readonly #arrivals: Arrival[] = [];
   readonly #periods: Period[] = [];
   /** By agent: the acts in its state at the latest audit, in their order. */
   readonly #states = new Map<string, readonly Act[]>();
@@ -104,7 +109,7 @@ export class OperationLedger {
 
   /** The first call of an operation. Calls that join it need no entry. */
   called(plan: Plan): void {
-    const entry = { plan, calledMs: this.#nowMs(), acts: [], results: [], arrivals: new Map() };
+    const entry = { plan, calledMs: this.#nowMs(), acts: [], results: [] };
     this.#entries.set(plan.key, entry);
   }
 
@@ -139,25 +144,17 @@ export class OperationLedger {
     return this.#acts.push(act) - 1;
   }
 
-  /** An effect of `agent`'s act reaches its receiver. `redelivered` is that of the receiver's envelope. */
-  arrived(key: number, agent: string, effect: Effect, redelivered = false): void {
+  /**
+   * An effect of `agent`'s act reaches its receiver. Returns the number that the receiver of a tell appends to its state: a
+   * turn that a fault undoes is no arrival.
+   */
+  arrived(key: number, agent: string, effect: Effect): number {
     const entry = this.#entries.get(key);
     const acts = entry.acts.filter((act) => act.agent === agent);
-    const accuse = (rule: string, text: string) =>
-      this.#accuse(rule, entry, `the ${effect} of ${agent} ${text}`);
     const earlyMs = Math.min(...acts.map((act) => act.arrivalMs)) - this.#nowMs();
-    if (earlyMs > TOLERANCE_MS) accuse("early effect", `arrived ${earlyMs} ms before T`);
-    const name = `${effect} ${agent}`;
-    const count = (entry.arrivals.get(name) ?? 0) + (redelivered ? 0 : 1);
-    entry.arrivals.set(name, count);
-    // A backup has the messages that were on their way.
-    if (entry.isDropped && effect !== "event") return;
-    // A crash repeats acts with their effects. A worker's death does so only for the tells of an act that awaits.
-    const repeats = acts.slice(1).filter((act, i) => {
-      if (effect === "tell" && entry.plan.isAsync) return true;
-      return this.#had(["crash"], agent, acts[i].atMs, act.atMs);
-    });
-    if (count > 1 + repeats.length) accuse("repeated effect", `arrived ${count} times`);
+    if (earlyMs > TOLERANCE_MS)
+      this.#accuse("early effect", entry, `the ${effect} of ${agent} came ${earlyMs} ms before T`);
+    return this.#arrivals.push({ entry, agent, effect }) - 1;
   }
 
   /** A cancellation was requested, or the call was refused. */
@@ -195,9 +192,9 @@ export class OperationLedger {
     };
   }
 
-  /** The mesh starts again. The operations whose T has passed by now are overdue. */
-  starting(): void {
-    this.#startMs = this.#nowMs();
+  /** The mesh starts again at `atMs`. The operations whose T has passed by then are overdue. */
+  starting(atMs: number = this.#nowMs()): void {
+    this.#startMs = atMs;
   }
 
   /** The mesh starts from a backup, which has no operations and earlier states. Audit the states before that. */
@@ -205,8 +202,13 @@ export class OperationLedger {
     for (const entry of this.#entries.values()) entry.isDropped = true;
   }
 
-  /** Checks the agents' states: by agent, the numbers that its acts have appended. A removed agent keeps its last state. */
-  audit(states: ReadonlyMap<string, readonly number[]>): void {
+  /**
+   * Checks everything that depends on the states. `states` has by agent the numbers that its acts have appended; a removed
+   * agent keeps its last state. `tells` are the numbers in all receivers' states.
+   */
+  audit(states: ReadonlyMap<string, readonly number[]>, tells: readonly number[]): void {
+    const events = this.#arrivals.filter(({ effect }) => effect === "event");
+    const arrivals = [...events, ...tells.map((number) => this.#arrivals[number])];
     for (const [agent, numbers] of states) {
       const acts = numbers.map((number) => this.#acts[number]);
       this.#states.set(agent, acts);
@@ -216,7 +218,8 @@ export class OperationLedger {
       if (entry.isDropped) continue;
       const kept = [...this.#states.values()].flat().filter((act) => act.entry === entry);
       this.#checkCounts(entry, kept);
-      for (const act of kept) this.#checkEffects(act);
+      const own = arrivals.filter((arrival) => arrival.entry === entry);
+      for (const act of kept) this.#checkEffects(act, own);
       if (this.#nowMs() > this.#endMs(entry) + TRANSIT_MS) this.#checkCoverage(entry, kept);
     }
   }
@@ -253,18 +256,31 @@ export class OperationLedger {
     if (!isTrue) this.#accuse("counts", entry, `${JSON.stringify(result)}, but ${facts}`);
   }
 
-  #checkEffects({ entry, agent, atMs, arrivalMs }: Act): void {
+  #checkEffects({ entry, agent, atMs, arrivalMs }: Act, arrivals: readonly Arrival[]): void {
     const dueMs = Math.max(atMs, arrivalMs) + TRANSIT_MS;
     const isDelayed = this.#had(["freeze", "crash", "stop"], undefined, atMs, dueMs);
-    if (this.#nowMs() < dueMs || (isDelayed && !this.#isCalm())) return;
+    const isDue = this.#nowMs() > dueMs && (!isDelayed || this.#isCalm());
     // A stop of a frozen mesh drains nothing.
     const isFrozen = this.#had(["freeze"], undefined, atMs, dueMs);
     const mayBeLost =
       this.#had(["crash"], undefined, atMs, dueMs) ||
       (isFrozen && this.#had(["crash", "stop"], undefined, atMs, Infinity));
-    for (const effect of entry.plan.effects)
-      if (!entry.arrivals.has(`${effect} ${agent}`) && (effect === "durable tell" || !mayBeLost))
-        this.#accuse("lost effect", entry, `the ${effect} of ${agent} never arrived`);
+    const acts = entry.acts.filter((act) => act.agent === agent);
+    const crashes = acts.filter((act, i) => {
+      return i > 0 && this.#had(["crash"], agent, acts[i - 1].atMs, act.atMs);
+    }).length;
+    for (const effect of entry.plan.effects) {
+      const count = arrivals.filter(
+        (each) => each.agent === agent && each.effect === effect,
+      ).length;
+      const text = `the ${effect} of ${agent} arrived ${count} times`;
+      const isDurable = effect === "durable tell";
+      if (count === 0 && isDue && (isDurable || !mayBeLost))
+        this.#accuse("lost effect", entry, text);
+      // A crash repeats acts with their effects. An act that awaits may have sent its tells before any other interruption.
+      const repeats = effect === "tell" && entry.plan.isAsync ? acts.length - 1 : crashes;
+      if (count > 1 + (isDurable ? 0 : repeats)) this.#accuse("repeated effect", entry, text);
+    }
   }
 
   /** Faults long before T change nothing. */
