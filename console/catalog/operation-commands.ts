@@ -5,7 +5,6 @@ import { VERBS } from "../../api/actor/message.ts";
 import type { Forecast, Operation, OperationProgress } from "../../api/mesh/operation-api.ts";
 import { QUORUM_BASES } from "../../coordination/planning/quorum.ts";
 import { defined } from "../../coordination/primitives/values.ts";
-import { MAX_AHEAD_MS } from "../../mailbox/hold.ts";
 import { systemClock } from "../../platform/clock.ts";
 import {
   type Arguments,
@@ -56,6 +55,8 @@ const STRATEGIES = ["wave", "parallel", "priority-first"] as const;
 const SKIPS_LISTED = 10;
 /** Minimum interval between progress updates, ms. */
 const PROGRESS_EVERY_MS = 100;
+/** The limit of `Operation.aheadMs`. */
+const MAX_AHEAD_MS = 5_000;
 const WITH_RESUME: readonly string[] = ["resume", "at", "timeout", "dryRun"];
 const REPORT_HELP =
   "p50Ms to p99Ms are percentiles of the time until the quorum was READY. With --count, counts are totals, and " +

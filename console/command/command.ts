@@ -98,7 +98,7 @@ export interface MeshSession {
   readonly watch?: CommandWatch | undefined;
   /** Present for a command with {@link MeshCommandSpec.streams}. */
   readonly streams?: CommandStreams | undefined;
-  /** Present if the caller is a person at a prompt, to whom a command may return before a long wait. */
+  /** Present at a terminal's prompt. A command may then return before a long wait, and pass its final result here. */
   readonly onLater?: ((later: LaterResult) => void) | undefined;
 }
 

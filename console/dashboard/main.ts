@@ -74,7 +74,6 @@ function openDashboard(session: DashboardSession): void {
   viewSwitch.mark(view);
   follow.checked = !matchMedia("(prefers-reduced-motion: reduce)").matches;
   openLists(session);
-  openWaiting(session);
   openAccount(session);
   drawOperation();
   addEventListener("resize", () => showArrivals(ended, theme));
@@ -124,6 +123,7 @@ function openDashboard(session: DashboardSession): void {
     viewSwitch.offer("breaker", session.commandNamed("circuits") !== undefined);
     openSearch(size, find);
     nowMs = size.nowMs;
+    openWaiting(session, () => nowMs);
     const serviceKinds = size.kinds?.flatMap(({ name, http }) => (http ? name : [])) ?? [];
     openFleet(session, find, () => nowMs, serviceKinds);
     if (size.kinds === undefined) return;

@@ -63,6 +63,7 @@ const TOLD: Readonly<Record<string, Told>> = {
   ask: { lines: [`ask ${AGENT} ${ECHO}`, `ask --sample 3 ${ECHO}`] },
   broadcast: { lines: [`broadcast ${READY}`] },
   forecast: { lines: ["forecast"] },
+  operations: { lines: ["operations"] },
   "what-if": { lines: ["what-if"] },
   scatter: { lines: [`scatter ${READY} --at now`] },
   cascade: { lines: [`cascade ${READY} --at now`] },
@@ -398,6 +399,7 @@ test.each([
   ["pipeline", { stages: "foo", message: 1 }, "stages"],
   ["reassign", { agents: [CLUSTER] }, "agents"],
   ["fork", { stop: "fork-9" }, "stop"],
+  ["operations", { action: "cancel", id: "foo" }, "id"],
 ])("HTTP names what is wrong with %s %j", async (command, args, field) => {
   const { status, document } = await post(command, args);
   assert.include([400, 404], status);

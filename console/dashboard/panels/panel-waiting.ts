@@ -20,8 +20,8 @@ interface OpenOperation {
   readonly node?: string;
 }
 
-/** Refreshes the panel while the page is visible. */
-export function openWaiting(session: DashboardSession): void {
+/** Refreshes the panel while the page is visible. `nowMs` reads the mesh's clock. */
+export function openWaiting(session: DashboardSession, nowMs: () => number): void {
   if (session.commandNamed("operations") === undefined) return;
   const target = byId("waiting");
   const section = target.closest("section") as HTMLElement;
@@ -47,7 +47,7 @@ export function openWaiting(session: DashboardSession): void {
       "li",
       {},
       element("div", { class: "row" }, element("span", { class: "what mono" }, id), cancel),
-      element("div", { class: "caption what" }, describe(operation)),
+      element("div", { class: "caption what" }, describe(operation, nowMs())),
     );
   }
 
@@ -58,7 +58,11 @@ export function openWaiting(session: DashboardSession): void {
       confirm: "Cancel it",
       dismiss: "Keep it",
       danger: true,
-      body: [note("mono", id), paragraph(describe(operation)), paragraph("This cannot be undone.")],
+      body: [
+        note("mono", id),
+        paragraph(describe(operation, nowMs())),
+        paragraph("This cannot be undone."),
+      ],
       act: async () => {
         const { acted } = await session
           .run<{ acted: number }>("operations", { action: "cancel", id })
@@ -73,10 +77,10 @@ export function openWaiting(session: DashboardSession): void {
 }
 
 /** It has no countdown, because a row that changes would lose the focus. */
-function describe(operation: OpenOperation): string {
+function describe(operation: OpenOperation, nowMs: number): string {
   const { kind, verb, call, arrivalMs, aheadMs, selected, isStored, node } = operation;
   const parts = [
-    clockTime(arrivalMs, Date.now()),
+    clockTime(arrivalMs, nowMs),
     call ? `all ${call.kind}.${call.action}` : `${verb} ${kind}`,
     `${count(selected)} selected`,
     aheadMs && `${milliseconds(aheadMs)} ahead`,
