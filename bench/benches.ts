@@ -31,6 +31,7 @@ import { firstCascade, firstCascadeBusy } from "./operations/first-cascade.ts";
 import { operations } from "./operations/operations.ts";
 import { punctuality } from "./operations/punctuality.ts";
 import { release } from "./operations/release.ts";
+import { waitingEvents } from "./operations/waiting-events.ts";
 import { WORKING_DAYS } from "./operations/working-day.ts";
 import { SOAK_EVENTS } from "./soak/events.ts";
 import { soakLoad } from "./soak/load.ts";
@@ -53,6 +54,7 @@ export const BENCHES: readonly Bench[] = [
   trust,
   values,
   ...WORKING_DAYS,
+  waitingEvents,
   tellingActAtT,
   computingActAtT,
   fixedActAtT,

@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 status=0
 bench() { npm run --silent bench -- --runs 3 "$@"; }
 
-bench working-day act-at-t-computes "$@" || status=1
+bench working-day waiting-events act-at-t-computes "$@" || status=1
 taskset -c 0 npm run --silent bench -- working-day --runs 3 "$@" || status=1
 bench workload.heartbeats workload.heartbeats-stored workload.heartbeats-async timer-heartbeats \
   --without nact --without "bare loop" "$@" || status=1

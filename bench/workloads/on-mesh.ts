@@ -22,7 +22,7 @@ export async function onMesh(
   workload: Workload,
   options: Partial<MeshOptions>,
   agent = "mesh-agent",
-): Promise<Prepared> {
+): Promise<Prepared & { readonly mesh: Mesh }> {
   const [sectors, clustersPerSector, agentsPerCluster] = shapeOf(workload);
   const mesh = await startMesh(`workloads/${agent}`, {
     topology: { sectors, clustersPerSector, agentsPerCluster, classes: { CLASS_A_EDGE: 1 } },
@@ -34,6 +34,7 @@ export async function onMesh(
     ask: (agent, message) => ask(mesh, agent, message),
   };
   return {
+    mesh,
     run: () =>
       workload.kind === "cascade"
         ? runCascades(mesh, workload.rounds)
