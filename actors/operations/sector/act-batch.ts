@@ -12,6 +12,9 @@ const RECHECK_MS = 0.5;
 /** Turns that end in one commit of the thread. The commit frees the space of the states that they replace. */
 const TURNS_PER_COMMIT = 512;
 
+/** The time for which receivers may delay the ends of a batch's turns, and with them its reports, ms. */
+const RECEIVERS_MS = 100;
+
 /** What {@link ActBatchParts.messageOf} returns if a part's agents need the checks of an ordinary turn. */
 export const NO_MESSAGE: unique symbol = Symbol("no message");
 
@@ -36,8 +39,8 @@ interface Due {
 
 /**
  * Runs the acts of a thread's idle agents back to back at T, ahead of all other turns and without their mailboxes.
- * Their effects (`staged-effects.ts`), snapshots, answers and reports take several times as long, and follow the last act. No other code runs in between, so
- * work that an act has left behind cannot change a state before its snapshot.
+ * Their effects (`staged-effects.ts`), snapshots, answers and reports take several times as long, and follow the last act. No
+ * callback runs in between, so work that an act has left behind cannot change a state before its snapshot.
  *
  * A turn whose end is deferred has changed nothing that a commit publishes, so the thread may commit at any point. If
  * it dies, its successor repeats exactly the acts whose ends were not committed.
@@ -88,7 +91,10 @@ export class ActBatch {
     while (this.#reached < due.length && this.#act(due[this.#reached], mostSuspended))
       this.#reached++;
     this.part = undefined;
-    this.#finishDeferred(0, true);
+    // With two parts in a sector, its deferred turns are not next to each other.
+    const isOrdered = this.#reached === due.length && this.#sectorFrom.size === due.length;
+    if (isOrdered) this.#finishBySector(mostSuspended);
+    else this.#finishDeferred(0, true);
     this.#sectorFrom.clear();
     this.#uncommitted = 0;
     if (this.#reached < due.length) this.#parts.turnRunner.runFirst(this.#work);
@@ -140,12 +146,35 @@ export class ActBatch {
     return true;
   }
 
+  /**
+   * Ends the deferred turns, and lets each sector's receivers run as soon as its turns have ended. That halves their wait. A
+   * receiver that fails restarts agents of its own sector only, so it cuts off no deferred turn.
+   */
+  #finishBySector(mostSuspended: number): void {
+    const { thread, turnRunner } = this.#parts;
+    const starts = [...this.#sectorFrom.values()];
+    let leftMs = RECEIVERS_MS;
+    for (const [i, { part }] of this.#due.entries()) {
+      this.#finish(starts[i], starts[i + 1] ?? this.#cells.length, true);
+      if (part.aheadMs > 0 || leftMs <= 0 || turnRunner.suspended >= mostSuspended) continue;
+      const fromMs = thread.nowMs;
+      this.#turns += turnRunner.serveBrief(part.firstAgent, part.agents, fromMs + leftMs);
+      leftMs -= thread.nowMs - fromMs;
+    }
+    this.#cells.length = this.#results.length = 0;
+  }
+
   #finishDeferred(from: number, mayCommit: boolean): void {
+    this.#finish(from, this.#cells.length, mayCommit);
+    this.#cells.length = this.#results.length = from;
+  }
+
+  #finish(from: number, to: number, mayCommit: boolean): void {
     const { thread, turnRunner } = this.#parts;
     const { currentSinceMs } = thread.view.registry;
-    const cells = this.#cells.splice(from);
-    const results = this.#results.splice(from);
-    for (let i = 0; i < cells.length; i++) {
+    const cells = this.#cells;
+    const results = this.#results;
+    for (let i = from; i < to; i++) {
       const { alive, self } = cells[i];
       if (alive) {
         this.actedMs = currentSinceMs[self];
