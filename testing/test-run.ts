@@ -289,6 +289,9 @@ export class TestRun {
     const workers = agent === undefined ? all : [process.workerOf(agent)];
     if (workers[0] === 0)
       throw new InvalidOptionError("agent", agent, "an agent that a worker runs");
+    // Main must hear of a death before the successor starts, or it takes the successor for dead.
+    const isMainRunning = (): boolean => !process.threads.isStalled(0);
+    if (!isMainRunning()) await this.#driver.pass(SETTLE_MS, isMainRunning);
     for (const worker of workers) await process.threads.restartNow(worker, "crashed by the test");
     await this.#calls.watch(Promise.resolve());
   }

@@ -55,6 +55,19 @@ describe("crash with downMs", () => {
   });
 });
 
+test("crashWorker leaves no agent offline, also if the main thread is stalled", async () => {
+  for (let seed = 1; seed <= 10; seed++) {
+    const { mesh, read } = await plant({ seed, faults: "crashes" });
+    for (let i = 0; i < 10; i++) {
+      mesh.tell("line-1/meter-1", i);
+      await mesh.advance(0);
+      await mesh.crashWorker();
+    }
+    await mesh.endFaults();
+    expect([mesh.status().agents.offline, await read()]).toEqual([0, [7]]);
+  }
+});
+
 describe("settle", () => {
   test.each([
     ["in 30s", undefined, [7, "shed"]],
