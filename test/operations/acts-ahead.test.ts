@@ -123,6 +123,17 @@ test("a plan that is issued again between its acts and T, after a crash, acts on
   expect(acts).toHaveLength(VALVES);
 });
 
+test("a plan whose acts were due before the start may be a repeat, also without a record", async () => {
+  const marks = new Set();
+  const { mesh, open } = await plant((ctx) => void marks.add(ctx.envelope.redelivered));
+  await mesh.crash();
+  for (const isRepeat of [true, false]) {
+    marks.clear();
+    await open({ at: mesh.wallMs + 1000, aheadMs: 1500 });
+    expect([...marks]).toEqual([isRepeat]);
+  }
+});
+
 test("an act's effects keep their order across T, and an ask is early", async () => {
   const { open, T, effects } = await plant(async (ctx, gateway) => {
     ctx.tell(gateway, 1);

@@ -103,11 +103,13 @@ export interface OrchestratorPorts extends TurnPorts, Pick<ActsAheadPorts, "peer
 export class Orchestrator {
   readonly #ports: OrchestratorPorts;
   readonly #tag: string;
+  readonly #startedMs: number;
   readonly #logStreaks: (gather: Gather, skips: readonly Skip[]) => void;
   readonly #attempted = (attempt: Attempt): Promise<Ended> => this.#run(attempt);
 
   constructor(ports: OrchestratorPorts) {
     this.#ports = ports;
+    this.#startedMs = ports.thread.ports.clock.nowMs();
     this.#logStreaks = skipStreakLog(ports.thread);
     this.#tag = Math.floor(ports.random.next() * 2 ** 32).toString(36);
   }
@@ -616,7 +618,7 @@ export class Orchestrator {
         aheadFlags(Math.floor(Math.max(0, Math.min(plan.aheadMs ?? 0, arrivalMs - nowMs)))) |
         (isRoutedAtSend ? OperationFlag.ROUTED_AT_SEND : 0) |
         (attempt.isOverdue === true ? OperationFlag.OVERDUE : 0) |
-        (attempt.mayRepeat === true ? OperationFlag.MAY_REPEAT : 0),
+        (this.#mayRepeat(attempt, arrivalMs) ? OperationFlag.MAY_REPEAT : 0),
       // A share of the sectors that have agents in the operation.
       threshold: attempt.isWave ? Math.ceil(SECTOR_THRESHOLD * sectors) : 0,
       requiresLow,
@@ -625,6 +627,13 @@ export class Orchestrator {
       ...defined({ earlier: attempt.earlier }),
       ...(leftOut.length > 0 && { leftOut: countSkips(leftOut) }),
     };
+  }
+
+  /** Acts do not wait for the operation's record, so a crash may have lost a call of the same plan whose acts were due. */
+  #mayRepeat({ mayRepeat, plan }: Attempt, arrivalMs: number): boolean {
+    const { request, aheadMs = 0 } = plan;
+    const isPlan = request?.id !== undefined && request.dateMs !== undefined;
+    return mayRepeat === true || (isPlan && arrivalMs - aheadMs <= this.#startedMs);
   }
 
   #arrivalMs(attempt: Attempt, nowMs: number, offsetMs: number): number {
