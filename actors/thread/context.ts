@@ -90,6 +90,8 @@ export class ThreadContext {
   readonly releases: TimerWheel;
   /** The unfinished parts of operations whose acts run ahead of T. While it is 0, no send needs a hold. */
   partsAhead = 0;
+  /** When the mesh, or a part with agents of this thread, was last thawed, ms of the mesh clock. */
+  thawedMs: number = Number.NEGATIVE_INFINITY;
   readonly counters: CycleCounters;
   readonly mailboxes: Mailboxes;
   readonly runQueue: RunQueue;

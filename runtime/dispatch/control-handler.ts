@@ -141,6 +141,7 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       case "pause":
         return { suspended: countSuspended(request.from, request.to) };
       case "resume":
+        thread.thawedMs = thread.nowMs;
         for (let agent = request.from; agent < request.to; agent++) turnRunner.wake(agent);
         return {};
       case "sync-frozen":

@@ -126,6 +126,7 @@ export class FreezeBarrier implements FreezeGate {
     const { view, wheel, releases, nowMs } = this.#thread;
     const pausedMs = view.controlDoubles[CONTROL_STOOD_F64];
     this.#number = 0;
+    this.#thread.thawedMs = nowMs;
     this.#resourceSnapshots.releaseCopies();
     this.#shiftMessages(pausedMs);
     this.#shiftTurns(pausedMs);

@@ -408,6 +408,19 @@ describe("a priority-first cascade", () => {
   });
 });
 
+test("a message that waits out a freeze does not delay the next T", async () => {
+  const { mesh, shed } = await plant({ prepareMs: (_, event) => (event === "slow" ? 2000 : 0) });
+  for (const ref of mesh.select("charger")) mesh.tell(ref, "slow");
+  shed({ at: "in 1s" }, { windowMs: 5000 });
+  await mesh.advance(1500);
+  await mesh.freeze("feeder-1");
+  await mesh.advance(60 * MINUTE);
+  await mesh.thaw();
+  await mesh.advance(1000);
+  const { availableMs } = await mesh.forecast({ payload: "shed" }, { select: "charger" });
+  expect(availableMs).toBeLessThan(MINUTE);
+});
+
 describe("select", () => {
   test.each([
     ["feeder-2/charger", 4],

@@ -320,6 +320,8 @@ export class ArrivalPlanner implements TurnTimings {
     const { view, nowMs } = this.#thread;
     const { times } = this.#turnRunner;
     const sentMs = part.arrivalMs - part.at(bit, ROW_LEAD) + releaseError;
+    // A freeze is not the agent's delay, and can last for hours.
+    if (sentMs < this.#thread.thawedMs) return;
     const agent = part.firstAgent + bit;
     const queuedWork = part.loads?.[bit] ?? 0;
     const turnMs = hasAnswered ? Math.max(0, times.lastElapsedMs - othersMs) : 0;
