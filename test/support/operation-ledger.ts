@@ -24,6 +24,8 @@ export interface Plan {
   readonly phases: number;
   /** The selected agents. */
   readonly agents: readonly string[];
+  /** Those that answer CONFLICT. */
+  readonly declining?: readonly string[];
   /** Whether T leaves every agent enough time, so that each must act unless a fault is near. */
   readonly isAmple: boolean;
   /** Whether its acts await between their effects and their end. */
@@ -133,6 +135,7 @@ export class OperationLedger {
     if (entry.isDropped) accuse("restored", "acted after a backup was restored");
     if (entry.results.length > 0) accuse("counts", "acted after the result");
     if (!plan.agents.includes(agent)) accuse("selection", "acted without being selected");
+    if (plan.declining?.includes(agent)) accuse("selection", "acted after its CONFLICT");
     if (!redelivered && acts.some((act) => act.agent === agent))
       accuse("unmarked", "acted again without redelivered");
     const sendMs = (plan.arrivalMs ?? atMs) - plan.aheadMs - LEAD_MS;
@@ -252,7 +255,8 @@ export class OperationLedger {
     const isTrue =
       Math.round(coverage * selected) <= kept.length &&
       kept.length <= ready + unknown &&
-      ready <= begun;
+      ready <= begun &&
+      result.conflict <= (entry.plan.declining?.length ?? 0);
     if (!isTrue) this.#accuse("counts", entry, `${JSON.stringify(result)}, but ${facts}`);
   }
 
@@ -288,7 +292,7 @@ export class OperationLedger {
     const { plan, calledMs, mayBeEnded } = entry;
     if (!plan.isAmple || mayBeEnded) return;
     if (this.#had(["crash"], undefined, calledMs, calledMs + TRANSIT_MS)) return;
-    for (const agent of plan.agents)
+    for (const agent of plan.agents.filter((each) => !plan.declining?.includes(each)))
       if (!kept.some((act) => act.agent === agent) && !this.#isNear(ANY_FAULT, entry, agent))
         this.#accuse("missed", entry, `${agent} never acted`);
   }
