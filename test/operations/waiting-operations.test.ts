@@ -203,6 +203,15 @@ describe("a cancellation", () => {
     expect([(await cancelled).acted, acts]).toEqual([0, []]);
   });
 
+  test("by id, just after one by a signal, finds that it has ended", async () => {
+    const { mesh, shed } = await plant({ prepareMs: (name) => (name.endsWith("-1") ? 5000 : 0) });
+    const controller = new AbortController();
+    shed({ at: "in 1s" }, { windowMs: MINUTE, signal: controller.signal });
+    await mesh.advance(2000);
+    controller.abort();
+    expect(await codeOf(mesh.operations.cancel("shed"))).toBe("MESH_UNKNOWN_OPERATION");
+  });
+
   test("works in a frozen mesh", async () => {
     const { mesh, acts, shed } = await plant();
     shed();

@@ -42,14 +42,19 @@ export class OpenOperations implements Operations {
     checkId(id);
     const { gathers } = this.#ports;
     // Retries of one result can run side by side.
-    const found = [...this.#entries].filter(([entry]) => entry.id === id);
-    if (found.length === 0)
+    const all = [...this.#entries].filter(([entry]) => entry.id === id);
+    // A signal ends an operation without finding out which agents have acted.
+    const found = all.filter(([entry]) => entry.isWithdrawn || !entry.controller.signal.aborted);
+    if (found.length === 0) {
+      await Promise.all(all.map(([, ended]) => ended));
       throw new MeshError(
         "MESH_UNKNOWN_OPERATION",
         `id: no operation ${id} waits or runs; it may have ended. operations lists the others`,
       );
+    }
     const reason = new MeshError("MESH_CANCELLED", `the operation ${id} was cancelled`);
     for (const [entry] of found) {
+      entry.isWithdrawn = true;
       // First, because the abort alone would end the attempts before the sectors have said who acted.
       for (const gather of entry.gathers) gathers.withdraw(gather, reason);
       entry.controller.abort(reason);

@@ -26,6 +26,8 @@ export class OperationEntry {
   readonly asked: Asked;
   /** Whether the journal has, or had, a record of it. */
   isStored: boolean;
+  /** It was cancelled by its id. */
+  isWithdrawn = false;
   /** What its callers get. */
   result!: Promise<OperationResult>;
   /** Its attempts so far, oldest first. */
