@@ -53,6 +53,8 @@ export interface Parameter<T = unknown> {
   readonly isLeftOut?: (flags: readonly string[], words: readonly string[]) => boolean;
   /** May be given several times; the schema then takes a list. */
   readonly repeats?: boolean;
+  /** It may be a list of selections. Of a repeated flag, only the last counts. */
+  readonly isList?: boolean;
   /** The flag's value may be several words without quotes, such as `in 10 minutes`. */
   readonly takesWords?: boolean;
   /** Placeholder for the value in help, such as `N`. A parameter without one is a boolean flag. */
@@ -329,7 +331,7 @@ export function meshCommand<const P extends Parameters, Data>(
 }
 
 function withSelectionSplit(mesh: Mesh, { select }: Parameters, args: Given): Given {
-  if (select?.repeats !== true || args.select === undefined) return args;
+  if (select?.isList !== true || args.select === undefined) return args;
   return { ...args, select: splitSelection(mesh, args.select as AgentSelection) };
 }
 

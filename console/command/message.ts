@@ -40,8 +40,8 @@ export const SELECT: Parameter<string | undefined> = Object.freeze({
 export const SELECT_LIST: Parameter<AgentSelection | undefined> = Object.freeze({
   ...SELECT,
   schema: textOrList("all, an address, an impedance class or a capability").optional(),
-  help: `${SELECT.help}; for several, repeat the flag or separate them with commas`,
-  repeats: true,
+  help: `${SELECT.help}; for several, separate them with commas, or give a JSON list`,
+  isList: true,
 });
 
 /** `--priority`. */

@@ -18,6 +18,8 @@ export function writtenCommand(command: Command, args: Readonly<Record<string, u
     else if (parameter.value === undefined && parameter.place !== "word")
       flags.push(`--${flagOf(name)}`);
     else if (parameter.place === "word" && isRequired(parameter)) placed.unshift(word(value));
+    else if (parameter.isList === true && Array.isArray(value))
+      flags.push(`--${flagOf(name)} ${word(JSON.stringify(value))}`);
     else
       for (const each of parameter.repeats === true ? [value].flat() : [value])
         flags.push(`--${flagOf(name)} ${word(each)}`);

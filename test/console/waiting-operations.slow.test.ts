@@ -87,7 +87,8 @@ test("--select takes a list, and a value with a comma stays whole", async () => 
   const { json, run } = await plant();
   const selected = async (flags) => (await json(`scatter --at now ${flags}`)).selected;
   expect(await selected("--select line-1,line-2/relay-1")).toBe(3);
-  expect(await selected("--select line-1 --select line-2/relay")).toBe(4);
+  expect(await selected(`--select '["line-1", "line-2/relay"]'`)).toBe(4);
+  expect(await selected("--select all --select line-2/relay")).toBe(2);
   expect(await selected("--select open,close")).toBe(6);
   expect((await json("scatter --select line-1,line-2 --dry-run")).agents.touched).toBe(4);
   expect((await json("broadcast 1 --select line-1,line-2")).selected).toBe(4);
@@ -261,7 +262,7 @@ test("mesh.live follows the operation that runs, however many wait", async () =>
   await near;
 });
 
-test("named agents are selected by a repeated --select, and resumed", async () => {
+test("named agents are selected by a JSON list, and resumed", async () => {
   const dataDir = newDirectory();
   const kinds = new URL("../agents/console-kinds.mjs", import.meta.url);
   await openMesh({ kinds, maxActive: 64, dataDir });
@@ -272,9 +273,9 @@ test("named agents are selected by a repeated --select, and resumed", async () =
   const set = "cascade set red --strategy parallel --at now --timeout 20s";
   for (const key of ["a,b", "c", "d"]) await page(`ask lamp:${key} set blue`);
   expect(await page(`${set} --select lamp:a,b`)).toContain("cascade to 1 agent\n");
-  expect(await page(`${set} --select lamp:c --select sector-1`)).toMatch(/^error: /);
+  expect(await page(`${set} --select '["lamp:c", "sector-1"]'`)).toMatch(/^error: /);
   await page("route avoid lamp:c");
-  expect(await page(`${set} --select lamp:a,b --select lamp:c`)).toContain("(lamp:c); to finish");
+  expect(await page(`${set} --select '["lamp:a,b", "lamp:c"]'`)).toContain("(lamp:c); to finish");
   await page("route allow lamp:c");
   await page(`${set} --select lamp:d`);
   expect(await page("cascade --resume --dry-run")).toContain("(lamp:c)");
