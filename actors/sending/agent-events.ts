@@ -2,8 +2,8 @@
 
 import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
 import type { AgentCell } from "../cell/cell.ts";
-import type { Posts } from "../sending/posts.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import type { Posts } from "./posts.ts";
 
 /** Events that one turn may hold back until its end. */
 const MAX_EVENTS_A_TURN = 100_000;

@@ -2,8 +2,8 @@ import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
 import { copyWords } from "../../mailbox/copy.ts";
 import { NO_HOLD } from "../../mailbox/hold.ts";
 import type { AgentCell } from "../cell/cell.ts";
-import { keepEvent, postEvent } from "../messaging/agent-events.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { keepEvent, postEvent } from "./agent-events.ts";
 import type { Posts } from "./posts.ts";
 
 /** Limit on one batch's staged effects, in words: 4 MiB. Further ones take the general path. */
