@@ -3,7 +3,7 @@ import { createTopology } from "../coordination/topology/topology.ts";
 import { hasSameNames, needsMove } from "../coordination/topology/tree-move.ts";
 import { withRefs } from "../runtime/config/named-topology.ts";
 import { readOptions } from "../runtime/config/options.ts";
-import { checkFinished, moveSnapshot } from "../runtime/start/tree-move.ts";
+import { checkFinished, moveSnapshot } from "../runtime/start/move-snapshot.ts";
 import { cutOfJournal, recoverJournal } from "../storage/journal/journal-recovery.ts";
 import { withOtherTree } from "./options.ts";
 import type { NextTree } from "./test-mesh-api.ts";

@@ -30,7 +30,7 @@ export async function fitSnapshot(options: MeshOptions): Promise<FittedStart> {
     from.named !== to.named || !isDeepStrictEqual(from.tree?.layout, to.tree?.layout);
   const keepsRows = isResized && dataDir !== undefined && hasKeys(dataDir);
   if (isChanged && !keepsRows && canMove(from, to)) {
-    const { moveSnapshot } = await import("./tree-move.ts");
+    const { moveSnapshot } = await import("./move-snapshot.ts");
     try {
       const moved = moveSnapshot(cut, to, options);
       if (!isResized || moved.dropped.length === 0)

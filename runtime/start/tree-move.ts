@@ -1,6 +1,5 @@
 /** Moves a data directory or a mesh snapshot to a changed tree, before the mesh starts. Loaded only for that. */
 import { join } from "node:path";
-import { isResumable } from "../../actors/operations/orchestrator/operation-record.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
@@ -8,14 +7,8 @@ import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { NOT_STARTED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import { listAgents, numericAddressOf } from "../../coordination/topology/address.ts";
-import {
-  createTopology,
-  isOccupiedAtStart,
-  type Topology,
-} from "../../coordination/topology/topology.ts";
+import { createTopology, isOccupiedAtStart } from "../../coordination/topology/topology.ts";
 import { hasSameNames, type TreeMove } from "../../coordination/topology/tree-move.ts";
-import { readHead } from "../../named/state/record.ts";
-import { StateCodec } from "../../named/state/state-codec.ts";
 import type { AgentStore } from "../../named/stores/store.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { backupsOf, JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
@@ -23,23 +16,14 @@ import { closeChunks } from "../../platform/files/file-chunks.ts";
 import { whileLocked } from "../../platform/locks/directory-lock.ts";
 import { hasKeys } from "../../platform/trust/keys/key-files.ts";
 import type { TreeChangedError } from "../../storage/journal/journal.ts";
-import {
-  BY_BACKUP,
-  cutOfJournal,
-  type RecoveredJournal,
-} from "../../storage/journal/journal-recovery.ts";
+import { BY_BACKUP, cutOfJournal } from "../../storage/journal/journal-recovery.ts";
 import { StoppedJournal } from "../../storage/journal/stopped-journal.ts";
 import { moveEntries } from "../../storage/tree-move/move-entries.ts";
-import {
-  describeChanges,
-  type MovedCut,
-  moveCut,
-  refusedMove,
-  UNFINISHED,
-} from "../../storage/tree-move/moved-cut.ts";
+import { describeChanges, type MovedCut, refusedMove } from "../../storage/tree-move/moved-cut.ts";
 import { writeBackup } from "../backups/backup-files.ts";
 import type { Settings } from "../config/options.ts";
 import { isOfNodes, openLocalStore } from "../data/agent-store.ts";
+import { checkFinished, moveSnapshot } from "./move-snapshot.ts";
 
 /** The warning that the mesh logs about a move. */
 export interface MoveSummary {
@@ -49,24 +33,6 @@ export interface MoveSummary {
 
 /** Entries of `dropped` that the log lists. */
 const MAX_DROPPED = 50;
-
-/** Moves a mesh snapshot to the topology `to`. Throws MESH_JOURNAL_MISMATCH. */
-export function moveSnapshot(cut: Cut, to: Topology, { treeChanges }: MeshOptions): MovedCut {
-  const codec = new StateCodec();
-  const nameOf = (bytes: Uint8Array): string => readHead(codec.decode(bytes) as Uint8Array).name;
-  return moveCut(cut, { to, changes: treeChanges, nameOf });
-}
-
-/** Throws MESH_JOURNAL_MISMATCH if a start at `dateMs`, ms since the epoch, would resume an operation of the journal. */
-export function checkFinished(
-  { live }: RecoveredJournal,
-  from: Topology,
-  to: Topology,
-  dateMs: number,
-): void {
-  for (const { opened } of live.operations.values())
-    if (isResumable(opened.value as Uint8Array, dateMs)) throw refusedMove(from, to, UNFINISHED);
-}
 
 /**
  * Backs up a single node's directory, and moves its journal in one batch. Rejects with MESH_JOURNAL_MISMATCH before it has

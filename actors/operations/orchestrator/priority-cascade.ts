@@ -95,7 +95,10 @@ function afterPhases(whole: Attempt, ended: readonly Ended[]): Pick<Attempt, "be
   const { arrivalMs, createdMs } = ended[0].gather.plan;
   // A result's `transit` includes its `failed`.
   const outcomes = ended.map(({ outcome: { ready, conflict, failed, skipped, transit } }) => ({
-    ...{ ready, conflict, failed, skipped },
+    ready,
+    conflict,
+    failed,
+    skipped,
     transit: transit - failed,
   }));
   return { before: sumEarlier(outcomes), dueMs: whole.dueMs ?? (arrivalMs || createdMs) };
