@@ -296,7 +296,7 @@ describe("an agent's state at its send decides", () => {
   test("and a stop keeps a route of its last moment", async () => {
     const { mesh, shed } = await plant();
     shed();
-    await mesh.advance(MINUTE);
+    await mesh.advance(0);
     mesh.route.avoid("feeder-2");
     await mesh.redeploy();
     expect(mesh.route.list()).toMatchObject([{ target: "feeder-2" }]);
@@ -338,15 +338,19 @@ describe("operations whose T has passed at a restart", () => {
   });
 
   test("delay an agent that is READY for a later T, which then acts once", async () => {
-    const isSlow = (name, event) => event === "shed" && name.endsWith("-1");
-    const { mesh, acts, shed } = await plant({ actMs: (...of) => (isSlow(...of) ? 20_000 : 0) });
-    shed({ at: "in 1s" }, WINDOW);
-    shed({ id: "release", payload: "release", at: "in 1010ms" }, WINDOW);
-    await mesh.advance(1005);
-    await mesh.crash();
+    const { mesh, shed } = await plant({
+      prepareMs: (name, event) => (event === "shed" && name.endsWith("-1") ? 30 : 0),
+      actMs: () => 200,
+    });
+    const { wallMs } = mesh;
+    shed({ id: "release", payload: "release", at: wallMs + 1000, aheadMs: 100 }, WINDOW);
+    await mesh.advance(901);
+    const name = "feeder-1/charger-1";
+    shed({ at: wallMs + 950 }, { ...WINDOW, select: name });
+    await mesh.advance(0);
+    await mesh.crash({ downMs: 96 });
     await mesh.advance(MINUTE);
-    const events = acts.filter(({ name }) => name === "feeder-1/charger-1").map((act) => act.event);
-    expect(events).toEqual(["shed", "shed", "release"]);
+    expect((await mesh.ask(name, "read")).value).toEqual(["shed", "release"]);
   });
 
   test("leave out the agents that they had skipped", async () => {
