@@ -127,6 +127,8 @@ export const CONTROL_START_MS_F64 = 84;
 export const CONTROL_CONTENTION_F64 = 85;
 /** Float64 index, on the main thread: the workers' slowdown that a missed operation has shown; 0 without one. */
 export const CONTROL_SEEN_SLOWDOWN_F64 = 86;
+/** Float64 index, on the main thread: when this node's lease ends, ms of the mesh clock; 0 in a mesh without nodes. */
+export const CONTROL_LEASE_END_F64 = 87;
 /** Float64 indices, on the main thread: start and end of the last debugger pause, ms of the mesh clock. */
 export const CONTROL_DEBUG_FROM_F64 = 88;
 export const CONTROL_DEBUG_UNTIL_F64 = 89;

@@ -46,7 +46,7 @@ export const OperationFlag = {
   JOURNALED: 64,
   /** Resumed from another process: the progress bitmaps follow the bitmap of addressed agents. */
   CARRIED: 128,
-  /** Started by another node, which may learn the local outcome too late. */
+  /** Its reports pass through another node or wait for the shared store, so they may arrive too late. */
   RELAYED: 256,
   /** The mesh chose T (`earliest-quorum`), not the caller. */
   EARLIEST: 512,
@@ -110,6 +110,8 @@ export const ReportFlag = {
   LATE: 4,
   /** The sector stays open after its close time, because its requests for the reports of acts have queued. */
   QUEUED: 8,
+  /** Acts have waited because the node's lease had ended. */
+  NO_LEASE: 16,
 } as const;
 
 /** Columns in a row. Times are ms; NaN means no value. */

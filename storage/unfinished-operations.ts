@@ -73,7 +73,9 @@ export class UnfinishedOperations {
     journaled: UnfinishedOperation,
   ): Promise<UnfinishedOperation | undefined> {
     const found = await journal.withDevices(journaled);
-    return (await this.#ports.peers.hasOperation(journaled.messageId)) ? undefined : found;
+    const { plan, messageId } = journaled;
+    const id = operationIdOf({ ...plan, messageId });
+    return (await this.#ports.peers.hasOperation(messageId, id)) ? undefined : found;
   }
 
   #logFailure(operation: string | number, error: unknown): void {

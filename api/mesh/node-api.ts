@@ -6,6 +6,7 @@ import type { Threat } from "../services/threat-api.ts";
 import type { KeyOrder } from "../services/trust-types.ts";
 import type { BackupRecord } from "./backup-api.ts";
 import type { MeshStatus, WorkerStatus } from "./mesh-api.ts";
+import type { OpenOperation } from "./open-operations-api.ts";
 import type { AvoidedRoute } from "./operation-api.ts";
 import type { ToldTasks } from "./task-api.ts";
 
@@ -289,6 +290,18 @@ export interface SharedConfig {
   readonly movedLetters?: readonly string[];
   /** By `store.node`, oldest first: the key of the node that serves the inbox items that were opened under that name. */
   readonly inboxes?: readonly (readonly [storeNode: string, key: string])[];
+  /** The operations that no node may resume; absent before the first. */
+  readonly endedOperations?: readonly EndedOperation[];
+}
+
+/** An operation that has ended or was cancelled, while a node that was down or cut off may still have it. */
+export interface EndedOperation {
+  /** The ids of its phases' messages. */
+  readonly messageIds: readonly string[];
+  /** Its `operationId`, until a new operation takes that. */
+  readonly id?: string;
+  /** When this entry may be dropped, ms since the epoch. */
+  readonly untilMs: number;
 }
 
 /** The kinds of one node. */
@@ -344,6 +357,8 @@ export type NodeCounts = Pick<
   readonly circuits: readonly CircuitStatus[];
   /** Tasks delegated through this node: the open ones, and totals for the finished ones. */
   readonly tasks: ToldTasks;
+  /** The operations that this node coordinates; absent up to version 0.9.0. */
+  readonly operations?: readonly OpenOperation[];
 };
 
 /** This process's membership in a multi-node mesh. */

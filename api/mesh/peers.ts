@@ -18,8 +18,11 @@ export interface Peers {
   tasks(): readonly ToldTasks[];
   /** Withdraws tasks, by ask number, from an agent on another node. Resolves to true if that ended a turn. */
   withdrawTasks(agent: string, asks: readonly number[]): Promise<boolean> | undefined;
-  /** Whether another node has the operation with this id. Rejects if a node does not answer. */
-  hasOperation(messageId: string): Promise<boolean>;
+  /**
+   * Whether another node has, or has ended, a journaled operation whose `operationId` is `id`. If not, only this node may
+   * resume it. Rejects if a node does not answer.
+   */
+  hasOperation(messageId: string, id: string): Promise<boolean>;
   /** Whether a live node runs a release that knows neither an operation's `id` nor its `aheadMs`. */
   hasOlderNode(): boolean;
   /** Traces a message across nodes. */

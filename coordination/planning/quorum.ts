@@ -51,7 +51,7 @@ export type QuorumDecision =
       readonly reason: string;
       readonly recommendation: string;
       /** Why the operation ran out of time, if it did. */
-      readonly cause?: "workers" | "acts" | "disk" | "agents" | "freeze";
+      readonly cause?: "workers" | "acts" | "disk" | "agents" | "freeze" | "node" | "lease";
       /** The time from the call to T that would have sufficed, ms. Absent if the operation has not shown it. */
       readonly wouldNeedMs?: number;
     });

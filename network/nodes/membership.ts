@@ -23,11 +23,19 @@ import { ArrivingStates } from "./arriving-states.ts";
 import { Availability } from "./availability.ts";
 import { EndedAgents } from "./ended-agents.ts";
 import type { ArrivalBarrier } from "./gateway/arrival-barrier.ts";
+import type { PeerState } from "./gateway/part-faults.ts";
 import type { HandoverPhase } from "./gateway/sector-migration.ts";
 import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
 import type { LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
-import { CONFIG_KEY, keyOf, NODE_PROTOCOL, nodeKey, ORCHESTRATOR } from "./leases/lease-records.ts";
+import {
+  CONFIG_KEY,
+  keyOf,
+  NODE_PROTOCOL,
+  nodeKey,
+  OPEN_OPERATIONS_PROTOCOL,
+  ORCHESTRATOR,
+} from "./leases/lease-records.ts";
 import { SectorLeases } from "./leases/sector-leases.ts";
 import { beginMesh, type MeshStartPorts, shapeOf } from "./mesh-start.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -165,6 +173,31 @@ export function membership(ports: MembershipPorts): JoinedNode {
     canRestore: () => arrivingStates.hasPassed,
   });
   endpoint.watches.nodes = peerKeys;
+  endpoint.operations.peers = peerStates;
+
+  function peerStates(): Map<string, PeerState> {
+    const seen = new Map(leases.nodes.map((node) => [node.name, node]));
+    return new Map(
+      peers.all.map(({ key, name: other, heardMs, link }) => {
+        const { changedMs = 0, leaseMs = 0 } = seen.get(other) ?? {};
+        const roundTripMs = 2 * (link.clock?.boundMs ?? 0);
+        return [key, { heardMs, leaseEndMs: changedMs + leaseMs, roundTripMs }];
+      }),
+    );
+  }
+
+  /** Tells the workers until when they may begin acts. */
+  function publishLease(): void {
+    // A node that is expected or was lost may have started unseen, and have taken over.
+    const isAlone =
+      options.expected <= 1 &&
+      lost.size + peers.all.length === 0 &&
+      leases.held === sectors &&
+      leases.nodes.every((node) => node.name === name);
+    const untilMs = isAlone ? Number.POSITIVE_INFINITY : leases.validUntilMs;
+    // The lease of a new incarnation does not cover the lost sectors that still run here.
+    endpoint.operations.lease.set(endpoint.losing > 0 ? Number.NEGATIVE_INFINITY : untilMs);
+  }
 
   function peerKeys(): string[] {
     return peers.all.map(({ key }) => key);
@@ -276,6 +309,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     // Ignore changes until startup has prepared the lease records. Until then they may belong to an earlier run.
     if (!hasBegun) return;
     for (const change of leases.takeChanges()) onChange(change);
+    publishLease();
   }
 
   function onChange(change: LeaseChange): void {
@@ -327,6 +361,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
         endpoint.losses++;
         endpoint.losing++;
         endpoint.gateway.onSectorLost(leaseId);
+        endpoint.operations.taken.onSectorLost(leaseId);
         endpoint.store?.release(leaseId);
         enqueueMove(leaseId, async () => {
           try {
@@ -452,7 +487,9 @@ export function membership(ports: MembershipPorts): JoinedNode {
   function openLink(): void {
     const alive = new Set<string>();
     const { nodes } = leases;
-    ports.onPeerProtocol?.(Math.min(NODE_PROTOCOL, ...nodes.map(({ protocol = 1 }) => protocol)));
+    const lowest = Math.min(NODE_PROTOCOL, ...nodes.map(({ protocol = 1 }) => protocol));
+    endpoint.operations.hasOlderNode = lowest < OPEN_OPERATIONS_PROTOCOL;
+    ports.onPeerProtocol?.(lowest);
     for (const node of nodes) {
       if (node.name === name) continue;
       const key = keyOf({ node: node.name, incarnation: node.incarnation });

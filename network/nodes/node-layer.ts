@@ -202,6 +202,7 @@ export class NodeLayer implements Nodes {
     this.services.freezer.tick();
     this.services.circuits.tick(node.isLeader);
     this.services.operations.tick();
+    this.services.takeovers.tick();
     this.devices?.tick();
     void this.#publishKinds?.();
     void this.#takeOverInboxes?.();

@@ -157,8 +157,8 @@ export class SectorHandovers {
       return;
     }
     endpoint.store?.release(sector);
-    // Send the pending progress reports first, because the next holder continues operations from them.
-    if (endpoint.store !== undefined) await endpoint.operations.taken.reported;
+    // First, because the next holder continues operations from their progress.
+    await endpoint.operations.handOver(sector);
     if (holds()) this.#released.set(sector, location);
     else if (sectorStates.outdated.has(sector)) sectorStates.reconcile(sector, chunks);
   }

@@ -93,7 +93,7 @@ export function openIngress(
     const kind = strategy === undefined ? "scatter-gather" : "cascade";
     return open.call(
       { kind, payload, verb, request, ...defined({ aheadMs }) },
-      options?.signal,
+      options ?? {},
       (entry) => work({ ...(options as Options), entry, signal: entry.controller.signal }),
     );
   }

@@ -38,6 +38,8 @@ export class NodeServer {
   readonly parcels: Map<string, Uint8Array> = new Map();
   readonly logs: Map<string, LogEntry[]> = new Map();
   revision = 0;
+  /** The kind of shared store that the nodes take it for. */
+  sharedStore: NodeBus["sharedStore"] = "jetstream";
   /** The time at which its current storage was created. */
   madeMs: number;
 
@@ -102,10 +104,13 @@ export class NodeServer {
 
 /** One node's connection to the server. */
 export class NodeLine implements NodeBus {
-  readonly sharedStore = "jetstream";
-  get isStoreUp(): boolean {
-    return this.connected;
+  get sharedStore(): NodeBus["sharedStore"] {
+    return this.#server.sharedStore;
   }
+  get isStoreUp(): boolean {
+    return this.connected && !this.#lacksStore;
+  }
+  #lacksStore = false;
   connected = true;
   readonly maxBytes: number = MAX_BYTES;
   /** Traffic from the node to the server, and from the server to the node. */
@@ -134,6 +139,16 @@ export class NodeLine implements NodeBus {
     this.connected = false;
     this.#cuts++;
     this.#inside(() => this.#listener?.onConnection(false));
+  }
+
+  /** The node loses the records and logs, and still exchanges messages. Returns a function that ends that. */
+  loseStore(): () => void {
+    this.#lacksStore = true;
+    this.#inside(() => this.#listener?.onConnection(false));
+    return () => {
+      this.#lacksStore = false;
+      if (this.connected) this.reconnect();
+    };
   }
 
   reconnect(): void {
@@ -167,6 +182,7 @@ export class NodeLine implements NodeBus {
   }
 
   tell(key: string, { value, revision, writtenMs }: Stored): void {
+    if (this.#lacksStore) return;
     this.#in(() => {
       this.heard.count("records", lengthOf(value));
       this.#seen.note(key, revision, writtenMs);
@@ -260,7 +276,7 @@ export class NodeLine implements NodeBus {
   #ask<T>(answer: () => T, otherwise: T): Promise<T> {
     return new Promise((resolve) => {
       const isLost = (): void => this.#inside(() => resolve(otherwise));
-      if (!this.connected) {
+      if (!this.isStoreUp) {
         isLost();
         return;
       }

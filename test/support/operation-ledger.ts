@@ -105,7 +105,11 @@ export class OperationLedger {
   readonly #states = new Map<string, readonly Act[]>();
   #startMs = 0;
 
-  constructor(nowMs: () => number) {
+  readonly #leadMs: number;
+
+  /** `leadMs`: a fault that has ended longer before the acts excuses nothing. */
+  constructor(nowMs: () => number, leadMs = LEAD_MS) {
+    this.#leadMs = leadMs;
     this.#nowMs = nowMs;
   }
 
@@ -309,7 +313,7 @@ export class OperationLedger {
   /** Whether one of the faults was present between an operation's first send and its end. */
   #isNear(faults: readonly Fault[], entry: Entry, agent?: string): boolean {
     const { arrivalMs = entry.calledMs, aheadMs } = entry.plan;
-    return this.#had(faults, agent, arrivalMs - aheadMs - LEAD_MS, this.#endMs(entry));
+    return this.#had(faults, agent, arrivalMs - aheadMs - this.#leadMs, this.#endMs(entry));
   }
 
   /** Whether all that a freeze or a restart has delayed has had time to arrive. */

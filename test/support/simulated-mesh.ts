@@ -1,5 +1,6 @@
 import type { MeshPlan } from "../../actors/thread/memory.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
+import { NO_PEERS, type Peers } from "../../api/mesh/peers.ts";
 import { createCapabilityTable } from "../../coordination/registry/capability.ts";
 import { placeSectors } from "../../coordination/topology/placement.ts";
 import {
@@ -52,6 +53,8 @@ export interface SimulatedMeshOptions {
   readonly disk?: JournalDisk | undefined;
   /** False if a write is acknowledged without waiting for a copy. */
   readonly isCopied?: boolean;
+  /** What it needs from other nodes. */
+  readonly peers?: Peers;
 }
 
 /** A simulated mesh (main and workers, without load or faults) in a virtual time that it may share with others. */
@@ -79,6 +82,7 @@ export class SimulatedMesh extends SimulatedHost {
       capabilities: createCapabilityTable([]),
       openEndpoint: hasNodes ? (ports) => new NodeEndpoint(ports) : undefined,
       journal,
+      peers: options.peers ?? NO_PEERS,
       ...(journal?.cut !== undefined && { from: journal.cut }),
     });
     this.plan = plan;

@@ -1,8 +1,15 @@
 import type { JoinedNode } from "../../api/mesh/node-api.ts";
+import { NO_PEERS } from "../../api/mesh/peers.ts";
 import type { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
 import { membership } from "../../network/nodes/membership.ts";
 import { DistributedEvents } from "../../network/nodes/services/events.ts";
 import { openGossip } from "../../network/nodes/services/gossip-sources.ts";
+import { NodeClient } from "../../network/nodes/services/node-client.ts";
+import { DistributedOpenOperations } from "../../network/nodes/services/open-operations.ts";
+import {
+  type OperationTakeovers,
+  operationTakeovers,
+} from "../../network/nodes/services/operation-takeovers.ts";
 import type { NodeBus } from "../../network/nodes/transport/node-bus.ts";
 import { localServices } from "../../runtime/main/local-services.ts";
 import { SILENT } from "../../testing/simulator/simulation.ts";
@@ -12,6 +19,7 @@ import { type MeshWorld, SimulatedMesh, type SimulatedMeshOptions } from "./simu
 const TIMEOUT_MS = 2_000;
 const DRAIN_MS = 100;
 const STOP_MS = 600;
+const TICK_MS = 1_000;
 
 /** The options of a simulated node. */
 export interface SimulatedNodeOptions extends Omit<SimulatedMeshOptions, "hasNodes"> {
@@ -29,13 +37,16 @@ export class SimulatedNode {
   readonly mesh: SimulatedMesh;
   readonly line: NodeLine;
   readonly member: JoinedNode;
+  readonly operations: DistributedOpenOperations;
+  readonly #takeovers: OperationTakeovers;
   /** True once it has joined the others. */
   isReady = false;
 
   constructor(world: MeshWorld, server: NodeServer, options: SimulatedNodeOptions) {
     const { name, leaseMs, expected, number, guard } = options;
     this.name = name;
-    const mesh = new SimulatedMesh(world, { ...options, hasNodes: true });
+    const peers = { ...NO_PEERS };
+    const mesh = new SimulatedMesh(world, { ...options, hasNodes: true, peers });
     this.mesh = mesh;
     const { mainServices } = mesh;
     const local = localServices(mainServices);
@@ -43,6 +54,10 @@ export class SimulatedNode {
     const events = new DistributedEvents(local.events);
     const origin = `i${number}`;
     openGossip({ local, endpoint, events, clock: world.time, name: () => name, origin });
+    const nodes = new NodeClient(endpoint.rpc);
+    const ports = { local, endpoint, nodes, clock: world.time, later: mesh.later, log: SILENT };
+    this.operations = new DistributedOpenOperations(ports);
+    this.#takeovers = operationTakeovers({ ...ports, ended: this.operations.ended });
     this.line = server.line((act) => mesh.inside(act));
     this.member = membership({
       options: { leaseMs, expected, patienceMs: TIMEOUT_MS, drainMs: DRAIN_MS, frames: "core" },
@@ -60,6 +75,8 @@ export class SimulatedNode {
       onLoss() {},
       onConfig() {},
     });
+    nodes.connect(this.member);
+    peers.hasOperation = (messageId, id) => this.operations.isElsewhere(messageId, id);
   }
 
   get isAlive(): boolean {
@@ -77,6 +94,14 @@ export class SimulatedNode {
     await this.member.join();
     this.isReady = true;
     this.mesh.runHousekeeping();
+    this.mesh.inside(() => this.mesh.mainServices.resumePending());
+    this.#tick();
+  }
+
+  #tick(): void {
+    this.operations.tick();
+    this.#takeovers.tick();
+    this.mesh.later(TICK_MS, () => this.#tick());
   }
 
   /** Hands over its sectors and, if that succeeds, leaves gracefully. Its process then ends. */

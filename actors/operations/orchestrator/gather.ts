@@ -110,6 +110,10 @@ export class SectorShare {
   readonly late: number[] = [];
   /** Why all of its agents were skipped, if the sector was not asked. */
   skipReason: SkipReason | undefined;
+  /** Another node may have run some of its acts. */
+  mayRepeat = false;
+  /** The fault that has held up its agents: their node was lost, or a node's lease had ended. */
+  fault: "node" | "lease" | undefined;
   /** The highest term of a coordinator that has reported. */
   #term = 0;
   /** Rows received so far. */
@@ -230,6 +234,7 @@ export class SectorShare {
     this.plannedMs = doubles[(word >>> 1) + REPORT_PLANNED_F64];
     this.takenMs = doubles[(word >>> 1) + REPORT_TAKEN_F64];
     const flags = words[word + REPORT_FLAGS];
+    if ((flags & ReportFlag.NO_LEASE) !== 0) this.fault = "lease";
     if ((flags & ReportFlag.LAST) === 0 || (flags & ReportFlag.FINAL) === 0) return;
     this.final = true;
     this.reportedMs = Frame.createdMs(doubles, word);

@@ -1,11 +1,16 @@
 import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
-import type { CancelResult, OpenOperation, Operations } from "../../../api/mesh/operation-api.ts";
+import type {
+  CancelResult,
+  GatherOptions,
+  OpenOperation,
+  Operations,
+} from "../../../api/mesh/operation-api.ts";
 import type { Peers } from "../../../api/mesh/peers.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { OperationEntry, type OperationResult } from "./operation-entry.ts";
 import type { OperationJournal } from "./operation-journal.ts";
-import { type Asked, checkId, checkJoin } from "./operation-request.ts";
+import { type Asked, checkId, checkJoin, unknownOperation } from "./operation-request.ts";
 import type { ScatterGather } from "./scatter-gather.ts";
 
 /** Dependencies of {@link OpenOperations}. */
@@ -19,8 +24,22 @@ export interface OpenOperationsPorts {
 /** Runs an operation's attempts under its entry, and ends them when the entry's signal aborts. */
 type Work<Result> = (entry: OperationEntry) => Promise<Result>;
 
+/** The options of a call that matter before it starts or joins an operation. */
+export type CallOptions = Pick<GatherOptions, "signal" | "timeoutMs">;
+
+/** What {@link OpenOperations} needs from the other nodes. */
+export interface OtherNodes {
+  /** Joins another node's operation with the id of `asked`. Otherwise calls `here`, while no other node can take that id. */
+  call<Result>(asked: Asked, options: CallOptions, here: () => Promise<Result>): Promise<Result>;
+  /** Resolves when no node can act on a cancelled operation or resume it. Rejects with MESH_NODES_APART. */
+  confirmCancellation(entry: OperationEntry): Promise<void>;
+  onEnded(entry: OperationEntry): void;
+}
+
 /** The operations that this node coordinates, by id: calls join them, and operators list and cancel them. */
 export class OpenOperations implements Operations {
+  /** Undefined on a mesh of one node. */
+  otherNodes: OtherNodes | undefined;
   readonly #ports: OpenOperationsPorts;
   /** Each with a promise that settles when it has ended, and its end is on disk if it was cancelled. */
   readonly #entries = new Map<OperationEntry, Promise<void>>();
@@ -33,24 +52,34 @@ export class OpenOperations implements Operations {
     const { clock } = this.#ports.thread.ports;
     const nowMs = clock.nowMs();
     const offsetMs = wallOffsetMs(clock);
-    return [...this.#entries.keys()]
-      .flatMap((entry) => entry.describe(nowMs, offsetMs) ?? [])
+    return this.#coordinated
+      .flatMap(([entry]) => entry.describe(nowMs, offsetMs) ?? [])
       .sort((a, b) => (a.arrivalMs ?? 0) - (b.arrivalMs ?? 0));
+  }
+
+  /** The entries, except those that another node has taken over. */
+  get #coordinated(): [OperationEntry, Promise<void>][] {
+    const { gathers } = this.#ports;
+    return [...this.#entries].filter(
+      ([entry]) => !entry.gathers.some((each) => gathers.isSuperseded(each)),
+    );
+  }
+
+  /** The latest operation with this id. */
+  entryOf(id: string): OperationEntry | undefined {
+    return this.#coordinated.findLast(([entry]) => entry.id === id)?.[0];
   }
 
   async cancel(id: string): Promise<CancelResult> {
     checkId(id);
     const { gathers } = this.#ports;
     // Retries of one result can run side by side.
-    const all = [...this.#entries].filter(([entry]) => entry.id === id);
+    const all = this.#coordinated.filter(([entry]) => entry.id === id);
     // A signal ends an operation without finding out which agents have acted.
     const found = all.filter(([entry]) => entry.isWithdrawn || !entry.controller.signal.aborted);
     if (found.length === 0) {
       await Promise.all(all.map(([, ended]) => ended));
-      throw new MeshError(
-        "MESH_UNKNOWN_OPERATION",
-        `id: no operation ${id} waits or runs; it may have ended. operations lists the others`,
-      );
+      throw unknownOperation(id);
     }
     const reason = new MeshError("MESH_CANCELLED", `the operation ${id} was cancelled`);
     for (const [entry] of found) {
@@ -70,28 +99,42 @@ export class OpenOperations implements Operations {
    */
   call<Result extends OperationResult>(
     asked: Asked,
-    signal: AbortSignal | undefined,
+    options: CallOptions,
     work: Work<Result>,
   ): Promise<Result> {
+    const { signal } = options;
     const id = asked.request?.id;
     signal?.throwIfAborted();
     if (id === undefined) return this.run(new OperationEntry(undefined, asked), signal, work);
     checkId(id);
-    const { thread, peers } = this.#ports;
-    if (peers.hasOlderNode())
+    if (this.#ports.peers.hasOlderNode())
       throw new MeshError(
         "MESH_UNSUPPORTED",
         `id: a node runs a release that cannot join or cancel ${id}; finish the upgrade, or leave out the id`,
       );
     const copy = this.#withOwnPayload(asked);
-    const [entry, ended] = [...this.#entries].findLast(([each]) => each.id === id) ?? [];
-    if (entry === undefined || ended === undefined)
-      return this.run(new OperationEntry(id, copy), signal, work);
-    // The operation is being cancelled, so this call replaces it.
-    if (entry.controller.signal.aborted) return ended.then(() => this.call(copy, signal, work));
-    const dateMs = entry.dateMs(wallOffsetMs(thread.ports.clock));
-    checkJoin(id, this.#withOwnPayload(entry.asked), dateMs, copy);
-    return this.#await(entry, ended, signal) as Promise<Result>;
+    const here = (): Promise<Result> => {
+      signal?.throwIfAborted();
+      const entry = this.entryOf(id);
+      if (entry === undefined) return this.run(new OperationEntry(id, copy), signal, work);
+      if (!entry.controller.signal.aborted)
+        return this.join(entry, copy, signal) as Promise<Result>;
+      // The operation is being cancelled, so this call replaces it.
+      return this.#endOf(entry).then(() => this.call(copy, options, work));
+    };
+    return this.otherNodes?.call(copy, options, here) ?? here();
+  }
+
+  /** The result of an operation, also after its end, for another call with its id. Throws MESH_OPERATION_EXISTS. */
+  join(entry: OperationEntry, asked: Asked, signal?: AbortSignal): Promise<OperationResult> {
+    const dateMs = entry.dateMs(wallOffsetMs(this.#ports.thread.ports.clock));
+    const [first, second] = [entry.asked, asked].map((each) => this.#withOwnPayload(each));
+    checkJoin(entry.id as string, first, dateMs, second);
+    return this.#await(entry, this.#endOf(entry), signal);
+  }
+
+  #endOf(entry: OperationEntry): Promise<void> {
+    return this.#entries.get(entry) ?? Promise.resolve();
   }
 
   /** Runs `work` under a new entry. If that is cancelled, the result rejects only once the cancellation is on disk. */
@@ -126,10 +169,14 @@ export class OpenOperations implements Operations {
         });
         await journal?.forgotten();
       }
+      // A signal does not take back messages that were sent at once, so there is nothing to confirm.
+      if (entry.arrivalMs > 0 || entry.isWithdrawn)
+        await this.otherNodes?.confirmCancellation(entry);
       const fields = { operation: entry.id, reason: signal.reason?.message };
       if (entry.arrivalMs > 0) thread.ports.log.info(fields, "operation cancelled");
     } finally {
       this.#entries.delete(entry);
+      this.otherNodes?.onEnded(entry);
     }
   }
 

@@ -226,6 +226,7 @@ export function attemptAfter(
     shut,
     ready: [...route(Int32Array.from(late)).agents],
     isWave: false,
+    ...([...gather.shares.values()].some(({ mayRepeat }) => mayRepeat) && { mayRepeat: true }),
     root,
   };
 }

@@ -28,6 +28,8 @@ export class OperationEntry {
   isStored: boolean;
   /** It was cancelled by its id. */
   isWithdrawn = false;
+  /** Whether another process began it. */
+  isResumed: boolean;
   /** What its callers get. */
   result!: Promise<OperationResult>;
   /** Its attempts so far, oldest first. */
@@ -41,6 +43,7 @@ export class OperationEntry {
     this.id = id;
     this.asked = asked;
     this.isStored = recovered !== undefined;
+    this.isResumed = recovered !== undefined;
     this.#recovered = recovered;
   }
 

@@ -27,6 +27,14 @@ export function checkId(id: unknown): asserts id is string {
   throw new InvalidOptionError("id", id, expected);
 }
 
+/** The error for an id that no open operation has. */
+export function unknownOperation(id: string): MeshError {
+  return new MeshError(
+    "MESH_UNKNOWN_OPERATION",
+    `id: no operation ${id} waits or runs; it may have ended. operations lists the others`,
+  );
+}
+
 /** The facts of a call whose operation is valid. `strategy` is undefined for a scatter-gather. */
 export function requestFactsOf(
   { id, at, requiresCapabilities = [] }: Operation,

@@ -22,6 +22,7 @@ import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
 import { aheadFlags, OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
+import { logFailure } from "../../../platform/log-failure.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import { operationIdOf } from "../../sending/shared-payloads.ts";
 import { slowdownOf, workerTimeMs } from "../../thread/worker-time.ts";
@@ -347,6 +348,7 @@ export class Orchestrator {
     const { operation, kind } = carried;
     const root = plan.root ?? operation;
     const entry = new OperationEntry(operationIdOf(plan.facts), askedOf(read.attempt));
+    entry.isResumed = true;
     const attempt = withEntry(read.attempt, entry);
     return open.run(entry, undefined, async () => {
       // If the journal has no space right now, the operation runs without surviving another crash.
@@ -369,6 +371,7 @@ export class Orchestrator {
     const { gathers, journal, later, thread } = this.#ports;
     const { signal } = asked.settings;
     signal?.throwIfAborted();
+    for (const earlier of asked.settings.entry?.gathers ?? []) gathers.assertCoordinated(earlier);
     const isWidened = this.#isRoutedAtSend(asked) && asked.turn?.refusal === undefined;
     const attempt = isWidened ? withShutAgents(asked, thread.view.topology) : asked;
     const operation = gathers.nextOperation();
@@ -416,7 +419,15 @@ export class Orchestrator {
     }
     const { transit, skipped } = ended.outcome;
     // A phase that others follow is closed when the next one is journaled.
-    await (next === undefined ? journal.close(root, transit + skipped === 0) : journal.flushed());
+    const closed =
+      next === undefined ? journal.close(root, transit + skipped === 0) : journal.flushed();
+    // A cut-off node's journal waits for its copy. The result counts only what the copy has, and the window is over.
+    const isCutOff = [...ended.gather.shares.values()].some(({ fault }) => fault === "lease");
+    if (isCutOff && ended.end === "timeout")
+      closed.catch(
+        logFailure(this.#ports.thread.ports.log, "warn", "could not close an operation"),
+      );
+    else await closed;
     return ended;
   }
 
@@ -528,10 +539,11 @@ export class Orchestrator {
   }
 
   #tierMs({ agents }: Attempt, { deadlineMs }: GatherPlan): number {
-    const { thread } = this.#ports;
+    const { thread, gathers } = this.#ports;
     const { plan, view } = thread;
     const workMs = workerTimeMs(plan, view, agents);
-    return sectorTierMs(slowdownOf(plan, view), workMs, deadlineMs - thread.refreshClock());
+    const leftMs = deadlineMs - thread.refreshClock();
+    return sectorTierMs(slowdownOf(plan, view), workMs, leftMs, gathers.roundTripMs);
   }
 
   /** The result of an attempt, with the cause of a quorum that it has missed for lack of time. */
@@ -646,13 +658,13 @@ export class Orchestrator {
     return Math.max(atMs, plan.at.orLater === true ? this.#earliestMs(attempt, nowMs) : 1);
   }
 
-  #earliestMs({ plan, settings, agents }: Attempt, nowMs: number): number {
-    const { forecasts, thread } = this.#ports;
+  #earliestMs({ plan, settings, agents, isWave }: Attempt, nowMs: number): number {
+    const { forecasts, thread, gathers } = this.#ports;
     const question = questionOf(plan, settings, agents, nowMs);
     const earliestMs = forecasts.earliestQuorumMs(question);
     thread.hiddenClasses.keep("question", Object.assign(question, { payload: undefined }));
     // No message has left yet. For thousands of agents and code that is not compiled, choosing takes a while.
-    return earliestMs + (thread.refreshClock() - nowMs);
+    return earliestMs + (thread.refreshClock() - nowMs) + (isWave ? gathers.roundTripMs : 0);
   }
 
   /** The time from a call to the earliest T, if no timeout or time to live limited it, ms. */
@@ -687,6 +699,7 @@ export class Orchestrator {
     const { spans, selector, admit, thread } = this.#ports;
     const workMs = (agents: Int32Array): number => workerTimeMs(thread.plan, thread.view, agents);
     const rest = (): Attempt => {
+      if (changes(attempt.plan)) this.#ports.gathers.assertCoordinated(gather);
       const nowMs = nowOf(this.#ports);
       return attemptAfter(attempt, gather, options, selector, nowMs, this.#wallOffsetMs(), workMs);
     };

@@ -25,7 +25,7 @@ import {
 import { type FrameMemory, FULL } from "../../../mailbox/ring.ts";
 import type { CellTable } from "../../cell/cell-table.ts";
 import type { Outbox } from "../../sending/outbox.ts";
-import { digestOf, markPayloadEnded } from "../../sending/shared-payloads.ts";
+import { digestOf, markPayloadEnded, operationIdOf } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { idRange } from "../../thread/epoch-ids.ts";
 import { GateState, type OperationTimes } from "../../thread/wave-gate.ts";
@@ -82,6 +82,20 @@ export interface GatherRelay {
   admit(gather: Gather, share: SectorShare): boolean;
   /** The operation's T has moved. */
   timesMoved(gather: Gather): void;
+  /** The operation is cancelled, and its sectors are to report the agents for which that came too late. */
+  withdrawn(gather: Gather): void;
+  /** True if it keeps a local sector's report, and passes it to `countReport` once no takeover can undo its acts. */
+  deferReport(gather: Gather, sector: number, ring: FrameMemory, word: number): boolean;
+  /** Whether no takeover can undo the acts that this node has run so far. */
+  isCommitted(gather: Gather): boolean;
+  /** How much later than on one node the operation's reports may arrive, ms. */
+  reportDelayMs(gather: Gather): number;
+  /** The longest measured round trip to another node, ms. */
+  readonly roundTripMs: number;
+  /** Whether this node was declared dead after the operation began, so that another node may have resumed it. */
+  isSuperseded(gather: Gather): boolean;
+  /** Whether another node may be taking over from this one right now. */
+  readonly lacksLease: boolean;
   ended(gather: Gather, end: GatherEnd): void;
   /** Undefined unless another node may still resume the ended operation whose first attempt has this number. */
   unconfirmedEndOf(root: number): UnconfirmedEnd | undefined;
@@ -251,7 +265,10 @@ export class ScatterGather {
   /** `leastMs` is the earliest time at which the sectors can close. */
   #setTimeout(gather: Gather, leastMs: number): void {
     const { closeMs, deadlineMs } = gather.plan;
-    const endMs = Math.max(closeMs, deadlineMs, leastMs) + REPORT_GRACE_MS;
+    const { closeByMs = Number.POSITIVE_INFINITY } = gather.plan;
+    const lastMs = Math.max(closeMs, deadlineMs, leastMs);
+    const delayedMs = Math.min(closeByMs, lastMs + (this.#relay()?.reportDelayMs(gather) ?? 0));
+    const endMs = Math.max(lastMs, delayedMs) + REPORT_GRACE_MS;
     gather.timer = this.#thread.wheel.schedule(endMs, { onTimer: () => this.#timeOut(gather) }, 0);
   }
 
@@ -374,6 +391,12 @@ export class ScatterGather {
     const { view, counters } = this.#thread;
     const { topology, custody } = view;
     const { plan } = gather;
+    const isCopied = (plan.flags & OperationFlag.JOURNALED) !== 0 && this.#relay() !== undefined;
+    const flags =
+      plan.flags |
+      (share.carried ? OperationFlag.CARRIED : 0) |
+      (share.mayRepeat ? OperationFlag.MAY_REPEAT : 0) |
+      (isCopied ? OperationFlag.RELAYED : 0);
     const plain = operationBytes(topology.agentsPerSector);
     const bytes = share.carried ? plain + share.maps.byteLength : plain;
     // A sector must get overdue operations in the order of their T.
@@ -389,7 +412,7 @@ export class ScatterGather {
       flags:
         FrameFlag.REFERENCE |
         (plan.facts.context === undefined ? 0 : FrameFlag.TRACED) |
-        ((plan.flags & OperationFlag.MAY_REPEAT) === 0 ? 0 : FrameFlag.REDELIVERED),
+        ((flags & OperationFlag.MAY_REPEAT) === 0 ? 0 : FrameFlag.REDELIVERED),
       target: coordinatorOf(topology, share.sector),
       source: topology.orchestrator,
       operation: gather.operation,
@@ -405,7 +428,7 @@ export class ScatterGather {
     doubles[at + OPERATION_READY_BY_F64] = plan.readyBy;
     doubles[at + OPERATION_WEIGHT_F64] = plan.facts.payloadWeight;
     doubles[at + OPERATION_ROOT_F64] = plan.root ?? gather.operation;
-    words[word + OPERATION_FLAGS] = plan.flags | (share.carried ? OperationFlag.CARRIED : 0);
+    words[word + OPERATION_FLAGS] = flags;
     words[word + OPERATION_GATE] = gather.gate;
     words[word + OPERATION_REQUIRES_LOW] = plan.requiresLow;
     words[word + OPERATION_REQUIRES_HIGH] = plan.requiresHigh;
@@ -418,8 +441,16 @@ export class ScatterGather {
     return true;
   }
 
-  /** Handles an ACK frame: one sector's progress report. */
+  /** Handles an ACK frame: the progress report of a sector on this node. */
   onReport(ring: FrameMemory, word: number): void {
+    const gather = this.gatherOf(Frame.operation(ring.doubles, word));
+    const sector = Frame.source(ring.words, word) - coordinatorOf(this.#thread.view.topology, 0);
+    if (gather === undefined || !this.#relay()?.deferReport(gather, sector, ring, word))
+      this.countReport(ring, word);
+  }
+
+  /** Counts a sector's report, from any node. */
+  countReport(ring: FrameMemory, word: number): void {
     const entry = this.#gathers.get(Frame.operation(ring.doubles, word));
     if (entry === undefined) return;
     const { topology } = this.#thread.view;
@@ -539,12 +570,10 @@ export class ScatterGather {
     view.gates.noteAbort(gather.gate, gather.operation);
     view.gates.cancel(gather.gate, GateState.WITHDRAWN);
     view.lanes.wakeAll();
+    this.#relay()?.withdrawn(gather);
     const onTimer = (): void => this.#finish(gather, "timeout");
-    wheel.schedule(
-      this.#thread.refreshClock() + (gather.complete ? 0 : WITHDRAW_MS),
-      { onTimer },
-      0,
-    );
+    const waitMs = gather.complete ? 0 : WITHDRAW_MS + (this.#relay()?.reportDelayMs(gather) ?? 0);
+    wheel.schedule(this.#thread.refreshClock() + waitMs, { onTimer }, 0);
     this.#thread.nudge();
   }
 
@@ -590,9 +619,29 @@ export class ScatterGather {
     return this.#relay()?.unconfirmedEndOf(root);
   }
 
+  /** See {@link GatherRelay.roundTripMs}; 0 on one node. */
+  get roundTripMs(): number {
+    return this.#relay()?.roundTripMs ?? 0;
+  }
+
+  /** See {@link GatherRelay.isSuperseded}. */
+  isSuperseded(gather: Gather): boolean {
+    return this.#relay()?.isSuperseded(gather) === true;
+  }
+
+  /** Throws MESH_NODES_APART if another node may continue the operation of this ended attempt, whose counts are then stale. */
+  assertCoordinated(gather: Gather): void {
+    if (!this.isSuperseded(gather) && this.#relay()?.lacksLease !== true) return;
+    throw new MeshError(
+      "MESH_NODES_APART",
+      `this node has lost its lease, so another node may have continued the operation ${operationIdOf(gather.plan.facts)}; see history for its result before you repeat it`,
+    );
+  }
+
   /** Reads progress from custody for sectors that have not reported because their threads hang or are down. */
   #hedge(gather: Gather): void {
-    for (const part of this.#unreportedParts(gather, "committed")) gather.hedge(part);
+    if (gather.cancelled !== undefined || this.#relay()?.isCommitted(gather) !== false)
+      for (const part of this.#unreportedParts(gather, "committed")) gather.hedge(part);
     gather.giveUpHeld((agent) => this.#heldActs.has(agent));
   }
 

@@ -10,10 +10,16 @@ const LOOK_MS = 10;
 
 /**
  * How long the sectors of a wave may take to confirm, ms. It grows with the workers' `slowdown`, and by the `workMs`
- * that they need for the wave. It does not grow beyond `leftMs`, after which the wave would end as a plain timeout.
+ * that they need for the wave, and allows twice the `roundTripMs` to other nodes. It does not grow beyond `leftMs`, after which
+ * the wave would end as a plain timeout.
  */
-export function sectorTierMs(slowdown: number, workMs: number, leftMs: number): number {
-  return Math.max(TIER_MS, Math.min(TIER_MS * slowdown + workMs, leftMs));
+export function sectorTierMs(
+  slowdown: number,
+  workMs: number,
+  leftMs: number,
+  roundTripMs = 0,
+): number {
+  return Math.max(TIER_MS, Math.min(TIER_MS * slowdown + workMs + 2 * roundTripMs, leftMs));
 }
 
 /**

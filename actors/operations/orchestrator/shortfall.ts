@@ -11,7 +11,7 @@ import { diskTimesOf } from "../../thread/disk-times.ts";
 import { stalledMs } from "../../thread/stalls.ts";
 import { contentionOf } from "../../thread/worker-time.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
-import type { Gather } from "./gather.ts";
+import type { Gather, SectorShare } from "./gather.ts";
 import { learnFromMiss } from "./seen-slowdown.ts";
 
 /** A worker that had a backlog for this share of the time in which agents were overdue has held them up. */
@@ -26,6 +26,17 @@ const CAUSES = {
   workers: "the workers were too slow or too busy",
   disk: "the disk was too slow for the journal",
   agents: "they did not answer in time",
+};
+
+const NODE_FAULTS = {
+  node: {
+    reason: "their node was lost or did not answer",
+    recommendation: "resume when status shows a node for every sector",
+  },
+  lease: {
+    reason: "a node could not renew its lease, or store its acts, in the shared store",
+    recommendation: "restore each node's connection to the shared store, and then resume",
+  },
 };
 
 /** The operation whose result is explained. */
@@ -66,13 +77,20 @@ function withCause(
   const silent = transit - failed - refused;
   const others = Math.max(failed + refused, quorumOf === "selected" ? skipped : 0);
   if (quorum.achieved || quorum.decision === "RESOLVE_CONFLICTS" || silent <= others) return quorum;
-  const { routes, registry } = thread.view;
+  const { routes, registry, topology } = thread.view;
   const areMost = (test: (agent: number) => boolean): boolean =>
     2 * countUnfinished(gather, test) > silent;
   if (wasFrozen || areMost((agent) => (routes.marks[agent] & FROZEN_MARKS) !== 0)) {
     const reason = `${quorum.reason}: a freeze paused them, and outside agents that it could not stop may have acted`;
     const recommendation = "thaw, and then resume or repeat the operation";
     return { ...quorum, reason, recommendation, cause: "freeze" };
+  }
+  const faultOf = (agent: number): SectorShare["fault"] =>
+    gather.shares.get(Math.floor(agent / topology.agentsPerSector))?.fault;
+  if (areMost((agent) => faultOf(agent) !== undefined)) {
+    const cause = areMost((agent) => faultOf(agent) === "lease") ? "lease" : "node";
+    const { reason, recommendation } = NODE_FAULTS[cause];
+    return { ...quorum, reason: `${quorum.reason}: ${reason}`, recommendation, cause };
   }
   const { createdMs, arrivalMs, deadlineMs } = gather.plan;
   const hadMs = Math.min(deadlineMs, thread.nowMs) - createdMs;

@@ -3,6 +3,7 @@ import { FLAG_ACTS } from "../../../coordination/registry/registry.ts";
 import { actFetchesReport } from "../../../coordination/registry/remote-signs.ts";
 import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
+import { CONTROL_LEASE_END_F64 } from "../../../mailbox/layout.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { widenIntegerFields } from "../../../platform/field-widening.ts";
 import type { AgentCell } from "../../cell/cell.ts";
@@ -15,6 +16,8 @@ import type { SectorOperation } from "./sector-operation.ts";
 const LEEWAY_MS = 100;
 /** A turn that only fetches the report of an outside act may begin this much later, ms. Its worker may have thousands. */
 const REPORTS_MS = 10_000;
+/** How often acts that wait for the node's lease check it, ms. */
+const LEASE_POLL_MS = 5;
 /** A thread warms up in this many turns, after which V8 has optimized the code. */
 const WARM_UP_TURNS = 15_000;
 
@@ -82,6 +85,27 @@ export class PendingActs {
     if (part.closed || part.isLeftOut(bit)) return false;
     const extraMs = this.#onlyReports(part.firstAgent + bit) ? REPORTS_MS : 0;
     return this.#thread.nowMs < this.endMs(part) + extraMs;
+  }
+
+  /** Whether this node's lease has ended, so that another node may be running its agents. No act begins then. */
+  get lacksLease(): boolean {
+    const { view, ports } = this.#thread;
+    const endMs = view.threadDoubles[0][CONTROL_LEASE_END_F64];
+    // Not the cycle's time: the process may have been paused since.
+    return endMs !== 0 && endMs <= ports.clock.nowMs();
+  }
+
+  /** Calls `resume` with the holding agent `bit` when the lease is back or the part has closed, if it still holds then. */
+  awaitLease(part: SectorOperation, bit: number, resume: (bit: number) => void): void {
+    part.awaitingLease ??= [];
+    const { awaitingLease: bits } = part;
+    const { wheel } = this.#thread;
+    const onTimer = (): void => {
+      if (this.lacksLease && !part.closed) poll();
+      else for (const each of bits.splice(0)) if (part.isHolding(each)) resume(each);
+    };
+    const poll = (): unknown => wheel.schedule(this.#thread.nowMs + LEASE_POLL_MS, { onTimer }, 0);
+    if (bits.push(bit) === 1) poll();
   }
 
   /** Whether the agent acts by its own clock, so that its `act` turn only fetches the report. */

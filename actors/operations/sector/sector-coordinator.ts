@@ -610,6 +610,11 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       this.skip(slot, agent);
       return true;
     }
+    if (isActing && this.#heldActs.lacksLease) {
+      if (hedge === undefined) this.#awaitLease(part, bit);
+      else this.skip(slot, agent);
+      return true;
+    }
     if (hedge !== undefined) return false;
     if (isActing) {
       if (part.known?.hasActed(bit) !== true) return false;
@@ -622,6 +627,18 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     part.standing--;
     this.#settle(part);
     return true;
+  }
+
+  /** Takes back an `act` turn, and queues it again if the node's lease is renewed within the window. */
+  #awaitLease(part: SectorOperation, bit: number): void {
+    part.standing--;
+    this.#heldActs.awaitLease(part, bit, (each) => {
+      if (part.closed) {
+        part.holding--;
+        part.leaveOut(each);
+      } else this.#act(part, each);
+      this.#settle(part);
+    });
   }
 
   /** Settles a pending agent with its outcome from another attempt; false if there is none. */
@@ -809,6 +826,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const mayAct =
       !part.closed &&
       !part.leavesOut &&
+      !this.#heldActs.lacksLease &&
       this.isOpen(part) &&
       nowMs + this.#heldActs.lostMs(part) < this.#heldActs.endMs(part) &&
       !isTraced(view.custody.typeOf(part.slot)) &&

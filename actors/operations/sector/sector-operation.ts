@@ -133,6 +133,8 @@ export class SectorOperation {
   isOverdue = false;
   /** How often the close has been postponed for the acts that were running at the deadline. */
   abortWaits = 0;
+  /** The agents whose acts wait for the node's lease; undefined if none ever has. */
+  awaitingLease: number[] | undefined = undefined;
   readonly #words: Int32Array;
   readonly #doubles: Float64Array;
   readonly #waited: Int32Array;

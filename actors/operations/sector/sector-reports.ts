@@ -70,7 +70,7 @@ export class SectorReports {
       const count = Math.min(this.#wordsPerFrame, all - first);
       const last = first + count === all ? ReportFlag.LAST : 0;
       const words = this.#words;
-      words[REPORT_FLAGS - BODY] = flags | last;
+      words[REPORT_FLAGS - BODY] = flags | last | (part.awaitingLease ? ReportFlag.NO_LEASE : 0);
       words[REPORT_FIRST - BODY] = first;
       words[REPORT_MAP_WORDS - BODY] = count;
       words[REPORT_CLUSTERS - BODY] = clusters;

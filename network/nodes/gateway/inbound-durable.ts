@@ -6,6 +6,7 @@ import { sectorOf } from "../../../coordination/topology/topology.ts";
 import { FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { emptyHeader, type Header } from "../../../mailbox/header.ts";
+import { holdUntil, NO_HOLD } from "../../../mailbox/hold.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { broughtSendsAt, MAX_SENDS } from "../../../mailbox/sent-digests.ts";
@@ -47,6 +48,8 @@ export class InboundDurable {
   readonly #migrated = new AcceptedMessages(FINISHED_KEPT);
   /** Messages that this node had open when it was declared dead or went down. A successor node finishes them. */
   #leftToSuccessor = new NameMap<true>();
+  /** Messages that wait for their T on main, while another copy of them may reach a local sector. */
+  readonly #heldOnMain = new NameMap<true>();
   readonly #superseded: (name: DurableName) => void;
   readonly #thread: ThreadContext;
   readonly #journal: JournalHooks;
@@ -84,8 +87,11 @@ export class InboundDurable {
    */
   disown(messages: readonly UnfinishedMessage[]): void {
     this.#leftToSuccessor = new NameMap();
-    for (const { origin, sequence } of messages)
-      this.#leftToSuccessor.set(origin as number, sequence, true);
+    for (const { origin, sequence, heldMs } of messages) {
+      const name = [origin as number, sequence] as const;
+      this.#leftToSuccessor.set(...name, true);
+      if (heldMs !== undefined && !this.isKnown(name)) this.#heldOnMain.set(...name, true);
+    }
   }
 
   /** Marks more messages as belonging to a successor node, even those already delivered to a local agent. */
@@ -116,7 +122,7 @@ export class InboundDurable {
    * Returns true if main had delivered the message to the agent.
    */
   left(name: DurableName): boolean {
-    return this.#accepted.delete(...name);
+    return this.#heldOnMain.take(...name) !== true && this.#accepted.delete(...name);
   }
 
   /** Forgets which messages a sector has accepted or finished on this node, so that none counts as a duplicate. */
@@ -206,6 +212,11 @@ export class InboundDurable {
       const deadlineMs = leftMs === Number.POSITIVE_INFINITY ? 0 : leftMs - offsetMs;
       const times = { createdMs: createdMs - offsetMs, deadlineMs };
       Object.assign(header, { target, source: sender, priority, ...times });
+      const heldMs = (message.heldMs ?? Number.NEGATIVE_INFINITY) - offsetMs;
+      if (heldMs > this.#thread.nowMs) {
+        header.flags |= FrameFlag.HELD;
+        header.hash = holdUntil(heldMs);
+      }
       return this.#frames.name(header, length, name, sent);
     });
   }
@@ -234,7 +245,8 @@ export class InboundDurable {
         header.flags |= FrameFlag.DURABLE;
         header.operation = origin;
         header.sequence = sequence;
-        header.hash = 0;
+        const isHeld = (header.flags & FrameFlag.HELD) !== 0;
+        if (!isHeld) header.hash = NO_HOLD;
         // The journal also needs room for one entry per earlier send, each no larger than an empty message.
         if (sent.length > 0 && !journal.hasRoomFor([length, ...sent.map(() => 0)])) return false;
         if (!journal.accept(header, this.#thread.codec, length)) return false;
@@ -246,7 +258,7 @@ export class InboundDurable {
         if (isHere) {
           this.markDispatched(name, target);
           this.#superseded(name);
-        }
+        } else if (isHeld) this.#heldOnMain.set(origin, sequence, true);
       }
       // Wait for the disk even for a duplicate, because the first copy may not be written yet.
       if (then !== undefined) journal.onDisk(then);

@@ -11,6 +11,7 @@ import type { OperationFacts } from "../../../actors/sending/shared-payloads.ts"
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { GateState, type OperationTimes } from "../../../actors/thread/wave-gate.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
+import { sectorOf } from "../../../coordination/topology/topology.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
@@ -36,8 +37,8 @@ export interface PartCommits {
   readonly journal: () => JournalHooks | undefined;
   /** Resolves when no takeover can undo the turns that have run so far. Rejects if the journal fails. */
   readonly committed: () => Promise<void>;
-  /** A counter that grows whenever this node loses a sector. */
-  readonly losses: () => number;
+  /** Whether that holds now for the turns that are on disk. */
+  readonly isCommitted: () => boolean;
 }
 
 interface TakenPorts {
@@ -56,6 +57,8 @@ export class InboundOperations {
   readonly #uncommitted: (() => void)[] = [];
   readonly #ports: TakenPorts;
   readonly #wire = PayloadCodec.forwarding();
+  /** By sector: how often another node has taken it from this one. */
+  readonly #losses = new Map<number, number>();
   readonly #roots = new Map<string, number>();
 
   constructor(ports: TakenPorts) {
@@ -76,6 +79,9 @@ export class InboundOperations {
         return true;
       case NodeKind.TIMES:
         this.#onTimes(this.records.find(node, message[1]), movedTimes(message[2], -offsetMs));
+        return true;
+      case NodeKind.WITHDRAWN:
+        this.#onWithdrawn(this.records.find(node, message[1]));
         return true;
       case NodeKind.OVER:
         this.#onOver(this.records.find(node, message[1]), message[2] === true);
@@ -131,16 +137,16 @@ export class InboundOperations {
     if (untaken.length > 0) this.#ports.send(node, [NodeKind.UNTAKEN, operation, untaken]);
     if (shares.size === 0) return;
     const localId = this.#ports.gathers.nextOperation();
-    const root = this.#rootOf(node, plan.root ?? operation, localId);
+    const root = record.journaledAs ?? this.#rootOf(node, plan.root ?? operation, localId);
     const [body, facts] = this.#wire.decodeBytes(payload) as [unknown, OperationFacts];
     const { gated, isCall, root: _root, ...numbers } = plan;
-    const { journal, losses } = this.#ports.commits;
+    const { journal } = this.#ports.commits;
     if (isCall && journal()?.opened(root, recordOfPart(facts.messageId))) record.journaledAs = root;
-    const lossesBefore = losses();
+    const losses = new Map(this.#losses);
     // Reads `record` each time, so that reports go to the current coordinating node.
-    const report = (message: () => NodeMessage): void => {
+    const report = (sector: number, message: () => NodeMessage): void => {
       const send = (): void => this.#ports.send(record.node, message());
-      if (isCall) this.#afterCommit(() => losses() === lossesBefore && send());
+      if (isCall) this.afterCommit(sector, send, losses);
       else send();
     };
     const localPlan: GatherPlan = {
@@ -160,14 +166,15 @@ export class InboundOperations {
       const gather = this.#ports.gathers.scatter(localId, localPlan, shares, {
         onFrame: (sector, ring, word) => {
           const frame = frameAt(ring, word);
-          report(() => [NodeKind.REPORT, record.operation, sector, frame]);
+          report(sector, () => [NodeKind.REPORT, record.operation, sector, frame]);
         },
         onValue: (agent, trinary, value) => {
           const length = this.#wire.encode(value);
           // Drop an oversized value. The sector's report still carries the outcome.
           if (length > MAX_MESSAGE_BYTES) return;
           const bytes = this.#wire.bytes.slice(0, length);
-          report(() => [NodeKind.VALUE, record.operation, agent, trinary, bytes]);
+          const sector = sectorOf(view.topology, agent);
+          report(sector, () => [NodeKind.VALUE, record.operation, agent, trinary, bytes]);
         },
         onEnd: () => {},
       });
@@ -181,9 +188,22 @@ export class InboundOperations {
     }
   }
 
-  /** Calls `send` once the turns so far are committed, in order. Sends that are queued together share one wait. */
-  #afterCommit(send: () => void): void {
-    if (this.#uncommitted.push(send) > 1) return;
+  /** Another node has taken a sector, and continues without the turns that were not committed. */
+  onSectorLost(sector: number): void {
+    this.#losses.set(sector, (this.#losses.get(sector) ?? 0) + 1);
+  }
+
+  /**
+   * Calls `send` once the turns so far are committed, in order, unless the sector was lost since `losses` were counted.
+   * Sends that are queued together share one wait.
+   */
+  afterCommit(
+    sector: number,
+    send: () => void,
+    losses: ReadonlyMap<number, number> = this.#losses,
+  ): void {
+    const before = losses.get(sector);
+    if (this.#uncommitted.push(() => this.#losses.get(sector) === before && send()) > 1) return;
     this.reported = this.reported
       .then(async () => {
         const sends = this.#uncommitted.splice(0);
@@ -192,6 +212,14 @@ export class InboundOperations {
       })
       // If the commit fails, nothing is reported, and the operation counts these agents as TRANSIT.
       .catch(() => {});
+  }
+
+  #onWithdrawn(record: OperationRecord | undefined): void {
+    if (record === undefined) return;
+    // If the coordinating node is lost before the end, no successor resumes the rest.
+    if (record.about)
+      this.records.noteEnd(record.about.messageId, record.operation, { isAborted: true });
+    for (const gather of record.gathers) this.#ports.gathers.withdraw(gather, "cancelled");
   }
 
   #onOver(record: OperationRecord | undefined, isAborted: boolean): void {
@@ -255,8 +283,12 @@ export class InboundOperations {
   #onSuccessor(node: string, from: string, operation: number, number: number): void {
     const record = this.records.pass(from, operation, node, number);
     for (const { shares } of record?.gathers ?? [])
-      for (const { sector, maps, final } of shares.values())
-        this.#ports.send(node, [NodeKind.PROGRESS, number, sector, bytesOf(maps), final]);
+      for (const { sector, maps, final } of shares.values()) {
+        const progress: NodeMessage = [NodeKind.PROGRESS, number, sector, bytesOf(maps), final];
+        const send = (): void => this.#ports.send(node, progress);
+        if (record?.plan.isCall) this.afterCommit(sector, send);
+        else send();
+      }
   }
 }
 
@@ -281,6 +313,7 @@ function movedAbout(about: SentAbout, byMs: number): SentAbout {
   return next === undefined ? about : { ...about, next: laterClasses(next, byMs) };
 }
 
-function frameAt({ words, bytes }: FrameMemory, word: number): Uint8Array {
+/** A copy of the frame at `word`. */
+export function frameAt({ words, bytes }: FrameMemory, word: number): Uint8Array {
   return bytes.slice(word * 4, word * 4 + Frame.length(words, word));
 }

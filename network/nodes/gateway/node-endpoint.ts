@@ -24,7 +24,8 @@ import { type CompareDiverged, divergences } from "./divergences.ts";
 import type { Gossip } from "./gossip.ts";
 import { type MoveBarriers, moveBarriers } from "./move-barriers.ts";
 import { NodeGateway, type NodeGatewayParts } from "./node-gateway.ts";
-import { RelayedOperations } from "./relayed-operations.ts";
+import type { AgentOutcomes } from "./operation-records.ts";
+import { OUTCOMES, RelayedOperations } from "./relayed-operations.ts";
 import { RemoteRows, readRows, type SectorRows } from "./remote-rows.ts";
 import { remoteTiers } from "./remote-tiers.ts";
 import { type SectorHost, SectorMap } from "./sector-map.ts";
@@ -134,12 +135,15 @@ export class NodeEndpoint {
     this.sendRaisedTiers = remoteTiers({ ...ports, view, rpc: this.rpc, gateway, map });
     this.operations = new RelayedOperations(thread, gathers, gateway, map, this.rpc, {
       journal: () => hooks.journal,
-      losses: () => this.losses,
+      isCommitted: () => !this.confirmsAnswers || this.isCopied(),
       committed: async () => {
         await this.flushed();
         if (this.confirmsAnswers) await gateway.copied();
       },
     });
+    const { records } = this.operations.taken;
+    this.rpc.handlers[OUTCOMES] = (messageId: string, outcomes: AgentOutcomes) =>
+      records.learn(messageId, outcomes);
     this.#compareDiverged = divergences(thread, conflictReporter, ports.requests);
     this.migration = new SectorMigration({ ...ports, map, rows, gateway });
     hooks.bind({ gateway });

@@ -1,8 +1,10 @@
 import type { Gather, SectorShare } from "../../../actors/operations/orchestrator/gather.ts";
 import { ProgressMap } from "../../../actors/operations/sector/sector-progress.ts";
+import { type OperationFacts, operationIdOf } from "../../../actors/sending/shared-payloads.ts";
 import type { CutGather } from "../../../api/mesh/cut.ts";
 import { evictOldest, setNewest } from "../../../coordination/primitives/bounded-map.ts";
-import { SKIPPED } from "../../../mailbox/journal-entry.ts";
+import { HELD, SKIPPED } from "../../../mailbox/journal-entry.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { SentAbout, SentPlan, TargetTuple } from "../transport/node-message.ts";
 
 /** Maximum remembered ids of remote operations, ends of operations, and outcome sets from lost nodes. */
@@ -25,6 +27,8 @@ export interface OperationRecord {
   isOpen: boolean;
   /** The number under which this node journals the outcomes of the operation; undefined if it does not journal them. */
   journaledAs?: number;
+  /** Its `operationId`, once that was needed. */
+  id?: string;
 }
 
 /** What one node knows about an operation whose coordinating node is lost. Times are in ms of its own clock. */
@@ -38,6 +42,9 @@ export interface KnownOperation {
   readonly parts: readonly (readonly [sector: number, maps: Uint8Array, final: boolean])[];
 }
 
+/** Agents with their outcomes in an operation, as the journal has them. */
+export type AgentOutcomes = Iterable<readonly [agent: number, outcome: number]>;
+
 /** How an operation has ended. */
 export interface OperationEnd {
   readonly isAborted: boolean;
@@ -46,6 +53,7 @@ export interface OperationEnd {
 /** The operations started by other nodes, kept until those nodes report their end. */
 export class OperationRecords {
   readonly #records = new Map<string, OperationRecord>();
+  readonly #wire = PayloadCodec.forwarding();
   readonly #ids = new Set<string>();
   /** By operation id and number, because an operation's attempts share its id. */
   readonly #ends = new Map<string, OperationEnd>();
@@ -79,6 +87,23 @@ export class OperationRecords {
     return this.#records.get(keyOf(node, operation));
   }
 
+  /** All records, including those from which no operation is resumed. */
+  get all(): readonly OperationRecord[] {
+    return [...this.#records.values()];
+  }
+
+  /** Whether an operation with this `operationId` could be resumed from a record. */
+  hasId(id: string): boolean {
+    return this.all.some((record) => {
+      if (record.about === undefined) return false;
+      // From the payload, because a node of an earlier release passes that on unchanged.
+      record.id ??= operationIdOf(
+        (this.#wire.decodeBytes(record.payload) as [unknown, OperationFacts])[1],
+      );
+      return record.id === id;
+    });
+  }
+
   /** Whether another node has reported an operation with this id. */
   wasReported(messageId: string): boolean {
     return this.#ids.has(messageId);
@@ -104,7 +129,7 @@ export class OperationRecords {
       record.about = undefined;
       record.targets.length = 0;
     }
-    return [...this.#records.values()];
+    return this.all;
   }
 
   /** Transfers an operation to another coordinating node, under that node's number. */
@@ -154,28 +179,43 @@ export class OperationRecords {
     };
   }
 
-  /** Records the outcomes of an operation from a lost node's journal. */
-  learn(messageId: string, outcomes: ReadonlyMap<number, number>): void {
-    this.#outcomes.set(messageId, outcomes);
+  /** Records the outcomes of an operation from a lost node's journal, or from a sector that moves. */
+  learn(messageId: string, outcomes: AgentOutcomes): void {
+    const known = [...(this.#outcomes.get(messageId) ?? [])];
+    // A journal that is read later may be the older one, and must not undo an act.
+    const acted = known.filter(([, outcome]) => outcome === 1);
+    this.#outcomes.set(messageId, new Map([...known, ...outcomes, ...acted]));
     evictOldest(this.#outcomes, MAX_IDS);
   }
 
   /**
    * Marks in `share`, one sector's part of an operation, the agents that had finished according to the previous host's
-   * journal. `holds` says whether READY agents wait until T before they act.
+   * journal. `holds` says whether READY agents wait until T before they act. A retry asks failed and skipped agents again.
    */
-  recall(messageId: string, share: SectorShare, holds: boolean): void {
+  recall(messageId: string, share: SectorShare, holds: boolean, isRetry = false): void {
     const { agents } = share;
     const from = share.sector * agents;
     for (const [agent, outcome] of this.#outcomes.get(messageId) ?? []) {
       const bit = agent - from;
       if (bit < 0 || bit >= agents || !share.addresses(bit)) continue;
+      if (isRetry && (outcome === 0 || outcome === SKIPPED)) continue;
       share.note(outcome === SKIPPED ? ProgressMap.SKIPPED : ProgressMap.DONE, bit);
       if (outcome === -1) share.note(ProgressMap.CONFLICT, bit);
       else if (outcome === 0) share.note(ProgressMap.FAILED, bit);
       else if (outcome === 1 && holds) share.note(ProgressMap.ACTED, bit);
     }
   }
+}
+
+/** The outcomes of the agents that are done in a sector's part: the inverse of {@link OperationRecords.recall}. */
+export function outcomesOf(share: SectorShare, holds: boolean): [number, number][] {
+  return [...share.bits()]
+    .filter((bit) => share.has(ProgressMap.DONE, bit))
+    .map((bit) => {
+      const state = share.stateOf(bit);
+      const isHeld = state === 1 && holds && !share.has(ProgressMap.ACTED, bit);
+      return [share.sector * share.agents + bit, isHeld ? HELD : state];
+    });
 }
 
 function keyOf(scope: string, operation: number): string {

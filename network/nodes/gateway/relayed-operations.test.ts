@@ -11,10 +11,21 @@ test("a node that was declared dead sends no more parts of an operation that ano
     wheel: { schedule: (_atMs, target) => timers.push(target) },
   };
   const map = { hostOf: () => ({ node: "b-1", epoch: 1 }), isStarting: () => false };
-  const relay = new RelayedOperations(thread, {}, { send() {} }, map, {}, {});
+  const relay = new RelayedOperations(
+    thread,
+    { nextOperation: () => 3 },
+    { send() {} },
+    map,
+    {},
+    {},
+  );
   const shares = new Map([0, 1].map((sector) => [sector, new SectorShare(sector, 32)]));
   const begin = (operation) => {
-    const gather = { operation, shares, plan: { threshold: 0, facts: { messageId: "m" } } };
+    const gather = {
+      operation,
+      shares,
+      plan: { threshold: 0, arrivalMs: 0, facts: { messageId: "m" } },
+    };
     relay.began(gather, { kind: "scatter-gather" });
     return gather;
   };
@@ -27,6 +38,6 @@ test("a node that was declared dead sends no more parts of an operation that ano
 
   const open = shares.get(1);
   expect([relay.send(shared, open), relay.admit(shared, open)]).toEqual([false, false]);
-  for (const gather of [unknownToOthers, begin(3)])
+  for (const gather of [unknownToOthers, begin(4)])
     expect([relay.send(gather, open), relay.admit(gather, open)]).toEqual([true, true]);
 });

@@ -1,6 +1,7 @@
 import {
   type Gather,
   type GatherEnd,
+  type GatherPlan,
   SectorShare,
 } from "../../../actors/operations/orchestrator/gather.ts";
 import type {
@@ -9,16 +10,20 @@ import type {
   ScatterGather,
   UnconfirmedEnd,
 } from "../../../actors/operations/orchestrator/scatter-gather.ts";
+import { ProgressMap } from "../../../actors/operations/sector/sector-progress.ts";
+import { routeBitsOf } from "../../../actors/operations/sector/send-routes.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { GateState } from "../../../actors/thread/wave-gate.ts";
 import { evictOldest, getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { entryMemory, entryRoom } from "../../../mailbox/journal-entry.ts";
 import {
+  aheadMsOf,
   OperationFlag,
   REPORT_PLANNED_F64,
   REPORT_TAKEN_F64,
 } from "../../../mailbox/operation-frame.ts";
+import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import {
   MAX_MESSAGE_BYTES,
@@ -30,9 +35,11 @@ import {
   type TargetTuple,
 } from "../transport/node-message.ts";
 import type { NodeRpc } from "../transport/node-rpc.ts";
-import { InboundOperations, type PartCommits } from "./inbound-operations.ts";
+import { ActLease } from "./act-lease.ts";
+import { frameAt, InboundOperations, type PartCommits } from "./inbound-operations.ts";
 import type { NodeGateway } from "./node-gateway.ts";
-import { bytesOf, wordsOf } from "./operation-records.ts";
+import { bytesOf, outcomesOf, wordsOf } from "./operation-records.ts";
+import { type FaultEvidence, faultOf, type PeerState } from "./part-faults.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 /** Interval for polling an operation's gate, which opens when enough sectors have confirmed, ms. */
@@ -41,12 +48,18 @@ const POLL_MS = 2;
 const MAX_SHARE_BYTES = 256 * 1024;
 /** Delay before resending a part that a node could not accept yet, ms. */
 const AGAIN_MS = 50;
+/** Time that the shared store gets to commit acts before their reports, ms. */
+const COMMIT_MS = 2_000;
+/** How long a handover waits until the other nodes have its outcomes, ms. */
+const HANDOVER_MS = 2_000;
 /** Maximum lost nodes whose operations may still be resumed. */
 const MAX_LOST = 64;
 /** The longest delay that a timer accepts, ms. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 /** Flags that apply only on the originating node. */
 const LOCAL_FLAGS = OperationFlag.JOURNALED | OperationFlag.CARRIED;
+/** The request that passes on the outcomes of a sector that moves. */
+export const OUTCOMES = "operations.outcomes";
 /** The node key that stands for this node, used when it resumes an operation in which it has parts itself. */
 export const HERE = "";
 
@@ -64,6 +77,10 @@ interface Sent {
   readonly keepers: Set<string>;
   /** The keepers that have been lost since. */
   readonly lostKeepers: Set<string>;
+  /** See {@link FaultEvidence.departures}. */
+  readonly departures: Map<number, { readonly node: string; readonly atMs: number }>;
+  /** The number of local reports that wait for the shared store. */
+  deferred: number;
   /** The last state of the operation's confirmation gate that was sent to the other nodes. */
   reportedGate: number;
   /** The operation's previous owner, until the takeover is announced. */
@@ -91,8 +108,8 @@ export interface AdoptedOperation {
  * to resume the operation.
  *
  * When a sector moves, its part follows with its progress: finished agents are not asked again, interrupted ones are,
- * and READY ones act on the new node. If a node dies instead, its fixed agents that had acted without being reported
- * are asked twice. Named agents are not, because the dead node's journal has their outcomes.
+ * and READY ones act on the new node. If a node dies instead, the copy of its journal has the outcomes together with the
+ * states. Acts are reported only once that copy has them, and the others are repeated.
  */
 export class RelayedOperations implements GatherRelay {
   readonly #thread: ThreadContext;
@@ -111,6 +128,14 @@ export class RelayedOperations implements GatherRelay {
   readonly taken: InboundOperations;
   /** Lost nodes whose operations have not been taken over yet. */
   readonly lost: Set<string> = new Set();
+  readonly lease: ActLease;
+  /** The other live nodes, by key. Set by the lease layer. */
+  peers: () => ReadonlyMap<string, PeerState> = () => new Map();
+  /** Whether a live node runs a release from before protocol 8. Set by the lease layer. */
+  hasOlderNode = false;
+  readonly #commits: PartCommits;
+  /** Operations with a lower number began before this node was last declared dead. */
+  #firstOfIncarnation = 0;
   /** Messages from this node to itself. */
   readonly #loopback: NodeMessage[] = [];
 
@@ -123,6 +148,8 @@ export class RelayedOperations implements GatherRelay {
     commits: PartCommits,
   ) {
     this.#rpc = rpc;
+    this.#commits = commits;
+    this.lease = new ActLease(thread);
     this.#thread = thread;
     this.#gathers = gathers;
     this.#gateway = gateway;
@@ -158,6 +185,8 @@ export class RelayedOperations implements GatherRelay {
       waiting: new Map(),
       keepers: new Set(),
       lostKeepers: new Set(),
+      departures: new Map(),
+      deferred: 0,
       reportedGate: GateState.WAITING,
       adopted: undefined,
       isSuperseded: false,
@@ -170,7 +199,8 @@ export class RelayedOperations implements GatherRelay {
 
   send(gather: Gather, share: SectorShare): boolean {
     const { node } = this.#map.hostOf(share.sector);
-    if (node === undefined || this.#isSuperseded(gather)) return false;
+    if (node === undefined || !this.#maySend(gather)) return false;
+    if (this.#reachesOlderNode(gather)) this.#skipUnroutable(gather, share);
     const sent = this.#sent.get(gather.operation) ?? this.#begin(gather, undefined);
     sent.nodeOf.set(share.sector, node);
     getOrCreate(sent.waiting, node, () => []).push(share);
@@ -181,15 +211,105 @@ export class RelayedOperations implements GatherRelay {
 
   admit(gather: Gather, share: SectorShare): boolean {
     const { sector, agents, map, carried } = share;
-    if (this.#map.isStarting(sector, this.#thread.nowMs) || this.#isSuperseded(gather))
-      return false;
-    if (!carried) return true;
-    const { facts, flags } = gather.plan;
+    const { nowMs } = this.#thread;
+    if (this.#map.isStarting(sector, nowMs) || !this.#maySend(gather)) return false;
+    const { facts, flags, arrivalMs } = gather.plan;
+    share.mayRepeat ||= carried && nowMs >= arrivalMs - aheadMsOf(flags);
     const past = new SectorShare(sector, agents);
     past.map.set(map);
-    this.taken.records.recall(facts.messageId, past, (flags & OperationFlag.HOLD) !== 0);
+    this.taken.records.recall(facts.messageId, past, (flags & OperationFlag.HOLD) !== 0, !carried);
+    if (past.maps.every((word) => word === 0)) return true;
     gather.mergeProgress(sector, past.maps, false);
+    share.carried = true;
     return true;
+  }
+
+  #maySend(gather: Gather): boolean {
+    return gather.cancelled === undefined && !this.isSuperseded(gather);
+  }
+
+  /** An older node that has joined since the call would send to all addressed agents, including the avoided ones. */
+  #reachesOlderNode({ plan }: Gather): boolean {
+    return this.hasOlderNode && (plan.flags & OperationFlag.ROUTED_AT_SEND) !== 0;
+  }
+
+  #skipUnroutable(gather: Gather, share: SectorShare): void {
+    const routable = this.#routable(gather, share);
+    const skips = new SectorShare(share.sector, share.agents);
+    for (const bit of share.bits())
+      if (!routable.addresses(bit) && !share.has(ProgressMap.DONE, bit))
+        skips.note(ProgressMap.SKIPPED, bit);
+    gather.mergeProgress(share.sector, skips.maps, false);
+    share.carried = true;
+  }
+
+  /** The agents of a part that the routes admit now. */
+  #routable({ plan }: Gather, share: SectorShare): SectorShare {
+    const { sector, agents } = share;
+    const { routes } = this.#thread.view;
+    const routeBits = routeBitsOf(this.#thread, plan.facts);
+    const routable = new SectorShare(sector, agents);
+    for (const bit of share.bits())
+      if (routeBits.every((route) => routes.isRoutable(sector * agents + bit, route)))
+        routable.add(bit);
+    return routable;
+  }
+
+  deferReport(gather: Gather, sector: number, ring: FrameMemory, word: number): boolean {
+    const sent = this.#sent.get(gather.operation);
+    if (sent === undefined || !this.#awaitsCommit(gather) || gather.plan.isPart) return false;
+    sent.deferred++;
+    const report = memoryOf(frameAt(ring, word));
+    this.taken.afterCommit(sector, () => {
+      if (sent.isSuperseded) return;
+      sent.deferred--;
+      this.#gathers.countReport(report, 0);
+      this.#thread.nudge();
+    });
+    return true;
+  }
+
+  /** The caller of `all` confirms its own node's turns: see `confirmed-calls.ts`. */
+  #awaitsCommit({ plan }: Gather): boolean {
+    return isJournaled(plan) && plan.call === undefined && !this.lease.isAlone;
+  }
+
+  isCommitted(gather: Gather): boolean {
+    if (!this.#awaitsCommit(gather)) return true;
+    const isWaiting = (this.#sent.get(gather.operation)?.deferred ?? 0) > 0;
+    return !isWaiting && this.#commits.isCommitted() && !this.isSuperseded(gather);
+  }
+
+  reportDelayMs(gather: Gather): number {
+    return this.roundTripMs + (this.#awaitsCommit(gather) ? COMMIT_MS : 0);
+  }
+
+  get roundTripMs(): number {
+    return Math.max(0, ...Array.from(this.peers().values(), ({ roundTripMs }) => roundTripMs));
+  }
+
+  get lacksLease(): boolean {
+    return !this.lease.isValid;
+  }
+
+  /**
+   * Tells all nodes which agents of a sector that has stopped here have finished their operations. The reports alone would
+   * not do, because the coordinating node may be lost, or be this one and leave too.
+   */
+  async handOver(sector: number): Promise<void> {
+    await this.taken.reported;
+    const parts = this.taken.records.all.flatMap(({ gathers }) => gathers);
+    const outcomes = [...new Set([...parts, ...this.#gathers.all])].flatMap((gather) => {
+      const share = gather.shares.get(sector);
+      if (share === undefined || share.count(ProgressMap.DONE) === 0) return [];
+      const { facts, flags } = gather.plan;
+      return [[facts.messageId, outcomesOf(share, (flags & OperationFlag.HOLD) !== 0)] as const];
+    });
+    const tell = (node: string): Promise<unknown>[] =>
+      outcomes.map((args) => this.#rpc.ask(node, OUTCOMES, args, HANDOVER_MS));
+    for (const [messageId, list] of outcomes) this.taken.records.learn(messageId, list);
+    // An older node refuses the request, but has then got the reports, which precede it on the link.
+    await Promise.allSettled([...this.peers().keys()].flatMap(tell));
   }
 
   /**
@@ -198,11 +318,12 @@ export class RelayedOperations implements GatherRelay {
    */
   onDeclaredDead(): void {
     for (const sent of this.#sent.values()) sent.isSuperseded = sent.keepers.size > 0;
+    this.#firstOfIncarnation = this.#gathers.nextOperation();
     this.taken.onDeclaredDead();
   }
 
-  #isSuperseded({ operation }: Gather): boolean {
-    return this.#sent.get(operation)?.isSuperseded === true;
+  isSuperseded({ operation }: Gather): boolean {
+    return this.#sent.get(operation)?.isSuperseded ?? operation < this.#firstOfIncarnation;
   }
 
   #flushSoon(sent: Sent): void {
@@ -222,7 +343,7 @@ export class RelayedOperations implements GatherRelay {
       this.#announceSuccessor(sent);
       for (const [node, shares] of sent.waiting) this.#sendParts(sent, node, shares);
       sent.waiting.clear();
-      if (sent.about === undefined || sent.keepers.size > 0) continue;
+      if (sent.about === undefined || sent.keepers.size > sent.lostKeepers.size) continue;
       const keeper = this.#map.anyNode;
       if (keeper !== undefined) this.#sendParts(sent, keeper, []);
     }
@@ -230,10 +351,14 @@ export class RelayedOperations implements GatherRelay {
 
   #announceSuccessor(sent: Sent): void {
     if (sent.adopted === undefined) return;
-    const { from, operation, keepers } = sent.adopted;
+    const { from, operation, keepers, isOpen } = sent.adopted;
     sent.adopted = undefined;
-    for (const node of [HERE, ...keepers])
+    // The lost node may not have told every node about its gate.
+    const gate = isOpen ? GateState.OPEN : GateState.FAILED;
+    for (const node of [HERE, ...keepers]) {
       this.#send(node, [NodeKind.SUCCESSOR, from, operation, sent.gather.operation]);
+      this.#send(node, [NodeKind.GATE, sent.gather.operation, gate]);
+    }
   }
 
   /** A message to this node itself arrives in the next cycle, as if from another node. */
@@ -261,6 +386,8 @@ export class RelayedOperations implements GatherRelay {
   #sendParts(sent: Sent, node: string, shares: readonly SectorShare[]): void {
     const { gather } = sent;
     const { plan, operation } = gather;
+    if (!this.#maySend(gather)) return;
+    const gate = plan.threshold > 0 ? this.#gateOf(gather) : GateState.OPEN;
     const payload = this.#payloadOf(sent);
     if (payload.length > MAX_MESSAGE_BYTES) {
       const { log } = this.#thread.ports;
@@ -279,10 +406,10 @@ export class RelayedOperations implements GatherRelay {
       readyBy: plan.readyBy,
       priority: plan.priority,
       flags: plan.flags & ~LOCAL_FLAGS,
-      gated: plan.threshold > 0 && this.#gateOf(gather) === GateState.WAITING,
+      gated: gate !== GateState.OPEN,
       requiresLow: plan.requiresLow,
       requiresHigh: plan.requiresHigh,
-      ...(plan.call && (plan.flags & OperationFlag.JOURNALED) !== 0 && { isCall: true }),
+      ...(isJournaled(plan) && { isCall: true }),
     };
     let bytes = 0;
     let some: ShareTuple[] = [];
@@ -299,17 +426,18 @@ export class RelayedOperations implements GatherRelay {
     }
     if (some.length > 0 || shares.length === 0) send();
     this.#sendRecord(sent, node);
+    if (gate === GateState.FAILED) this.#gateway.send(node, [NodeKind.GATE, operation, gate]);
   }
 
   /** Sends a node, once, the remaining data that it would need to resume the operation. */
-  #sendRecord({ gather, about, keepers }: Sent, node: string): void {
-    if (about === undefined || keepers.has(node)) return;
+  #sendRecord({ gather, about, keepers, lostKeepers }: Sent, node: string): void {
+    if (about === undefined || (keepers.has(node) && !lostKeepers.delete(node))) return;
     keepers.add(node);
     const { operation, plan, shares } = gather;
     const fullAbout: SentAbout = {
       ...about,
       messageId: plan.facts.messageId,
-      isJournaled: (plan.flags & OperationFlag.JOURNALED) !== 0,
+      isJournaled: isJournaled(plan),
     };
     let bytes = 0;
     let targets: TargetTuple[] = [];
@@ -318,7 +446,9 @@ export class RelayedOperations implements GatherRelay {
       targets = [];
       bytes = 0;
     };
-    for (const { sector, map, selected, agents } of shares.values()) {
+    for (const share of shares.values()) {
+      const addressed = this.#reachesOlderNode(gather) ? this.#routable(gather, share) : share;
+      const { sector, map, selected, agents } = addressed;
       const isAll = selected === agents;
       targets.push([sector, isAll ? null : bytesOf(map)]);
       if (!isAll) bytes += map.byteLength;
@@ -357,6 +487,11 @@ export class RelayedOperations implements GatherRelay {
     if (sent) this.#tellAll(sent, [NodeKind.TIMES, operation, { arrivalMs, closeMs, deadlineMs }]);
   }
 
+  withdrawn({ operation }: Gather): void {
+    const sent = this.#sent.get(operation);
+    if (sent) this.#tellAll(sent, [NodeKind.WITHDRAWN, operation]);
+  }
+
   ended(gather: Gather, end: GatherEnd): void {
     const { operation } = gather;
     const sent = this.#sent.get(operation);
@@ -365,10 +500,26 @@ export class RelayedOperations implements GatherRelay {
     this.#due.delete(sent);
     // The operation continues without this node, as if the node were lost.
     if (end === "mesh-stopped") return;
+    if (gather.counts.acted < gather.selected) this.#noteFaults(sent);
     const isAborted = this.#thread.view.gates.wasAborted(gather);
     this.#tellAll(sent, [NodeKind.OVER, operation, isAborted]);
     this.taken.records.noteEnd(gather.plan.facts.messageId, operation, { isAborted });
-    if ((gather.plan.flags & OperationFlag.JOURNALED) !== 0) this.#confirmEnd(sent);
+    if (isJournaled(gather.plan)) this.#confirmEnd(sent);
+  }
+
+  #noteFaults({ gather, departures, deferred, isSuperseded }: Sent): void {
+    const evidence: FaultEvidence = {
+      lease: this.lease,
+      map: this.#map,
+      peers: this.peers(),
+      departures,
+      awaitsCommit: deferred > 0,
+      nowMs: this.#thread.nowMs,
+    };
+    for (const share of gather.shares.values()) {
+      share.fault = isSuperseded ? "lease" : faultOf(gather, share, evidence);
+      share.mayRepeat ||= !share.final;
+    }
   }
 
   /** Finds out when the keepers have received the end. After the deadline, no resumed part reaches an agent anyway. */
@@ -402,14 +553,18 @@ export class RelayedOperations implements GatherRelay {
   /** Resends the unfinished parts of a moved sector to its new host, with their reported progress. */
   moved(sector: number): void {
     const host = this.#map.isHere(sector) ? HERE : this.#map.hostOf(sector).node;
+    // An operation whose last keeper has gone needs another.
+    for (const sent of this.#sent.values()) this.#flushSoon(sent);
     for (const gather of this.#gathers.all) {
       const share = gather.shares.get(sector);
       // For another node's operation, that node resends the part.
       if (gather.plan.isPart === true || share === undefined || share.final || !share.sent)
         continue;
-      const nodeOf = this.#sent.get(gather.operation)?.nodeOf;
-      if ((nodeOf?.get(sector) ?? HERE) === host) continue;
-      nodeOf?.delete(sector);
+      const sent = this.#sent.get(gather.operation);
+      const node = sent?.nodeOf.get(sector) ?? HERE;
+      if (node === host) continue;
+      if (node !== HERE) sent?.departures.set(sector, { node, atMs: this.#thread.nowMs });
+      sent?.nodeOf.delete(sector);
       this.#gathers.resend(gather, share);
     }
   }
@@ -476,14 +631,24 @@ export class RelayedOperations implements GatherRelay {
   ): void {
     // Ignore reports from a node that no longer has the sector.
     if (this.#sent.get(operation)?.nodeOf.get(sector) !== node) return;
-    const memory = entryMemory(new ArrayBuffer(entryRoom(frame.length)));
-    memory.bytes.set(frame);
+    const memory = memoryOf(frame);
     const { doubles } = memory;
     Frame.setOperation(doubles, 0, operation);
     const createdMs = Frame.createdMs(doubles, 0);
     if (createdMs !== 0) Frame.setCreatedMs(doubles, 0, createdMs - offsetMs);
     for (const field of [REPORT_PLANNED_F64, REPORT_TAKEN_F64])
       if (doubles[field] !== 0) doubles[field] -= offsetMs;
-    this.#gathers.onReport(memory, 0);
+    this.#gathers.countReport(memory, 0);
   }
+}
+
+function isJournaled({ flags }: GatherPlan): boolean {
+  return (flags & OperationFlag.JOURNALED) !== 0;
+}
+
+/** A frame's bytes in memory of their own, from word 0. */
+function memoryOf(frame: Uint8Array): FrameMemory {
+  const memory = entryMemory(new ArrayBuffer(entryRoom(frame.length)));
+  memory.bytes.set(frame);
+  return memory;
 }

@@ -191,9 +191,8 @@ export class SectorStates {
           return { states: chunks, past: { finished, open: interrupted.messages, offsetMs } };
         }
         if (states === this.#copy?.name) {
-          const { tail, endpoint } = this.#ports;
-          if (tail && endpoint.store)
-            this.#learnOperations(states, () => new OrphanedJournal(tail.files));
+          const { tail } = this.#ports;
+          if (tail) this.#learnOperations(states, () => new OrphanedJournal(tail.files));
           return found("own", (await this.journal?.progressOf(sector))?.finished);
         }
         if (this.#ports.cut !== undefined && states === cutMarker(this.#ports.cut.name))

@@ -5,6 +5,7 @@
 
 import type { LetterOwners } from "../../../actors/inspection/dead-letters.ts";
 import type { LetterFilter, MatchedLetter } from "../../../actors/inspection/replay-all.ts";
+import type { Asked } from "../../../actors/operations/orchestrator/operation-request.ts";
 import type { AskOptions, TellOptions } from "../../../api/actor/context.ts";
 import type { ReceiptStatus } from "../../../api/actor/receipt.ts";
 import type { RefusalReason } from "../../../api/actor/refusal.ts";
@@ -25,6 +26,8 @@ import type { Hop, RecordedOperation, Trace } from "../../../api/services/trace-
 import type { Posted } from "../../../named/events/notices.ts";
 import type { KnownOperation, OperationEnd } from "../gateway/operation-records.ts";
 import type { FromDevice, SessionFacts, ToDevice } from "../transport/device-relay.ts";
+import type { OfferedResult } from "./joined-results.ts";
+import type { IdState } from "./operation-ids.ts";
 
 /** How an inbox item was decided. */
 export interface InboxEnding extends Decision {
@@ -133,6 +136,14 @@ export interface Calls {
   "operations.of"(key: string): readonly number[];
   "operations.known"(key: string, operation: number): KnownOperation | null;
   "operations.had"(messageId: string): boolean;
+  /** Reports a lost node whose operations wait for a successor. Nodes before protocol 8 lack this call and the next four. */
+  "operations.lost"(key: string): void;
+  "operations.state"(id: string): IdState;
+  /** Answers when the operation has ended. */
+  "operations.join"(asked: Asked): OfferedResult;
+  /** The piece of an offered result that begins at the byte `from`. */
+  "operations.result"(number: number, from: number): Uint8Array;
+  "operations.cancel": Mesh["operations"]["cancel"];
   /** Null if the node knows of no end. A node of version 0.4.0 has neither this call nor the next. */
   "operations.end-of"(messageId: string, operation: number): OperationEnd | null;
   /** Passes on an end that the lost node with this link key has not sent to all. */

@@ -21,7 +21,8 @@ import { distributedHealer } from "./healer.ts";
 import { type DistributedInbox, distributedInbox } from "./inbox.ts";
 import type { LocalServices } from "./local-services.ts";
 import { NodeClient } from "./node-client.ts";
-import { type DistributedOperations, distributedOperations } from "./operations.ts";
+import { DistributedOpenOperations } from "./open-operations.ts";
+import { type OperationTakeovers, operationTakeovers } from "./operation-takeovers.ts";
 import { distributedQuarantine } from "./quarantine.ts";
 import { distributedReloads } from "./reloads.ts";
 import { type DistributedRoutes, distributedRoutes } from "./routes.ts";
@@ -52,7 +53,8 @@ export interface DistributedServices extends MeshServices {
   readonly freezer: DistributedFreezer;
   readonly circuits: DistributedCircuits;
   readonly route: DistributedRoutes;
-  readonly operations: DistributedOperations;
+  readonly operations: DistributedOpenOperations;
+  readonly takeovers: OperationTakeovers;
   readonly tasks: DistributedTasks;
 }
 
@@ -83,6 +85,7 @@ export function distributedServices(ports: DistributedPorts): DistributedService
       true,
     );
   };
+  const operations = new DistributedOpenOperations({ ...ports, nodes });
   return {
     nodes,
     gossip,
@@ -104,7 +107,8 @@ export function distributedServices(ports: DistributedPorts): DistributedService
     circuits: distributedCircuits(local.circuits, nodes, gossip),
     threats: distributedThreats(local.threats, nodes, gossip),
     route: distributedRoutes(local.route, nodes, log),
-    operations: distributedOperations({ ...ports, nodes }),
+    operations,
+    takeovers: operationTakeovers({ ...ports, nodes, ended: operations.ended }),
     traces: distributedTraces(local, nodes, endpoint.gateway.inbound),
     tasks: distributedTasks(local.tasks, nodes, endpoint.gateway),
     actors: distributedActors(local, nodes, gossip),

@@ -11,10 +11,19 @@ const MAX_CIRCUITS = 200;
 /** Maximum threats and delegated tasks in a node's gossip. */
 const MAX_THREATS = 20;
 const MAX_TASKS = 200;
+/** Maximum operations in a node's gossip, in the order of their T. */
+const MAX_OPERATIONS = 500;
 
 type Sources = Pick<
   LocalServices,
-  "incidents" | "deadLetters" | "scores" | "circuits" | "threats" | "tasks" | "status"
+  | "incidents"
+  | "deadLetters"
+  | "scores"
+  | "circuits"
+  | "threats"
+  | "tasks"
+  | "status"
+  | "operations"
 >;
 
 /** The sources of a node's gossip. */
@@ -56,6 +65,7 @@ function countsOf(local: Sources): NodeCounts {
     circuits: local.circuits.list().slice(0, MAX_CIRCUITS),
     threatList: local.threats.list().slice(0, MAX_THREATS),
     tasks: { open: open.slice(0, MAX_TASKS), finished, paused, counts: status.tasks },
+    operations: local.operations.list().slice(0, MAX_OPERATIONS),
     ...defined({ threats, frozen, conflictsLastHour, lastCascadeMs }),
   };
 }

@@ -4,6 +4,7 @@ import type { MessageTraces } from "../../../actors/inspection/message-traces.ts
 import type { PastOperations } from "../../../actors/operations/history/past-operations.ts";
 import type { KpiRecorder } from "../../../actors/operations/orchestrator/kpi-recorder.ts";
 import type { MeshRoutes } from "../../../actors/operations/orchestrator/mesh-routes.ts";
+import type { OpenOperations } from "../../../actors/operations/orchestrator/open-operations.ts";
 import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import type { MeshTasks } from "../../../actors/operations/tasks/mesh-tasks.ts";
 import type { Cut } from "../../../api/mesh/cut.ts";
@@ -67,6 +68,7 @@ export interface LocalServices extends MeshServices {
   readonly scores: KpiRecorder;
   readonly past: PastOperations;
   readonly gathers: ScatterGather;
+  readonly operations: OpenOperations;
   readonly unfinished: UnfinishedOperations;
   /** The cut that this node starts from together with the other nodes. */
   readonly sharedCut: Cut | undefined;

@@ -13,7 +13,7 @@ export function distributedPeers(services: DistributedServices): Peers {
     reportFailure: services.circuits.forward,
     tasks: () => Array.from(services.gossip.counts.values(), ({ tasks }) => tasks),
     withdrawTasks: services.tasks.withdrawRemote,
-    hasOperation: services.operations.isRemote,
+    hasOperation: (messageId, id) => services.operations.isElsewhere(messageId, id),
     hasOlderNode: () => nodes.lowestProtocol < OPEN_OPERATIONS_PROTOCOL,
     trace: services.traces.of,
     freezer: () => services.freezer,

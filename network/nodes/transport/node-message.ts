@@ -47,6 +47,8 @@ export const NodeKind = {
   UNTAKEN: 18,
   /** The T of an operation has moved with the wall clock. */
   TIMES: 19,
+  /** An operation is cancelled, and the sender awaits the final reports. Since protocol 8. */
+  WITHDRAWN: 20,
 } as const;
 
 /**
@@ -78,8 +80,8 @@ export interface SentPlan extends OperationTimes {
   /** Agents wait until the sender reports that enough sectors have confirmed. */
   readonly gated: boolean;
   /**
-   * The operation is a journaled call of named agents. The receiver journals their outcomes, and reports only committed
-   * ones.
+   * The operation is journaled. The receiver journals its agents' outcomes, and reports only committed ones. Up to
+   * protocol 7, only calls of named agents have it.
    */
   readonly isCall?: boolean;
   readonly requiresLow: number;
@@ -126,6 +128,7 @@ export type NodeMessage =
   | readonly [tag: typeof NodeKind.CONFIRMED, operation: number, sectors: readonly number[]]
   | readonly [tag: typeof NodeKind.GATE, operation: number, state: number]
   | readonly [tag: typeof NodeKind.TIMES, operation: number, times: OperationTimes]
+  | readonly [tag: typeof NodeKind.WITHDRAWN, operation: number]
   | readonly [tag: typeof NodeKind.OVER, operation: number, isAborted?: boolean]
   | readonly [tag: typeof NodeKind.GOSSIP, gossip: Uint8Array]
   | readonly [tag: typeof NodeKind.REQUEST, id: number, call: string, args: Uint8Array]

@@ -3,7 +3,7 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import { turnOfEventLoop } from "../../../platform/scheduler.ts";
 import { OperationRecords } from "../gateway/operation-records.ts";
 import { NodeClient } from "./node-client.ts";
-import { distributedOperations } from "./operations.ts";
+import { operationTakeovers } from "./operation-takeovers.ts";
 
 /** The leader has a record of a lost node's operation. `endOf` is the other node's answer about its end. */
 function leader(endOf: () => unknown) {
@@ -18,7 +18,8 @@ function leader(endOf: () => unknown) {
   nodes.member = { isLeader: true, config: { frozen: null }, others: new Map([["two", "two-1"]]) };
   const [resumeOperation, assertNotFrozen] = [vi.fn(), vi.fn()];
   const relay = { taken: { records }, lost: new Set(["lost"]), adopt() {}, receive() {} };
-  const operations = distributedOperations({
+  const operations = operationTakeovers({
+    ended: { has: () => false },
     nodes,
     endpoint: { isFullyHosted: true, operations: relay },
     clock: { nowMs: () => 0 },

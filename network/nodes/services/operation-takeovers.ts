@@ -1,5 +1,4 @@
 import { SectorShare } from "../../../actors/operations/orchestrator/gather.ts";
-import type { Operations } from "../../../api/mesh/operation-api.ts";
 import { sectorAddress } from "../../../coordination/topology/address.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
@@ -8,6 +7,7 @@ import { HERE } from "../gateway/relayed-operations.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { NodeKind } from "../transport/node-message.ts";
 import type { Args, Call, Result } from "./calls.ts";
+import type { EndedOperations } from "./ended-operations.ts";
 import type { LocalServices } from "./local-services.ts";
 import type { NodeClient } from "./node-client.ts";
 
@@ -18,16 +18,15 @@ interface NodeReport {
   readonly known: KnownOperation;
 }
 
-/** Dependencies of {@link distributedOperations}. */
-export interface DistributedOperationPorts extends NodeParts<"endpoint" | "clock" | "log"> {
-  readonly local: Pick<LocalServices, "gathers" | "unfinished" | "freezer" | "operations">;
+/** Dependencies of {@link operationTakeovers}. */
+export interface TakeoverPorts extends NodeParts<"endpoint" | "clock" | "log"> {
+  readonly local: Pick<LocalServices, "gathers" | "unfinished" | "freezer">;
+  readonly ended: Pick<EndedOperations, "has">;
   readonly nodes: NodeClient;
 }
 
-/** The operations of other nodes. */
-export interface DistributedOperations extends Operations {
-  /** Whether another node has reported an operation with this id. */
-  isRemote(messageId: string): Promise<boolean>;
+/** The takeover of lost nodes' operations. */
+export interface OperationTakeovers {
   /** Called about once a second. */
   tick(): void;
 }
@@ -42,7 +41,7 @@ export interface DistributedOperations extends Operations {
  * operation that was still waiting for sectors to confirm ends as `gate-failed`. A node that comes back does not start
  * the operation again.
  */
-export function distributedOperations(ports: DistributedOperationPorts): DistributedOperations {
+export function operationTakeovers(ports: TakeoverPorts): OperationTakeovers {
   let isResuming = false;
   const { nodes, endpoint, clock, log } = ports;
   const { gathers, unfinished, freezer } = ports.local;
@@ -51,6 +50,7 @@ export function distributedOperations(ports: DistributedOperationPorts): Distrib
     "operations.of": (key) => records.of(key),
     "operations.known": (key, operation) => records.known(key, operation, clock.nowMs()) ?? null,
     "operations.had": (messageId) => records.wasReported(messageId),
+    "operations.lost": (key) => void endpoint.operations.lost.add(key),
     "operations.end-of": (messageId, operation) => records.endOf(messageId, operation) ?? null,
     "operations.end": (key, operation, { isAborted }) =>
       void endpoint.operations.receive(key, [NodeKind.OVER, operation, isAborted], 0),
@@ -71,6 +71,7 @@ export function distributedOperations(ports: DistributedOperationPorts): Distrib
   async function endOf(messageId: string, operation: number): Promise<OperationEnd | undefined> {
     const replies = await nodes.askOthers("operations.end-of", [messageId, operation]);
     for (const { error } of replies) if (error && error.code !== "MESH_QUESTION") throw error;
+    if (ports.ended.has(messageId)) return { isAborted: true };
     return replies.find(({ value }) => value)?.value ?? records.endOf(messageId, operation);
   }
 
@@ -157,21 +158,23 @@ export function distributedOperations(ports: DistributedOperationPorts): Distrib
     );
   }
 
+  /** The orchestrator may have started after the loss, for example as the lost node's next process. */
+  function reportLost(): void {
+    for (const key of endpoint.operations.lost)
+      if (records.of(key).length > 0) void nodes.askOthers("operations.lost", [key]);
+  }
+
   return {
-    list: () => ports.local.operations.list(),
-    cancel: (id) => ports.local.operations.cancel(id),
-
-    async isRemote(messageId: string): Promise<boolean> {
-      const answers = nodes.others.map((node) => nodes.ask(node, "operations.had", [messageId]));
-      return (await Promise.all(answers)).includes(true);
-    },
-
     tick(): void {
       const { isLeader, config, others } = nodes.joined;
       const { lost } = endpoint.operations;
-      if (isResuming || !isLeader || config.frozen !== null || !endpoint.isFullyHosted) return;
+      if (isResuming || config.frozen !== null || !endpoint.isFullyHosted) return;
       // A node that is back was only briefly unreachable.
       for (const node of others.values()) lost.delete(node);
+      if (!isLeader) {
+        reportLost();
+        return;
+      }
       const [node] = lost;
       if (node === undefined) return;
       isResuming = true;

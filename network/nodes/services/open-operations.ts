@@ -1,0 +1,249 @@
+import type {
+  CallOptions,
+  OtherNodes,
+} from "../../../actors/operations/orchestrator/open-operations.ts";
+import type {
+  OperationEntry,
+  OperationResult,
+} from "../../../actors/operations/orchestrator/operation-entry.ts";
+import {
+  type Asked,
+  checkId,
+  unknownOperation,
+} from "../../../actors/operations/orchestrator/operation-request.ts";
+import { MeshError } from "../../../api/actor/errors.ts";
+import type { CancelResult, OpenOperation, Operations } from "../../../api/mesh/operation-api.ts";
+import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
+import { wallNowMs, wallOffsetMs } from "../../../platform/clock.ts";
+import { logFailure } from "../../../platform/log-failure.ts";
+import { pauseOn } from "../../../platform/promises.ts";
+import type { NodeParts } from "../node-parts.ts";
+import { EndedOperations } from "./ended-operations.ts";
+import { JoinedResults, type OfferedResult } from "./joined-results.ts";
+import type { LocalServices } from "./local-services.ts";
+import type { NodeClient } from "./node-client.ts";
+import { AGREE_MS, OperationIds } from "./operation-ids.ts";
+
+/** How long, and for how many operations, a result is kept for the calls that follow it from another node, ms. */
+const RECENT_MS = AGREE_MS;
+const MAX_RECENT = 256;
+/** A cancellation is stored for this long after its operation's deadline. It covers clock skew and later phases, ms. */
+const CANCELLED_MS = 3_600_000;
+/** The longest delay that a timer accepts, ms. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
+/** Delay before a lost coordinator's operation is looked up again, ms. */
+const AGAIN_MS = 50;
+/** The errors after which another node may have the operation. */
+const MOVED: readonly unknown[] = ["MESH_NODE_SILENT", "MESH_STOPPED", "MESH_NOT_JOINED"];
+
+/** Dependencies of {@link DistributedOpenOperations}. */
+export interface OpenOperationPorts extends NodeParts<"endpoint" | "clock" | "later" | "log"> {
+  readonly local: Pick<LocalServices, "gathers" | "operations" | "state">;
+  readonly nodes: NodeClient;
+}
+
+/** Lists, joins and cancels the operations of all nodes. The coordinating node does the work, and the others ask it. */
+export class DistributedOpenOperations implements Operations, OtherNodes {
+  readonly ended: EndedOperations;
+  readonly #ports: OpenOperationPorts;
+  readonly #ids: OperationIds;
+  readonly #results: JoinedResults;
+  readonly #recent = new Map<string, { readonly entry: OperationEntry; readonly endMs: number }>();
+
+  constructor(ports: OpenOperationPorts) {
+    const { nodes, local, clock, later } = ports;
+    this.#ports = ports;
+    this.ended = new EndedOperations(nodes, () => wallNowMs(clock));
+    this.#ids = new OperationIds({ ...ports, recent: this.#recent });
+    this.#results = new JoinedResults(nodes, later);
+    nodes.handle({
+      "operations.join": (asked) => this.#offer(asked),
+      "operations.cancel": (id) => this.#cancelHere(id),
+    });
+    local.operations.otherNodes = this;
+  }
+
+  list(): readonly OpenOperation[] {
+    const { local, endpoint, nodes } = this.#ports;
+    const own = local.operations.list().map((each) => ({ ...each, node: nodes.name }));
+    const others = [...(nodes.member?.others ?? [])].flatMap(([node, key]) =>
+      (endpoint.gossip?.counts.get(key)?.operations ?? []).map((each) => ({ ...each, node })),
+    );
+    return [...own, ...others].sort((a, b) => (a.arrivalMs ?? 0) - (b.arrivalMs ?? 0));
+  }
+
+  async cancel(id: string): Promise<CancelResult> {
+    checkId(id);
+    const { nodes, endpoint } = this.#ports;
+    if (endpoint.operations.hasOlderNode)
+      throw new MeshError(
+        "MESH_UNSUPPORTED",
+        `id: a node runs a release that cannot confirm the cancellation of ${id}; finish the upgrade, or abort the call's signal`,
+      );
+    const cancelAt = (node: string): Promise<CancelResult> =>
+      nodes.askOwner(node, "operations.cancel", [id], AGREE_MS).catch((error) => {
+        throw MOVED.includes(error?.code) ? unconfirmed(id, error.message) : error;
+      });
+    return this.#ids.find({ id, purpose: "cancel" }, cancelAt, () =>
+      Promise.reject(unknownOperation(id)),
+    );
+  }
+
+  async #cancelHere(id: string): Promise<CancelResult> {
+    const { local, endpoint, nodes } = this.#ports;
+    const result = await local.operations.cancel(id);
+    // Ahead of the answer, so that the caller's list no longer has the operation.
+    endpoint.sendGossip(nodes.member?.others.values() ?? []);
+    return result;
+  }
+
+  call<Result>(
+    asked: Asked,
+    { signal, timeoutMs }: CallOptions,
+    here: () => Promise<Result>,
+  ): Promise<Result> {
+    const id = asked.request?.id as string;
+    const { nodes, local, clock } = this.#ports;
+    const calledMs = clock.nowMs();
+    const join = (node: string): Promise<Result> =>
+      node === nodes.name && local.operations.entryOf(id) !== undefined
+        ? here()
+        : (this.#join(node, asked, calledMs, signal) as Promise<Result>);
+    return this.#ids.find({ id, purpose: "call", calledMs, signal, timeoutMs }, join, async () => {
+      if (this.ended.hasId(id)) await this.ended.freeId(id);
+      return here;
+    });
+  }
+
+  /** Awaits the result of another node's operation. `signal` cancels it. */
+  #join(
+    node: string,
+    asked: Asked,
+    calledMs: number,
+    signal: AbortSignal | undefined,
+  ): Promise<OperationResult> {
+    const id = asked.request?.id as string;
+    return new Promise((resolve, reject) => {
+      const abort = (): void =>
+        void this.cancel(id).then(
+          () => reject(signal?.reason),
+          (error) => reject(error.code === "MESH_UNKNOWN_OPERATION" ? signal?.reason : error),
+        );
+      if (signal?.aborted) return abort();
+      signal?.addEventListener("abort", abort, { once: true });
+      this.#follow(node, asked, calledMs)
+        .then(resolve, (error) => signal?.aborted || reject(error))
+        .finally(() => signal?.removeEventListener("abort", abort));
+    });
+  }
+
+  /** Follows the operation from node to node. It never starts the operation, which may have ended unseen. */
+  async #follow(first: string, asked: Asked, calledMs: number): Promise<OperationResult> {
+    const { nodes, later } = this.#ports;
+    const id = asked.request?.id as string;
+    const text = `id: the operation ${id} has ended, and its result was lost with its node; see history before you repeat it`;
+    for (let node = first; ; ) {
+      try {
+        if (node === nodes.name) return await this.#resultOf(asked);
+        const offered = await nodes.ask(node, "operations.join", [asked], MAX_TIMER_MS);
+        return await this.#results.fetch(node, offered);
+      } catch (error) {
+        if (node === nodes.name || !MOVED.includes((error as MeshError).code)) throw error;
+      }
+      await pauseOn(later, AGAIN_MS);
+      node = await this.#ids.find(
+        { id, purpose: "follow", calledMs },
+        (next) => next,
+        () => Promise.reject(new MeshError("MESH_UNKNOWN_OPERATION", text)),
+      );
+    }
+  }
+
+  async #offer(asked: Asked): Promise<OfferedResult> {
+    return this.#results.offer(await this.#resultOf(asked));
+  }
+
+  async #resultOf(asked: Asked): Promise<OperationResult> {
+    const { local, nodes } = this.#ports;
+    const id = asked.request?.id as string;
+    const entry = local.operations.entryOf(id) ?? this.#recent.get(id)?.entry;
+    if (entry === undefined)
+      throw new MeshError("MESH_NODE_SILENT", `${nodes.name} no longer has the operation ${id}`);
+    return local.operations.join(entry, asked);
+  }
+
+  /** Whether this node must not resume a journaled operation, because another has it or it has ended. */
+  async isElsewhere(messageId: string, id: string): Promise<boolean> {
+    const { nodes } = this.#ports;
+    const wasReported = async (): Promise<boolean> => {
+      if (this.ended.has(messageId, id)) return true;
+      const answers = nodes.others.map((node) => nodes.ask(node, "operations.had", [messageId]));
+      return (await Promise.all(answers)).includes(true);
+    };
+    // A node that has the record resumes the operation. An error here is retried by the claim.
+    if (await wasReported().catch(() => false)) return true;
+    return !(await this.#ids.claimJournaled(id, wasReported));
+  }
+
+  async confirmCancellation(entry: OperationEntry): Promise<void> {
+    const { nodes, local } = this.#ports;
+    const id = entry.id as string;
+    if (entry.gathers.length === 0 && !entry.isStored) return;
+    try {
+      await this.#storeEnd(entry, CANCELLED_MS);
+    } catch (error) {
+      throw unconfirmed(id, (error as Error).message);
+    }
+    // The question follows the end on the same link. A node that is declared dead meanwhile has no lease to act under.
+    const { others } = nodes.joined;
+    for (const { node, error } of await nodes.askOthers("operations.had", [id]))
+      if (error !== undefined && nodes.member?.others.get(node) === others.get(node))
+        throw unconfirmed(id, error.message);
+    if (!entry.gathers.some((gather) => local.gathers.isSuperseded(gather))) return;
+    // The caller's signal has ended only this node's copy.
+    const cancelAt = (node: string): unknown =>
+      node === nodes.name || nodes.ask(node, "operations.cancel", [id], AGREE_MS);
+    await this.#ids.find({ id, purpose: "cancel" }, cancelAt, async () => () => {});
+  }
+
+  onEnded(entry: OperationEntry): void {
+    const { local, clock, log } = this.#ports;
+    const { id, asked, gathers, isStored, isResumed, controller } = entry;
+    this.#ids.onEnded(entry);
+    if (id === undefined || gathers.length === 0 || local.state() === "stopping") return;
+    if (gathers.some((gather) => local.gathers.isSuperseded(gather))) return;
+    const hasId = asked.request?.id !== undefined;
+    if (hasId) setNewest(this.#recent, id, { entry, endMs: clock.nowMs() }, MAX_RECENT);
+    // A node that is down may have the same operation in its journal.
+    if (isStored && (hasId || isResumed) && !controller.signal.aborted)
+      this.#storeEnd(entry, 0).catch(
+        logFailure(log, "warn", "could not store the end of an operation", { operation: id }),
+      );
+  }
+
+  async #storeEnd(entry: OperationEntry, afterDeadlineMs: number): Promise<void> {
+    const { clock } = this.#ports;
+    const plans = entry.gathers.map(({ plan }) => plan);
+    const deadlineMs = Math.max(entry.arrivalMs, ...plans.map((plan) => plan.deadlineMs));
+    if (deadlineMs + afterDeadlineMs <= clock.nowMs()) return;
+    await this.ended.add({
+      messageIds: plans.map(({ facts }) => facts.messageId),
+      untilMs: Math.ceil(deadlineMs + afterDeadlineMs + wallOffsetMs(clock)),
+      ...defined({ id: entry.id }),
+    });
+  }
+
+  /** Called about once a second. */
+  tick(): void {
+    const oldestMs = this.#ports.clock.nowMs() - RECENT_MS;
+    for (const [id, { endMs }] of this.#recent) if (endMs < oldestMs) this.#recent.delete(id);
+  }
+}
+
+function unconfirmed(id: string, why: string): MeshError {
+  return new MeshError(
+    "MESH_NODES_APART",
+    `the cancellation of ${id} is not confirmed, so some agents may still act: ${why}. If operations lists it again, cancel it again`,
+  );
+}
