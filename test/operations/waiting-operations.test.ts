@@ -353,6 +353,17 @@ describe("operations whose T has passed at a restart", () => {
     expect((await mesh.ask(name, "read")).value).toEqual(["shed", "release"]);
   });
 
+  test.each(["wave", "priority-first"])(
+    "do not include a call after its T (%s)",
+    async (strategy) => {
+      const { mesh, acts, shed } = await plant();
+      shed({ at: mesh.wallMs - 1000 }, { ...WINDOW, strategy });
+      await mesh.redeploy();
+      await mesh.advance(MINUTE);
+      expect(acts).toEqual([]);
+    },
+  );
+
   test("leave out the agents that they had skipped", async () => {
     const { mesh, acts, shed } = await plant({
       prepareMs: (name) => (name === "feeder-2/charger-1" ? 20_000 : 0),

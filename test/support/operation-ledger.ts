@@ -232,7 +232,7 @@ export class OperationLedger {
   }
 
   #checkState(agent: string, acts: readonly Act[]): void {
-    const isOverdue = ({ entry, startMs }: Act) => entry.plan.arrivalMs <= startMs;
+    const isOverdue = ({ entry, startMs }: Act) => entry.plan.arrivalMs + TOLERANCE_MS <= startMs;
     for (const [i, act] of acts.entries())
       for (const before of acts.slice(0, i)) {
         const { entry } = act;

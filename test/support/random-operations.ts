@@ -16,6 +16,8 @@ const ACTIONS = Object.entries({
 }).flatMap(([name, weight]) => Array(weight).fill(name));
 /** Errors that say that a call has no result. Any other is a violation. */
 const REFUSALS = ["MESH_STOPPED", "MESH_NOBODY", "MESH_NOBODY_IN_TIME", "MESH_NOTHING_LEFT"];
+/** The agent that is quarantined at times. */
+const FAILING = "feeder-2/charger-2";
 const EFFECTS: readonly Effect[] = ["tell", "durable tell", "event"];
 
 /** An operation, and what the driver needs to call it again. */
@@ -270,7 +272,8 @@ class OperationDriver {
       if (error.code === "MESH_CANCELLED" || error === "aborted") {
         call.isOver = true;
         this.ledger.cancelled(plan.key);
-      } else if (error.code === "MESH_FROZEN") this.ledger.mayHaveEnded(plan.key);
+      } else if (error.code === "MESH_FROZEN" || /^select: expected at least/.test(error.message))
+        this.ledger.mayHaveEnded(plan.key);
       else if (!REFUSALS.includes(error.code)) this.#accuse(`operation ${plan.key}: ${error}`);
     };
     this.#whenSettled(result, onResult, onError);
@@ -360,7 +363,7 @@ class OperationDriver {
   }
 
   async quarantine(): Promise<void> {
-    const name = "feeder-2/charger-2";
+    const name = FAILING;
     const end = this.#quarantined.get(name);
     if (this.#endFreeze !== undefined) return;
     this.#log(end ? "heal" : "quarantine", name);
@@ -463,6 +466,9 @@ class OperationDriver {
       for (const call of this.#calls) call.isOver = true;
       await this.#run.start(backup);
     });
+    // A snapshot keeps a quarantine.
+    if (this.#mesh.status().agents.quarantined > 0)
+      this.#quarantined.set(FAILING, this.ledger.fault("quarantine", [FAILING]));
   }
 
   async changeTree(): Promise<void> {

@@ -390,7 +390,10 @@ export class Orchestrator {
       const flagged = { ...plan, flags: plan.flags | flags };
       return this.#gather(attempt, operation, flagged, shares, leftOut, asked.shut);
     };
-    if (journal === undefined || !changes(attempt.plan)) return gather(0);
+    // A restart would take the record of a call after its T for an overdue operation. A resumed one has a record to close.
+    const isPast = plan.arrivalMs !== 0 && plan.arrivalMs <= nowMs;
+    const isRefused = isPast && attempt.earlier === undefined;
+    if (journal === undefined || !changes(attempt.plan) || isRefused) return gather(0);
     const root = plan.root ?? operation;
     while (!journal.open(journaledOf(attempt, root, plan))) {
       await pauseOn(later, RETRY_MS);
