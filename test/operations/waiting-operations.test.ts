@@ -425,6 +425,18 @@ describe("a priority-first cascade", () => {
     else expect(await shed({}, BY_CLASS)).toMatchObject({ selected: 4, ready: 4, coverage: 1 });
   });
 
+  test("keeps a route that changes between two classes", async () => {
+    const { mesh, acts, shed } = await plant({ tree });
+    shed({ at: "in 3s" }, BY_CLASS);
+    await mesh.advance(1000);
+    await mesh.mode.set("DEGRADED_MODERATE");
+    await mesh.advance(5000);
+    mesh.route.avoid("depot");
+    await mesh.redeploy();
+    await mesh.advance(MINUTE);
+    expect(acts.map(({ name }) => name.split("/")[0])).toEqual(["feeder", "feeder"]);
+  });
+
   test("skips a class whose agents are all avoided", async () => {
     const { mesh, shed } = await plant({ tree });
     mesh.route.avoid("depot");

@@ -14,7 +14,7 @@ const TOO_MANY =
   "there are too many routes to store, so a waiting operation would reach these agents after a restart; avoid clusters instead of single agents";
 
 /**
- * Keeps the avoided places in the journal while a stored operation is open. Otherwise a restart would forget them, and the
+ * Keeps the avoided places in the journal from the first stored operation on. Otherwise a restart would forget them, and the
  * operation would reach agents that an operator has taken out. Names have their own file.
  */
 export class StoredRoutes implements GatherWatcher {
@@ -22,7 +22,8 @@ export class StoredRoutes implements GatherWatcher {
   readonly #hooks: Pick<Hooks, "journal">;
   readonly #gathers: ScatterGather;
   readonly #routes: MeshRoutes;
-  readonly #open = new Set<Gather>();
+  /** An operation has been stored. It is open also between its phases, when it has no gather. */
+  #isNeeded = false;
   /** The number of the record; undefined while the journal has none. */
   #number: number | undefined;
   #isStale = false;
@@ -38,7 +39,7 @@ export class StoredRoutes implements GatherWatcher {
     this.#hooks = hooks;
     this.#gathers = gathers;
     this.#routes = routes;
-    routes.onChange = () => this.#open.size > 0 && this.#writeSoon();
+    routes.onChange = () => this.#isNeeded && this.#writeSoon();
     gathers.watch(this);
   }
 
@@ -52,15 +53,13 @@ export class StoredRoutes implements GatherWatcher {
 
   began(gather: Gather): void {
     if ((gather.plan.flags & OperationFlag.JOURNALED) === 0) return;
-    this.#open.add(gather);
     // In the operation's own cycle, so that no crash separates the two.
-    if (this.#open.size === 1 || this.#isStale) this.#write();
+    if (!this.#isNeeded || this.#isStale) this.#write();
+    this.#isNeeded = true;
   }
 
-  ended(gather: Gather): void {
-    // The record stays, because a stop or a later phase needs it. The next operation or start replaces it.
-    this.#open.delete(gather);
-  }
+  /** The record stays, because a stop or a later phase needs it. A start without operations removes it. */
+  ended(): void {}
 
   /** A loop of changes writes one record. No timer, because a stop would not wait for it. */
   #writeSoon(): void {
@@ -92,7 +91,7 @@ export class StoredRoutes implements GatherWatcher {
     }
     const record = recordOfRoutes(places);
     if (record.length > this.#thread.plan.maxPayloadBytes) {
-      this.#thread.ports.log.warn({ routes: places.length }, TOO_MANY);
+      if (this.#gathers.size > 0) this.#thread.ports.log.warn({ routes: places.length }, TOO_MANY);
       return;
     }
     this.#number ??= this.#gathers.nextOperation();
