@@ -25,6 +25,7 @@ test.each([
   "soon",
   "in 5",
   "in 1M",
+  "2027-02-30T10:00:00Z",
   "in 2 months",
   "in 1 hour 30",
   "in 1 hour and",

@@ -51,7 +51,12 @@ function dateMs(at: ArrivalTime): number {
   if (typeof at === "number" || at instanceof Date) return Number(at);
   // Date.parse accepts far more than ISO 8601, and inconsistently across engines.
   const isIso = typeof at === "string" && /^\d{4}-\d\d-\d\dT\d\d:\d\d/.test(at);
-  return isIso ? Date.parse(at) : Number.NaN;
+  return isIso && isDayOfMonth(at.slice(0, 10)) ? Date.parse(at) : Number.NaN;
+}
+
+/** Date.parse takes 30 February for a day in March. */
+function isDayOfMonth(day: string): boolean {
+  return new Date(day).getUTCDate() === Number(day.slice(8));
 }
 
 /** NaN if the text is no duration. */
