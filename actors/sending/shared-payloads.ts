@@ -34,6 +34,9 @@ export interface OperationRequestFacts {
   readonly id?: string;
   /** Absent for a scatter-gather. */
   readonly strategy?: CascadeStrategy;
+  /** These two are absent if the caller left them out. */
+  readonly windowMs?: number;
+  readonly quorum?: number;
   /** A hash of the selection and the required capabilities. */
   readonly selection: string;
   /** The capabilities in the selection, whose routes apply. */

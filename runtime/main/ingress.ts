@@ -89,7 +89,7 @@ export function openIngress(
   ): Promise<Result> {
     checkSendOptions(options);
     const { payload, verb, aheadMs } = planOperation(operation, 0);
-    const request = requestFactsOf(operation, options?.select, strategy, selector);
+    const request = requestFactsOf(operation, options ?? {}, strategy, selector);
     const kind = strategy === undefined ? "scatter-gather" : "cascade";
     return open.call(
       { kind, payload, verb, request, ...defined({ aheadMs }) },

@@ -134,6 +134,16 @@ test("a plan whose acts were due before the start may be a repeat, also without 
   }
 });
 
+test("a crash that loses effects is logged", async () => {
+  const { mesh, open, effects } = await plant(ACTS["an event"], { log: "warn" });
+  open({ aheadMs: 1500 });
+  await mesh.advance(1000);
+  await mesh.crash();
+  await mesh.advance(3000);
+  expect(effects).toEqual([]);
+  expect(JSON.stringify(mesh.logs())).toContain("may be lost");
+});
+
 test("an act's effects keep their order across T, and an ask is early", async () => {
   const { open, T, effects } = await plant(async (ctx, gateway) => {
     ctx.tell(gateway, 1);

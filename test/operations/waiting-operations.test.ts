@@ -112,6 +112,14 @@ describe("a call with the id of an open operation", () => {
     expect(await result).toMatchObject({ status: "PARTIAL", ready: 7, skipped: 1 });
   });
 
+  test("is warned of the options that do not apply", async () => {
+    const { mesh, shed } = await plant({ log: "warn" });
+    shed({}, { quorum: 1 });
+    shed({ aheadMs: 100 }, { quorum: 1, windowMs: MINUTE });
+    await mesh.advance(1);
+    expect(JSON.stringify(mesh.logs())).toContain('["windowMs","aheadMs"]');
+  });
+
   test("is refused if it asks for something else", async () => {
     const { mesh, acts, shed } = await plant();
     const at = mesh.wallMs + 10 * MINUTE;
@@ -136,7 +144,9 @@ describe("a call with the id of an open operation", () => {
     expect(new Set(acts.map(({ originId }) => originId)).size).toBe(2);
     // A plan that is issued again after its T.
     const past = shed({ at: mesh.wallMs - 1000 }, { windowMs: 10 * MINUTE });
+    await expect(past).rejects.toThrow("has passed, and no operation shed waits or runs");
     expect(await codeOf(past)).toBe("MESH_NOBODY_IN_TIME");
+    expect(mesh.live.endedOperations()).toHaveLength(2);
     expect(acts).toHaveLength(16);
   });
 

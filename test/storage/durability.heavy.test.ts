@@ -340,7 +340,7 @@ describe("a mesh whose process dies", () => {
     expect(mesh.journal?.status().restored.operations).toBe(0);
     expect((await booksOf(mesh, 0)).operations).toEqual({});
     const warning = mesh.logs().find(({ message }) => message.includes("its window has passed"));
-    expect(warning?.message).toContain("outside the mesh that had been told T may have acted");
+    expect(warning?.message).toContain("except any outside the mesh that had been told T");
     expect(warning?.fields.unfinished).toBeGreaterThan(0);
   });
 });

@@ -6,12 +6,22 @@ import type {
   Operations,
 } from "../../../api/mesh/operation-api.ts";
 import type { Peers } from "../../../api/mesh/peers.ts";
-import { wallOffsetMs } from "../../../platform/clock.ts";
+import { wallNowMs, wallOffsetMs } from "../../../platform/clock.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { OperationEntry, type OperationResult } from "./operation-entry.ts";
 import type { OperationJournal } from "./operation-journal.ts";
-import { type Asked, checkId, checkJoin, unknownOperation } from "./operation-request.ts";
+import {
+  type Asked,
+  checkDateIsAhead,
+  checkId,
+  checkJoin,
+  ignoredOptions,
+  unknownOperation,
+} from "./operation-request.ts";
 import type { ScatterGather } from "./scatter-gather.ts";
+
+const OPTIONS_IGNORED =
+  "a call has joined an operation with other options, and the first call's apply; to change them, cancel the operation first";
 
 /** Dependencies of {@link OpenOperations}. */
 export interface OpenOperationsPorts {
@@ -116,7 +126,10 @@ export class OpenOperations implements Operations {
     const here = (): Promise<Result> => {
       signal?.throwIfAborted();
       const entry = this.entryOf(id);
-      if (entry === undefined) return this.run(new OperationEntry(id, copy), signal, work);
+      if (entry === undefined) {
+        checkDateIsAhead(id, copy, wallNowMs(this.#ports.thread.ports.clock));
+        return this.run(new OperationEntry(id, copy), signal, work);
+      }
       if (!entry.controller.signal.aborted)
         return this.join(entry, copy, signal) as Promise<Result>;
       // The operation is being cancelled, so this call replaces it.
@@ -130,6 +143,9 @@ export class OpenOperations implements Operations {
     const dateMs = entry.dateMs(wallOffsetMs(this.#ports.thread.ports.clock));
     const [first, second] = [entry.asked, asked].map((each) => this.#withOwnPayload(each));
     checkJoin(entry.id as string, first, dateMs, second);
+    const ignored = ignoredOptions(first, second);
+    if (ignored.length > 0)
+      this.#ports.thread.ports.log.warn({ operation: entry.id, ignored }, OPTIONS_IGNORED);
     return this.#await(entry, this.#endOf(entry), signal);
   }
 
@@ -172,7 +188,8 @@ export class OpenOperations implements Operations {
       // A signal does not take back messages that were sent at once, so there is nothing to confirm.
       if (entry.arrivalMs > 0 || entry.isWithdrawn)
         await this.otherNodes?.confirmCancellation(entry);
-      const fields = { operation: entry.id, reason: signal.reason?.message };
+      const acted = entry.isWithdrawn ? entry.ready : entry.sum(({ counts }) => counts.acted);
+      const fields = { operation: entry.id, reason: signal.reason?.message, acted };
       if (entry.arrivalMs > 0) thread.ports.log.info(fields, "operation cancelled");
     } finally {
       this.#entries.delete(entry);

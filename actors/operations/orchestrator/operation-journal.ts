@@ -24,7 +24,10 @@ import type { GatherRelay, UnconfirmedEnd } from "./scatter-gather.ts";
 export const RETRY_MS = 1;
 
 const EXPIRED =
-  "an operation was cut off by the end of the process, and its window has passed, so it is not resumed; of its unfinished agents, those outside the mesh that had been told T may have acted, and the others do not act";
+  "an operation was cut off by the end of the process, and its window has passed, so it is not resumed; its unfinished agents do not act, except any outside the mesh that had been told T";
+
+const EFFECTS_LOST =
+  "the process crashed during an operation. These agents count as having acted, but their events, and their tells that were not durable, may be lost";
 
 const COUNT_OF_OUTCOME: ReadonlyMap<number, "conflict" | "failed" | "skipped"> = new Map([
   [-1, "conflict"],
@@ -42,6 +45,8 @@ export interface Unfinished {
 export interface OperationRecovery {
   /** Resolves when everything journaled so far is on disk. */
   flushed(): Promise<void>;
+  /** `cleanly` says that the previous process has stopped gracefully. */
+  status?(): { readonly restored: { readonly cleanly: boolean } };
   /** Whether the agent has an `act` hook. */
   acts(agent: number): boolean;
   /** Returns the recovered operations by number and the recovered states by agent, once. */
@@ -236,7 +241,7 @@ export class OperationJournal {
     const ready: number[] = [];
     const earlier = { ready: 0, conflict: 0, failed: 0, skipped: 0, transit: 0, ...rest.earlier };
     let addressed = 0;
-    let hasActs = false;
+    let acted = 0;
     for (let agent = 0; agent < map.length * 8; agent++) {
       if ((map[agent >>> 3] & (1 << (agent & 7))) === 0) continue;
       addressed++;
@@ -247,17 +252,19 @@ export class OperationJournal {
       if (outcome === undefined || isHeld || isHeldByName) agents.push(agent);
       else earlier[COUNT_OF_OUTCOME.get(outcome) ?? "ready"]++;
       if (isHeld && states.has(agent)) ready.push(agent);
-      hasActs ||= outcome === 1;
+      if (outcome === 1) acted++;
     }
+    const { log } = this.#thread.ports;
+    const operation = operationIdOf({ ...rest.plan, messageId: rest.messageId });
+    if (acted > 0 && rest.plan.hold && this.#mesh.status?.().restored.cleanly !== true)
+      log.warn({ operation, acted }, EFFECTS_LOST);
     const losesClasses = rest.next !== undefined && hasLapsed(rest, nowMs);
     if (losesClasses || (rest.deadlineMs <= nowMs && agents.length > 0)) {
-      const operation = operationIdOf({ ...rest.plan, messageId: rest.messageId });
-      const fields = { operation, kind: rest.kind, addressed, unfinished: agents.length };
-      this.#thread.ports.log.warn(fields, EXPIRED);
+      log.warn({ operation, kind: rest.kind, addressed, unfinished: agents.length }, EXPIRED);
       earlier.transit += agents.length;
       agents.length = ready.length = 0;
     }
-    return { ...rest, agents: Int32Array.from(agents), ready, earlier, hasActs };
+    return { ...rest, agents: Int32Array.from(agents), ready, earlier, hasActs: acted > 0 };
   }
 
   /** Main's own part of the journal. */

@@ -5,13 +5,15 @@ import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
 import type { CascadeStrategy, Operation } from "../../../api/mesh/operation-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { digestOf, hexOf, type OperationRequestFacts } from "../../sending/shared-payloads.ts";
-import { type OperationPlan, readAt } from "./operation-plan.ts";
-import { isList, type Selection, type Selector } from "./selection.ts";
+import { type OperationPlan, readAt, type ScatterOptions } from "./operation-plan.ts";
+import { isList, type Selector } from "./selection.ts";
 
 /** Maximum characters of an operation's id. */
 export const MAX_ID_LENGTH = 128;
 /** Commands take an id as one word, and terminals print it. */
 const ID = /^[^\s\p{C}]+$/u;
+/** An earlier date is a delay that was given as a number, which has its own error, ms since the epoch. */
+const MIN_DATE_MS = 365 * 86_400_000;
 /** Hexadecimal digits that are kept of a selection's hash. */
 const SELECTION_DIGITS = 16;
 
@@ -38,7 +40,7 @@ export function unknownOperation(id: string): MeshError {
 /** The facts of a call whose operation is valid. `strategy` is undefined for a scatter-gather. */
 export function requestFactsOf(
   { id, at, requiresCapabilities = [] }: Operation,
-  select: Selection,
+  { select, windowMs, quorum }: Pick<ScatterOptions, "select" | "windowMs" | "quorum">,
   strategy: CascadeStrategy | undefined,
   selector: Pick<Selector, "capabilitiesIn">,
 ): OperationRequestFacts {
@@ -50,7 +52,7 @@ export function requestFactsOf(
   const capabilities = selector.capabilitiesIn(select);
   return {
     selection: hexOf(digestOf(new TextEncoder().encode(text))).slice(0, SELECTION_DIGITS),
-    ...defined({ id, strategy }),
+    ...defined({ id, strategy, windowMs, quorum }),
     ...(capabilities.length > 0 && { capabilities }),
     ...(isDate && { dateMs: arrival.atMs }),
   };
@@ -71,6 +73,28 @@ export function checkJoin(
   throw new MeshError(
     "MESH_OPERATION_EXISTS",
     `id: the operation ${id} has not ended, and ${difference}; cancel it first, or choose another id`,
+  );
+}
+
+/** The options of `second` that differ from those of the operation that it joins. */
+export function ignoredOptions(first: Asked, second: Asked): string[] {
+  if (first.request === undefined) return [];
+  const names = (["strategy", "windowMs", "quorum"] as const).filter(
+    (name) => first.request?.[name] !== second.request?.[name],
+  );
+  return first.aheadMs === second.aheadMs ? names : [...names, "aheadMs"];
+}
+
+/**
+ * Throws MESH_NOBODY_IN_TIME if the date of a new operation with an id has passed. A plan that is issued at every start has
+ * such events, and they must not show up in the history as failures. `nowMs` is ms since the epoch.
+ */
+export function checkDateIsAhead(id: string, { request }: Asked, nowMs: number): void {
+  const dateMs = request?.dateMs ?? Number.POSITIVE_INFINITY;
+  if (dateMs > nowMs || dateMs < MIN_DATE_MS) return;
+  throw new MeshError(
+    "MESH_NOBODY_IN_TIME",
+    `at: ${new Date(dateMs).toISOString()} has passed, and no operation ${id} waits or runs; it may have run already, so issue only events that lie ahead`,
   );
 }
 
