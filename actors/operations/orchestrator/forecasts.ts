@@ -331,6 +331,32 @@ export class Forecasts {
     return load;
   }
 
+  /**
+   * Chooses T, ms of the mesh clock. These are its terms.
+   *
+   * `readyMs`, when the agents would be READY if all were sent to at once:
+   * - The lead time that the quorum's share of the agents meets. It is an agent's predicted delay and backlog, at the
+   *   quantile `readyBy` (`lead-times.ts`). People and offline agents do not count, because T would wait minutes for them.
+   * - `sendMs`: main passes the operation to the workers before any lead time begins.
+   *
+   * `workMs`, because a worker reaches its agents one after another:
+   * - The slowest worker's measured time for its agents, or a guess from its start (`worker-time.ts`).
+   * - Times the slowdown: workers share the cores with each other and with other processes (`contention.ts`), and an
+   *   earlier miss may show a cause that the system does not report (`seen-slowdown.ts`).
+   * - Times a margin, since the next operation may be slower than the last. It is larger if agents hold, up to a limit on
+   *   the wait, because work that is left at T delays every act (`worker-speed.ts`).
+   * - `WAKE_MS`: next to other processes, a thread waits for a core even if it has little to do.
+   *
+   * The remaining terms:
+   * - `storedMs`: no agent should act before the operation is on disk. That runs in parallel with the work.
+   * - `aheadMs`: the acts run that long before T, so all of the above must end that much sooner.
+   * - `latestMs` caps these, so that the operation does not expire before its T.
+   * - `socketsMs` is never cut: devices share main's sockets (`device-traffic.ts`), and requests to one server share its
+   *   connections (`connection-wait.ts`).
+   *
+   * The orchestrator adds the time of this computation, and a wave's round trip between nodes. Each worker sends earlier
+   * by its `StallAllowance`.
+   */
   #earliest(question: Question, leads: Float64Array): number {
     const { agents, nowMs, quorum, isOfSelected, ttlMs, windowMs } = question;
     const { registry } = this.#view;
