@@ -106,7 +106,7 @@ export interface Trust {
    */
   refresh(): void;
   /**
-   * Issues a capability token with which one agent may call guarded actions (`guarded`, docs/fixed-agents.md). The targets'
+   * Issues a capability token with which one agent may call guarded actions (`guarded`, docs/tokens-and-isolation.md). The targets'
    * sector or the root signs it. InvalidOptionError for an invalid request, MESH_KEYS without a key store.
    *
    * A token has at most four links, each no wider than the one before. It is valid only for its holder, and ends when
