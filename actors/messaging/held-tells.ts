@@ -8,9 +8,14 @@ import type { LocalDelivery } from "../hooks.ts";
 import type { MailboxOverflow } from "../sending/mailbox-overflow.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { HeldEffects } from "../thread/held-effects.ts";
+import type { ClosedMailboxes } from "./closed-mailboxes.ts";
 
 /** A tell is three numbers in its list: its slot or its place in the overflow, its target, and its counted bytes. */
 const STRIDE = 3;
+
+type Receiver = Pick<LocalDelivery, "deliver"> & {
+  readonly closed: Pick<ClosedMailboxes, "forward">;
+};
 
 /**
  * The tells that wait for their T on their receiver's thread, or on main for another node. They are in custody or the
@@ -19,16 +24,12 @@ const STRIDE = 3;
 export class HeldTells {
   readonly #thread: ThreadContext;
   readonly #overflow: MailboxOverflow;
-  readonly #inbox: Pick<LocalDelivery, "deliver">;
+  readonly #inbox: Receiver;
   readonly #held: HeldEffects<number>;
   /** Main has no mailboxes and no overflow. */
   readonly #isWorker: boolean;
 
-  constructor(
-    thread: ThreadContext,
-    overflow: MailboxOverflow,
-    inbox: Pick<LocalDelivery, "deliver">,
-  ) {
+  constructor(thread: ThreadContext, overflow: MailboxOverflow, inbox: Receiver) {
     this.#thread = thread;
     this.#overflow = overflow;
     this.#inbox = inbox;
@@ -62,6 +63,21 @@ export class HeldTells {
     for (const tells of this.#held.lists)
       for (let i = 0; i < tells.length; i += STRIDE) if (tells[i + 1] === agent) count++;
     return count;
+  }
+
+  /** Passes on the tells of the agents from `from` up to `to`, which have left this node. They keep their hold. */
+  forward(from: number, to: number): void {
+    for (const tells of this.#held.lists) {
+      const all = tells.splice(0);
+      for (let i = 0; i < all.length; i += STRIDE) {
+        const [entry, agent, counted] = all.slice(i, i + STRIDE);
+        if (agent < from || agent >= to) tells.push(entry, agent, counted);
+        else {
+          this.#thread.mailboxes.unreserve(agent, counted);
+          this.#inbox.closed.forward(entry);
+        }
+      }
+    }
   }
 
   #release(tells: readonly number[]): number {

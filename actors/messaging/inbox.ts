@@ -200,8 +200,8 @@ export class Inbox implements LocalDelivery {
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
     const type = Frame.type(words, at);
-    if (isHeld(type) && this.held.hold(slot)) return;
     const agent = Frame.target(words, at);
+    if (isHeld(type) && !this.#hasLeftNode(agent) && this.held.hold(slot)) return;
     const bytes = Frame.length(words, at);
     const cell = this.#cells.cellOf(agent);
     const state = view.registry.state[agent];
@@ -221,6 +221,12 @@ export class Inbox implements LocalDelivery {
     mailboxes.push(agent, framePriority(type), slot, bytes);
     runQueue.noteMessage(agent, workClassOf(view, slot));
     if (!cell.busy && cell.alive) runQueue.push(agent);
+  }
+
+  /** Whether this worker must pass an agent's held tells to main, which knows if another node has taken them over. */
+  #hasLeftNode(agent: number): boolean {
+    const { thread, placement } = this.#thread.view;
+    return thread !== 0 && placement[agent] === 0 && this.#cells.cellOf(agent) === undefined;
   }
 
   get #mayBeCancelled(): boolean {

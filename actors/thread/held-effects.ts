@@ -27,7 +27,7 @@ export class HeldEffects<Effect> implements TimerTarget {
   }
 
   /** The lists of all effects that wait. */
-  get lists(): Iterable<readonly Effect[]> {
+  get lists(): Iterable<Effect[]> {
     return this.#byHold.values();
   }
 

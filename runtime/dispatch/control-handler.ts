@@ -124,6 +124,7 @@ export function controlHandler(components: ThreadComponents): ControlHandler {
       case "move-out":
         sectorCoordinator.leave(sectorOf(view.topology, request.from));
         for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent, OFFLINE);
+        inbox.held.forward(request.from, request.to);
         hooks.named?.release(sectorOf(view.topology, request.from));
         return {};
       case "states":

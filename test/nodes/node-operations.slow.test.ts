@@ -112,6 +112,17 @@ describe("a lost node", () => {
     expect(Math.min(...arrivals)).toBeGreaterThan(-4);
   });
 
+  test("that restarts before T does not deliver the durable effects that its successor has", async () => {
+    const { plant, nodes, dose, passTo, restart } = await plantOf(2);
+    dose(nodes[0], { payload: { key: 1, tells: true }, aheadMs: 5_000 });
+    await passTo(-4_800);
+    plant.kill(nodes[1]);
+    await passTo(-3_000);
+    await restart(nodes[1]);
+    await passTo(2_000);
+    expect(await plant.states("tells")).toEqual(ONCE);
+  });
+
   test("that restarts at once as the orchestrator still has its operation resumed", async () => {
     const { plant, nodes, dose, passTo, restart } = await plantOf(2);
     const leader = nodes.find(({ member }) => member.isLeader);
