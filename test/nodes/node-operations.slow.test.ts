@@ -87,6 +87,23 @@ describe("a lost node", () => {
     expect(call.value).toMatchObject({ ready: PUMPS.length / 2, quorum: { cause: "node" } });
   });
 
+  test("has READY agents, which do not count if their next node is too slow to start them", async () => {
+    const { plant, nodes, dose, passTo } = await plantOf(3);
+    const call = dose(nodes[0]);
+    await passTo(-50);
+    // A large operation reports its READY agents before T.
+    const [gather] = nodes[0].mesh.mainServices.gathers.all;
+    for (const { sector, map } of gather.shares.values())
+      if (nodes[2].runs(sector)) gather.mergeProgress(sector, map, false);
+    plant.kill(nodes[2]);
+    for (const node of plant.alive) {
+      const onArrival = () => plant.pause(node, 6_000, [1]);
+      node.mesh.mainServices.nodes.migration.listener = { beforeArrival() {}, onArrival };
+    }
+    await passTo(8_000);
+    expect([call.value.ready, plant.acts.length]).toEqual([8, 8]);
+  });
+
   test("has acts that nothing has committed, so they are not counted but repeated and marked", async () => {
     const { plant, nodes, dose, passTo } = await plantOf(2);
     const call = dose(nodes[0], {}, { windowMs: 5_000 });

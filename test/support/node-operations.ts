@@ -158,6 +158,8 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
   /** The keys of the operations that their callers resume. The ledger knows no resume, so they have negative keys. */
   const resumable = new Set<number>();
   const failedWaves = new Set<number>();
+  /** The ends on all nodes, as `history` has them. A successor's result may reach no caller. */
+  const history = [];
   let faults = 0;
   let lastMs = 0;
 
@@ -169,6 +171,16 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
     return key < 0 ? key : ledger.act(key, `${pump}`, redelivered, undefined);
   };
   plant.onEffect = ({ key, from }) => ledger.arrived(key, `${from}`, "durable tell");
+
+  function observe(node: SimulatedNode): void {
+    sabotage(node);
+    node.mesh.mainServices.gathers.watch({
+      ended({ plan, counts: { ready } }, end) {
+        if (!plan.isPart && (end === "reported" || end === "timeout"))
+          history.push({ key: plan.payload.key, node: node.name, ready });
+      },
+    });
+  }
 
   function issue(node: SimulatedNode, { operation, options, isShared }): void {
     const { key } = operation.payload;
@@ -269,7 +281,7 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
         if (plant.dateMs < asked.operation.at - 2_000) issue(node, asked);
       then();
     };
-    sabotage(plant.start(name, onReady));
+    observe(plant.start(name, onReady));
   }
 
   /** One fault at a time, except that another node's worker may stall during it. */
@@ -310,7 +322,7 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
     }
   }
 
-  for (const node of await plant.open()) sabotage(node);
+  for (const node of await plant.open()) observe(node);
   for (let i = 0; i < 8; i++) time.later(chance.between(0, STORM_MS / 2), call);
   for (let i = 0; i < 2; i++) time.later(chance.between(0, STORM_MS), fail);
   await plant.pass(STORM_MS);
@@ -324,6 +336,11 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
   for (const key of resumable)
     if (states.some((acts) => acts?.filter((n) => n === key).length > 1))
       accuse("once", `operation ${key}: a resume changed a state twice`);
+  for (const { key, node, ready } of history) {
+    const begun = new Set(plant.acts.filter((act) => act.key === key).map(({ pump }) => pump)).size;
+    if (ready > begun)
+      accuse("history", `operation ${key}: ${node} counted ${ready} ready for ${begun} acts`);
+  }
   for (const key of failedWaves)
     if (plant.acts.some((act) => act.key === key))
       accuse("gate", `operation ${key}: agents acted although the wave failed at the sectors`);

@@ -1,4 +1,5 @@
 import { attempt } from "../../../coordination/primitives/values.ts";
+import { NOT_STARTED } from "../../../coordination/registry/agent-state.ts";
 import { FLAG_ACTS } from "../../../coordination/registry/registry.ts";
 import { actFetchesReport } from "../../../coordination/registry/remote-signs.ts";
 import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
@@ -67,12 +68,14 @@ export class PendingActs {
     attempt(() => cell.envelope);
   }
 
-  /** Whether an agent, on any thread, has an `act`. */
+  /** Whether an agent, on any thread, has an `act`. One that has yet to start after a move may have one. */
   has(agent: number): boolean {
     const { view } = this.#thread;
     const cell = this.#cells.cellOf(agent);
     if (cell !== undefined) return cell.behavior.act !== undefined;
-    return (view.registry.flags[agent] & FLAG_ACTS) !== 0;
+    const { flags, state } = view.registry;
+    const isUnknown = state[agent] === NOT_STARTED && !isNamedRow(view.topology, agent);
+    return isUnknown || (flags[agent] & FLAG_ACTS) !== 0;
   }
 
   /** What the agent's open turn gave to `ctx.remote.actedAt`, ms: NaN for no report, undefined without a call. */
