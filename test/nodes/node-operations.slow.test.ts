@@ -1,5 +1,6 @@
 // Waiting operations and the lease rule, on several nodes in virtual time.
 import { describe, expect, test } from "vitest";
+import { addressOf } from "../../coordination/topology/address.ts";
 import { LEASE_MS, PUMPS, PumpNodes } from "../support/node-operations.ts";
 
 const ONCE = PUMPS.map(() => [1]);
@@ -31,10 +32,10 @@ describe("the lease", () => {
     const { plant, nodes, at, dose, passTo } = await plantOf(2);
     const call = dose(nodes[0]);
     await passTo(-2_000);
-    const mends = nodes.map(({ line }) => line.loseStore());
+    const repairs = nodes.map(({ line }) => line.loseStore());
     await passTo(300);
     expect(plant.acts).toEqual([]);
-    for (const mend of mends) mend();
+    for (const repair of repairs) repair();
     await passTo(3_000);
     expect(call.value).toMatchObject({ status: "SUCCESS", ready: PUMPS.length });
     expect(Math.max(...plant.acts.map(({ atMs }) => atMs))).toBeLessThan(at + 1_000);
@@ -45,11 +46,11 @@ describe("the lease", () => {
     const { plant, nodes, dose, passTo } = await plantOf(2);
     const call = dose(nodes[0]);
     await passTo(-2_000);
-    const mends = nodes.map(({ line }) => line.loseStore());
+    const repairs = nodes.map(({ line }) => line.loseStore());
     await passTo(4_000);
     expect(call.value).toMatchObject({ ready: 0, quorum: { cause: "lease" } });
     await expect(call.value.resume()).rejects.toMatchObject({ code: "MESH_NODES_APART" });
-    for (const mend of mends) mend();
+    for (const repair of repairs) repair();
     await plant.pass(2_000);
     expect(plant.acts).toEqual([]);
     const again = plant.on(nodes[0], () => call.value.resume());
@@ -150,6 +151,19 @@ describe("a lost node", () => {
     await passTo(2_000);
     expect(await plant.states()).toEqual(ONCE);
   });
+});
+
+test("a part for an older node skips the agents that are avoided", async () => {
+  const { plant, nodes, dose, passTo } = await plantOf(2);
+  const { route, nodes: endpoint } = nodes[0].mesh.mainServices;
+  const avoided = PUMPS.find((pump) => nodes[1].runs(Math.floor(pump / 2)));
+  Object.defineProperty(endpoint.operations, "hasOlderNode", { get: () => true, set() {} });
+  // Virtual nodes do not share their routes, so the other node would send to it, as an older one does.
+  plant.on(nodes[0], () => route.avoid(addressOf(endpoint.topology, avoided)));
+  const call = dose(nodes[0]);
+  await passTo(2_000);
+  expect(call.value).toMatchObject({ ready: PUMPS.length - 1, skipped: 1 });
+  expect(plant.acts.map(({ pump }) => pump)).not.toContain(avoided);
 });
 
 describe("an id", () => {

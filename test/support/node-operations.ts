@@ -299,9 +299,9 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
         faults--;
         for (const end of ends) end();
       });
-    const mendLater = (mend = () => {}) =>
+    const repairLater = (repair = () => {}) =>
       time.later(awayMs, () => {
-        mend();
+        repair();
         recover();
       });
     const restartLater = () => time.later(awayMs, () => start(node.name, recover));
@@ -312,13 +312,15 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
     else if (fault === "join") start("joined", recover);
     else if (fault === "cut") {
       node.line.cut();
-      mendLater(() => node.line.reconnect());
+      repairLater(() => node.line.reconnect());
     } else if (fault === "store" || fault === "database") {
-      const mends = (fault === "store" ? [node] : plant.alive).map(({ line }) => line.loseStore());
-      mendLater(() => mends.map((mend) => mend()));
+      const repairs = (fault === "store" ? [node] : plant.alive).map(({ line }) =>
+        line.loseStore(),
+      );
+      repairLater(() => repairs.map((repair) => repair()));
     } else {
       plant.pause(node, awayMs, { pause: [0, 1], main: [0], overload: [1] }[fault]);
-      mendLater();
+      repairLater();
     }
   }
 

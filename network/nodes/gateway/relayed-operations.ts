@@ -11,7 +11,6 @@ import type {
   UnconfirmedEnd,
 } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import { ProgressMap } from "../../../actors/operations/sector/sector-progress.ts";
-import { routeBitsOf } from "../../../actors/operations/sector/send-routes.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { GateState } from "../../../actors/thread/wave-gate.ts";
 import { evictOldest, getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
@@ -40,6 +39,7 @@ import { frameAt, InboundOperations, type PartCommits } from "./inbound-operatio
 import type { NodeGateway } from "./node-gateway.ts";
 import { bytesOf, outcomesOf, wordsOf } from "./operation-records.ts";
 import { type FaultEvidence, faultOf, type PeerState } from "./part-faults.ts";
+import { routableOf, skipUnroutable } from "./routed-parts.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 /** Interval for polling an operation's gate, which opens when enough sectors have confirmed, ms. */
@@ -200,7 +200,7 @@ export class RelayedOperations implements GatherRelay {
   send(gather: Gather, share: SectorShare): boolean {
     const { node } = this.#map.hostOf(share.sector);
     if (node === undefined || !this.#maySend(gather)) return false;
-    if (this.#reachesOlderNode(gather)) this.#skipUnroutable(gather, share);
+    if (this.#reachesOlderNode(gather)) skipUnroutable(this.#thread, gather, share);
     const sent = this.#sent.get(gather.operation) ?? this.#begin(gather, undefined);
     sent.nodeOf.set(share.sector, node);
     getOrCreate(sent.waiting, node, () => []).push(share);
@@ -231,28 +231,6 @@ export class RelayedOperations implements GatherRelay {
   /** An older node that has joined since the call would send to all addressed agents, including the avoided ones. */
   #reachesOlderNode({ plan }: Gather): boolean {
     return this.hasOlderNode && (plan.flags & OperationFlag.ROUTED_AT_SEND) !== 0;
-  }
-
-  #skipUnroutable(gather: Gather, share: SectorShare): void {
-    const routable = this.#routable(gather, share);
-    const skips = new SectorShare(share.sector, share.agents);
-    for (const bit of share.bits())
-      if (!routable.addresses(bit) && !share.has(ProgressMap.DONE, bit))
-        skips.note(ProgressMap.SKIPPED, bit);
-    gather.mergeProgress(share.sector, skips.maps, false);
-    share.carried = true;
-  }
-
-  /** The agents of a part that the routes admit now. */
-  #routable({ plan }: Gather, share: SectorShare): SectorShare {
-    const { sector, agents } = share;
-    const { routes } = this.#thread.view;
-    const routeBits = routeBitsOf(this.#thread, plan.facts);
-    const routable = new SectorShare(sector, agents);
-    for (const bit of share.bits())
-      if (routeBits.every((route) => routes.isRoutable(sector * agents + bit, route)))
-        routable.add(bit);
-    return routable;
   }
 
   deferReport(gather: Gather, sector: number, ring: FrameMemory, word: number): boolean {
@@ -447,7 +425,9 @@ export class RelayedOperations implements GatherRelay {
       bytes = 0;
     };
     for (const share of shares.values()) {
-      const addressed = this.#reachesOlderNode(gather) ? this.#routable(gather, share) : share;
+      const addressed = this.#reachesOlderNode(gather)
+        ? routableOf(this.#thread, gather, share)
+        : share;
       const { sector, map, selected, agents } = addressed;
       const isAll = selected === agents;
       targets.push([sector, isAll ? null : bytesOf(map)]);
