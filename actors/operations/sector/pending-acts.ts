@@ -1,5 +1,5 @@
 import { attempt } from "../../../coordination/primitives/values.ts";
-import { NOT_STARTED } from "../../../coordination/registry/agent-state.ts";
+import { NOT_STARTED, OFFLINE } from "../../../coordination/registry/agent-state.ts";
 import { FLAG_ACTS } from "../../../coordination/registry/registry.ts";
 import { actFetchesReport } from "../../../coordination/registry/remote-signs.ts";
 import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
@@ -74,7 +74,10 @@ export class PendingActs {
     const cell = this.#cells.cellOf(agent);
     if (cell !== undefined) return cell.behavior.act !== undefined;
     const { flags, state } = view.registry;
-    const isUnknown = state[agent] === NOT_STARTED && !isNamedRow(view.topology, agent);
+    // Another node reports an agent as offline before it has started there.
+    const isArriving = state[agent] === OFFLINE && view.placement[agent] === 0;
+    const isUnknown =
+      (state[agent] === NOT_STARTED || isArriving) && !isNamedRow(view.topology, agent);
     return isUnknown || (flags[agent] & FLAG_ACTS) !== 0;
   }
 

@@ -59,6 +59,8 @@ export class InboundOperations {
   readonly #wire = PayloadCodec.forwarding();
   /** By sector: how often another node has taken it from this one. */
   readonly #losses = new Map<number, number>();
+  /** The records from before this node was declared dead, until a sector starts here again. */
+  #beforeDeath: readonly OperationRecord[] = [];
   readonly #roots = new Map<string, number>();
 
   constructor(ports: TakenPorts) {
@@ -100,13 +102,31 @@ export class InboundOperations {
    */
   onDeclaredDead(): void {
     const { wheel, nowMs } = this.#ports.thread;
-    for (const record of this.records.invalidateAll()) {
+    this.#beforeDeath = this.records.invalidateAll();
+    for (const record of this.#beforeDeath) {
       const onTimer = (): void => {
         const isKept = this.records.find(record.node, record.operation) === record;
         if (isKept && record.about === undefined) this.#onOver(record, false);
       };
       // The journal keeps the outcomes until then, because this node may get its sectors back, and their parts too.
       wheel.schedule(Math.max(nowMs, record.plan.deadlineMs), { onTimer }, 0);
+    }
+  }
+
+  /**
+   * A sector starts here. Unless it `keepsStates`, the acts from before this node was declared dead may have been undone, so
+   * their outcomes must not keep an agent from acting again.
+   */
+  onArrival(keepsStates: boolean): void {
+    const records = this.#beforeDeath;
+    this.#beforeDeath = [];
+    if (keepsStates || records.length === 0) return;
+    this.#roots.clear();
+    for (const record of records) {
+      for (const gather of record.gathers.splice(0)) this.#ports.gathers.end(gather, "aborted");
+      if (record.journaledAs !== undefined)
+        this.#ports.commits.journal()?.closed(record.journaledAs);
+      delete record.journaledAs;
     }
   }
 

@@ -184,8 +184,9 @@ export class NodeEndpoint {
 
   /** Starts a sector's agents on this node, and sends them their parts of running operations. */
   async takeOver(...args: Parameters<SectorMigration["takeOver"]>): Promise<void> {
-    const [sector] = args;
+    const [sector, , states] = args;
     this.#now();
+    this.operations.taken.onArrival(states === "own");
     await this.migration.takeOver(...args);
     this.operations.moved(sector);
   }
