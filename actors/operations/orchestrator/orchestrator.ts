@@ -16,11 +16,10 @@ import type {
 import { addSkipCounts, describeSkips } from "../../../api/mesh/skip-counts.ts";
 import { writeMeaning } from "../../../coordination/conflicts/written-value.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
-import { deviceTrafficMs } from "../../../coordination/planning/device-traffic.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
-import { aheadFlags, OperationFlag } from "../../../mailbox/operation-frame.ts";
+import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
 import { pauseOn } from "../../../platform/promises.ts";
@@ -28,6 +27,7 @@ import { operationIdOf } from "../../sending/shared-payloads.ts";
 import { slowdownOf, workerTimeMs } from "../../thread/worker-time.ts";
 import { routeBitsOf } from "../sector/send-routes.ts";
 import { type ActsAheadPorts, checkActsAhead } from "./acts-ahead.ts";
+import { AttemptPlanner, type PlannerPorts } from "./attempt-planner.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { questionOf } from "./forecasts.ts";
@@ -54,8 +54,6 @@ import { OperationEntry, type OperationResult } from "./operation-entry.ts";
 import { type OperationJournal, RETRY_MS } from "./operation-journal.ts";
 import {
   changes,
-  factsOf,
-  flagsOf,
   type GatherSettings,
   isInVain,
   planGather,
@@ -65,9 +63,9 @@ import {
 import { nowOf } from "./operation-ports.ts";
 import type { UnfinishedOperation } from "./operation-record.ts";
 import type { Asked } from "./operation-request.ts";
-import { laterClasses, type TimeLimits, timesAt } from "./operation-times.ts";
+import { laterClasses } from "./operation-times.ts";
 import { afterOthers, askPeople, peopleOf, wholeAfter } from "./priority-cascade.ts";
-import { runPhases, type TurnPorts } from "./priority-phases.ts";
+import { runPhases } from "./priority-phases.ts";
 import { type OnCounting, withProgressReports } from "./progress-reports.ts";
 import { readCarried } from "./resumed-operation.ts";
 import type { GatherAbout } from "./scatter-gather.ts";
@@ -77,9 +75,6 @@ import { withShortfall } from "./shortfall.ts";
 import { skipStreakLog } from "./skip-streaks.ts";
 import { countSkips, type Skip, skippedBySectors, unroutable } from "./skips.ts";
 
-/** Share of the sectors that must confirm before a wave proceeds. */
-const SECTOR_THRESHOLD = 0.98;
-
 const STOPPED_BUT_JOURNALED =
   "the mesh has stopped; the operation is stored, and continues at the next start unless its window has ended, so a repeat without its id may act twice";
 /** Number of the operating mode that restricts nothing. */
@@ -88,10 +83,8 @@ const FULL = 0;
 const PARALLEL_QUORUM = 0.9;
 
 /** Dependencies of {@link Orchestrator}. */
-export interface OrchestratorPorts extends TurnPorts, Pick<ActsAheadPorts, "peers" | "isAdapter"> {
+export interface OrchestratorPorts extends PlannerPorts, Pick<ActsAheadPorts, "isAdapter"> {
   readonly open: OpenOperations;
-  /** Bits of these capabilities, low and high word. */
-  readonly capabilityBits: (names: readonly string[]) => readonly [low: number, high: number];
   /** Whether the whole mesh has been frozen at any time since `sinceMs` of the mesh clock. */
   readonly wasFrozenSince: (sinceMs: number) => boolean;
   /** Called with everything gathered when an operation has ended. */
@@ -100,19 +93,17 @@ export interface OrchestratorPorts extends TurnPorts, Pick<ActsAheadPorts, "peer
   readonly score: (kind: OperationKind, attempts: readonly Ended[], othersSkipped: number) => void;
 }
 
-/** Runs multi-agent operations: chooses T, selects the agents, orders the phases and decides the quorum. */
+/** Runs multi-agent operations: selects the agents, orders the phases and decides the quorum. */
 export class Orchestrator {
   readonly #ports: OrchestratorPorts;
-  readonly #tag: string;
-  readonly #startedMs: number;
+  readonly #planner: AttemptPlanner;
   readonly #logStreaks: (gather: Gather, skips: readonly Skip[]) => void;
   readonly #attempted = (attempt: Attempt): Promise<Ended> => this.#run(attempt);
 
   constructor(ports: OrchestratorPorts) {
     this.#ports = ports;
-    this.#startedMs = ports.thread.ports.clock.nowMs();
+    this.#planner = new AttemptPlanner(ports);
     this.#logStreaks = skipStreakLog(ports.thread);
-    this.#tag = Math.floor(ports.random.next() * 2 ** 32).toString(36);
   }
 
   async forecast(
@@ -197,7 +188,7 @@ export class Orchestrator {
       const operation = gathers.nextOperation();
       const shares = gathers.sharesOf(attempt.agents);
       const leftOut = unroutable(thread.view, attempt.shut);
-      const plan = this.#planGather(attempt, operation, nowMs, shares.size, leftOut);
+      const plan = this.#planner.plan(attempt, operation, nowMs, shares.size, leftOut);
       const about = aboutOf(attempt, plan);
       const gather = gathers.scatter(operation, { ...plan, flags: 0 }, shares, { about, onEnd });
       gather.request = { kind: attempt.kind, shut: attempt.shut };
@@ -372,7 +363,7 @@ export class Orchestrator {
     const { signal } = asked.settings;
     signal?.throwIfAborted();
     for (const earlier of asked.settings.entry?.gathers ?? []) gathers.assertCoordinated(earlier);
-    const isWidened = this.#isRoutedAtSend(asked) && asked.turn?.refusal === undefined;
+    const isWidened = this.#planner.isRoutedAtSend(asked) && asked.turn?.refusal === undefined;
     const attempt = isWidened ? withShutAgents(asked, thread.view.topology) : asked;
     const operation = gathers.nextOperation();
     const shares = gathers.sharesOf(attempt.agents, attempt.ready);
@@ -381,7 +372,7 @@ export class Orchestrator {
     const leftOut = unroutable(thread.view, attempt.shut);
     // A wave does not depend on the sectors whose agents are all excluded now.
     const sectors = attempt === asked ? shares.size : gathers.sharesOf(asked.agents).size;
-    const plan = this.#planGather(asked, operation, nowMs, sectors, leftOut);
+    const plan = this.#planner.plan(asked, operation, nowMs, sectors, leftOut);
     const { refusal, begun } = attempt.turn ?? {};
     if (refusal !== undefined || isInVain(plan.arrivalMs, plan.deadlineMs, nowMs))
       for (const share of shares.values()) share.skipAll(vainReason(refusal));
@@ -432,12 +423,6 @@ export class Orchestrator {
       );
     else await closed;
     return ended;
-  }
-
-  /** Whether the sectors apply the routes. A T that the mesh chooses is so near that those at the call stay valid. */
-  #isRoutedAtSend({ plan, earlier }: Attempt): boolean {
-    const isResumed = earlier !== undefined;
-    return (plan.at.kind === "time" || isResumed) && !this.#ports.peers.hasOlderNode();
   }
 
   #gather(
@@ -553,7 +538,7 @@ export class Orchestrator {
   #outcomeOf(attempt: Attempt, gather: Gather, facts: OutcomeFacts): GatherResult {
     const { thread, wasFrozenSince } = this.#ports;
     const outcome = gatherOutcome([gather], facts);
-    const forecastMs = (): number => this.#neededMs(attempt);
+    const forecastMs = (): number => this.#planner.neededMs(attempt);
     const { quorumOf } = attempt.settings.thresholds;
     const wasFrozen = wasFrozenSince(gather.plan.arrivalMs || gather.plan.createdMs);
     const { agents } = attempt;
@@ -588,104 +573,13 @@ export class Orchestrator {
     return Math.max(nowMs, plan.arrivalMs) - startedMs;
   }
 
-  #planGather(
-    attempt: Attempt,
-    operation: number,
-    nowMs: number,
-    sectors: number,
-    leftOut: Skip[],
-  ): GatherPlan {
-    const { plan, settings } = attempt;
-    const offsetMs = this.#wallOffsetMs();
-    const arrivalMs = this.#arrivalMs(attempt, nowMs, offsetMs);
-    const reportsMs = settings.isWindowChosen
-      ? 0
-      : deviceTrafficMs(this.#ports.thread.view, attempt.agents);
-    const hasTimeout = arrivalMs === 0 || settings.isTimeoutChosen;
-    const limits: TimeLimits = {
-      afterMs: settings.windowMs + reportsMs,
-      closeByMs: hasTimeout ? nowMs + settings.timeoutMs : Number.POSITIVE_INFINITY,
-      expiresMs: attempt.turn?.expiresMs ?? nowMs + plan.ttlMs,
-    };
-    const { closeMs, deadlineMs } = timesAt(arrivalMs, limits);
-    const isDate = plan.at.kind === "time" && plan.at.wallOffsetMs !== undefined;
-    const messageId =
-      attempt.root?.messageId ?? `${Math.floor(nowMs).toString(36)}-${this.#tag}-${operation}`;
-    const ttlMs = deadlineMs - nowMs;
-    const strategy = attempt.kind === "scatter-gather" ? attempt.kind : "broadcast";
-    const context = this.#ports.spans.telemetry?.activeBytes();
-    const [requiresLow, requiresHigh] = this.#ports.capabilityBits(plan.requiresCapabilities);
-    const isRoutedAtSend = this.#isRoutedAtSend(attempt);
-    return {
-      payload: plan.payload,
-      facts: factsOf(plan, messageId, strategy, ttlMs, context),
-      root: attempt.root?.operation,
-      createdMs: nowMs,
-      arrivalMs,
-      closeMs,
-      deadlineMs,
-      ...(isDate && { dated: { ...limits, wallOffsetMs: offsetMs } }),
-      ...(settings.isTimeoutChosen && { closeByMs: limits.closeByMs }),
-      readyBy: plan.readyBy,
-      priority: plan.priority,
-      flags:
-        flagsOf(plan, settings, attempt.isWave || attempt.wasWave === true, attempt.agents.length) |
-        aheadFlags(Math.floor(Math.max(0, Math.min(plan.aheadMs ?? 0, arrivalMs - nowMs)))) |
-        (isRoutedAtSend ? OperationFlag.ROUTED_AT_SEND : 0) |
-        (attempt.isOverdue === true ? OperationFlag.OVERDUE : 0) |
-        (this.#mayRepeat(attempt, arrivalMs) ? OperationFlag.MAY_REPEAT : 0),
-      // A share of the sectors that have agents in the operation.
-      threshold: attempt.isWave ? Math.ceil(SECTOR_THRESHOLD * sectors) : 0,
-      requiresLow,
-      requiresHigh,
-      ...(settings.call && { call: settings.call }),
-      ...defined({ earlier: attempt.earlier }),
-      ...(leftOut.length > 0 && { leftOut: countSkips(leftOut) }),
-    };
-  }
-
-  /** Acts do not wait for the operation's record, so a crash may have lost a call of the same plan whose acts were due. */
-  #mayRepeat({ mayRepeat, plan }: Attempt, arrivalMs: number): boolean {
-    const { request, aheadMs = 0 } = plan;
-    const isPlan = request?.id !== undefined && request.dateMs !== undefined;
-    return mayRepeat === true || (isPlan && arrivalMs - aheadMs <= this.#startedMs);
-  }
-
-  #arrivalMs(attempt: Attempt, nowMs: number, offsetMs: number): number {
-    const { plan } = attempt;
-    if (plan.at.kind === "now") return 0;
-    if (plan.at.kind === "earliest-quorum") return this.#earliestMs(attempt, nowMs);
-    // The wall clock may have stepped since the date was read, as during an earlier phase.
-    const atMs = plan.at.atMs + ((plan.at.wallOffsetMs ?? offsetMs) - offsetMs);
-    // 0 would mean that there is no T.
-    return Math.max(atMs, plan.at.orLater === true ? this.#earliestMs(attempt, nowMs) : 1);
-  }
-
-  #earliestMs({ plan, settings, agents, isWave }: Attempt, nowMs: number): number {
-    const { forecasts, thread, gathers } = this.#ports;
-    const question = questionOf(plan, settings, agents, nowMs);
-    const earliestMs = forecasts.earliestQuorumMs(question);
-    thread.hiddenClasses.keep("question", Object.assign(question, { payload: undefined }));
-    // No message has left yet. For thousands of agents and code that is not compiled, choosing takes a while.
-    return earliestMs + (thread.refreshClock() - nowMs) + (isWave ? gathers.roundTripMs : 0);
-  }
-
-  /** The time from a call to the earliest T, if no timeout or time to live limited it, ms. */
-  #neededMs({ plan, settings, agents }: Attempt): number {
-    const { forecasts, thread } = this.#ports;
-    const nowMs = thread.ports.clock.nowMs();
-    const unlimited = { ttlMs: Number.POSITIVE_INFINITY, timeoutMs: undefined };
-    const question = { ...questionOf(plan, settings, agents, nowMs), ...unlimited };
-    return forecasts.earliestQuorumMs(question) - nowMs;
-  }
-
   /** The error for an attempt that was sent to no agent. */
   #noRecipientsError(attempt: Attempt, { plan }: Gather, skippedBy: SkipCounts): MeshError {
     const { refusal } = attempt.turn ?? {};
     if (refusal !== undefined) return refusal;
     const isTooLate = (skippedBy.insufficient_lead_time ?? skippedBy.expired) !== undefined;
     if (isTooLate || (plan.arrivalMs > 0 && skippedBy.unavailable !== undefined))
-      return noAgentInTime(attempt, plan, this.#neededMs(attempt));
+      return noAgentInTime(attempt, plan, this.#planner.neededMs(attempt));
     const why = `every agent was skipped: ${describeSkips(skippedBy)}`;
     return attempt.root === undefined
       ? Object.assign(new MeshError("MESH_NOBODY", `select: ${why}`), { skippedBy })
