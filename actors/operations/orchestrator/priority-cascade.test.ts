@@ -11,13 +11,14 @@ const registry = createRegistry(new ArrayBuffer(registryBytes(2)), 2);
 registry.class.set((["CLASS_D_GPU", "CLASS_A_EDGE"] as const).map(impedanceClassIndex));
 const agents = Int32Array.of(0, 1);
 const score = (): void => {};
+const gather = { plan: { arrivalMs: 1_000 } };
 const selector = { withCapabilities: () => agents };
 
 test("a class that has not started when its process ends keeps its timeout and quorum", async () => {
   const attempts: Attempt[] = [];
   const run = async (attempt: Attempt): Promise<Ended> => {
     attempts.push(attempt);
-    return { outcome: { status: "SUCCESS" }, score } as unknown as Ended;
+    return { outcome: { status: "SUCCESS" }, gather, score } as unknown as Ended;
   };
   const operation = { payload: 1, at: "earliest-quorum", ttlMs: 9_000 } as const;
   const whole: Attempt = {
@@ -65,7 +66,7 @@ describe("a class that cannot be READY in time", () => {
     const run = async ({ plan }: Attempt): Promise<Ended> => {
       times.push(plan.at);
       const why = times.length === 1 ? nobody : undefined;
-      return { outcome, nobody: why, score } as unknown as Ended;
+      return { outcome, gather, nobody: why, score } as unknown as Ended;
     };
     const { phases } = await cascadeByClass(whole, registry, run);
     expect(phases.map(({ degraded }) => degraded)).toEqual([true, true]);
@@ -73,7 +74,7 @@ describe("a class that cannot be READY in time", () => {
   });
 
   test("rejects the cascade when no other class can be either", async () => {
-    const run = async (): Promise<Ended> => ({ outcome, nobody }) as Ended;
+    const run = async (): Promise<Ended> => ({ outcome, gather, nobody }) as Ended;
     const { ended } = await cascadeByClass(whole, registry, run);
     expect(() => conclude(ended)).toThrow(nobody);
     // Human agents are asked alongside the classes, and their answers must still be collected.
