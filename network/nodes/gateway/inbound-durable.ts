@@ -17,6 +17,9 @@ import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journa
 import type { MessageBlock } from "../transport/message-block.ts";
 import type { LaneQueue } from "./lane-queue.ts";
 
+/** How long a held message is remembered, ms. That is far longer than any hold. */
+const HELD_MS = 60_000;
+
 export type DurableName = readonly [origin: number, sequence: number];
 
 /**
@@ -48,7 +51,7 @@ export class InboundDurable {
   readonly #migrated = new AcceptedMessages(FINISHED_KEPT);
   /** Messages that this node had open when it was declared dead or went down. A successor node finishes them. */
   #leftToSuccessor = new NameMap<true>();
-  /** Messages that wait for their T on main, while another copy of them may reach a local sector. */
+  /** Held messages of which one copy may wait for its T on main, while another reaches a local sector. */
   readonly #heldOnMain = new NameMap<true>();
   readonly #superseded: (name: DurableName) => void;
   readonly #thread: ThreadContext;
@@ -90,8 +93,14 @@ export class InboundDurable {
     for (const { origin, sequence, heldMs } of messages) {
       const name = [origin as number, sequence] as const;
       this.#leftToSuccessor.set(...name, true);
-      if (heldMs !== undefined && !this.isKnown(name)) this.#heldOnMain.set(...name, true);
+      if (heldMs !== undefined && !this.isKnown(name)) this.#noteHeld(name);
     }
+  }
+
+  #noteHeld(name: DurableName): void {
+    const { wheel, nowMs } = this.#thread;
+    this.#heldOnMain.set(...name, true);
+    wheel.schedule(nowMs + HELD_MS, { onTimer: () => this.#heldOnMain.take(...name) }, 0);
   }
 
   /** Marks more messages as belonging to a successor node, even those already delivered to a local agent. */
@@ -258,7 +267,8 @@ export class InboundDurable {
         if (isHere) {
           this.markDispatched(name, target);
           this.#superseded(name);
-        } else if (isHeld) this.#heldOnMain.set(origin, sequence, true);
+        }
+        if (isHeld) this.#noteHeld(name);
       }
       // Wait for the disk even for a duplicate, because the first copy may not be written yet.
       if (then !== undefined) journal.onDisk(then);
