@@ -385,6 +385,7 @@ test("a node that was partitioned until its log was gone reports only what it ha
       isHere: () => false,
       gateway: {},
       disown() {},
+      learnOperations() {},
       discard() {},
       dropLetters() {},
       flushed: async () => {},

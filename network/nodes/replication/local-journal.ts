@@ -260,6 +260,8 @@ export class LocalJournal {
     // The local journal still has what the server has deleted.
     const orphan = isGone ? new OrphanedJournal(tail.filesUpTo(at)) : copied;
     this.#sealedLetters.onSealed(log, orphan);
+    // These acts are in the states that the sectors bring back, whether or not they were reported.
+    endpoint.learnOperations(orphan);
     // No lease record has named this log yet, so other nodes continue from the previous log's fence.
     if (this.#lastFence !== undefined) return this.#part(...this.#lastFence);
     const { wasEntered } = this.copy;
