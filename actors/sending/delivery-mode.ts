@@ -84,11 +84,11 @@ export class DeliveryMode {
         this.#deduplicator.repeatsWithShapes(this.#turn, header, length)
       )
         return this.#journal.receipt();
-      // The key of an operation's turn is negative; a deadline may keep that turn from being repeated.
-      const isOfDurableMessage = this.#turn.key !== undefined && this.#turn.key[0] >= 0;
+      // A takeover undoes the uncommitted turn of a durable message or a journaled operation, and may repeat it.
+      const isRepeatable = this.#turn.key !== undefined;
       // A named agent's sends are void with its state changes, whatever started the turn.
       const isOfAction = isNamedRow(this.#thread.view.topology, header.source);
-      if ((isOfDurableMessage || isOfAction) && this.#thread.plan.hasNodes === true)
+      if ((isRepeatable || isOfAction) && this.#thread.plan.hasNodes === true)
         header.flags |= FrameFlag.PROVISIONAL;
     }
     const fault = this.#faultFor(this.#turn);

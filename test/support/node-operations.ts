@@ -246,7 +246,7 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
     const at = Math.round(plant.dateMs + leadMs);
     const id = use === "shared" || use === "cancelled" ? `plan-${key}` : undefined;
     const operation = {
-      payload: { key, tells: aheadMs > 0 },
+      payload: { key, tells: key > 0 },
       at,
       id,
       aheadMs: aheadMs || undefined,
@@ -265,7 +265,7 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
         agents: PUMPS.map(String),
         isAmple: faults === 0,
         isAsync: false,
-        effects: aheadMs > 0 ? ["durable tell"] : [],
+        effects: ["durable tell"],
       });
     }
     if (asked.isShared) dayPlan.push(asked);

@@ -126,7 +126,6 @@ export class FencedTurns {
       const discarded = open.filter(
         (message) =>
           isSentAgain(message, isLost, inboundIsResent) ||
-          (isOfActAhead(message, before) && isLost(message.sender)) ||
           // Also discard a message whose turn has already sent others: on redelivery that turn would skip those sends,
           // although they are discarded here. `SplitBrainRepair` delivers the message again.
           (message.hasSent && isLost(message.target)),
@@ -163,13 +162,6 @@ export function handledAgain(
     if (before.isOpen(...name)) return isLost(message.target);
     return !before.isDead(...name) && isSentAgain(message, isLost, inboundIsResent);
   });
-}
-
-/** Whether an act that ran ahead of its T sent this message on this node, after the end of `before`. */
-function isOfActAhead(message: LaterMessage, before: OrphanedJournal): boolean {
-  const { heldMs, firstName, origin, sequence } = message;
-  const isNew = firstName === undefined && !before.isOpen(origin as number, sequence);
-  return heldMs !== undefined && isNew;
 }
 
 /** Whether a repeated turn or another node sends this message again, so that this node must not. */
