@@ -382,14 +382,15 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
    * 1. A backup that is under way ends (`backups/backed-up-mesh.ts`), and the held calls of named agents are sent.
    * 2. The state becomes "stopping". On several nodes, the sectors are handed over.
    * 3. The mesh drains: the workers run until no message is in flight (`main/drain.ts`), apart from operations whose T
-   *    is after the deadline. The deadline is extended to the T of acts that have run ahead. Named agents are then stored.
+   *    is after the deadline. The deadline is extended to the T of acts that have run ahead. Named agents are then stored,
+   *    unless an operation still waits for them.
    * 4. Main gives up its unsent messages. The watchdog and the timers stop, so that no worker is replaced from now on.
    * 5. Each worker is told to stop, and is terminated if that takes over {@link STOP_GRACE_MS} (`workers/worker-pool.ts`).
    * 6. A worker leaves its duty cycle and journals its states (`stopWorker` in `workers/worker-boot.ts`). It stops its
    *    agents in reverse order, awaits their `stopped` hooks, and journals what those have saved (`stopAll` in
-   *    `actors/lifecycle/actor-lifecycle.ts`). Messages that still arrive become dead letters. For a worker that does not
-   *    get that far, main journals the committed snapshots (`workers/cut-off-states.ts`).
-   * 7. Main takes the workers' last answers and dead letters, and abandons every wait (`haltMain`).
+   *    `actors/lifecycle/actor-lifecycle.ts`). Messages that still arrive become dead letters.
+   * 7. Main takes the workers' last answers and dead letters, and abandons every wait (`haltMain`). For a worker that did not finish
+   *    step 6, it journals the committed snapshots (`workers/cut-off-states.ts`).
    * 8. The store, the journal, the listeners and the logs are closed. A failure to save is thrown after all of them.
    */
   async #stop(deadlineMs: number): Promise<void> {
@@ -419,8 +420,11 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
         (this.nodes?.stranded ?? 0) +
         gathers.countPartsDueAfter(endMs);
       await drain(this.#mainServices, endMs, deferred);
-      if (this.dataDir !== undefined || this.named?.kinds.some(({ unloads }) => unloads))
-        await this.named?.stop(endMs - systemClock.nowMs());
+      const storesAgents =
+        this.dataDir === undefined
+          ? this.named?.kinds.some(({ unloads }) => unloads)
+          : !gathers.addressesNamedAgents;
+      if (storesAgents) await this.named?.stop(endMs - systemClock.nowMs());
       if (this.dataDir === undefined && this.#aborts !== undefined) {
         // No later start resumes these operations, so devices must not act on them.
         gathers.cancelScheduled(new MeshStoppedError());
@@ -437,10 +441,10 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#stopTicker?.();
     this.#stopTrust?.();
     await this.#pool.stop(STOP_GRACE_MS);
-    await journalCutOffStates(this.#pool.cutOff, this.#mainServices.dispatcher, this.journal);
     haltMain(this.#mainServices, true);
     await this.#duty;
     this.nodes?.stopWaiting();
+    await journalCutOffStates(this.#pool.cutOff, this.#mainServices.dispatcher, this.journal);
     await this.#deviceParts?.directory.settled();
     await this.#kpiFiles?.save();
     await this.named?.store.close();

@@ -345,7 +345,8 @@ export class TestRun {
       else {
         const { view } = dispatcher;
         await driver.pass(endMs - nowMs, () => process.isDrainedBy(endMs) && !hasOpenLaters(view));
-        await this.#within(deadlineMs, process.named?.stop(deadlineMs));
+        if (!gathers.addressesNamedAgents)
+          await this.#within(deadlineMs, process.named?.stop(deadlineMs));
       }
       await this.#within(STOP_GRACE_MS, process.stopWorkers());
       await driver.pass(STOP_GRACE_MS, () => process.isWritten);

@@ -18,6 +18,19 @@ const flashes = (mesh, kind = "lamp", keys = KEYS) =>
   Promise.all(keys.map(async (key) => (await mesh.get(kind, key).read()).flashes));
 
 describe("all", () => {
+  test("that waits for its T outlasts a stop", async () => {
+    const options = { dataDir: temporaryDirectory() };
+    const first = await start("lamp", KEYS, options);
+    await first.all("lamp").flash("red");
+    const waiting = first.all("lamp", { at: "in 6s", windowMs: 120_000 }).flash("green");
+    waiting.catch(() => {});
+    await until("the call waits", () => first.operations.list().length > 0);
+    await first.stop({ deadlineMs: 3000 });
+    const second = await start("lamp", [], options);
+    await until("the call ends", () => second.operations.list().length === 0);
+    expect(await flashes(second)).toEqual(KEYS.map(() => 2));
+  });
+
   test("runs the action once at T at every agent of the kind, and reports by key", async () => {
     const mesh = await start("lamp", [...KEYS, "broken", "gone"]);
     await mesh.get("feed", "other").read();

@@ -1,7 +1,7 @@
 import { MeshError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import type { CutGather } from "../../../api/mesh/cut.ts";
 import { MARK_ACTED, markIn } from "../../../coordination/registry/operation-mark.ts";
-import { coordinatorOf } from "../../../coordination/topology/topology.ts";
+import { coordinatorOf, isNamedRow } from "../../../coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { writeHeader } from "../../../mailbox/header.ts";
@@ -575,6 +575,20 @@ export class ScatterGather {
     const waitMs = gather.complete ? 0 : WITHDRAW_MS + (this.#relay()?.reportDelayMs(gather) ?? 0);
     wheel.schedule(this.#thread.refreshClock() + waitMs, { onTimer }, 0);
     this.#thread.nudge();
+  }
+
+  /**
+   * Whether an unfinished operation goes to a named agent. It addresses the agent's row, so it can be resumed only if a stop
+   * leaves that agent in the journal.
+   */
+  get addressesNamedAgents(): boolean {
+    const { topology } = this.#thread.view;
+    for (const { shares } of this.all)
+      for (const share of shares.values())
+        for (let bit = 0; bit < share.agents; bit++)
+          if (share.addresses(bit) && isNamedRow(topology, share.sector * share.agents + bit))
+            return true;
+    return false;
   }
 
   /** The parts on this node's workers of the operations whose T is after `ms` of the mesh clock. */
