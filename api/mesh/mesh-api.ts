@@ -458,16 +458,19 @@ export interface Mesh extends AsyncDisposable {
    * matches.
    */
   ask<Value = unknown>(
-    selection: AskSelection,
+    selection: AskSelection<AgentSelection>,
     message: unknown,
     options?: AskOptions,
   ): Promise<AskGroups<Value>>;
   /** Predicts the outcome of an operation without sending anything. */
-  forecast(operation: Operation, options?: ForecastOptions): Promise<Forecast>;
+  forecast(operation: Operation, options?: ForecastOptions<AgentSelection>): Promise<Forecast>;
   /** Sends to the selected agents so that they are READY at the same time, and gathers their outcomes. */
-  scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult>;
+  scatterGather(
+    operation: Operation,
+    options?: GatherOptions<AgentSelection>,
+  ): Promise<GatherResult>;
   /** Like `scatterGather`, but down the supervision tree, tier by tier or class by class. */
-  cascade(operation: Operation, options?: CascadeOptions): Promise<CascadeResult>;
+  cascade(operation: Operation, options?: CascadeOptions<AgentSelection>): Promise<CascadeResult>;
   /** Sends a task to the agent that is predicted to finish it first, and waits for the answer. */
   delegate<Value = unknown>(
     task: unknown,
@@ -494,7 +497,7 @@ export interface Mesh extends AsyncDisposable {
   /** Security threats and the responses to them. */
   readonly threats: Threats;
   /** Sends a message to every selected agent, with one copy per sector between threads, and gathers their outcomes. */
-  broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult>;
+  broadcast(message: unknown, options?: BroadcastOptions<AgentSelection>): Promise<BroadcastResult>;
   /** Refs of the agents that a selection matches: `sector-7`, `sector-7/cluster-4`, a role, a group, a class or a capability. */
   select(selection: AgentSelection): readonly ActorRef[];
   ref(address: string): ActorRef;
@@ -641,9 +644,9 @@ export interface Mesh extends AsyncDisposable {
   stop(options?: { readonly deadlineMs?: number }): Promise<void>;
 }
 
-export interface BroadcastOptions extends SendOptions {
+export interface BroadcastOptions<Select extends AgentSelection = string> extends SendOptions {
   /** The agents to send to: an address, an impedance class or a capability. Default: all agents. */
-  readonly select?: AgentSelection;
+  readonly select?: Select;
   /** An agent that has not answered by then counts as TRANSIT, ms. Default 5,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;

@@ -2,7 +2,7 @@ import type { AskOptions } from "../actor/context.ts";
 import type { Target } from "../actor/ref.ts";
 import type { Answer } from "../actor/result.ts";
 import type { Mesh, MeshStatus } from "./mesh-api.ts";
-import type { AskGroups, AskSelection } from "./operation-api.ts";
+import type { AgentSelection, AskGroups, AskSelection } from "./operation-api.ts";
 
 /** Freezes, thaws and snapshots a mesh. */
 export interface MeshFreezer extends Pick<Mesh, "freeze" | "thaw" | "cut" | "liveCut"> {
@@ -14,7 +14,7 @@ export interface MeshFreezer extends Pick<Mesh, "freeze" | "thaw" | "cut" | "liv
 export interface ActorAccess extends Pick<Mesh, "tell" | "why" | "restart" | "kill"> {
   inspect(address: string): ReturnType<Mesh["inspect"]>;
   ask(
-    target: Target | AskSelection,
+    target: Target | AskSelection<AgentSelection>,
     message: unknown,
     options?: AskOptions,
   ): Promise<Answer | AskGroups>;

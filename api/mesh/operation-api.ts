@@ -22,7 +22,8 @@ export type * from "./open-operations-api.ts";
 
 /**
  * `all`, an address, a role or group of the tree, a role within a cluster or group (`feeder-2/charger`), an impedance class
- * or a capability. A list selects the agents that any of its entries selects.
+ * or a capability. A list selects the agents that any of its entries selects. To keep a list in a variable of an option type,
+ * write `GatherOptions<AgentSelection>`.
  */
 export type AgentSelection = string | readonly string[];
 
@@ -96,9 +97,9 @@ export interface Operation<Payload = unknown> {
   readonly idempotent?: boolean;
 }
 
-export interface GatherOptions {
+export interface GatherOptions<Select extends AgentSelection = string> {
   /** Default: all. With a T that is a date or a delay, the routes and states at each agent's send decide whether it is skipped. */
-  readonly select?: AgentSelection;
+  readonly select?: Select;
   /**
    * An agent counts if it is READY within this time of T, ms. Default 500. Devices get an extra 1 ms per eight devices
    * to report.
@@ -261,7 +262,8 @@ export interface ResumeOptions {
 
 export type CascadeStrategy = "wave" | "parallel" | "priority-first";
 
-export interface CascadeOptions extends Omit<GatherOptions, "quorum"> {
+export interface CascadeOptions<Select extends AgentSelection = string>
+  extends Omit<GatherOptions<Select>, "quorum"> {
   /**
    * Default "wave".
    *
@@ -317,8 +319,8 @@ export interface CascadeResult extends Omit<GatherResult, "status"> {
   readonly people: Promise<GatherResult> | undefined;
 }
 
-export interface ForecastOptions {
-  readonly select?: AgentSelection;
+export interface ForecastOptions<Select extends AgentSelection = string> {
+  readonly select?: Select;
   readonly quorum?: number;
   /** As in {@link GatherOptions}. */
   readonly quorumOf?: QuorumOf;
@@ -329,9 +331,9 @@ export interface ForecastOptions {
 }
 
 /** Selects a sample of agents to ask. */
-export interface AskSelection {
+export interface AskSelection<Select extends AgentSelection = string> {
   /** The agents to sample from. */
-  readonly select?: AgentSelection;
+  readonly select?: Select;
   readonly capability?: string;
   /** Size of the random sample. Default 100. */
   readonly sample?: number;

@@ -1,4 +1,5 @@
 /** The option `tree`, and the types that it gives to a mesh. */
+
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import type { Behavior } from "../actor/behavior.ts";
 import type { AskOptions, TellOptions } from "../actor/context.ts";
@@ -6,7 +7,7 @@ import type { Receipt } from "../actor/receipt.ts";
 import type { ActorRef, RoleRef } from "../actor/ref.ts";
 import type { Answer } from "../actor/result.ts";
 import type { AgentSource } from "./agent-api.ts";
-import type { AskGroups, AskSelection } from "./operation-api.ts";
+import type { AgentSelection, AskGroups, AskSelection } from "./operation-api.ts";
 import type { RegionSupervisionOptions } from "./supervision.ts";
 
 /**
@@ -101,7 +102,7 @@ export interface TreeAccess<Roles> {
   ): Receipt;
   /** Asks a sample of a selection, as `Mesh.ask` does. */
   ask<Value = unknown>(
-    selection: AskSelection,
+    selection: AskSelection<AgentSelection>,
     message: unknown,
     options?: AskOptions,
   ): Promise<AskGroups<Value>>;

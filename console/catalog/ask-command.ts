@@ -2,7 +2,7 @@
 
 import type { Answer } from "../../api/actor/result.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
+import type { AgentSelection, AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { systemClock } from "../../platform/clock.ts";
@@ -175,10 +175,17 @@ function printedGroups(sample: AskGroups): AskGroups {
   return { ...sample, groups };
 }
 
-type AskTargets = { [Name in "select" | "capability" | "sample" | "oneTruth"]: AskSelection[Name] };
+type AskTargets = {
+  [Name in "select" | "capability" | "sample" | "oneTruth"]: AskSelection<AgentSelection>[Name];
+};
 
 /** The selection for a sample, without the options that were not given. */
-function selectionOf({ sample, capability, select, oneTruth }: AskTargets): AskSelection {
+function selectionOf({
+  sample,
+  capability,
+  select,
+  oneTruth,
+}: AskTargets): AskSelection<AgentSelection> {
   return defined({ select, capability, sample, oneTruth: oneTruth || undefined });
 }
 

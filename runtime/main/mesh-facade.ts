@@ -212,13 +212,16 @@ export abstract class MeshFacade {
     return this.#services.events.on(event, listener);
   }
 
-  scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult> {
+  scatterGather(
+    operation: Operation,
+    options?: GatherOptions<AgentSelection>,
+  ): Promise<GatherResult> {
     if (typeof options === "string") return Promise.reject(selectionError(options));
     warnOfOptions(this.#ports, "scatterGather", options, operation);
     return this.#mainServices.ingress.scatterGather(operation, options);
   }
 
-  cascade(operation: Operation, options?: CascadeOptions): Promise<CascadeResult> {
+  cascade(operation: Operation, options?: CascadeOptions<AgentSelection>): Promise<CascadeResult> {
     if (typeof options === "string") return Promise.reject(selectionError(options));
     warnOfOptions(this.#ports, "cascade", options, operation);
     return this.#mainServices.ingress.cascade(operation, options);
@@ -233,7 +236,10 @@ export abstract class MeshFacade {
     return this.#mainServices.ingress.pipeline(message, stages, options);
   }
 
-  broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult> {
+  broadcast(
+    message: unknown,
+    options?: BroadcastOptions<AgentSelection>,
+  ): Promise<BroadcastResult> {
     warnOfOptions(this.#ports, "broadcast", options);
     return this.#mainServices.ingress.broadcast(message, options);
   }
@@ -297,12 +303,12 @@ export abstract class MeshFacade {
 
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
   ask<Value>(
-    selection: AskSelection,
+    selection: AskSelection<AgentSelection>,
     message: unknown,
     options?: AskOptions,
   ): Promise<AskGroups<Value>>;
   ask(
-    target: Target | AskSelection,
+    target: Target | AskSelection<AgentSelection>,
     message: unknown,
     options?: AskOptions,
   ): Promise<Answer | AskGroups> {
@@ -316,7 +322,7 @@ export abstract class MeshFacade {
     return this.#services.actors.ask(own, message, options);
   }
 
-  forecast(operation: Operation, options?: ForecastOptions): Promise<Forecast> {
+  forecast(operation: Operation, options?: ForecastOptions<AgentSelection>): Promise<Forecast> {
     warnOfOptions(this.#ports, "forecast", options, operation);
     const forecast = this.#mainServices.orchestrator.forecast(operation, options);
     if (this.named === undefined) return forecast;

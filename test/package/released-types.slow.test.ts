@@ -30,6 +30,7 @@ test("the typed programs of 0.3.0 compile against the built package", async () =
 const OVERLOADS = `
 import { createMesh, defineAgent, defineKind, ready } from "mesh-30k";
 import type { Devices, Mesh, MeshOptions, MeshWithKinds } from "mesh-30k";
+import type { AskSelection, BroadcastOptions, CascadeOptions, ForecastOptions, GatherOptions } from "mesh-30k";
 import { testMesh, type TestMesh } from "mesh-30k/testing";
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
@@ -56,6 +57,8 @@ gives<WithDevices<MeshWithKinds>>()(createMesh({ kinds, remoteKinds })) satisfie
 gives<WithDevices<MeshWithKinds>>()(createMesh({ kinds, remoteKinds: parsed })) satisfies true;
 gives<WithDevices<MeshWithKinds<Kinds>>>()(createMesh<Kinds>({ kinds, remoteKinds })) satisfies true;
 gives<WithDevices<MeshWithKinds<Kinds>>>()(createMesh<Kinds>({ ...parsed, remoteKinds })) satisfies true;
+type Selecting = GatherOptions | CascadeOptions | ForecastOptions | BroadcastOptions | AskSelection;
+export const selectionOf = (options: Selecting): string | undefined => options.select;
 export const fromReturnType: Promise<MeshWithKinds<Kinds>> = createMesh({ kinds });
 export const mapped: Promise<Mesh>[] = [options].map(createMesh);
 

@@ -3,6 +3,7 @@ import { InvalidOptionError, MeshError, MeshStoppedError } from "../../../api/ac
 import type { CutClasses, CutGather } from "../../../api/mesh/cut.ts";
 import type { BroadcastOptions, BroadcastResult } from "../../../api/mesh/mesh-api.ts";
 import type {
+  AgentSelection,
   CascadeOptions,
   CascadePhase,
   CascadeResult,
@@ -131,7 +132,10 @@ export class Orchestrator {
   }
 
   /** Sends to every selected agent as soon as possible, and counts the outcomes. */
-  broadcast(message: unknown, options: BroadcastOptions = {}): Promise<BroadcastResult> {
+  broadcast(
+    message: unknown,
+    options: BroadcastOptions<AgentSelection> = {},
+  ): Promise<BroadcastResult> {
     const { onProgress } = options;
     if (onProgress === undefined) return this.#broadcast(message, options);
     if (typeof onProgress !== "function")
@@ -146,7 +150,7 @@ export class Orchestrator {
 
   #broadcast(
     message: unknown,
-    options: BroadcastOptions,
+    options: BroadcastOptions<AgentSelection>,
     onCounting?: OnCounting,
   ): Promise<BroadcastResult> {
     const { gathers, thread, selector } = this.#ports;
@@ -215,7 +219,7 @@ export class Orchestrator {
   /** `usualMs` is the default timeout of each phase without a T. */
   async cascade(
     operation: Operation,
-    options: CascadeOptions = {},
+    options: CascadeOptions<AgentSelection> = {},
     usualMs?: number,
   ): Promise<CascadeResult> {
     const { strategy = "wave" } = options;

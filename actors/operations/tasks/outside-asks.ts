@@ -4,7 +4,7 @@ import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { ActorRef, Target } from "../../../api/actor/ref.ts";
 import { isRefusal } from "../../../api/actor/refusal.ts";
 import type { Answer } from "../../../api/actor/result.ts";
-import type { AskGroups, AskSelection } from "../../../api/mesh/operation-api.ts";
+import type { AgentSelection, AskGroups, AskSelection } from "../../../api/mesh/operation-api.ts";
 import { writeMeaning } from "../../../coordination/conflicts/written-value.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { tagOf } from "../../../coordination/registry/child-ref.ts";
@@ -63,7 +63,7 @@ export class OutsideAsks {
 
   /** Asks a sample of a selection, and groups the answers by value, the largest group first. */
   async askMany<V>(
-    selection: AskSelection,
+    selection: AskSelection<AgentSelection>,
     message: unknown,
     options: AskOptions = {},
   ): Promise<AskGroups<V>> {
