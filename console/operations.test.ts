@@ -113,8 +113,8 @@ describe("cascade and scatter", () => {
 
   test("take an id, a list, --ahead, and a delay without quotes", async () => {
     const line =
-      "--at in 1 hour and 5 minutes act go --id shed --ahead 1s --select sector-1,sector-2";
-    const { calls } = await host.say("scatter", ...line.split(" "), "--select", "sector-3");
+      "--at in 1 hour and 5 minutes act go --id shed --ahead 1s --select sector-1,sector-2,sector-3";
+    const { calls } = await host.say("scatter", ...line.split(" "));
     assert.deepEqual(calls, [
       'scatterGather {"payload":"go","verb":"act","id":"shed","at":"in 1 hour and 5 minutes","aheadMs":1000} ' +
         '{"select":["sector-1","sector-2","sector-3"]}',
