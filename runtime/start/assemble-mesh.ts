@@ -17,6 +17,7 @@ import type { Signing, ThreadedMesh } from "../mesh.ts";
 import { surveyModules } from "../modules/module-survey.ts";
 import type { NamedParts } from "../named/named-agents.ts";
 import type { ThreadPool } from "../workers/thread-pool.ts";
+import { checkDirectoryUse } from "./directory-use.ts";
 import type { MoveSummary } from "./tree-move.ts";
 
 /** Reads the modules, opens the journal and the store, and creates the mesh. Closes what it opened if it rejects. */
@@ -49,6 +50,8 @@ export async function assemble(
   const all = withRefs(from === undefined ? options : { ...options, from }, journal?.refs);
   let named: NamedParts | undefined;
   try {
+    if (journal !== undefined)
+      checkDirectoryUse(settings.dataDir as string, journal, settings.topology);
     const moveSummary = moved === undefined ? summary : await finishMove(moved, settings, options);
     // After opening the journal, whose lock guarantees that no other mesh is using the keys.
     const openKeys = signing && (await loadKeys(settings.dataDir));

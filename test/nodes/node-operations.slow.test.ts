@@ -202,6 +202,24 @@ describe("an id", () => {
     },
   );
 
+  test.each([0, 1, 2])(
+    "is free at node %i after a takeover has finished its operation",
+    async (i) => {
+      const { plant, nodes, dose, passTo, restart } = await plantOf(3);
+      for (const node of nodes) dose(node, { id: "dose" }, { windowMs: 30_000 });
+      await passTo(-1_500);
+      plant.kill(nodes[0]);
+      await passTo(6_000);
+      const calls = [];
+      const again = (node) => calls.push(dose(node, { id: "dose" }, { windowMs: 30_000 }));
+      await restart(nodes[0], i === 0 ? again : undefined);
+      if (i > 0) again(nodes[i]);
+      await plant.pass(3_000);
+      expect(calls[0].error).toMatchObject({ code: "MESH_NOBODY_IN_TIME" });
+      expect(plant.acts).toHaveLength(PUMPS.length);
+    },
+  );
+
   test("is refused on a cut-off node when its timeout ends", async () => {
     const { plant, nodes, dose } = await plantOf(2);
     nodes[1].line.cut();

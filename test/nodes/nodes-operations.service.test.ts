@@ -1,7 +1,7 @@
 // Cascades of fixed agents on two real nodes, with PostgreSQL as the shared store and NATS for messages.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished } from "vitest";
+import { expect, onTestFinished, vi } from "vitest";
 import { createMesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
 import { temporaryDirectory } from "../support/named.ts";
@@ -61,6 +61,37 @@ async function twoNodes({ hasNats = true, leaseMs = 10_000 } = {}) {
   await doses();
   return { one, two, doses };
 }
+
+test("a directory's states are not lost to a change between one mesh and several nodes", async () => {
+  const [nats, root] = [await NatsServer.start(), temporaryDirectory()];
+  onTestFinished(() => nats.stop());
+  writeFileSync(join(root, "plant.mjs"), PLANT);
+  const nodes = { join: `nats://127.0.0.1:${nats.port}`, secret: "s".repeat(32) };
+  const start = (name, more = {}) =>
+    createMesh({
+      agent: join(root, "plant.mjs"),
+      tree: { line: { agents: { pump: 3 } } },
+      dataDir: join(root, name),
+      log: "silent",
+      workers: 1,
+      ...more,
+    });
+  const single = await start("single");
+  await single.cascade({ payload: "dose" }, DOSE);
+  await single.stop();
+  await expect(start("single", { nodes })).rejects.toThrow("3 fixed agents of a single mesh");
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  const warnings = () => warn.mock.calls.filter(([, more]) => more?.code === "MESH_NODE_ALONE");
+  const again = await start("single");
+  expect((await again.ask("line/pump-1", 0)).value).toBe(1);
+  await again.stop();
+
+  await (await start("node", { nodes })).stop();
+  expect(warnings()).toHaveLength(0);
+  await (await start("node")).stop();
+  expect(warnings()).toHaveLength(1);
+});
 
 test("any node lists, joins and cancels", async () => {
   const { one, two, doses } = await twoNodes({ hasNats: false });

@@ -93,7 +93,7 @@ export async function replaceOwner(
       throw new MeshError(
         "MESH_OTHER_MESH",
         `the mesh named ${database.mesh} is running on ${running?.name ?? "another node"} with another join secret, keys or trust ` +
-          "level. To replace them, stop all its nodes first. Give another mesh its own name (nodes.mesh, --mesh-name)",
+          "level. To join it, use its keys and its MESH_JOIN_SECRET, or none if it has none. To replace them, stop all its nodes first. Give another mesh its own name (nodes.mesh, --mesh-name)",
       );
     await signRecords(database, signer);
     await signValues(database, formerOwner !== "", signer);
