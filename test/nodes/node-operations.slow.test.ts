@@ -207,7 +207,7 @@ describe("an id", () => {
     async (i) => {
       const { plant, nodes, dose, passTo, restart } = await plantOf(3);
       for (const node of nodes) dose(node, { id: "dose" }, { windowMs: 30_000 });
-      await passTo(-1_500);
+      await passTo(-100);
       plant.kill(nodes[0]);
       await passTo(6_000);
       const calls = [];

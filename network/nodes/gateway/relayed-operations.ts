@@ -85,6 +85,8 @@ interface Sent {
   reportedGate: number;
   /** The operation's previous owner, until the takeover is announced. */
   adopted: AdoptedOperation | undefined;
+  /** Whether it was taken over from a lost node, so that this node may have a record of it too. */
+  isAdopted: boolean;
   /** This node was declared dead, so another may have resumed the operation. */
   isSuperseded: boolean;
 }
@@ -165,6 +167,7 @@ export class RelayedOperations implements GatherRelay {
     if (adopted === undefined) return;
     this.#adopted.delete(gather.operation);
     sent.adopted = adopted;
+    sent.isAdopted = true;
     for (const [sector, node] of adopted.hosts) sent.nodeOf.set(sector, node);
     for (const node of adopted.keepers) sent.keepers.add(node);
     // The node that counted the confirmations is gone. No agent has received the operation, and none will.
@@ -189,6 +192,7 @@ export class RelayedOperations implements GatherRelay {
       deferred: 0,
       reportedGate: GateState.WAITING,
       adopted: undefined,
+      isAdopted: false,
       isSuperseded: false,
     };
     this.#sent.set(gather.operation, sent);
@@ -458,8 +462,10 @@ export class RelayedOperations implements GatherRelay {
   }
 
   /** Sends to the nodes that have a part or a record of the operation. */
-  #tellAll({ nodeOf, keepers }: Sent, message: NodeMessage): void {
-    for (const node of new Set([...nodeOf.values(), ...keepers])) this.#send(node, message);
+  #tellAll({ nodeOf, keepers, isAdopted }: Sent, message: NodeMessage): void {
+    const nodes = new Set([...nodeOf.values(), ...keepers]);
+    if (isAdopted) nodes.add(HERE);
+    for (const node of nodes) this.#send(node, message);
   }
 
   timesMoved({ operation, plan: { arrivalMs, closeMs, deadlineMs } }: Gather): void {
@@ -480,6 +486,7 @@ export class RelayedOperations implements GatherRelay {
     this.#due.delete(sent);
     // The operation continues without this node, as if the node were lost.
     if (end === "mesh-stopped") return;
+    this.#announceSuccessor(sent);
     if (gather.counts.acted < gather.selected) this.#noteFaults(sent);
     const isAborted = this.#thread.view.gates.wasAborted(gather);
     this.#tellAll(sent, [NodeKind.OVER, operation, isAborted]);
