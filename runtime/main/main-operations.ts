@@ -87,7 +87,12 @@ export class MainOperations {
     this.live = liveMesh(view, gathers, this.scores, clock);
     const operation = operationHistory(view, gathers, clock);
     // Watches after `live`, because it reads each operation's result from there.
-    this.past = new PastOperations(this.live, main.conflicts, outside.store !== undefined);
+    this.past = new PastOperations(
+      this.live,
+      main.conflicts,
+      outside.store !== undefined,
+      (gather) => gathers.isSuperseded(gather),
+    );
     gathers.watch(this.past);
     gathers.watch(operationSpans(spans, view.topology));
     this.followWallClock = followWallClock(thread, gathers);

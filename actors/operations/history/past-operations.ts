@@ -28,16 +28,24 @@ export class PastOperations implements GatherWatcher {
   readonly #live: Live;
   readonly #store: () => OperationStore;
   readonly #isShared: boolean;
+  readonly #isSuperseded: (gather: Gather) => boolean;
 
-  constructor(live: Live, store: () => OperationStore, isShared: boolean) {
+  /** `isSuperseded` says that another node has taken over an operation of this one. */
+  constructor(
+    live: Live,
+    store: () => OperationStore,
+    isShared: boolean,
+    isSuperseded: (gather: Gather) => boolean,
+  ) {
+    this.#isSuperseded = isSuperseded;
     this.#live = live;
     this.#store = store;
     this.#isShared = isShared;
   }
 
-  ended({ plan }: Pick<Gather, "plan">): void {
-    // Only the node that began an operation records it, once and in full.
-    if (!this.#isShared || plan.isPart === true) return;
+  ended(gather: Gather): void {
+    // Only the node that coordinates an operation to its end records it, once and in full.
+    if (!this.#isShared || gather.plan.isPart === true || this.#isSuperseded(gather)) return;
     const store = this.#store();
     const last = this.#live.endedOperations().at(-1);
     if (last === undefined || store.storeStatus().waiting >= MAX_WAITING) return;
