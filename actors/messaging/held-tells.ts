@@ -65,7 +65,7 @@ export class HeldTells {
     return count;
   }
 
-  /** Passes on the tells of the agents from `from` up to `to`, which have left this node. They keep their hold. */
+  /** Passes on the held messages for the agents from `from` up to `to`, which have left this node. They keep their hold. */
   forward(from: number, to: number): void {
     for (const tells of this.#held.lists) {
       const all = tells.splice(0);

@@ -120,7 +120,7 @@ export interface CutMessage {
   readonly createdMs: number;
   /** TTL that was left when the mesh snapshot was taken, ms; Infinity if there is none. */
   readonly leftMs: number;
-  /** For a durable tell of an act that ran ahead: the time that was left until its T, ms. Files do not keep it. */
+  /** For a durable message from an act that ran ahead: the time that was left until its T, ms. Files do not keep it. */
   readonly heldMs?: number;
   /** Encoded bytes, a number, or no payload. */
   readonly payload: { readonly bytes: Uint8Array } | { readonly number: number } | undefined;
