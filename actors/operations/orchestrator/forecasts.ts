@@ -31,9 +31,8 @@ import { type TimedAction, timedActionOf } from "../sector/timed-action.ts";
 import { changes, type GatherSettings, type OperationPlan } from "./operation-plan.ts";
 import { countSkips, endedReason, type Skip, skipPlan, unroutable } from "./skips.ts";
 
-/** Main's time to send an operation, before lead times count, ms: a fixed part, and a part per agent. */
+/** Main's time to send an operation, before lead times count, ms. */
 const DISPATCH_MS = 2;
-const DISPATCH_MS_AN_AGENT = 1e-4;
 /** The time for which a thread waits for a core that another process has, ms: a few of the scheduler's time slices. */
 const WAKE_MS = 10;
 /** Syncs until an operation is on disk: one that is running, and its own. */
@@ -337,7 +336,8 @@ export class Forecasts {
    * `readyMs`, when the agents would be READY if all were sent to at once:
    * - The lead time that the quorum's share of the agents meets. It is an agent's predicted delay and backlog, at the
    *   quantile `readyBy` (`lead-times.ts`). People and offline agents do not count, because T would wait minutes for them.
-   * - `sendMs`: main passes the operation to the workers before any lead time begins.
+   * - `DISPATCH_MS`: main passes the operation to the workers before any lead time begins. With many agents that takes
+   *   longer, which the margin of `workMs` covers.
    *
    * `workMs`, because a worker reaches its agents one after another:
    * - The slowest worker's measured time for its agents, or a guess from its start (`worker-time.ts`).
@@ -372,11 +372,10 @@ export class Forecasts {
       devicesMs,
       Math.min(connectionWaitMs(this.#view, agents), ttlMs / 2),
     );
-    const sendMs = DISPATCH_MS + agents.length * DISPATCH_MS_AN_AGENT;
     // Even with a quorum of 0, choose a T at which one agent can be READY. Where skips count against the quorum, a T
     // that skips as many agents as it allows would leave no room for one that is late.
     const share = isOfSelected ? 1 : Math.max(quorum, 1 / Math.max(1, counted.length));
-    const readyMs = earliestArrivalMs(nowMs, counted, share) + sendMs;
+    const readyMs = earliestArrivalMs(nowMs, counted, share) + DISPATCH_MS;
     const bareMs = workerTimeMs(this.#plan, this.#view, agents);
     const workMs =
       (question.hold === true ? timeForHeldWorkMs(bareMs, readyMs - nowMs) : WORK_MARGIN * bareMs) +
