@@ -10,7 +10,7 @@ import { NatsServer } from "../support/nats-server.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { count, type Proof } from "./proof.ts";
 
-const RELEASE = "edc4137f";
+const RELEASE = "dcaacd7d";
 const PROJECT = fileURLToPath(new URL("../../", import.meta.url));
 
 async function roll(bank, root, cleanUps, tell) {
