@@ -1,5 +1,6 @@
 /** The object that a test holds. It forwards to the current process, and tells the driver of each call. */
 
+import type { GatherResult } from "../api/mesh/operation-api.ts";
 import { isHandle as isAgentHandle } from "../api/named/handle-display.ts";
 import { isThenable } from "../platform/promises.ts";
 import type { OpenCalls } from "./open-calls.ts";
@@ -58,10 +59,27 @@ function memberOf(current: () => object, key: PropertyKey, ports: DrivenPorts): 
     // Its `close` has to wait for virtual time too.
     if (key === "subscribe" && result instanceof Promise)
       return ports.calls.watch(result.then((subscription) => forward(() => subscription, ports)));
-    if (result instanceof Promise) return ports.calls.watch(result);
+    if (result instanceof Promise) return watchedCall(result, ports.calls);
     if (isStream(result) || isTicker(result)) return forward(() => result, ports);
     return isThenable(result) ? watchedReceipt(result, ports.calls) : result;
   };
+}
+
+/** The `resume` of an operation's result is a call too, which has to wait for virtual time. */
+function watchedCall(call: Promise<unknown>, calls: DrivenPorts["calls"]): Promise<unknown> {
+  const watchResume = (value: unknown): void => {
+    if (!isOperationResult(value)) return;
+    const { resume } = value;
+    value.resume = (options) => watchedCall(resume(options), calls) as Promise<GatherResult>;
+  };
+  // The watched promise reports a rejection.
+  call.then(watchResume, () => {});
+  return calls.watch(call);
+}
+
+function isOperationResult(value: unknown): value is Pick<GatherResult, "resume"> {
+  if (typeof value !== "object" || value === null) return false;
+  return "operationId" in value && typeof Reflect.get(value, "resume") === "function";
 }
 
 /** Services have a `get` too, which returns data or a promise. */

@@ -490,3 +490,16 @@ describe("select", () => {
     },
   );
 });
+
+test("a test mesh's time passes while the test awaits `resume`, also a second one", async () => {
+  let prepareMs = MINUTE;
+  const { acts, shed } = await plant({
+    prepareMs: (name) => (name.endsWith("charger-1") ? prepareMs : 0),
+  });
+  const first = await shed({ at: "in 1s" });
+  const second = await first.resume();
+  expect([first.ready, second.ready]).toEqual([6, 0]);
+  prepareMs = 5;
+  expect((await second.resume()).ready).toBe(2);
+  expect(acts).toHaveLength(8);
+});
