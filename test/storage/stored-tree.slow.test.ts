@@ -100,3 +100,11 @@ test.each([
     expect(await call(mesh, ref, {})).toMatchObject({ ...state, ref, self: ref });
   await expect(mesh.ask(expected.removedRef, {})).rejects.toThrow("still in the tree");
 });
+
+test("a reserved ref reaches its agent when that name returns to the tree", async () => {
+  const tree = { line: { clusters: 3, agents: { siren: 1, meter: 2 } } };
+  const options = { agent: agentModule("moving"), dataDir: copyOfData("reserved-refs") };
+  await using mesh = await start(tree, options);
+  expect(await call(mesh, 8, {})).toMatchObject({ name: "line-3/siren" });
+  expect(await call(mesh, "line-1/meter-1", {})).toMatchObject({ total: 3 });
+});
