@@ -98,7 +98,10 @@ export interface Operation<Payload = unknown> {
 }
 
 export interface GatherOptions<Select extends AgentSelection = string> {
-  /** Default: all. With a T that is a date or a delay, the routes and states at each agent's send decide whether it is skipped. */
+  /**
+   * Default: all. With a T that is a date or a delay, the routes and states at each agent's send decide whether it is skipped.
+   * For devices, services and avoided names, the routes at the call decide.
+   */
   readonly select?: Select;
   /**
    * An agent counts if it is READY within this time of T, ms. Default 500. Devices get an extra 1 ms per eight devices

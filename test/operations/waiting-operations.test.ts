@@ -491,6 +491,85 @@ describe("select", () => {
   );
 });
 
+test.each([
+  ["at the call, takes part", 0, 9, { ready: 2, skipped: 0 }],
+  ["a minute before T, takes part", 8, 9.5, { ready: 2, skipped: 0 }],
+  ["at its send, is skipped", 8, 20, { ready: 1, skipped: 1, skippedBy: { offline: 1 } }],
+])("a remote agent that is offline %s", async (_, fromMinute, toMinute, expected) => {
+  let acts = 0;
+  const pump = defineAgent({
+    init: () => ({}),
+    receive(_, { presence }, ctx) {
+      if (presence !== undefined) ctx.remote.setPresence(presence);
+      return ready();
+    },
+    act: () => void acts++,
+  });
+  const tree = { line: { agents: { pump: 2 } } };
+  const mesh = await testMesh({ agent: { pump }, tree, log: "silent" });
+  if (fromMinute === 0) await mesh.ask("line/pump-1", { presence: "absent" });
+  const result = mesh.cascade({ payload: {}, at: "in 10m" });
+  await mesh.advance(fromMinute * MINUTE);
+  await mesh.ask("line/pump-1", { presence: "absent" });
+  await mesh.advance((toMinute - fromMinute) * MINUTE);
+  await mesh.ask("line/pump-1", { presence: "present" });
+  expect(await result).toMatchObject(expected);
+  expect(acts).toBe(expected.ready);
+});
+
+test.each([0, 500])(
+  "a freeze that ends long before T moves no act (aheadMs: %d)",
+  async (aheadMs) => {
+    const { mesh, shed } = await plant();
+    const result = shed({ aheadMs });
+    await mesh.advance(MINUTE);
+    await mesh.freeze();
+    await mesh.advance(5 * MINUTE);
+    await mesh.thaw();
+    expect(await result).toMatchObject({ status: "SUCCESS", ready: 8 });
+  },
+);
+
+test("a wave does not expect to reach an avoided cluster", async () => {
+  const { mesh, shed } = await plant();
+  mesh.route.avoid("feeder-1");
+  expect((await shed()).clusters).toMatchObject({ expected: 1, reached: 1 });
+});
+
+describe("a device that has been told T", () => {
+  async function lamp() {
+    const note = defineKind({ state: () => ({}), actions: { read: () => 1 } });
+    const remoteKinds = { lamp: { impedanceClass: "CLASS_A_EDGE" } };
+    const mesh = await testMesh({ kinds: { note }, remoteKinds, log: "silent" });
+    const flashes = [];
+    const actions = { flash: () => void flashes.push(mesh.nowMs) };
+    const link = await mesh.join({ kind: "lamp", key: "a", latencyMs: 1, actions });
+    // A device that has been measured gets its turn shortly before T.
+    for (let i = 0; i < 8; i++) await mesh.all("lamp", { at: "in 5s" }).flash();
+    flashes.length = 0;
+    const result = mesh.all("lamp", { at: "in 10s", windowMs: 5_000 }).flash();
+    await mesh.advance(1_000);
+    return { mesh, link, flashes, result };
+  }
+
+  test("is READY if it is frozen over T, and thawed within the window", async () => {
+    const { mesh, flashes, result } = await lamp();
+    await mesh.freeze("lamp:a");
+    await mesh.advance(10_000);
+    await mesh.thaw("lamp:a");
+    expect(await result).toMatchObject({ ready: 1, skipped: 0 });
+    expect(flashes).toHaveLength(1);
+  });
+
+  test("does not count as skipped if it is avoided while offline, because it acts", async () => {
+    const { mesh, link, flashes, result } = await lamp();
+    link.cut();
+    mesh.route.avoid("CLASS_A_EDGE");
+    expect(await result).toMatchObject({ transit: 1, skipped: 0 });
+    expect(flashes).toHaveLength(1);
+  });
+});
+
 test("a test mesh's time passes while the test awaits `resume`, also a second one", async () => {
   let prepareMs = MINUTE;
   const { acts, shed } = await plant({

@@ -14,7 +14,7 @@ import type { Topology } from "../../../coordination/topology/topology.ts";
 import { conclude, type Ended } from "./ended.ts";
 import type { Gather, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts } from "./gather-outcome.ts";
-import { countSkips, type Skip } from "./skips.ts";
+import { countSkips, isRoutedAround, type Skip } from "./skips.ts";
 
 /**
  * The result of a cascade: its phases combined, and its progress on each tier. `unphased` are selected agents that are
@@ -136,7 +136,8 @@ function tiersOf(ended: Ended): Pick<CascadeResult, "sectors" | "clusters"> {
   const { gather, end, sectors, endedMs, facts } = ended;
   const elapsedMs = (atMs: number): number => (atMs > 0 ? atMs : endedMs) - gather.plan.createdMs;
   const shares = [...gather.shares.values()];
-  const expected = shares.reduce((sum, share) => sum + clustersOf(share, facts.topology), 0);
+  const shut = new Set(facts.skips.filter(isRoutedAround).map(({ agent }) => agent));
+  const expected = shares.reduce((sum, share) => sum + clustersOf(share, facts.topology, shut), 0);
   const reached = shares.reduce((sum, { clusters }) => sum + clusters, 0);
   const reporting = shares.filter(({ plannedMs }) => plannedMs !== 0).length;
   const plannedMs = shares.reduce((latest, share) => Math.max(latest, share.plannedMs), 0);
@@ -153,11 +154,14 @@ function tiersOf(ended: Ended): Pick<CascadeResult, "sectors" | "clusters"> {
   };
 }
 
-/** Clusters of which at least one agent is addressed. */
-function clustersOf(share: SectorShare, topology: Topology): number {
-  if (share.selected === topology.agentsPerSector) return topology.clustersPerSector;
+/** Clusters of which at least one agent is addressed, and is not `shut` by the routes at its send. */
+function clustersOf(share: SectorShare, topology: Topology, shut: ReadonlySet<number>): number {
+  const { agentsPerSector, agentsPerCluster, clustersPerSector } = topology;
+  if (shut.size === 0 && share.selected === agentsPerSector) return clustersPerSector;
   const clusters = new Set<number>();
-  for (const bit of share.bits()) clusters.add(Math.floor(bit / topology.agentsPerCluster));
+  for (const bit of share.bits())
+    if (!shut.has(share.sector * agentsPerSector + bit))
+      clusters.add(Math.floor(bit / agentsPerCluster));
   return clusters.size;
 }
 

@@ -37,6 +37,11 @@ const REASON_OF_MARKS: readonly (readonly [marks: number, reason: SkipReason])[]
   [CIRCUIT_MARKS, "circuit_open"],
 ];
 
+/** Whether the routes are the reason for a skip. */
+export function isRoutedAround({ reason }: Skip): boolean {
+  return REASON_OF_MARKS.some(([, marked]) => marked === reason);
+}
+
 /** Why an agent takes no turns in operations; undefined when it does. */
 export function endedReason({ registry }: View, agent: number): SkipReason | undefined {
   const state = registry.state[agent];

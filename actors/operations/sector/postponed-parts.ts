@@ -55,13 +55,14 @@ export class PostponedParts {
       if (this.lift(part)) this.#resume(part);
     };
     part.open++;
-    part.postponeTimer = this.#thread.wheel.schedule(atMs, { onTimer }, 0);
+    // A thaw delays the timers of the other wheel, but it does not move T.
+    part.postponeTimer = this.#thread.releases.schedule(atMs, { onTimer }, 0);
   }
 
   /** Ends a postponement without resuming the part; false if there was none. */
   lift(part: SectorOperation): boolean {
     if (part.postponeTimer === NO_TIMER) return false;
-    this.#thread.wheel.cancel(part.postponeTimer);
+    this.#thread.releases.cancel(part.postponeTimer);
     part.postponeTimer = NO_TIMER;
     part.open--;
     return true;

@@ -318,7 +318,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     }
     if (progress.isSkipped(bit)) return;
     const state = view.registry.state[agent];
-    // It may be healed before its send.
+    // It may be healed, or come online, before its send.
     const mayReturn = part.has(OperationFlag.ROUTED_AT_SEND) && !isNamedRow(view.topology, agent);
     if (isOver(state) && !mayReturn) {
       this.#noteSkipped(part, bit);
@@ -328,7 +328,14 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // Reuse the outcome of an earlier attempt, even if the agent is busy with something else now.
     if (this.#recall(part, bit)) return;
     if (view.registry.presence[agent] !== ABSENT) this.#schedule(part, bit);
+    else if (mayReturn) this.#scheduleOffline(part, bit);
     else if (!this.#awaitDevice(part, bit, false)) this.#takeAbsent(part, bit);
+  }
+
+  #scheduleOffline(part: SectorOperation, bit: number): void {
+    part.offline ??= new Set();
+    part.offline.add(bit);
+    this.#schedule(part, bit, true);
   }
 
   /**
@@ -434,10 +441,13 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   /** Whether an agent gets its message now. If not, the part no longer waits for it. */
   #admits(part: SectorOperation, bit: number): boolean {
     const agent = part.firstAgent + bit;
-    const isDown = isOver(this.#thread.view.registry.state[agent]);
+    const { state, presence } = this.#thread.view.registry;
+    const isDown =
+      isOver(state[agent]) || (presence[agent] === ABSENT && part.offline?.has(bit) === true);
+    const isDevice = this.#hooks.devices?.has(agent) === true;
+    const isShut = isShutAtSend(this.#thread, this.#payloads, part, agent, isDevice);
     // The agents of a sector that has moved are stopped here and continue on its next node, so they are not skipped.
-    const isSkipped =
-      isShutAtSend(this.#thread, this.#payloads, part, agent) || (isDown && !part.hasLeft);
+    const isSkipped = isShut || (isDown && !part.hasLeft);
     if (!isSkipped && !part.hasLeft && this.isOpen(part)) return true;
     if (isSkipped) {
       this.#noteSkipped(part, bit);

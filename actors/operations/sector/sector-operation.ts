@@ -124,6 +124,8 @@ export class SectorOperation {
   readonly releaseBits: number[] = [];
   /** Devices that are offline and may still return, by bit: whether their sends were due already. */
   absent: Map<number, boolean> | undefined;
+  /** The fixed agents that were offline when they were planned. One that is still offline at its send is skipped. */
+  offline: Set<number> | undefined;
   /** T has come, or there is none, so READY agents act. */
   arrived: boolean;
   /** `ActBatch` has the part, and settles it after the last act. */

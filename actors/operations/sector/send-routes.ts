@@ -15,16 +15,17 @@ export function routeBitsOf({ plan }: ThreadContext, facts: OperationFacts | und
   return [ANY_CAPABILITY, ...names.map((name) => plan.capabilities.indexOf(name))];
 }
 
-/** Whether the routes keep a part's message from an agent at its send. */
+/** Whether the routes keep a part's message from an agent at its send. A device was told T at the call, so its send is over. */
 export function isShutAtSend(
   thread: ThreadContext,
   payloads: SharedPayloads,
   part: SectorOperation,
   agent: number,
+  isDevice: boolean,
 ): boolean {
   const { routes, custody } = thread.view;
   // Main has applied the routes, so only a breaker that has opened or keys that were revoked since then count.
-  if (!part.has(OperationFlag.ROUTED_AT_SEND))
+  if (isDevice || !part.has(OperationFlag.ROUTED_AT_SEND))
     return part.priority < 3 && (routes.marks[agent] & SKIP_MARKS) !== 0;
   if (routes.isClear) return false;
   // The agents' turns report a payload that is corrupted or gone.
