@@ -60,10 +60,13 @@ export class OpenLater {
   }
 
   get signal(): AbortSignal {
-    if (this.#abortReason !== undefined)
-      return this.#aborted?.deref() ?? AbortSignal.abort(this.#abortReason);
-    this.#controller ??= new AbortController();
-    return this.#controller.signal;
+    if (this.#abortReason === undefined) {
+      this.#controller ??= new AbortController();
+      return this.#controller.signal;
+    }
+    const signal = this.#aborted?.deref() ?? AbortSignal.abort(this.#abortReason);
+    this.#aborted = new WeakRef(signal);
+    return signal;
   }
 
   /** Aborts {@link signal}; by default for its deadline. */

@@ -31,7 +31,7 @@ export function logLineOf(given: readonly unknown[]): [fields: object, message: 
 
 /** Fills in the placeholders. Unlike `format`, pino leaves out the arguments that have none. */
 function messageOf([text, ...values]: readonly unknown[]): string {
-  const marks = typeof text === "string" ? (text.match(/%[sdifjoO%]/g) ?? []) : [];
+  const marks = typeof text === "string" ? (text.match(/%[sdifjoOc%]/g) ?? []) : [];
   const placeholders = marks.filter((mark) => mark !== "%%").length;
   return format(text, ...values.slice(0, placeholders));
 }

@@ -1,4 +1,5 @@
 // Work belongs to its own message: what a continuation of `later` and a callback get from `ctx`, in virtual time.
+import { once } from "node:events";
 import { describe, expect, test } from "vitest";
 import { conflict, defineAgent, later, ready, refuse } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
@@ -87,6 +88,21 @@ describe.each(["the ctx of its turn", "the ctx of init"])("with %s", (which) => 
       ...Array(2).fill("timer of later"),
     ]);
   });
+});
+
+test("a continuation that first reads its signal after the deadline gets the same one each time", async () => {
+  const signals = [];
+  const gate = new EventTarget();
+  const { mesh } = await meshOf({
+    waits: (_, ctx) =>
+      later(once(gate, "open").then(() => void signals.push(ctx.signal, ctx.signal))),
+  });
+  mesh.ask(A, "waits", { timeoutMs: 100 }).catch(() => {});
+  await mesh.advance(200);
+  gate.dispatchEvent(new Event("open"));
+  await mesh.advance(10);
+  expect(signals[0].aborted).toBe(true);
+  expect(signals[1]).toBe(signals[0]);
 });
 
 test("a continuation sleeps until its own deadline, and its signal aborts then or with its caller", async () => {

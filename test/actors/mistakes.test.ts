@@ -30,6 +30,7 @@ test("ctx.log takes its arguments as pino does", async () => {
     log.warn({ id: 7 }, "order", { card: "secret" });
     log.warn("%d%%s of", 50, "secret");
     log.error(new Error("jam"), "in %s", "tray", "secret");
+    log.warn("%cin %s", "color: red", "tray");
   };
   const mesh = await start({ receive }, { log: "warn" });
   await mesh.ask("office/valve-1", "print");
@@ -45,6 +46,7 @@ test("ctx.log takes its arguments as pino does", async () => {
     ["order", { actor, id: 7 }],
     ["50%s of", { actor }],
     ["in tray", { actor, err: { ...err, type: "Error" } }],
+    ["in tray", { actor }],
   ]);
 });
 
