@@ -10,6 +10,8 @@ export const RESOLVED_BY_NODE: readonly string[] = ["node_modules", "package.jso
 const STRING_GAP = /["'`]\s*,\s*["'`]/g;
 /** A string that begins with a relative path, up to its end, a substitution or a URL's query. */
 const RELATIVE_PATH = /(?<=["'`])\.\.?(?:\/[^"'`$?#\n]*|(?=["'`]))/g;
+/** An import that the package's `imports` resolve, or a CommonJS module's own place. */
+const UNNAMED_PATH = /(?:from|import|require)[\s(]*["'`]#|__dirname|__filename/;
 
 /** The nearest directory at or above this one that has a package.json. */
 export function packageOf(directory: string): string | undefined {
@@ -21,7 +23,8 @@ export function packageOf(directory: string): string | undefined {
 /**
  * Returns whether the module `file`, whose source is `text`, may need an entry of a directory above it. It may need its
  * whole package, or without one its directory. Beyond that it needs what Node looks for, and what its source names.
- * The entry that leads to the mirror `root` would form a cycle, so it is needed only if the source has its name.
+ * The entry that leads to the mirror `root` would form a cycle, so it is needed only if the source has its name, or can
+ * reach it without one.
  */
 export function neededBy(
   file: string,
@@ -35,13 +38,15 @@ export function neededBy(
   const words = new Set(text.split(/["'`/]/));
   // Such a module can climb without a relative path, as with `dirname(import.meta.dirname)`.
   const knowsItsPlace = text.includes("import.meta");
+  const mayComputePaths = knowsItsPlace || UNNAMED_PATH.test(text);
   return (directory, name) => {
     const entry = join(directory, name);
     if (RESOLVED_BY_NODE.includes(name) || named.some((path) => isWithin(path, entry))) return true;
     if (!isWithin(directory, project) && !named.includes(directory))
       return knowsItsPlace && words.has(name);
+    if (words.has(name)) return true;
     const isFileSystemRoot = dirname(directory) === directory;
-    return isFileSystemRoot || isWithin(root, entry) ? words.has(name) : true;
+    return !isFileSystemRoot && (mayComputePaths || !isWithin(root, entry));
   };
 }
 

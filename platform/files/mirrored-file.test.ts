@@ -36,7 +36,10 @@ async function mirrored(text: string) {
     mkdirSync(dirname(join(top, file)), { recursive: true });
     writeFileSync(join(top, `${file}.mjs`), `export default "${basename(file)}";`);
   }
-  writeFileSync(join(top, "app/package.json"), '{ "imports": { "#util": "./lib/util.mjs" } }');
+  writeFileSync(
+    join(top, "app/package.json"),
+    '{ "imports": { "#journal": "./data/journal.mjs" } }',
+  );
   const root = join(top, "app/data/.reloaded/1");
   const copy = await mirrorFile(root, join(top, "app/src/a.mjs"), text);
   const linksIn = (directory: string): string[] =>
@@ -56,11 +59,18 @@ async function mirrored(text: string) {
 
 test("a mirror links to the module's package, but to nothing above it, nor to its own directory", async () => {
   const { copy, links } = await mirrored(`
-    import util from "#util";
     const name = "near";
-    console.log(util, (await import(\`./\${name}.mjs\`)).default, "/etc/hosts");`);
-  assert.equal(run(copy), "util near /etc/hosts\n");
+    console.log((await import(\`./\${name}.mjs\`)).default, "/etc/hosts");`);
+  assert.equal(run(copy), "near /etc/hosts\n");
   assert.deepEqual(links, ["app/lib", "app/src/near.mjs"]);
+});
+
+test.each([
+  '"#journal"',
+  'import.meta.url.replace(/src.a.mjs$/, "DATA/journal.mjs".toLowerCase())',
+])("a mirror links to the directory that contains it if the module imports %s", async (path) => {
+  const { copy } = await mirrored(`console.log((await import(${path})).default);`);
+  assert.equal(run(copy), "journal\n");
 });
 
 test.each([
@@ -81,7 +91,7 @@ test("a mirror links to what a module names after climbing from its own place", 
     import { dirname as up } from "node:path";
     console.log((await import(up(up(up(import.meta.url))) + "/shared/far.mjs")).default);`);
   assert.equal(run(copy), "far\n");
-  assert.sameMembers(links, ["app/lib", "app/src/near.mjs", "shared"]);
+  assert.sameMembers(links, ["app/data", "app/lib", "app/src/near.mjs", "shared"]);
 });
 
 test("a module in the root of the file system gets no link to the rest of the machine", async () => {
