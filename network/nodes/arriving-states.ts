@@ -95,15 +95,18 @@ export class ArrivingStates {
   async #checkLater(check: RestoreCheck, wasStandby: boolean): Promise<void> {
     const { leases, log } = this.#ports;
     const agents = this.#unchecked.splice(0);
+    const stored = [...this.#stored.values()].flat();
     this.#isChecking = true;
     try {
-      await check([...this.#stored.values()].flat());
+      await check(stored);
     } catch (error) {
-      this.#failed = agents;
+      // One role's failure must not take a node out of service that serves other stored agents.
+      if (wasStandby || stored.every(this.#isUnrestoredHere)) this.#failed = agents;
       // A node that has served keeps its sectors. If all nodes had the mistake, each would otherwise withdraw in turn.
       this.hasWithdrawn = wasStandby && leases.hasSuccessor;
       if (this.hasWithdrawn) leases.drain();
-      const effect = this.hasWithdrawn ? "hands its sectors back" : "is not ready";
+      const readiness = this.isFailing ? "is not ready" : "serves the others";
+      const effect = this.hasWithdrawn ? "hands its sectors back" : readiness;
       log.error({ error: String(error) }, `this node cannot restore its agents, and ${effect}`);
     }
     this.#isChecking = false;

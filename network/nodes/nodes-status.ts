@@ -39,6 +39,7 @@ export function nodesStatus(parts: StatusParts): NodesStatus {
     held: endpoint.gateway.held,
     ...(copied !== undefined && { copied }),
     ...(outage && { outage }),
+    ...(endpoint.operations.hasOlderNode && { hasUnlistedOperations: true }),
   };
 }
 

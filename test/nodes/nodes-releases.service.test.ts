@@ -25,10 +25,11 @@ export const pump = defineAgent({
   onFailure: "restore",
   snapshot: (state) => state,
   restore: ${restore},
-});`;
+});
+export const meter = { ...pump, restore: (state) => state };`;
 
 /** A plant without data directories, so that a sector's node has the only copy of its states. */
-async function newPlant(lines) {
+async function newPlant(lines, others = {}) {
   const server = await NatsServer.start();
   onTestFinished(() => server.stop());
   const root = temporaryDirectory();
@@ -38,8 +39,8 @@ async function newPlant(lines) {
     write(name, restore);
     const mesh = await createMesh({
       agent: join(root, `${name}.mjs`),
-      tree: { line: { clusters: lines, agents: { pump: 1 } } },
-      ...{ workers: 1, watchdogMs: 60_000, log: "silent" },
+      tree: { line: { clusters: lines, agents: { pump: 1 } }, ...others },
+      ...{ workers: 1, watchdogMs: 60_000, log: "error", logFile: join(root, `${name}.log`) },
       nodes: {
         join: server.url,
         name,
@@ -91,6 +92,18 @@ test("a node that has started without sectors hands back the first that it canno
   expect(bad.nodes.status().outage).toEqual({ of: "restore", isLocal: true });
   await untilDoses(staying, 1);
   expect(isReady(bad)).toBe(false);
+}, 120_000);
+
+test("a node that serves other stored agents stays ready when one role cannot be restored", async () => {
+  const { start } = await newPlant(1, { office: { clusters: 3, agents: { meter: 1 } } });
+  const nodes = { a: await start("a", BAD), b: await start("b", BAD) };
+  const leaving = nodes[nodes.a.nodes.hostOf("line/pump")];
+  const staying = leaving === nodes.a ? nodes.b : nodes.a;
+  for (const agent of leaving.select("all")) await call(leaving, agent, { dose: 1 });
+  await leaving.stop();
+  await until("the check", () => JSON.stringify(staying.logs()).includes("cannot restore its"));
+  expect(staying.status().unrestored.count).toBe(1);
+  expect(staying.nodes.status().outage).toBeUndefined();
 }, 120_000);
 
 test("the last node keeps the sectors that it cannot restore, and is ready again after a reload", async () => {
