@@ -79,8 +79,8 @@ describe("a question to a person", () => {
       else await mesh.inbox.approve(`q${i}`);
       assert.equal(readyValue(await answers[i]).approved, i !== 3);
     }
-    const { queue } = await mesh.inspect(ANNA);
-    assert.equal(queue.depth, 0, "nobody stands behind one that waits");
+    // Each decision returns the others to the mailbox, from which they are stashed again.
+    await until("an empty mailbox", async () => (await mesh.inspect(ANNA)).queue.depth === 0);
     for (const itemId of await openItems(mesh, 27)) await mesh.inbox.approve(itemId);
     for (const answer of await Promise.all(answers)) assert.equal(answer.state, 1);
   });
