@@ -7,9 +7,9 @@ status=0
 bench() { npm run --silent bench -- --runs 3 "$@"; }
 
 bench working-day waiting-events act-at-t-computes "$@" || status=1
-taskset -c 0 npm run --silent bench -- working-day --runs 3 "$@" || status=1
+taskset -c 0 npm run --silent bench -- working-day.tells working-day.tells-ahead --runs 3 "$@" || status=1
 bench workload.heartbeats workload.heartbeats-stored workload.heartbeats-async timer-heartbeats \
-  --without nact --without "bare loop" "$@" || status=1
+  workload.counter workload.ping-pong-cross --without nact --without "bare loop" --without 'trust "off"' "$@" || status=1
 
 # Separate from the others, because PostgreSQL cannot start in the peers' user namespace.
 sh bench/stored-actors/with-peers.sh --runs 3 --without stored-actors.sync --without Rivet "$@" || status=1
