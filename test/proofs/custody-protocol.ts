@@ -81,6 +81,7 @@ export function custodyProtocol(
   const stepper = new Stepper();
   const stubs = {
     "actors/messaging/closed-mailboxes.js": { ClosedMailboxes: Object },
+    "actors/messaging/held-tells.js": { HeldTells: Object },
     "mailbox/overflow-store.js": { isOverflowed: () => false },
     "api/actor/errors.js": { MeshError: Error },
     "coordination/registry/profile.js": { observeHop: () => {} },
