@@ -93,6 +93,16 @@ test("a directory's states are not lost to a change between one mesh and several
   expect(warnings()).toHaveLength(1);
 });
 
+test("a stop does not wait for the distant T of an operation that its node has taken over", async () => {
+  const { one, two } = await twoNodes({ hasNats: false });
+  one.mesh.cascade({ payload: "dose", at: "in 10h" }, DOSE).catch(() => {});
+  await expect.poll(() => two.mesh.operations.list(), POLL).toHaveLength(1);
+  await one.mesh.stop();
+  await expect.poll(() => two.mesh.operations.list(), POLL).toMatchObject([{ node: "two" }]);
+  // Longer than the test may take.
+  await two.mesh.stop({ deadlineMs: 600_000 });
+}, 300_000);
+
 test("any node lists, joins and cancels", async () => {
   const { one, two, doses } = await twoNodes({ hasNats: false });
   const distant = { id: "distant", payload: "dose", at: Date.now() + 3_600_000 };

@@ -594,13 +594,15 @@ export class ScatterGather {
   /** The parts on this node's workers of the operations whose T is after `ms` of the mesh clock. */
   countPartsDueAfter(ms: number): number {
     const { placement, topology } = this.#thread.view;
-    let count = 0;
+    // After a takeover, the resumed operation and the lost node's relayed one share this node's parts.
+    const parts = new Set<string>();
     for (const { plan, shares } of this.all) {
       if (plan.arrivalMs <= ms) continue;
       for (const { sector, sent, final } of shares.values())
-        if (sent && !final && placement[coordinatorOf(topology, sector)] !== 0) count++;
+        if (sent && !final && placement[coordinatorOf(topology, sector)] !== 0)
+          parts.add(`${plan.facts.messageId} ${sector}`);
     }
-    return count;
+    return parts.size;
   }
 
   /** Ends an operation with its current results; unsent messages are not sent. Idempotent. */
