@@ -316,6 +316,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     await check(this.#snapshotAgents.splice(0));
     await this.nodes?.checkRestores(check, this.#signal);
     await checkStarted(dispatcher, () => incidents.list(), this.#signal);
+    this.nodes?.onStarted();
     this.#stopListening = await this.#deviceParts?.listen(log);
     onProgress?.({ ready: total, total });
     this.#measureContention();

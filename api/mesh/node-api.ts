@@ -390,6 +390,8 @@ export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
   join(signal?: AbortSignal): Promise<void>;
   /** Waits for this node's share of the sectors, and rejects as `check` does. A later failure is an outage. */
   checkRestores(check: RestoreCheck, signal?: AbortSignal): Promise<void>;
+  /** Call when the node's start has succeeded. Agents that ended during a failed start run again on their next node. */
+  onStarted(): void;
   /** Hands this node's sectors over to other nodes, if there are any, within about `drainMs`. */
   leave(drainMs: number): Promise<void>;
   /** Call before the workers stop. Sectors that are still here continue on other nodes as after a crash. */

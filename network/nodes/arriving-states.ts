@@ -19,7 +19,7 @@ export interface ArrivingStatesPorts
 
 /**
  * Keeps a release whose `restore` always throws out of service. A node gets its fixed agents' states from other nodes,
- * so it waits for its share of them before its start succeeds. States that arrive later can still make it unready.
+ * so it waits for its share of them before its start succeeds. A node that has started without sectors is checked at its first ones.
  */
 export class ArrivingStates {
   readonly #ports: ArrivingStatesPorts;
@@ -95,14 +95,12 @@ export class ArrivingStates {
   async #checkLater(check: RestoreCheck, wasStandby: boolean): Promise<void> {
     const { leases, log } = this.#ports;
     const agents = this.#unchecked.splice(0);
-    const stored = [...this.#stored.values()].flat();
     this.#isChecking = true;
     try {
-      await check(stored);
+      await check([...this.#stored.values()].flat());
     } catch (error) {
-      // One role's failure must not take a node out of service that serves other stored agents.
-      if (wasStandby || stored.every(this.#isUnrestoredHere)) this.#failed = agents;
-      // A node that has served keeps its sectors. If all nodes had the mistake, each would otherwise withdraw in turn.
+      // A node that has served stays in service. If all nodes had the mistake, each would otherwise leave it in turn.
+      if (wasStandby) this.#failed = agents;
       this.hasWithdrawn = wasStandby && leases.hasSuccessor;
       if (this.hasWithdrawn) leases.drain();
       const readiness = this.isFailing ? "is not ready" : "serves the others";

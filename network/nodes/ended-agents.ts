@@ -50,6 +50,8 @@ export class EndedAgents {
   readonly #ports: EndedAgentsPorts;
   /** By sector: the latest report of any node. */
   readonly #reports = new Map<number, Report>();
+  /** Until the node's start has succeeded, an agent's end may be the fault of this node, so only earlier ends are reported. */
+  hasStarted = false;
 
   constructor(ports: EndedAgentsPorts) {
     this.#ports = ports;
@@ -63,8 +65,9 @@ export class EndedAgents {
     const { leases, nodes, canRestore } = this.#ports;
     const epoch = leases.epochOf(sector);
     const found = this.#read(sector);
-    const ended = canRestore() ? found : { ...found, unrestored: [] };
     const last = this.#reports.get(sector);
+    const own = canRestore() ? found : { ...found, unrestored: [] };
+    const ended = this.hasStarted ? own : (last?.ended ?? NONE);
     if (last?.epoch === epoch && isDeepStrictEqual(last.ended, ended)) return;
     this.#reports.set(sector, { epoch, serial: (last?.serial ?? 0) + 1, ended });
     for (const node of nodes()) this.#send(node, sector);

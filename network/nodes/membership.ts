@@ -575,6 +575,10 @@ export function membership(ports: MembershipPorts): JoinedNode {
       return arrivingStates.checkAtStart(check, signal);
     },
 
+    onStarted(): void {
+      endedAgents.hasStarted = true;
+    },
+
     async leave(drainMs: number): Promise<void> {
       const endMs = clock.nowMs() + drainMs;
       const isAlone = leases.nodes.every((node) => node.name === name);

@@ -170,6 +170,11 @@ export class NodeLayer implements Nodes {
     }
   }
 
+  /** Call when this node's agents have passed the checks of its start. */
+  onStarted(): void {
+    this.#nodes.joined.onStarted();
+  }
+
   /** Called just after this node starts. If the mesh is frozen, resolves when this node is frozen too. */
   matchFrozenState(): Promise<void> {
     return this.services.freezer.applyConfigAndWait(this.#nodes.joined.config);

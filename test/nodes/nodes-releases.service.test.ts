@@ -12,10 +12,10 @@ const test = testWith("nats-server");
 const GOOD = "(state) => state";
 const BAD = "(state) => state.settings.limit";
 
-const moduleWith = (restore) => `
+const moduleWith = (restore, init = "() => ({ doses: 0, heard: [] })") => `
 import { defineAgent, ready } from "${new URL("../../dist/index.js", import.meta.url)}";
 export const pump = defineAgent({
-  init: () => ({ doses: 0, heard: [] }),
+  init: ${init},
   receive(state, { dose = 0, watch }, ctx) {
     state.doses += dose;
     if (watch) ctx.watch(ctx.ref(watch));
@@ -34,9 +34,9 @@ async function newPlant(lines, others = {}) {
   onTestFinished(() => server.stop());
   const root = temporaryDirectory();
   const pumps = Array.from({ length: lines }, (_, i) => `line-${i + 1}/pump`);
-  const write = (name, restore) => writeFileSync(join(root, `${name}.mjs`), moduleWith(restore));
-  async function start(name, restore) {
-    write(name, restore);
+  const write = (name, ...code) => writeFileSync(join(root, `${name}.mjs`), moduleWith(...code));
+  async function start(name, ...code) {
+    write(name, ...code);
     const mesh = await createMesh({
       agent: join(root, `${name}.mjs`),
       tree: { line: { clusters: lines, agents: { pump: 1 } }, ...others },
@@ -67,6 +67,14 @@ test("a node that restores no state is refused, and hands its sectors back", asy
   await dose(good);
   await expect(start("bad", BAD)).rejects.toMatchObject({ code: "MESH_RESTORE_FAILED" });
   await untilDoses(good, 1);
+}, 120_000);
+
+test("the agents that a failed start has quarantined run again on their next node", async () => {
+  const { start, untilDoses } = await newPlant(4);
+  const good = await start("good", GOOD);
+  const failing = start("bad", GOOD, "() => undefined.port");
+  await expect(failing).rejects.toMatchObject({ code: "MESH_START_FAILED" });
+  await untilDoses(good, 0);
 }, 120_000);
 
 test("a state that its last node could not restore either refuses no node", async () => {
@@ -107,22 +115,17 @@ test("a node that serves other stored agents stays ready when one role cannot be
 }, 120_000);
 
 test("the last node keeps the sectors that it cannot restore, and is ready again after a reload", async () => {
-  const { start, write, dose, untilDoses, pumps } = await newPlant(2);
-  const good = await start("good", GOOD);
-  const bad = await start("bad", BAD);
-  const pump = pumps.find((each) => good.nodes.hostOf(each) === "good");
-  await call(good, pump, { dose: 1 });
+  const { start, write } = await newPlant(1);
+  const good = await start("a", GOOD);
+  await call(good, "line/pump", { dose: 1 });
+  const bad = await start("b", BAD);
   await good.stop();
   await until("the outage", () => !isReady(bad));
   expect(bad.nodes.status().outage).toEqual({ of: "restore", isLocal: false });
-  write("bad", GOOD);
+  write("b", GOOD);
   await bad.reload();
   await until("the end of the outage", () => isReady(bad));
-  await dose(
-    bad,
-    pumps.map((each) => (each === pump ? 0 : 1)),
-  );
-  await untilDoses(bad, 1);
+  expect(await call(bad, "line/pump", {})).toMatchObject({ doses: 1 });
 }, 120_000);
 
 test("the agents of a node that stops without a handover run on, and no watcher hears of an end", async () => {

@@ -92,6 +92,7 @@ export class SimulatedNode {
   async join(): Promise<void> {
     await this.mesh.start();
     await this.member.join();
+    this.member.onStarted();
     this.isReady = true;
     this.mesh.runHousekeeping();
     this.mesh.inside(() => this.mesh.mainServices.resumePending());
