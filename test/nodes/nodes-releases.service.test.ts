@@ -110,6 +110,7 @@ test("a node that serves other stored agents stays ready when one role cannot be
   for (const agent of leaving.select("all")) await call(leaving, agent, { dose: 1 });
   await leaving.stop();
   await until("the check", () => JSON.stringify(staying.logs()).includes("cannot restore its"));
+  expect(JSON.stringify(staying.logs())).toContain("serves the others");
   expect(staying.status().unrestored.count).toBe(1);
   expect(staying.nodes.status().outage).toBeUndefined();
 }, 120_000);
