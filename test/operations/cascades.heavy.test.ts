@@ -441,13 +441,13 @@ describe("second attempts", () => {
     await warm(mesh);
     const stop = new AbortController();
     const running = mesh.scatterGather(
-      { payload: { do: "work", ms: 0 }, at: "in 600ms" },
+      { payload: { do: "work", ms: 0 }, at: "in 5s" },
       { signal: stop.signal },
     );
     await pause(50);
     stop.abort(new Error("changed my mind"));
     await expect(running).rejects.toThrow("changed my mind");
-    await pause(800);
+    await pause(5_200);
     await settled(mesh);
     for (const { received } of (await seenBy(mesh)).values()) expect(received).toHaveLength(1);
   });
