@@ -243,19 +243,21 @@ describe("a mesh whose process dies", () => {
   ])(
     "does not repeat the sends of an agent that was READY when it ended %s, which receives once",
     async (_, at, sent) => {
+      // Its class is sent to half a second before T, so that a busy machine still sees it READY.
+      const slow = 27;
       runAndDie(`
       const operation = { payload: { do: "operation", to: 3 }, verb: "act", ${at} };
-      const options = { select: mesh.address(1), timeoutMs: 60_000, windowMs: 60_000 };
+      const options = { select: mesh.address(${slow}), timeoutMs: 60_000, windowMs: 60_000 };
       mesh.scatterGather(operation, options).catch(() => {});
-      while ((await mesh.ask(3, { do: "books" })).value.next[1] !== ${sent});
+      while ((await mesh.ask(3, { do: "books" })).value.next[${slow}] !== ${sent});
       await mesh.journal.flushed();
     `);
       await using mesh = await start();
-      await until("it acts", async () => Object.keys((await booksOf(mesh, 1)).acted).length > 0);
+      await until("it acts", async () => Object.keys((await booksOf(mesh, slow)).acted).length > 0);
       await settled(mesh);
-      const { operations, acted } = await booksOf(mesh, 1);
+      const { operations, acted } = await booksOf(mesh, slow);
       expect([operations, acted].flatMap((times) => Object.values(times))).toEqual([1, 1]);
-      expect(await booksOf(mesh, 3)).toMatchObject({ next: { 1: 2 }, twice: 0, gaps: 0 });
+      expect(await booksOf(mesh, 3)).toMatchObject({ next: { [slow]: 2 }, twice: 0, gaps: 0 });
     },
   );
 
