@@ -388,7 +388,7 @@ export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
   ): Promise<SharedConfig>;
   /** Resolves when every sector is run by some node. */
   join(signal?: AbortSignal): Promise<void>;
-  /** Waits for this node's share of the sectors, and rejects as `check` does. A later failure is an outage. */
+  /** Waits for this node's share of the sectors, and rejects as `check` does. A later failure is an outage only in its first sectors. */
   checkRestores(check: RestoreCheck, signal?: AbortSignal): Promise<void>;
   /** Call when the node's start has succeeded. Agents that ended during a failed start run again on their next node. */
   onStarted(): void;
