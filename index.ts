@@ -225,7 +225,6 @@ export type { QuorumDecision, QuorumOf } from "./coordination/planning/quorum.ts
 export type { AgentHealth, DownReason, LastError } from "./coordination/registry/agent-health.ts";
 export { createMesh } from "./create-mesh.ts";
 export type { ActorResource, Belonging } from "./mailbox/actor-resource.ts";
-export type { ValueMode } from "./mailbox/values/value-modes.ts";
 export type * from "./network/web/api.ts";
 export { attachMesh } from "./network/web/attach-mesh.ts";
 export { isReady, notifyReady } from "./platform/deploys.ts";

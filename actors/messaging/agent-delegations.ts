@@ -18,7 +18,7 @@ export interface DelegationRequest {
   readonly options: Omit<DelegateOptions, "signal">;
 }
 
-/** Main's answer. An error is JSON text, so that the value mode does not apply to it. */
+/** Main's answer. An error is JSON text. */
 export type DelegationReply =
   | { readonly result: DelegationResult }
   | { readonly refusal: RefusalReason }

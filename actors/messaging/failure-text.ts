@@ -1,6 +1,6 @@
 /**
- * The payload of a FAILED answer: the reason, then a NUL and the error's details as JSON. It is text so that neither
- * the value mode nor the table of object shapes applies to it.
+ * The payload of a FAILED answer: the reason, then a NUL and the error's details as JSON. It is text so that it takes
+ * no place in the table of object shapes.
  */
 import {
   describeError,

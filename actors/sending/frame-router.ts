@@ -64,7 +64,7 @@ export class FrameRouter {
 
   /**
    * Encodes a message into the codec's scratch buffer and fills in the header; returns the length, bytes. `isOwn`: the
-   * message is a runtime record, to which the value mode does not apply.
+   * message is a runtime record, whose values are never refused.
    */
   encode(header: Header, message: unknown, isDurable = false, isOwn = false): number {
     header.release = 0;

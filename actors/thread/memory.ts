@@ -62,7 +62,6 @@ import {
 } from "../../mailbox/overflow-memory.ts";
 import { OverflowStore } from "../../mailbox/overflow-store.ts";
 import { ShapeTable, shapesBytes } from "../../mailbox/values/shapes.ts";
-import type { ValueMode } from "../../mailbox/values/value-modes.ts";
 import { scratchFile } from "../../platform/files/scratch-file.ts";
 import type { TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
 import { ChildNames, childNamesBytes } from "./child-names.ts";
@@ -116,8 +115,6 @@ export interface MeshPlan {
   /** Spawned children present at the start, each listed after its parent. */
   readonly children?: readonly PlacedChild[];
   readonly seed: number;
-  /** How messages, answers and snapshots are copied; `convert` when absent. */
-  readonly values?: ValueMode;
   /** True if the agents are spread over several nodes. */
   readonly hasNodes?: boolean;
   /** How arrivals are predicted. */

@@ -103,8 +103,8 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
     ctx: ActorContext<Message, NoInfer<State>>,
   ): void | Promise<void>;
   /**
-   * Returns a value from which {@link restore} can rebuild the state. The value is copied according to the mesh's
-   * `values` option. With this hook, the state survives the death of the worker, and each message affects the state
+   * Returns a value from which {@link restore} can rebuild the state. The value is copied as by
+   * `structuredClone`. With this hook, the state survives the death of the worker, and each message affects the state
    * exactly once.
    */
   snapshot?(state: State): unknown;

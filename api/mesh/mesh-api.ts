@@ -10,7 +10,6 @@ import type {
 } from "../../coordination/registry/summary.ts";
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
-import type { ValueMode } from "../../mailbox/values/value-modes.ts";
 import type { AskOptions, SendOptions, TellOptions } from "../actor/context.ts";
 import type { Receipt } from "../actor/receipt.ts";
 import type { ActorRef, Target } from "../actor/ref.ts";
@@ -737,13 +736,8 @@ export interface MeshOptions {
    */
   readonly workers?: number;
   readonly mailbox?: MailboxOptions;
-  /**
-   * How messages, answers and snapshots are copied. `exact` copies them as `structuredClone` does (Map, Set, typed
-   * arrays, Error, RegExp), and throws UnsupportedValueError for what it cannot copy. The default, `convert`, turns a
-   * Map into a plain object, a Set into an array and so on, and warns at the first such conversion. With `kinds`, the
-   * default is `exact`.
-   */
-  readonly values?: ValueMode;
+  /** Has no effect: values are always copied as `structuredClone` copies them, or refused. */
+  readonly values?: "exact";
   /**
    * Maximum encoded size of one message, bytes. Default 64 KiB, or up to 260,992 with `llm` agents
    * (docs/language-models.md).

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { Packr } from "msgpackr";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { ShapeTable, shapesBytes } from "../../mailbox/values/shapes.ts";
-import type { ValueMode } from "../../mailbox/values/value-modes.ts";
 import { type Bench, type Measured, type Metric, parameter } from "../harness/harness.ts";
 import { usedBy } from "../harness/used.ts";
 
@@ -23,13 +22,11 @@ const BOARD = {
 
 /** Messages have their keys in a table of shapes, and stored states have them inline. */
 const FORMS = {
-  convert: { mode: "convert", isKeyed: false },
-  exact: { mode: "exact", isKeyed: false },
-  state: { mode: "exact", isKeyed: true },
+  exact: { isKeyed: false },
+  state: { isKeyed: true },
 } as const;
 
 interface Form {
-  readonly mode: ValueMode;
   readonly isKeyed: boolean;
 }
 
@@ -57,10 +54,8 @@ async function measure(measured: Measured, codecOf: (form: Form) => Codec): Prom
   }
 }
 
-function meshCodec({ mode, isKeyed }: Form): Codec {
-  const codec = new PayloadCodec(new ShapeTable(new SharedArrayBuffer(shapesBytes(1)), 0), {
-    mode,
-  });
+function meshCodec({ isKeyed }: Form): Codec {
+  const codec = new PayloadCodec(new ShapeTable(new SharedArrayBuffer(shapesBytes(1)), 0));
   return {
     encode() {
       const length = isKeyed ? codec.encodeKeyed(BOARD) : codec.encode(BOARD);
@@ -79,7 +74,7 @@ const COST: Metric = { unit: "µs", better: "less" };
 
 /**
  * The mesh's codec, which also checks each value, against msgpackr alone. The value is a list of 100 cards, as a
- * message in each value mode and as a stored state. msgpackr does not keep an object that occurs twice. The mesh
+ * message and as a stored state. msgpackr does not keep an object that occurs twice. The mesh
  * should take at most 1.3 times as long.
  */
 export const values: Bench = {

@@ -23,7 +23,6 @@ import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/predicti
 import { splitCamelCase } from "../../coordination/primitives/values.ts";
 import type { ClassShares } from "../../coordination/topology/class-mix.ts";
 import { MAX_AGENTS } from "../../coordination/topology/shape.ts";
-import { VALUE_MODES, type ValueMode } from "../../mailbox/values/value-modes.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 import type { ListenAddress } from "../process/listen-address.ts";
 import { DAY_MS, HOUR_MS } from "../terminal/format.ts";
@@ -114,7 +113,7 @@ export interface Settings {
   readonly supervision: SupervisionOptions | undefined;
   readonly predictor: PredictorKind | undefined;
   readonly trust: TrustLevel | undefined;
-  readonly values: ValueMode | undefined;
+  readonly values: "exact" | undefined;
   /** Comma-separated NATS servers through which nodes connect. */
   readonly join: string | undefined;
   readonly node: string | undefined;
@@ -438,11 +437,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   joinCa: file("CA certificate (PEM) for verifying the NATS server"),
   joinCert: file("this node's client certificate (PEM)"),
   joinKey: file("private key (PEM) for --join-cert"),
-  values: setting(
-    "exact: messages and states keep Map, Set, typed arrays and errors (default: convert)",
-    "mode",
-    choice(VALUE_MODES),
-  ),
+  values: setting("has no effect: values are always exact", "mode", choice(["exact"] as const)),
   seed: count(0, 4_294_967_295, "seed for the agents' random numbers"),
   log: {
     ...setting(`log level: ${LEVELS.join(", ")}`, "level", choice(LEVELS), "info"),

@@ -11,7 +11,6 @@ function expect(what, actual, expected) {
 
 const bakery = await createMesh({
   agent: new URL("./baker.js", import.meta.url),
-  values: "exact",
   topology: { sectors: 2, clustersPerSector: 2, agentsPerCluster: 10 },
   log: "silent",
 });
@@ -47,7 +46,6 @@ expect("loaves", task.artifacts[0].parts[0].data.loaves, 12);
 const { authorization } = headers;
 const town = await createMesh({
   agent: { a2a: { url: server.origin, skill: "bake", headers: { authorization } } },
-  values: "exact",
   topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 3 },
   log: "silent",
 });

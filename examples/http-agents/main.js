@@ -99,7 +99,6 @@ const mesh = await createMesh({
   agentOptions: { url: server.url },
   supervision: { intensity: { maxRestarts: 2, withinMs: 60_000 } },
   watchdogMs: 1_000,
-  values: "exact",
   log: "silent",
 });
 say(

@@ -17,7 +17,6 @@ const url = `http://127.0.0.1:${server.address().port}/`;
 
 const mesh = await createMesh({
   agent: { http: { url, probeUrl: url, secret: SECRET, capabilities: ["convert"] } },
-  values: "exact",
   topology: { sectors: 2, clustersPerSector: 2, agentsPerCluster: 10 },
   log: "silent",
 });
@@ -42,7 +41,6 @@ const keyedUrl = `http://127.0.0.1:${keyed.address().port}/`;
 const secret = privateKey.export({ format: "pem", type: "pkcs8" });
 const signing = await createMesh({
   agent: { http: { url: keyedUrl, secret } },
-  values: "exact",
   topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2 },
   log: "silent",
 });

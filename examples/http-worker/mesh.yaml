@@ -4,7 +4,6 @@
 sectors: 2
 clusters: 2
 agents: 10
-values: exact
 agent:
   CLASS_A_EDGE:
     http:

@@ -29,7 +29,6 @@ await new Promise((resolve) => pager.listen(0, "127.0.0.1", resolve));
 const start = () =>
   createMesh({
     agent: { human: { notify: { url: `http://127.0.0.1:${pager.address().port}/` } } },
-    values: "exact",
     topology: {
       sectors: 1,
       clustersPerSector: 1,

@@ -20,7 +20,6 @@ const mesh = await createMesh({
       budget: { mesh: { tokens: BUDGET_TOKENS } },
     },
   },
-  values: "exact",
   topology: { sectors: 2, clustersPerSector: 2, agentsPerCluster: 10 },
   log: "silent",
 });

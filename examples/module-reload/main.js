@@ -19,7 +19,6 @@ const say = (what, actual, expected) => {
 
 const mesh = await createMesh({
   agent: { module },
-  values: "exact",
   topology: { sectors: 2, clustersPerSector: 2, agentsPerCluster: 10 },
   log: "silent",
 });

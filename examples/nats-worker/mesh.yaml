@@ -3,7 +3,6 @@
 sectors: 2
 clusters: 2
 agents: 10
-values: exact
 agent:
   nats:
     url: nats://127.0.0.1:4222

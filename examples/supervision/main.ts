@@ -15,7 +15,6 @@ const mesh = await createMesh<typeof plant>({
     office: { agents: { inspector: 1 } },
   },
   workers: 2,
-  values: "exact",
   log: "silent",
 });
 

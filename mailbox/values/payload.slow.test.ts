@@ -96,7 +96,7 @@ describe("a payload", () => {
   });
 
   test("keeps exactly the bytes of an array of wide numbers", () => {
-    const codec = new PayloadCodec();
+    const codec = PayloadCodec.raw();
     codec.encode("what somebody else has said".repeat(10));
     for (const array of [new Float64Array([1.5, 2]), new Uint16Array([258]), new BigInt64Array(3)])
       expect(through(codec, codec, { array })).toEqual({ array: Buffer.from(array.buffer) });
@@ -156,7 +156,7 @@ describe("a payload", () => {
   });
 
   test("can end with bytes that are appended separately", () => {
-    const codec = new PayloadCodec();
+    const codec = PayloadCodec.raw();
     for (const length of [0, 1, 5, 300, 70_000, 4, 2]) {
       const bytes = new Uint8Array(length).fill(length);
       const head = codec.encodeAhead(
@@ -174,7 +174,7 @@ describe("a payload", () => {
     const codec = new PayloadCodec();
     const circle: unknown[] = [];
     circle.push(circle);
-    const refused = [2n ** 70n, circle, [{ deep: Symbol("s") }]];
+    const refused = [() => 1, circle, [{ deep: Symbol("s") }]];
     for (const value of refused) {
       expect(() => codec.encode(value)).toThrow();
       expect(through(codec, codec, { after: "x".repeat(3000) })).toEqual({

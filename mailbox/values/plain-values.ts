@@ -31,7 +31,7 @@ export function isPlainBigInt(value: bigint): boolean {
   return value >= -0x8000000000000000n && value <= 0xffffffffffffffffn;
 }
 
-/** The objects seen in one walk in exact mode, where an object that occurs twice must keep its identity. */
+/** The objects seen in one walk, because an object that occurs twice must keep its identity. */
 export class MetObjects {
   readonly #few: (object | undefined)[] = new Array(FEW_OBJECTS).fill(undefined);
   #count = 0;
@@ -56,13 +56,9 @@ export class MetObjects {
   }
 }
 
-/** Checks whether a value is plain. Allocates nothing, except in exact mode. */
+/** Checks whether a value is plain. */
 export class PlainCheck {
-  readonly #met: MetObjects | undefined;
-
-  constructor(isExact: boolean) {
-    this.#met = isExact ? new MetObjects() : undefined;
-  }
+  readonly #met = new MetObjects();
 
   /** True if msgpack can encode `value` as it is. False only means that it needs the slow path. */
   accepts(value: unknown): boolean {
@@ -70,7 +66,7 @@ export class PlainCheck {
     try {
       return walk(value, 1, MAX_PARTS, this.#met) >= 0;
     } finally {
-      this.#met?.clear();
+      this.#met.clear();
     }
   }
 }
@@ -87,9 +83,9 @@ const plainKeys: string[] = new Array(256).fill("");
 /** Longer keys are not kept. */
 const MAX_KEPT_KEY = 64;
 
-/** Returns what is left of `parts` after this object; negative if it is not plain. `met` is set in exact mode. */
-function walk(value: object, depth: number, parts: number, met: MetObjects | undefined): number {
-  if (depth > QUICK_DEPTH || (met !== undefined && !met.add(value))) return -1;
+/** Returns what is left of `parts` after this object; negative if it is not plain. */
+function walk(value: object, depth: number, parts: number, met: MetObjects): number {
+  if (depth > QUICK_DEPTH || !met.add(value)) return -1;
   let left = parts - OBJECT_PARTS;
   if (Array.isArray(value)) {
     const { length } = value;
@@ -99,14 +95,12 @@ function walk(value: object, depth: number, parts: number, met: MetObjects | und
       if (typeof item === "object" && item !== null) left = walk(item, depth + 1, left, met);
       else if (item === undefined ? !(i in value) : !isPlainPrimitive(item)) return -1;
     }
-    // Detecting non-index properties requires a copy of the array, so only exact mode does it.
-    return met === undefined || (left >= 0 && Object.values(value).length === length) ? left : -1;
+    // Only a copy of the array shows properties other than its items.
+    return left >= 0 && Object.values(value).length === length ? left : -1;
   }
   const prototype = Object.getPrototypeOf(value);
-  if (prototype !== OBJECT_PROTOTYPE) {
-    if (prototype === Uint8Array.prototype) return met === undefined ? left : -1;
+  if (prototype !== OBJECT_PROTOTYPE)
     return prototype === Buffer.prototype || prototype === Date.prototype ? left : -1;
-  }
   let count = 0;
   for (const key in value) {
     const slot = (depth * 16 + count++) & 0xff;

@@ -10,8 +10,8 @@ import { declareTuple, NOT_SMALL, SMALL_BYTES, SmallWriter } from "./small-write
 
 const SHAPES: Shape[] = [["t"], ["t", "n"], ["n", "t"], [], ["0", "7", "a b"], ["t", "n", "more"]];
 
-function parts(shapes: readonly Shape[], isExact = false) {
-  const writer = new SmallWriter(isExact);
+function parts(shapes: readonly Shape[]) {
+  const writer = new SmallWriter();
   const reader = new SmallReader();
   writer.learn(shapes);
   reader.learn(shapes);
@@ -25,9 +25,9 @@ function parts(shapes: readonly Shape[], isExact = false) {
   return { writer, packr, read };
 }
 
-function codecs(mode: "convert" | "exact" = "convert"): PayloadCodec[] {
+function codecs(): PayloadCodec[] {
   const memory = new SharedArrayBuffer(shapesBytes(2));
-  return [0, 1].map((thread) => new PayloadCodec(new ShapeTable(memory, thread), { mode }));
+  return [0, 1].map((thread) => new PayloadCodec(new ShapeTable(memory, thread)));
 }
 
 /** Sends it three times: msgpackr handles the first value of a shape, on each side. */
@@ -126,7 +126,7 @@ describe("small values", () => {
   });
 
   test("may be a short Buffer, a declared tuple, or an object with inline keys", () => {
-    const { writer, packr } = parts(SHAPES, true);
+    const { writer, packr } = parts(SHAPES);
     const written = (length: number) => packr.unpack(Buffer.from(writer.bytes.slice(0, length)));
     expect(written(writer.write(Buffer.from("abc")))).toEqual(Buffer.from("abc"));
     const flat = { t: 1 };
@@ -198,12 +198,12 @@ describe("small values", () => {
     first.encode({ t: 1 });
     second.encode({ t: 2 });
     second.encode({ t: 3 });
-    expect(second.bytes).toBe(new SmallWriter(false).bytes);
+    expect(second.bytes).toBe(new SmallWriter().bytes);
   });
 
   test("keep an object that occurs twice one object in exact mode", () => {
     const twice = { t: 1 };
-    const pair = codecs("exact");
+    const pair = codecs();
     copied(pair, { t: { t: 1 }, n: { t: 2 } });
     const copy = copied(pair, { t: twice, n: twice }) as { t: object; n: object };
     expect(copy.t).toBe(copy.n);
@@ -291,7 +291,7 @@ describe("small values", () => {
 });
 
 test("nested states have msgpackr's bytes, so that an unchanged stored state stays unchanged", () => {
-  const writer = new SmallWriter(true);
+  const writer = new SmallWriter();
   const general = createPackr(NO_SHAPES);
   let small = 0;
   fc.assert(

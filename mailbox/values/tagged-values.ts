@@ -1,6 +1,6 @@
 /**
  * The encoded form of values that plain msgpack cannot represent: one extension, whose content is a list that begins
- * with a tag. Every decoder reads all tags, so data written in one value mode opens in the other.
+ * with a tag.
  */
 
 /** Number of the msgpack extension. */

@@ -4,14 +4,12 @@ import fc from "fast-check";
 import { addExtension, Packr } from "msgpackr";
 import { describe, expect, test } from "vitest";
 import { AuthorizedMessage } from "./authorized-message.ts";
+import { MAX_DEPTH } from "./max-depth.ts";
 import { PayloadCodec } from "./payload.ts";
 import { ShapeTable, shapesBytes } from "./shapes.ts";
-import { MAX_DEPTH } from "./value-modes.ts";
-
-const MODES = ["convert", "exact"] as const;
 
 /** Encoded in each of the three ways, and decoded by a codec of the default mode. */
-function copies(mode: "convert" | "exact" | "forward", value: unknown): unknown[] {
+function copies(mode: "exact" | "forward", value: unknown): unknown[] {
   const memory = new SharedArrayBuffer(shapesBytes(2));
   const sender = new PayloadCodec(new ShapeTable(memory, 0), { mode });
   const receiver = new PayloadCodec(new ShapeTable(memory, 1));
@@ -21,7 +19,7 @@ function copies(mode: "convert" | "exact" | "forward", value: unknown): unknown[
   });
 }
 
-function expectKept(mode: "convert" | "exact" | "forward", value: unknown): void {
+function expectKept(mode: "exact" | "forward", value: unknown): void {
   for (const copy of copies(mode, value)) expect(isDeepStrictEqual(copy, value)).toBe(true);
 }
 
@@ -31,11 +29,18 @@ function nested(levels: number, wrap: (inner: unknown) => unknown): unknown {
   return value;
 }
 
+class Money {
+  #cents = 1;
+  toJSON() {
+    return this.#cents;
+  }
+}
+
 class Point {
   x = 1;
 }
 
-describe.each(MODES)("in mode %s", (mode) => {
+describe("edge cases", () => {
   test.each([
     ["minus zero", [-0, { a: -0 }]],
     ["lone surrogates", ["hi \ud83d", `${"x".repeat(100)}\udc00`]],
@@ -46,12 +51,12 @@ describe.each(MODES)("in mode %s", (mode) => {
     ["keys named like methods", { constructor: "a", toJSON: "b", hasOwnProperty: 1 }],
     ["70,000 keys", Object.fromEntries(Array.from({ length: 70_000 }, (_, i) => [`k${i}`, i]))],
     ["extreme dates", [new Date(8.64e15), new Date(-8.64e15), new Date(-1)]],
-  ])("%s arrive unchanged", (_, value) => expectKept(mode, value));
+  ])("%s arrive unchanged", (_, value) => expectKept("exact", value));
 
   test("a circular value is refused with both ends of the cycle", () => {
     const order = { lines: [{ order: {} }] };
     order.lines[0].order = order;
-    expect(() => copies(mode, { order })).toThrow(
+    expect(() => copies("exact", { order })).toThrow(
       "value.order.lines[0].order is circular: it refers back to value.order;",
     );
   });
@@ -64,18 +69,20 @@ describe.each(MODES)("in mode %s", (mode) => {
     ["errors", (inner: unknown) => new Error("e", { cause: inner })],
     ["arrays with holes", (inner: unknown) => Object.assign([], { 1: inner })],
   ])("%s decode at the depth limit and are refused beyond it", (_, wrap) => {
-    expect(copies(mode, nested(MAX_DEPTH, wrap))).toHaveLength(3);
-    expect(() => copies(mode, nested(MAX_DEPTH + 1, wrap))).toThrow(/^value.{1,200} 1000 levels/);
+    expect(copies("exact", nested(MAX_DEPTH, wrap))).toHaveLength(3);
+    expect(() => copies("exact", nested(MAX_DEPTH + 1, wrap))).toThrow(
+      /^value.{1,200} 1000 levels/,
+    );
   });
 
   test("a sparse array of a billion items is refused at once", () => {
-    expect(() => copies(mode, { list: new Array(1e9) })).toThrow(/^value.list .* too large/);
+    expect(() => copies("exact", { list: new Array(1e9) })).toThrow(/^value.list .* too large/);
   });
 
   test("an enclosed message keeps its token, and paths begin at its content", () => {
-    expectKept(mode, new AuthorizedMessage(["a"], Buffer.from("token"), { zero: -0 }));
+    expectKept("exact", new AuthorizedMessage(["a"], Buffer.from("token"), { zero: -0 }));
     const enclosed = new AuthorizedMessage([], undefined, { id: Symbol("id") });
-    expect(() => copies(mode, enclosed)).toThrow("value.id is a symbol");
+    expect(() => copies("exact", enclosed)).toThrow("value.id is a symbol");
   });
 });
 
@@ -155,37 +162,13 @@ describe("mode exact", () => {
     [new Set([1, new URL("file:///")]), "value.values()[1] is of type URL"],
     [{ ids: new Map().keys() }, "value.ids is of type Map Iterator"],
     [new Map([[new WeakMap(), 1]]), "value.keys()[0] is of type WeakMap"],
+    [
+      { price: new (class Euros extends Money {})() },
+      "value.price is an instance of Euros, whose private",
+    ],
     [[new SharedArrayBuffer(1)], "value[0] is of type SharedArrayBuffer"],
   ])("refuses with the path: %#", (value, text) => {
     expect(() => copies("exact", value)).toThrow(text);
-  });
-});
-
-describe("mode convert", () => {
-  test.each([
-    [new Map<unknown, number>([[1, 2]]), { 1: 2 }, "Map arrives as a plain object"],
-    [new Set([1]), [1], "Set arrives as an array"],
-    [new Int8Array([-1]), Buffer.from([255]), "Int8Array arrives as a Buffer"],
-    [new TypeError("no"), ["TypeError", "no", undefined], "TypeError arrives as [name,"],
-    [/a/g, ["a", "g"], "RegExp arrives as [source, flags]"],
-    [new Point(), { x: 1 }, "Point arrives as a plain object"],
-    [new URL("file:///a"), "file:///a", "URL arrives as the result of its toJSON()"],
-    [() => 1, undefined, "a function arrives as undefined"],
-    [new Array(1), [undefined], "holes"],
-  ])("converts as documented, and reports the first conversion: %#", (value, arrives, change) => {
-    const told: string[][] = [];
-    const onConversion = (...said: string[]) => told.push(said);
-    const codec = new PayloadCodec(undefined, { mode: "convert", onConversion });
-    codec.encode([-0, new Uint8Array(1), Object.create(null), new Date()]);
-    const copy = codec.decodeOwn(codec.encode({ a: [value], b: new Set() }, "message"));
-    expect(copy).toStrictEqual({ a: [arrives], b: [] });
-    expect(told).toEqual([["message.a[0]", expect.stringContaining(change)]]);
-  });
-
-  test("refuses a Map whose keys would merge or could not be decoded", () => {
-    const merging = new Map<unknown, number>().set(1, 1).set("1", 2);
-    expect(() => copies("convert", { merging })).toThrow(/^value.merging .* both become "1"/);
-    expect(() => copies("convert", new Map([[{}, 1]]))).toThrow("a key of type object");
   });
 });
 

@@ -1,6 +1,7 @@
 /** The slow path of encoding: rewrites a value that is not plain into one that msgpack carries, or refuses it. */
 import { types } from "node:util";
 import { AuthorizedMessage } from "./authorized-message.ts";
+import { MAX_DEPTH } from "./max-depth.ts";
 import {
   isPlainBigInt,
   isPlainKey,
@@ -9,8 +10,8 @@ import {
   MAX_PARTS,
   OBJECT_PARTS,
 } from "./plain-values.ts";
+import { classWithPrivateFields } from "./private-fields.ts";
 import { ERROR_CLASSES, isKnownView, Tag, type Tagged, tagged } from "./tagged-values.ts";
-import { MAX_DEPTH, type ValueMode } from "./value-modes.ts";
 
 /** Levels that the runtime's own records may add around a value that it forwards. */
 const ENVELOPE_DEPTH = 32;
@@ -18,13 +19,14 @@ const ENVELOPE_DEPTH = 32;
 /** How a codec treats values. */
 export interface ValuePolicy {
   /**
-   * `forward` is for values that were accepted before and are encoded again, perhaps inside the runtime's own records:
-   * exact, except that it converts what `exact` would refuse.
+   * - `exact`, the default, carries a value as `structuredClone` does, and refuses what it cannot carry.
+   * - `forward` is for values that were accepted before and are encoded again, perhaps inside the runtime's own
+   *   records. It refuses none of them.
+   * - `raw` is for the runtime's own records of numbers, names and bytes. They go to msgpack unchecked, so bytes arrive
+   *   as a Buffer, and an object that occurs twice as two.
    */
-  readonly mode: ValueMode | "forward";
-  /** Called for the first lossy conversion in mode `convert`, with its path and a description. */
-  readonly onConversion?: ((path: string, change: string) => void) | undefined;
-  /** Called in mode `exact` for each object that is not plain or binary. It refuses one by throwing. */
+  readonly mode?: "exact" | "forward" | "raw";
+  /** Called for each object that is not plain or binary. It refuses one by throwing. */
   readonly onInstance?: ((value: object, pathOf: () => string) => void) | undefined;
   /** Makes the error for a value that cannot be carried. Default: a TypeError. */
   readonly errorOf?: (path: string, problem: string) => Error;
@@ -42,13 +44,10 @@ const SHOWN_STEPS = 6;
 /** Characters shown of a key. */
 const SHOWN_KEY = 40;
 
-const USE_EXACT = 'use createMesh({ values: "exact" })';
-
 /** Rewrites values by one policy. */
 export class ValueRewriter {
   readonly #policy: ValuePolicy;
-  readonly #isExact: boolean;
-  #onConversion: ValuePolicy["onConversion"];
+  readonly #isForwarding: boolean;
   #root = "";
   #steps: Step[] = [];
   /** The objects that contain the current one, and how many steps lead to each. */
@@ -56,15 +55,14 @@ export class ValueRewriter {
   #ancestorSteps: number[] = [];
   #depth = 0;
   #parts = 0;
-  /** In exact mode: the part count of each finished object, and the ids of objects that occur more than once. */
+  /** The part count of each finished object, and the ids of objects that occur more than once. */
   #done = new Map<object, number>();
   readonly #sharedIds = new Map<object, number>();
   readonly #pathOf = (): string => this.#path();
 
   constructor(policy: ValuePolicy) {
     this.#policy = policy;
-    this.#isExact = policy.mode !== "convert";
-    this.#onConversion = this.#isExact ? undefined : policy.onConversion;
+    this.#isForwarding = policy.mode === "forward";
   }
 
   /** Rewrites `value`, whose path is `root`, for msgpack. Throws the policy's error if it is unsupported. */
@@ -108,16 +106,12 @@ export class ValueRewriter {
       case "number":
         return Object.is(value, -0) ? tagged(Tag.MINUS_ZERO) : value;
       case "bigint":
-        if (isPlainBigInt(value)) return value;
-        if (this.#isExact) return tagged(Tag.BIGINT, value.toString(16));
-        throw this.#refusal(`is a bigint of more than 64 bits; send it as text, or ${USE_EXACT}`);
+        return isPlainBigInt(value) ? value : tagged(Tag.BIGINT, value.toString(16));
       case "object":
         return value === null ? null : this.#object(value);
       case "function":
-        if (this.#policy.mode === "exact")
-          throw this.#refusal("is a function, which cannot be copied; send data instead");
-        this.#reportConversion("a function arrives as undefined");
-        return undefined;
+        if (this.#isForwarding) return undefined;
+        throw this.#refusal("is a function, which cannot be copied; send data instead");
       case "symbol":
         throw this.#refusal("is a symbol, which cannot be copied; send a string instead");
       default:
@@ -128,9 +122,9 @@ export class ValueRewriter {
   #object(value: object): unknown {
     if (value instanceof AuthorizedMessage)
       return new AuthorizedMessage(value.requires, value.token, this.#value(value.message));
-    if (this.#isExact && this.#done.has(value)) return this.#reference(value);
+    if (this.#done.has(value)) return this.#reference(value);
     const partsBefore = this.#parts;
-    const id = this.#isExact ? this.#sharedIds.get(value) : undefined;
+    const id = this.#sharedIds.get(value);
     // The id wraps it in one more level.
     const levels = id === undefined ? 1 : 2;
     this.#enter(value, levels);
@@ -139,13 +133,11 @@ export class ValueRewriter {
     else if (Object.getPrototypeOf(value) === Object.prototype) rewritten = this.#record(value);
     else {
       if (!ArrayBuffer.isView(value)) this.#policy.onInstance?.(value, this.#pathOf);
-      if (types.isDate(value)) rewritten = new Date(value.getTime());
-      else rewritten = this.#isExact ? this.#rewriteExact(value) : this.#converted(value);
+      rewritten = this.#instance(value);
     }
     this.#ancestors.pop();
     this.#ancestorSteps.pop();
     this.#depth -= levels;
-    if (!this.#isExact) return rewritten;
     this.#done.set(value, this.#parts - partsBefore);
     return id === undefined ? rewritten : tagged(Tag.SHARED, id, rewritten);
   }
@@ -156,7 +148,7 @@ export class ValueRewriter {
       const target = this.#path(this.#ancestorSteps[ancestor]);
       throw this.#refusal(`is circular: it refers back to ${target}; send an id instead`);
     }
-    const slack = this.#policy.mode === "forward" ? ENVELOPE_DEPTH : 0;
+    const slack = this.#isForwarding ? ENVELOPE_DEPTH : 0;
     this.#depth += levels;
     if (this.#depth > MAX_DEPTH + slack)
       throw this.#refusal(`is nested more than ${MAX_DEPTH} levels deep; flatten the value`);
@@ -168,7 +160,7 @@ export class ValueRewriter {
   /** Counts `parts`. Rejects a value that, with the parts `ahead`, is too large to walk in reasonable time. */
   #count(parts: number, ahead: number): void {
     this.#parts += parts;
-    if (this.#parts + ahead > MAX_PARTS && this.#policy.mode !== "forward")
+    if (this.#parts + ahead > MAX_PARTS && !this.#isForwarding)
       throw this.#refusal(`makes the value too large (over ${MAX_PARTS} parts); send less`);
   }
 
@@ -186,10 +178,6 @@ export class ValueRewriter {
     for (let i = 0; i < array.length; i++) {
       if (!(i in array)) holes.push(i);
       items.push(this.#member(i, array[i]));
-    }
-    if (!this.#isExact) {
-      if (holes.length > 0) this.#reportConversion("the holes of an array arrive as undefined");
-      return items;
     }
     const itemCount = array.length - holes.length;
     if (holes.length === 0 && Object.values(array).length === itemCount) return items;
@@ -215,7 +203,8 @@ export class ValueRewriter {
   }
 
   /** Rewrites any other object with the semantics of `structuredClone`. */
-  #rewriteExact(value: object): unknown {
+  #instance(value: object): unknown {
+    if (types.isDate(value)) return new Date(value.getTime());
     if (types.isMap(value)) {
       const list = tagged(Tag.MAP);
       let at = 0;
@@ -223,7 +212,12 @@ export class ValueRewriter {
         list.push(this.#member({ of: "keys", at: at++ }, key), this.#member({ key }, item));
       return list;
     }
-    if (types.isSet(value)) return this.#members(tagged(Tag.SET), value);
+    if (types.isSet(value)) {
+      const list = tagged(Tag.SET);
+      let at = 0;
+      for (const item of value) list.push(this.#member({ of: "values", at: at++ }, item));
+      return list;
+    }
     if (Buffer.isBuffer(value)) return value;
     const kind = kindOf(value);
     if (types.isArrayBuffer(value) || (ArrayBuffer.isView(value) && isKnownView(kind)))
@@ -231,12 +225,21 @@ export class ValueRewriter {
     if (types.isRegExp(value)) return tagged(Tag.REGEXP, textOf(value.source), value.flags);
     if (isError(value)) return this.#error(value);
     if (types.isBoxedPrimitive(value)) return tagged(Tag.BOXED, this.#value(value.valueOf()));
-    if (kind === "Promise" && this.#policy.mode === "exact")
-      throw this.#refusal("is of type Promise, which cannot be copied; await it first");
-    // A URL, iterator or similar, whose content is not in its properties.
-    if (kind !== "Object" && kind !== "Module" && this.#policy.mode === "exact")
-      throw this.#refusal(`is of type ${kind}, which cannot be copied; send its data instead`);
+    if (!this.#isForwarding) this.#refuseHiddenContent(value, kind);
     return this.#record(value);
+  }
+
+  /** Refuses an object whose content is not in its properties, such as a URL or an iterator. */
+  #refuseHiddenContent(value: object, kind: string): void {
+    if (kind === "Promise")
+      throw this.#refusal("is of type Promise, which cannot be copied; await it first");
+    if (kind !== "Object" && kind !== "Module")
+      throw this.#refusal(`is of type ${kind}, which cannot be copied; send its data instead`);
+    const className = classWithPrivateFields(value);
+    if (className !== undefined)
+      throw this.#refusal(
+        `is an instance of ${className}, whose private fields cannot be copied; use its data as a plain object`,
+      );
   }
 
   #error(error: Error): Tagged {
@@ -249,80 +252,6 @@ export class ValueRewriter {
     );
     const list = tagged(Tag.ERROR, Class.name, hidden.length);
     return this.#properties(list, error, [...hidden, ...keys]);
-  }
-
-  #members<List extends unknown[]>(list: List, set: Set<unknown>): List {
-    let at = 0;
-    for (const item of set) list.push(this.#member({ of: "values", at: at++ }, item));
-    return list;
-  }
-
-  /** Any other object, by the documented conversions. */
-  #converted(value: object): unknown {
-    if (ArrayBuffer.isView(value) || types.isArrayBuffer(value)) {
-      if (!types.isUint8Array(value))
-        this.#reportConversion("arrives as a Buffer of its bytes", value);
-      return bytesOf(value);
-    }
-    const { toJSON } = value as { toJSON?: unknown };
-    const json: unknown = typeof toJSON === "function" ? toJSON.call(value) : value;
-    if (json !== value) {
-      this.#reportConversion("arrives as the result of its toJSON()", value);
-      return this.#value(json);
-    }
-    if (types.isMap(value)) return this.#mapAsObject(value);
-    if (types.isSet(value)) {
-      this.#reportConversion("arrives as an array", value);
-      return this.#members([] as unknown[], value);
-    }
-    if (types.isRegExp(value)) {
-      this.#reportConversion("arrives as [source, flags]", value);
-      return [textOf(value.source), value.flags];
-    }
-    if (isError(value)) {
-      this.#reportConversion("arrives as [name, message, cause]", value);
-      const keys = ["name", "message", "cause"];
-      if (value instanceof AggregateError) keys.push("errors");
-      return keys.map((key) => this.#member(key, Reflect.get(value, key)));
-    }
-    // An object without a prototype, or a plain one from another realm, loses nothing.
-    if (types.isPromise(value))
-      this.#reportConversion("a promise arrives as {}, so an await is probably missing");
-    else if (classNameOf(value) !== "Object")
-      this.#reportConversion("arrives as a plain object", value);
-    return this.#record(value);
-  }
-
-  #mapAsObject(map: Map<unknown, unknown>): unknown {
-    this.#reportConversion("arrives as a plain object", map);
-    // A Map, which msgpackr writes with its keys: a dictionary must not take up one of the few shared shapes.
-    const entries = new Map<string, unknown>();
-    let hasPlainKeys = true;
-    for (const [key, item] of map) {
-      if (Object(key) === key || typeof key === "symbol")
-        throw this.#refusal(
-          `is a Map with a key of type ${typeof key}; use string keys, or ${USE_EXACT}`,
-        );
-      const name = String(key);
-      if (entries.has(name))
-        throw this.#refusal(
-          `is a Map with two keys that both become ${literalOf(name)}; ${USE_EXACT}`,
-        );
-      hasPlainKeys &&= isPlainKey(name);
-      entries.set(name, this.#member({ key }, item));
-    }
-    if (hasPlainKeys) return entries;
-    const list = tagged(Tag.OBJECT);
-    for (const [name, item] of entries) list.push(textOf(name), item);
-    return list;
-  }
-
-  #reportConversion(change: string, instance?: object): void {
-    const onConversion = this.#onConversion;
-    if (onConversion === undefined) return;
-    this.#onConversion = undefined;
-    const subject = instance === undefined ? "" : `an instance of ${classNameOf(instance)} `;
-    onConversion(this.#path(), subject + change);
   }
 
   #refusal(problem: string): Error {
@@ -355,11 +284,6 @@ function isError(value: object): value is Error {
 /** The built-in type of an object; "Object" for instances of ordinary classes. */
 function kindOf(value: object): string {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
-}
-
-function classNameOf(value: object): string {
-  const name: unknown = Object.getPrototypeOf(value)?.constructor?.name;
-  return typeof name === "string" && name !== "" && name !== "Object" ? name : kindOf(value);
 }
 
 function shownStep(step: Step): string {

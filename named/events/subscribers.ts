@@ -1,7 +1,7 @@
 import type { EventPlace } from "../../api/named/call.ts";
 import { encodeValue } from "../../api/protocol/json-values.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
-import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
+import { MAX_DEPTH } from "../../mailbox/values/max-depth.ts";
 import { hasUser } from "../users.ts";
 import type { EventNotice, Notice, Posted } from "./notices.ts";
 

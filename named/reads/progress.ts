@@ -1,6 +1,6 @@
 import { sectorOfName } from "../../actors/thread/names.ts";
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
-import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
+import { MAX_DEPTH } from "../../mailbox/values/max-depth.ts";
 import type { Activation } from "../activation.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Transaction } from "../transaction.ts";

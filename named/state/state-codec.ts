@@ -1,4 +1,4 @@
-import { valuePolicy } from "../../actors/thread/value-policy.ts";
+import { USER_VALUES } from "../../actors/thread/value-policy.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { type ClassWarning, instanceCheck } from "./stored-classes.ts";
 
@@ -11,7 +11,7 @@ export class StateCodec {
 
   /** `warn` is called for the first instance of each class, because an instance is stored without its class. */
   constructor(warn?: (warning: ClassWarning) => void) {
-    const policy = { ...valuePolicy("exact"), onInstance: instanceCheck(warn) };
+    const policy = { ...USER_VALUES, onInstance: instanceCheck(warn) };
     this.#codec = new PayloadCodec(undefined, policy);
   }
 

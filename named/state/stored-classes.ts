@@ -1,15 +1,11 @@
 /** Decides what happens to an instance of a class in a state, which is stored without its class. */
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
 import { isHandle } from "../../api/named/handle-display.ts";
+import { classesOf, classWithPrivateFields } from "../../mailbox/values/private-fields.ts";
 import type { ValuePolicy } from "../../mailbox/values/value-rewriter.ts";
 
 /** Maximum number of classes that a mesh warns about, because a program can create any number of classes. */
 const MAX_WARNINGS = 1000;
-
-const COMMENTS_AND_STRINGS = /\/\*[\s\S]*?\*\/|\/\/.*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'/g;
-/** What TypeScript, esbuild, Babel and SWC make of a private field for an older target. */
-const COMPILED_FIELD =
-  /__classPrivateField[GS]et\b|__private[GS]et\(|_classPrivateFieldInitSpec\(|_class_private_field_init\(/;
 
 /** A worker's request that main warn of a class. */
 export interface ClassWarning {
@@ -34,38 +30,13 @@ export function instanceCheck(warn?: (warning: ClassWarning) => void): ValuePoli
     }
     const classes = classesOf(prototype);
     const className = classes[0]?.name || "an unnamed class";
-    if (classes.some(({ source }) => hasPrivateField(source))) {
+    if (classWithPrivateFields(value) !== undefined) {
       const problem = `is an instance of ${className}, whose private fields cannot be stored; store its data as a plain object`;
       throw new UnsupportedValueError(pathOf(), problem);
     }
     accepted.add(prototype);
     if (classes.length > 0) warn?.({ type: "class warning", className, path: pathOf() });
   };
-}
-
-/** The classes of a prototype chain that are not built in. */
-function classesOf(first: object): { name: string; source: string }[] {
-  const classes = [];
-  for (let each: object | null = first; each !== null; each = Object.getPrototypeOf(each)) {
-    const type: unknown = Object.getOwnPropertyDescriptor(each, "constructor")?.value;
-    if (typeof type !== "function") continue;
-    const source = Function.prototype.toString.call(type);
-    if (!/\{\s*\[native code\]\s*\}$/.test(source)) classes.push({ name: type.name, source });
-  }
-  return classes;
-}
-
-/**
- * Whether a class has private instance fields. JavaScript has no reflection for them, so this reads the class's source.
- * Private methods and static fields are ignored, because storing an instance loses no data of theirs.
- */
-function hasPrivateField(source: string): boolean {
-  const code = source.replace(COMMENTS_AND_STRINGS, "");
-  for (const [, name] of code.matchAll(/\.#([\p{ID_Continue}$]+)/gu)) {
-    const member = `#${name.replaceAll("$", "\\$")}(?![\\p{ID_Continue}$])`;
-    if (!new RegExp(`\\bstatic\\s*${member}|(?<!\\.)${member}\\s*\\(`, "u").test(code)) return true;
-  }
-  return COMPILED_FIELD.test(code);
 }
 
 /** Makes main's handler for the workers' {@link ClassWarning}s. It emits one warning for each class. */

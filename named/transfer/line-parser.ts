@@ -6,7 +6,7 @@ import type { KindOutline } from "../../api/named/named-agents.ts";
 import { ValueDecoder, ValueProblem } from "../../api/protocol/json-values.ts";
 import { didYouMean } from "../../coordination/nearest.ts";
 import { isPlainObject } from "../../coordination/primitives/values.ts";
-import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
+import { MAX_DEPTH } from "../../mailbox/values/max-depth.ts";
 import { outlineIn, unknownAction } from "../calls/stubs.ts";
 import { firstCronMs } from "../schedules/cron.ts";
 import { sizeOfSchedule } from "../schedules/schedule-rows.ts";

@@ -7,7 +7,7 @@ import { ConflictError } from "../../api/named/conflict-error.ts";
 import type { CallOrigin } from "../../api/named/kind-context.ts";
 import { type Edit, EditType, withoutAppends } from "../../api/protocol/edits.ts";
 import { diffValues } from "../../api/protocol/value-diff.ts";
-import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
+import { MAX_DEPTH } from "../../mailbox/values/max-depth.ts";
 import { errorReply } from "../calls/calls.ts";
 import { encodeResult } from "../calls/large-results.ts";
 import { SnapshotContext } from "../reads/snapshot-context.ts";

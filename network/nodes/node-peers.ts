@@ -52,7 +52,7 @@ const NOTHING = new Uint8Array(0);
 /** The links to the other nodes, and the traffic on them. */
 export class NodePeers {
   readonly #ports: NodePeersPorts;
-  readonly #codec = new PayloadCodec();
+  readonly #codec = PayloadCodec.raw();
   readonly #memory = new BufferPool();
   readonly #peers = new Map<string, Peer>();
   /** By node: the generation of its last link. */

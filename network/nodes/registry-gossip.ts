@@ -33,7 +33,7 @@ export interface RegistryGossipPorts extends NodeParts<"name" | "bus" | "endpoin
  */
 export class RegistryGossip {
   readonly #ports: RegistryGossipPorts;
-  readonly #codec = new PayloadCodec();
+  readonly #codec = PayloadCodec.raw();
   /** The last published rows of each local sector. */
   readonly #published = new Map<number, { rows: SectorRows; atMs: number; fullMs: number }>();
   readonly #received = new Map<number, Received>();

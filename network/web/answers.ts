@@ -1,7 +1,7 @@
 /** Encodes what the server tells a client. */
 import type { ClientError } from "../../api/protocol/client-frames.ts";
 import { valueText } from "../../client/mesh/values.ts";
-import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
+import { MAX_DEPTH } from "../../mailbox/values/max-depth.ts";
 
 /** Levels that the result of `all` adds around a value. */
 const ENVELOPE_DEPTH = 4;

@@ -226,8 +226,8 @@ function moduleOf(source: AgentSource, meshOptions: MeshOptions, field = "agent"
     return { url: moduleUrl(source, field), options: meshOptions.agentOptions };
   if (!isSource(source)) throw new InvalidOptionError(field, source, EXPECTED);
   if ("isolation" in source) {
-    const { dataDir, maxPayloadBytes, values } = meshOptions;
-    const mesh = { dataDir: dataDir && resolvePath(dataDir), maxPayloadBytes, values };
+    const { dataDir, maxPayloadBytes } = meshOptions;
+    const mesh = { dataDir: dataDir && resolvePath(dataDir), maxPayloadBytes };
     const module = moduleUrl(source.module);
     return { url: kindUrl("isolated"), options: { ...source, module, mesh } };
   }

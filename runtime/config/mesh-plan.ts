@@ -66,7 +66,6 @@ export function planMesh(
     moduleMemory: modules.memory,
     capabilities: modules.capabilities,
     seed: settings.seed,
-    values: settings.values,
     hasNodes: options.nodes !== undefined,
     predictor,
     ...defined({

@@ -21,7 +21,6 @@ import {
   MAX_DISK_OVERFLOW_BYTES,
   MAX_MEMORY_OVERFLOW_BYTES,
 } from "../../mailbox/overflow-memory.ts";
-import { VALUE_MODES, type ValueMode } from "../../mailbox/values/value-modes.ts";
 import { systemSeed } from "../../platform/clock.ts";
 import { readStore, type StorePlan } from "../../platform/databases/store-plan.ts";
 import { defaultDataWaitMs } from "../../platform/deploys.ts";
@@ -61,7 +60,6 @@ export interface Settings
   readonly watch: ReloadOptions | undefined;
   readonly checkpointMs: number;
   readonly trust: TrustLevel;
-  readonly values: ValueMode;
   readonly log: LogLevel;
   readonly logBodies: boolean;
 }
@@ -102,6 +100,12 @@ export function readOptions(options: MeshOptions): Settings {
       typeof nodes,
       '{} with a PostgreSQL store, or { join: "nats://host:4222" }',
     );
+  if (options.values !== undefined && options.values !== "exact")
+    throw new InvalidOptionError(
+      "values",
+      options.values,
+      '"exact", or no such option: values are always copied as structuredClone copies them',
+    );
   const modules = readModules(options, topology, workers + 1);
   const usualPayloadBytes = defaultPayloadBytes(modules, nodes !== undefined);
   const maxPayloadBytes = whole("maxPayloadBytes", usualPayloadBytes, 1024, MAX_PAYLOAD_BYTES);
@@ -133,11 +137,6 @@ export function readOptions(options: MeshOptions): Settings {
     checkpointMs: whole("checkpointMs", 1000, 10, 3_600_000),
     watch: readWatch(options.watch),
     trust: oneOf("trust", options.trust ?? "nodes", TRUST_LEVELS),
-    values: oneOf(
-      "values",
-      options.values ?? (topology.named > 0 ? "exact" : "convert"),
-      VALUE_MODES,
-    ),
     log: oneOf("log", options.log ?? "info", LOG_LEVELS),
     logBodies: oneOf("logBodies", options.logBodies ?? false, [true, false]),
     seed: whole("seed", systemSeed(), 0, Number.MAX_SAFE_INTEGER),

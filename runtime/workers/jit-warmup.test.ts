@@ -126,5 +126,5 @@ test("a warm-up also waits while a few long turns keep its thread busy", async (
 });
 
 test("every named agent of the warm-up acts in each operation", async () => {
-  expect(await warmUpNamed({ ...plan, values: "exact" }, async () => false)).toBe(40 * 270);
+  expect(await warmUpNamed(plan, async () => false)).toBe(40 * 270);
 });

@@ -122,7 +122,7 @@ export class WarmUpMesh {
     };
     this.topology = createTopology(topology);
     this.table = new SharedArrayBuffer(isNamed ? nameTableBytes(this.topology) : 0);
-    const named = isNamed && { moduleMemory: [this.table], values: like.values };
+    const named = isNamed && { moduleMemory: [this.table] };
     const plan = { ...barePlan(topology, WORKERS, CUSTODY_BYTES), cores: WORKERS, ...named };
     this.#plan = laidOutLike(like, journal ? { ...plan, journal } : plan);
     this.#journalRings = journal ? [journalRing(journal, 0), journalRing(journal, 1)] : [];

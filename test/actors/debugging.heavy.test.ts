@@ -117,7 +117,7 @@ describe.each([
 
 describe("errors", () => {
   test("huge, circular and non-error values fit the smallest payload, and nest across workers", async () => {
-    await using mesh = await startMesh("debugged", { maxPayloadBytes: 1024, values: "exact" });
+    await using mesh = await startMesh("debugged", { maxPayloadBytes: 1024 });
     const huge = await failureOf(mesh, { do: "failHugely" });
     expect(huge.cause.message).toMatch(/^€+…$/);
     const text = await failureOf(mesh, { do: "failWith", value: "just text" });

@@ -81,7 +81,7 @@ describe("later", () => {
             ),
           );
       }
-      const { mesh } = await meshOf(handlers, { values: "exact" });
+      const { mesh } = await meshOf(handlers);
       const got = [];
       for (const name of Object.keys(outcomes))
         got.push((await mesh.ask(from, `ask ${name}`)).value);

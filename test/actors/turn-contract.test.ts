@@ -83,7 +83,6 @@ describe.each(Object.keys(WAYS))("%s", (way) => {
       undefined,
       undefined,
       undefined,
-      { values: "exact" },
     );
     const { main, worker, clock } = threads;
     for (const { ports } of [main, worker]) ports.clock.nowMs = () => (clock.nowMs += 0.001);

@@ -19,10 +19,9 @@ function warnings(code: string): string[] {
   return texts;
 }
 
-describe('values: "exact"', () => {
+describe("values", () => {
   test("messages and answers arrive as they were, on any thread and in an operation", async () => {
-    const warned = warnings("MESH_VALUE_CONVERTED");
-    await using mesh = await startMesh("echo", { values: "exact" });
+    await using mesh = await startMesh("echo");
     const value = exactValues();
     for (const relay of [undefined, SAME_THREAD, OTHER_THREAD])
       deepStrictEqual(await call(mesh, FIRST, { relay, value }), value);
@@ -38,47 +37,34 @@ describe('values: "exact"', () => {
     await expect(async () => mesh.broadcast({ a: Symbol() })).rejects.toMatchObject({
       path: "payload.a",
     });
-    expect(warned).toEqual([]);
   });
 
-  test("states survive a frozen file and the journal, and each mode opens the other's data", async () => {
+  test("states survive a frozen file and the journal", async () => {
     const dataDir = mkdtempSync(join(tmpdir(), "mesh-30k-values-"));
     onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
     const file = join(dataDir, "frozen.mesh");
     const value = exactValues();
     const start = (options: object) => startMesh("echo", { workers: 1, ...options });
     {
-      await using mesh = await start({ dataDir });
-      await call(mesh, OTHER_THREAD, { keep: new Map([["a", -0]]) });
-    }
-    {
       await using mesh = await start({ dataDir, values: "exact" });
-      deepStrictEqual(await call(mesh, OTHER_THREAD, { read: true }), { a: -0 });
       await call(mesh, FIRST, { keep: value });
       await call(mesh, SAME_THREAD, { keep: new Set([7]) });
       await mesh.freeze("all", { file });
       await mesh.thaw();
     }
     for (const source of [{ dataDir }, { from: await readCut(file) }]) {
-      await using mesh = await start({ ...source, values: "exact" });
+      await using mesh = await start(source);
       deepStrictEqual(await call(mesh, FIRST, { read: true }), value);
     }
     await using mesh = await start({ dataDir });
-    deepStrictEqual(await call(mesh, SAME_THREAD, { read: true }), [7]);
+    deepStrictEqual(await call(mesh, SAME_THREAD, { read: true }), new Set([7]));
   });
-});
 
-describe("the default value mode", () => {
-  test("warns once, of the first lossy conversion on any thread", async () => {
-    const warned = warnings("MESH_VALUE_CONVERTED");
-    await using mesh = await startMesh("echo");
-    await call(mesh, FIRST, { value: [new Date(), Buffer.from("a"), -0] });
-    await mesh.inspect(FIRST);
-    expect(await call(mesh, FIRST, { makeSet: true })).toEqual({ ids: [1] });
-    await until("the warning", () => warned.length > 0);
-    await call(mesh, OTHER_THREAD, { makeSet: true, value: new Map() });
-    await mesh.stop();
-    expect(warned).toEqual([expect.stringMatching(/^answer.ids: .*Set.*values: "exact"/)]);
+  test("there is no mode that converts them", async () => {
+    await expect(startMesh("echo", { values: "convert" })).rejects.toMatchObject({
+      code: "MESH_INVALID_OPTION",
+      field: "values",
+    });
   });
 
   test("a circular answer or send is refused with its path, and the agent keeps its state", async () => {
@@ -123,17 +109,4 @@ test("a misplaced or misspelled option of an operation causes one warning, with 
     'scatterGather ignores the option "select"; move it to the second argument',
     'broadcast ignores the option "selct"; did you mean "select"?',
   ]);
-});
-
-test("threads report a misspelled hook, an agent's option and a missing await once for the mesh", async () => {
-  const [warned, converted] = [warnings("MESH_UNKNOWN_OPTION"), warnings("MESH_VALUE_CONVERTED")];
-  await using mesh = await startMesh("mistaken");
-  for (const agent of [FIRST, OTHER_THREAD]) await call(mesh, agent, "pass");
-  await until("the warnings", () => warned.length > 1 && converted.length > 0);
-  await mesh.stop();
-  expect(warned).toEqual([
-    'the behavior has "action", which the mesh ignores; did you mean "act"?',
-    'tell ignores the option "ttl"; did you mean "ttlMs"?',
-  ]);
-  expect(converted).toEqual([expect.stringContaining("an await is probably missing")]);
 });

@@ -231,7 +231,6 @@ describe("an isolated agent's mistake spares a neighbour in mid-turn", () => {
         turnMs: 30_000,
       },
       topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 4, spawnCapacity: 0 },
-      values: "exact",
       workers: 1,
       log: "silent",
     });

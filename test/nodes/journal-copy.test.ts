@@ -34,7 +34,7 @@ const DEAF = {
   renamed: async () => {},
   register: { has: () => true, enter: async () => {} },
 };
-const codec = new PayloadCodec();
+const codec = PayloadCodec.raw();
 
 let folder: string;
 let time: VirtualTime;

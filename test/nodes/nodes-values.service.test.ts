@@ -7,7 +7,7 @@ import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 
-test('with values: "exact", messages, answers and states cross nodes unchanged', async () => {
+test("messages, answers and states cross nodes unchanged", async () => {
   const server = await NatsServer.start();
   onTestFinished(() => server.stop());
   const secret = "what the nodes of this test share";
@@ -18,7 +18,6 @@ test('with values: "exact", messages, answers and states cross nodes unchanged',
         ...SMALL,
         agent: agentModule("echo"),
         workers: 1,
-        values: "exact",
         nodes,
       });
       onTestFinished(() => mesh.stop({ deadlineMs: 0 }));

@@ -13,7 +13,6 @@ const SAVED = { snapshot: (state) => state, restore: (snapshot) => snapshot };
 /** Makes `count` agents READY, and sets the clock to T. Each reading moves it by a microsecond. */
 async function atT(behavior, count = 8, payload = undefined, plan = {}) {
   const threads = await twoThreads(behavior, {}, 1, undefined, 8 * 1024 * 1024, count / 4, {
-    values: "exact",
     ...plan,
   });
   const { gathers, clock, worker } = threads;

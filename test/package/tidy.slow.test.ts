@@ -204,7 +204,7 @@ describe("imports", () => {
       ownImports
         .filter(({ folder }) => folder === "console" || folder === "console/dashboard")
         .filter(({ target }) => !CONSOLE_IMPORTS.includes(folderOf(target)))
-        .filter(({ target }) => target !== "mailbox/values/value-modes.ts")
+        .filter(({ target }) => target !== "mailbox/values/max-depth.ts")
         .map(
           ({ target, at }) =>
             `${at()}: imports ${target}; use a service of Mesh, or let console/cli/ pass it in`,

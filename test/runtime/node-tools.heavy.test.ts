@@ -131,7 +131,6 @@ test("an isolated CommonJS agent has exact values, and a circular answer is refu
   const agent = { module, isolation: "process", allowWithoutNamespaces: true, turnMs: 20_000 };
   await using mesh = await createMesh({
     agent,
-    values: "exact",
     topology: { total: 1 },
     log: "silent",
   });

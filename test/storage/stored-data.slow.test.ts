@@ -119,26 +119,26 @@ describe.each(releases)("stored by %s", (release) => {
   });
 });
 
-test("a journal with exact values opens intact", async () => {
+test.each([
+  [
+    "exact-values",
+    {
+      map: new Map([[{ id: 1 }, new Set(["a"])]]),
+      floats: Float32Array.of(0.5),
+      pattern: /a+/giu,
+      zero: -0,
+      surrogate: "\ud800",
+    },
+  ],
+  ["converted-values", { map: { a: 1 }, set: [7], bytes: Buffer.of(1, 2), pattern: ["a+", "g"] }],
+])("the journal of %s opens as it was written", async (fixture, state) => {
   const copy = fs.mkdtempSync(join(tmpdir(), "mesh-stored-"));
   onTestFinished(() => fs.rmSync(copy, { recursive: true }));
-  fs.cpSync(join(FIXTURES, "exact-values"), copy, { recursive: true });
+  fs.cpSync(join(FIXTURES, fixture), copy, { recursive: true });
   const [agent, dataDir] = [join(copy, "holder.mjs"), join(copy, "data")];
   fs.chmodSync(dataDir, 0o700);
-  await using mesh = await createMesh({
-    agent,
-    dataDir,
-    values: "exact",
-    topology: { total: 1 },
-    log: "silent",
-  });
-  expect(await call(mesh, "sector-1/cluster-1/agent-1", {})).toEqual({
-    map: new Map([[{ id: 1 }, new Set(["a"])]]),
-    floats: Float32Array.of(0.5),
-    pattern: /a+/giu,
-    zero: -0,
-    surrogate: "\ud800",
-  });
+  await using mesh = await createMesh({ agent, dataDir, topology: { total: 1 }, log: "silent" });
+  expect(await call(mesh, "sector-1/cluster-1/agent-1", {})).toEqual(state);
 });
 
 test("a wave that two kills have interrupted ends as a wave, and counts all its agents", () => {

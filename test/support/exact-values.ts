@@ -1,4 +1,4 @@
-/** One of each kind of value that only `values: "exact"` carries, and some that no mode may change. */
+/** One of each kind of value that JSON would change. */
 export function exactValues(): object {
   return {
     map: new Map<unknown, unknown>([[{ id: 1 }, new Set([1, "1"])]]),

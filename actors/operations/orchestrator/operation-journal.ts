@@ -107,7 +107,7 @@ export class OperationJournal {
     const { agents, ...rest } = shifted(operation, wallOffsetMs(this.#thread.ports.clock));
     const map = new Uint8Array(Math.ceil(this.#thread.view.topology.agents / 8));
     for (const agent of agents) map[agent >>> 3] |= 1 << (agent & 7);
-    // Store the payload as its agents get it, whichever value mode the next process has.
+    // Store the payload as its agents get it.
     const { codec } = this.#thread;
     const payload = codec.decodeOwn(codec.encodeKeyed(rest.plan.payload, "payload"));
     const plan = { ...rest.plan, payload };

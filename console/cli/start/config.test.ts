@@ -179,7 +179,7 @@ test("class shares are a mapping in the file, and JSON elsewhere", () => {
     assert.match(problemsOf({ flags: { classes: wrong } })[0], /^classes: expected shares/);
 });
 
-test("a total determines the missing topology factors, and the value mode is an ordinary key", () => {
+test("a total determines the missing topology factors, and `values: exact` is accepted", () => {
   const { settings } = read({ flags: { total: "120" }, yaml: "sectors: 2\nvalues: exact" });
   assert.deepInclude(settings, { sectors: 2, values: "exact" });
   assert.equal(settings.clusters * settings.agents, 60);

@@ -65,7 +65,6 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
       supervision: settings.supervision,
       predictor: settings.predictor,
       trust: settings.trust,
-      values: settings.values,
       seed: settings.seed,
     }),
     ...(settings.join !== undefined && { nodes: nodeOptions(settings, settings.join) }),

@@ -54,7 +54,7 @@ const FRAME_MARGIN_BYTES = 16 * 1024;
 
 /** The user's options, plus the mesh settings that the runtime adds. */
 interface Options extends IsolatedAgentOptions {
-  readonly mesh: Pick<MeshOptions, "dataDir" | "maxPayloadBytes" | "values">;
+  readonly mesh: Pick<MeshOptions, "dataDir" | "maxPayloadBytes">;
 }
 
 /** Creates the behavior of process-isolated agents. Throws InvalidOptionError for a bad option. */
@@ -69,7 +69,6 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
     turnMs: read.number("turnMs", 5_000, 10, 3_600_000),
     // Large enough for one answer and one snapshot.
     frameBytes: 2 * maxPayloadBytes + FRAME_MARGIN_BYTES,
-    values: options.mesh.values,
     reach: {
       read: read.names("read", []),
       network: read.flag("network"),

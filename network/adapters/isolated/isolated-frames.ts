@@ -1,7 +1,6 @@
 // Framing on the pipe between an isolated process and its worker: length-prefixed msgpack, with a size limit set by the
 // reader.
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
-import type { ValueMode } from "../../../mailbox/values/value-modes.ts";
 
 /** Maximum size of a written frame, bytes. The reader of an untrusted process uses a lower limit. */
 const MAX_FRAME_BYTES = 17 * 1024 * 1024;
@@ -9,11 +8,8 @@ const MAX_FRAME_BYTES = 17 * 1024 * 1024;
 export const LENGTH_BYTES = 4;
 
 /** Writes frames. The returned function throws RangeError if an encoded value exceeds {@link MAX_FRAME_BYTES}. */
-export function frameWriter(
-  write: (bytes: Buffer) => void,
-  mode: ValueMode = "convert",
-): (value: unknown) => void {
-  const codec = new PayloadCodec(undefined, { mode });
+export function frameWriter(write: (bytes: Buffer) => void): (value: unknown) => void {
+  const codec = new PayloadCodec();
 
   return function send(value: unknown): void {
     const length = codec.encode(value);

@@ -4,6 +4,7 @@
 import { Socket } from "node:net";
 import { checkTellOptions } from "../../../actors/sending/send-options.ts";
 import { logLineOf } from "../../../actors/thread/agent-log.ts";
+import { USER_VALUES } from "../../../actors/thread/value-policy.ts";
 import type { Behavior, CleanupReason } from "../../../api/actor/behavior.ts";
 import type { ActorContext, TellOptions } from "../../../api/actor/context.ts";
 import { describeError, reviveError } from "../../../api/actor/error-details.ts";
@@ -32,10 +33,10 @@ import { checkExpansion, checkValues } from "./isolated-values.ts";
 
 const pipe = new Socket({ fd: 3, readable: true, writable: true });
 const write = (bytes: Uint8Array): void => void pipe.write(bytes);
-/** Replaced, like the codec, once the value mode of the mesh is known. */
+/** Replaced once the size limit of a frame is known. */
 let say: (childMessage: ChildMessage) => void = frameWriter(write);
 /** Encodes snapshots, which only this module's processes decode. */
-let codec = new PayloadCodec();
+const codec = new PayloadCodec(undefined, USER_VALUES);
 const states = new Map<number, unknown>();
 const calls = new PendingRequests();
 /** The open turns, each with the controller of its `ctx.signal`. The worker accepts requests only in these. */
@@ -67,14 +68,9 @@ function checkFrame(frame: Buffer, maxBytes: number): void {
 
 function hear(order: Order | Setup): void {
   if ("module" in order) {
-    const { values: mode = "convert" } = order;
     say = frameWriter((frame) => {
       checkFrame(frame, order.frameBytes);
       write(frame);
-    }, mode);
-    codec = new PayloadCodec(undefined, {
-      mode,
-      errorOf: (path, problem) => new UnsupportedValueError(path, problem),
     });
     turns = load(order.module, order.options);
     return;

@@ -4,7 +4,6 @@
 import type { CleanupReason } from "../../../api/actor/behavior.ts";
 import type { ErrorDetails } from "../../../api/actor/error-details.ts";
 import { isCount } from "../../../coordination/primitives/values.ts";
-import type { ValueMode } from "../../../mailbox/values/value-modes.ts";
 
 /** What the process is to do in a turn. */
 export type Step =
@@ -42,7 +41,6 @@ export type Order =
 export interface Setup {
   readonly module: string;
   readonly options: unknown;
-  readonly values: ValueMode | undefined;
   /** Size limit of one message from the process, bytes. */
   readonly frameBytes: number;
 }

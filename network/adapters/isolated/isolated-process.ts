@@ -8,7 +8,6 @@ import type { Duplex } from "node:stream";
 import { describeError, reviveError, withoutInternals } from "../../../api/actor/error-details.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { attempt } from "../../../coordination/primitives/values.ts";
-import type { ValueMode } from "../../../mailbox/values/value-modes.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { PendingRequests } from "../../../platform/pending-requests.ts";
 import { realPause } from "../../../platform/scheduler.ts";
@@ -33,8 +32,6 @@ export interface IsolationLimits {
   /** Size limit of one message from the process, bytes. */
   readonly frameBytes: number;
   readonly reach: Reach;
-  /** The value mode of the mesh. */
-  readonly values?: ValueMode | undefined;
 }
 
 /** Callbacks that receive a turn's messages on behalf of its agent. */
@@ -137,7 +134,7 @@ export class IsolatedProcess {
     const child = this.#spawn();
     const pipe = child.stdio[3] as Duplex;
     this.#child = child;
-    this.#writer = frameWriter((bytes) => pipe.write(bytes), this.#limits.values);
+    this.#writer = frameWriter((bytes) => pipe.write(bytes));
     this.#memoryTimer = setInterval(() => this.#checkMemory(child), LOOK_MS).unref();
     await new Promise<void>((resolve, reject) => {
       const late = (): void => this.#kill(child, `it did not start within ${START_MS} ms`);
@@ -174,8 +171,8 @@ export class IsolatedProcess {
       pipe.on("error", () => this.#kill(child, "its pipe broke"));
       child.on("error", (error) => this.#died(child, error.message));
       child.on("exit", (code, signal) => this.#died(child, signal ?? `exit ${code}`));
-      const { values, frameBytes } = this.#limits;
-      this.send({ module: this.#module, options: this.#options, values, frameBytes });
+      const { frameBytes } = this.#limits;
+      this.send({ module: this.#module, options: this.#options, frameBytes });
     });
   }
 

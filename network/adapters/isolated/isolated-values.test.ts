@@ -24,7 +24,7 @@ test("any value that a well-behaved process writes passes", () => {
 });
 
 test("exact values pass, unless their references expand to more values than a frame may have", () => {
-  const exact = new PayloadCodec(undefined, { mode: "exact" });
+  const exact = new PayloadCodec();
   let doubling: unknown = new Set([-0]);
   for (let level = 0; level < 19; level++) {
     if (level === 10) expect(() => checkExpansion(doubling)).not.toThrow();

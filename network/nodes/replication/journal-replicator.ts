@@ -77,7 +77,7 @@ export interface JournalReplicatorPorts
  */
 export class JournalReplicator {
   readonly #ports: JournalReplicatorPorts;
-  readonly #codec = new PayloadCodec();
+  readonly #codec = PayloadCodec.raw();
   /** Incremented whenever a seal ends a log and a new one starts. */
   #generation: number;
   /** Whether the current log has ever been registered (see `journal-register.ts`). */

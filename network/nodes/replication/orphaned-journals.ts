@@ -44,7 +44,7 @@ interface OrphanedJournalsPorts extends NodeParts<"bus" | "clock" | "later"> {
 /** Reads the replicated journals of lost nodes. */
 export class OrphanedJournals {
   readonly #ports: OrphanedJournalsPorts;
-  readonly #codec = new PayloadCodec();
+  readonly #codec = PayloadCodec.raw();
   readonly #cancel = new Set<() => void>();
   #isClosed = false;
   readonly #opened = new Map<string, Promise<OpenedOrphan>>();
