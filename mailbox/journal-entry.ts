@@ -171,6 +171,16 @@ export function closedEntry(operation: number): Uint8Array {
   return bytes;
 }
 
+/** An OPENED entry with an operation's record, in a dedicated buffer. */
+export function openedEntry(operation: number, record: Uint8Array): Uint8Array {
+  const length = OPENED_DATA * 4 + record.length;
+  const { words, doubles, bytes } = entryMemory(new ArrayBuffer(entryRoom(length)));
+  writeEntry(words, 0, length, EntryKind.OPENED, record.length, 0);
+  doubles[ENTRY_DATA >>> 1] = operation;
+  bytes.set(record, OPENED_DATA * 4);
+  return bytes;
+}
+
 /** A DONE entry for one message or dead letter, in a dedicated buffer. */
 export function doneEntry(origin: number, sequence: number): Uint8Array {
   const length = ENTRY_BYTES + ENTRY_ITEM_BYTES;

@@ -45,7 +45,7 @@ export class UnfinishedOperations {
   #resumeJournaled(journal: OperationJournal, nowMs: number): void {
     const { thread, orchestrator, routes } = this.#ports;
     const unfinished = journal.takeUnfinished(nowMs);
-    routes?.restore(unfinished);
+    routes?.restore(unfinished.routes);
     const prepared = unfinished.operations.map((each) => this.#prepare(journal, each));
     // All are sent together, so that their sectors can keep their order.
     const all = Promise.allSettled(prepared);

@@ -3,8 +3,8 @@ import { createTopology } from "../coordination/topology/topology.ts";
 import { hasSameNames, needsMove } from "../coordination/topology/tree-move.ts";
 import { withRefs } from "../runtime/config/named-topology.ts";
 import { readOptions } from "../runtime/config/options.ts";
-import { checkFinished, moveSnapshot } from "../runtime/start/move-snapshot.ts";
-import { cutOfJournal, recoverJournal } from "../storage/journal/journal-recovery.ts";
+import { moveSnapshot, snapshotToMove } from "../runtime/start/move-snapshot.ts";
+import { recoverJournal } from "../storage/journal/journal-recovery.ts";
 import { withOtherTree } from "./options.ts";
 import type { NextTree } from "./test-mesh-api.ts";
 import type { Machine } from "./virtual-process.ts";
@@ -22,9 +22,13 @@ export function planTreeChange(machine: Machine, next: NextTree): () => Cut | un
     const from = recovered.mesh && createTopology(recovered.mesh.topology);
     let moved: Cut | undefined;
     if (from !== undefined && needsMove(from, to, options.treeChanges?.renamed)) {
-      const dateMs = machine.time.dateMs();
-      checkFinished(recovered, from, to, dateMs);
-      moved = moveSnapshot(cutOfJournal(recovered, predictor, dateMs), to, options).cut;
+      const cut = snapshotToMove(
+        recovered,
+        from,
+        { topology: to, predictor },
+        machine.time.dateMs(),
+      );
+      moved = moveSnapshot(cut, to, options).cut;
     }
     const kept = from !== undefined && hasSameNames(from, to) ? from.refs?.table : undefined;
     machine.options = withRefs(options, moved?.topology.refs ?? kept);

@@ -24,7 +24,7 @@ export interface OperationFacts {
   readonly trinaryExpectation: Trinary;
   /** The encoded context of the span that it was sent in; absent if there was none. */
   readonly context?: Uint8Array;
-  /** Absent for a broadcast, and for an operation of version 0.9.0 or earlier. */
+  /** Absent for a broadcast, and in the first format of a stored operation. */
   readonly request?: OperationRequestFacts;
 }
 
@@ -34,9 +34,8 @@ export interface OperationRequestFacts {
   readonly id?: string;
   /** Absent for a scatter-gather. */
   readonly strategy?: CascadeStrategy;
-  /** These two are absent if the caller left them out. */
-  readonly windowMs?: number;
-  readonly quorum?: number;
+  /** The other options that differ from their defaults, by name. Absent in a stored record that does not have them. */
+  readonly options?: Readonly<Record<string, unknown>>;
   /** A hash of the selection and the required capabilities. */
   readonly selection: string;
   /** The capabilities in the selection, whose routes apply. */

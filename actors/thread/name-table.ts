@@ -130,12 +130,6 @@ export class NameTable {
     return protocol === 0 || protocol > 5;
   }
 
-  /** False while a node of version 0.6.0 or earlier has joined, which cannot route around a whole kind. */
-  get peersAvoidKinds(): boolean {
-    const protocol = this.#words[this.#words.length - 1];
-    return protocol === 0 || protocol > 6;
-  }
-
   /** Sets the lowest `protocol` among the nodes. It is the last word, and 0 without nodes. */
   setPeerProtocol(protocol: number): void {
     this.#words[this.#words.length - 1] = protocol;

@@ -181,8 +181,8 @@ export interface CutGather {
     readonly requiredReadyRate: number;
     readonly maxConflictRate: number;
     readonly maxTransitRate: number;
-    /** Absent for a quorum of the addressed agents. */
-    readonly quorumOf?: "selected";
+    /** Absent for a quorum of the expected agents. */
+    readonly quorumOf?: "addressed" | "selected";
   };
   /** For a priority-first cascade: the remaining classes. */
   readonly next?: CutClasses;

@@ -155,8 +155,6 @@ export interface NodesStatus {
   readonly copied?: boolean;
   /** Why this node cannot serve; absent while it can. */
   readonly outage?: NodeOutage;
-  /** Present while a node runs version 0.9.0 or earlier, whose operations `mesh.operations` does not list. */
-  readonly hasUnlistedOperations?: true;
 }
 
 /** A node that was declared dead. */

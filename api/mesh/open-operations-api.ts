@@ -44,7 +44,7 @@ export interface Operations {
    *
    * Rejects with MESH_UNKNOWN_OPERATION if no operation with this id waits or runs, and with the disk's error if the
    * cancellation cannot be stored. The operation has then ended in this process, but a restart may resume it. On several nodes,
-   * rejects with MESH_NODES_APART if a node or the shared store cannot confirm it, and with MESH_UNSUPPORTED during an upgrade.
+   * rejects with MESH_NODES_APART if a node or the shared store cannot confirm it.
    */
   cancel(id: string): Promise<CancelResult>;
 }

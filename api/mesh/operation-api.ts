@@ -32,9 +32,9 @@ export interface Operation<Payload = unknown> {
   /**
    * Becomes the `operationId`: 1 to 128 characters, without spaces or control characters. Default: a generated id.
    *
-   * A call with the id of an operation that waits or runs joins it and gets its result, also after a restart. The first
-   * call's options apply, and the `signal` of any caller cancels it. Another payload, verb, date or selection is refused with
-   * MESH_OPERATION_EXISTS; a delay such as "in 10m" is not compared. Once the operation has ended, the id is free.
+   * A call with the id of an operation that waits or runs joins it and gets its result, also after a restart. The `signal` of
+   * any caller cancels it. Another payload, verb, date, selection or option is refused with MESH_OPERATION_EXISTS; a delay such
+   * as "in 10m" is not compared. Once the operation has ended, the id is free.
    */
   readonly id?: string;
   readonly payload: Payload;
@@ -111,8 +111,9 @@ export interface GatherOptions<Select extends AgentSelection = string> {
   /** Share of the agents that must be READY, 0 to 1. Default 0.95. */
   readonly quorum?: number;
   /**
-   * The agents that `quorum` is a share of. With "selected", skipped agents count against it, and "earliest-quorum"
-   * leaves time for the slowest agent. Default "addressed".
+   * The agents that `quorum` is a share of. By default, "expected", agents that are down or behind a breaker count against it, and
+   * those that an operator has set aside or that are too slow for T do not. With "addressed", no skipped agent does. With
+   * "selected", all do, and "earliest-quorum" leaves time for the slowest agent.
    */
   readonly quorumOf?: QuorumOf;
   /** Maximum share of the agents that may be in CONFLICT, 0 to 1. Default 0.05. */
@@ -397,9 +398,8 @@ export interface PipelineResult<Value = unknown> {
 /**
  * Which agents traffic is routed around. Those agents keep running.
  *
- * A `tell` or `ask` to an avoided agent's address is still delivered. A name (`kind:key`) stays avoided until it is
- * allowed, also when its agent is unloaded or a mesh with a data directory restarts. Other routes are kept in a frozen
- * file, and across an ordinary restart only if that resumes an operation.
+ * A `tell` or `ask` to an avoided agent's address is still delivered. A route lasts until it is allowed, also when its agent is
+ * unloaded, and when a mesh with a data directory restarts or changes its tree.
  */
 export interface Routes {
   /**

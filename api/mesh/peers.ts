@@ -23,8 +23,6 @@ export interface Peers {
    * resume it. Rejects if a node does not answer.
    */
   hasOperation(messageId: string, id: string): Promise<boolean>;
-  /** Whether a live node runs a release that knows neither an operation's `id` nor its `aheadMs`. */
-  hasOlderNode(): boolean;
   /** Traces a message across nodes. */
   trace(messageId: string): Promise<Trace> | undefined;
   /** The freezer of all nodes. */
@@ -40,7 +38,6 @@ export const NO_PEERS: Peers = Object.freeze({
   tasks: () => [],
   withdrawTasks: () => undefined,
   hasOperation: async () => false,
-  hasOlderNode: () => false,
   trace: () => undefined,
   freezer: () => undefined,
 });

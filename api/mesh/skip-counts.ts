@@ -1,5 +1,26 @@
 import type { LeftOut, SkipCounts, SkipReason } from "./operation-api.ts";
 
+/** The reasons for which an agent was not expected to act: an operator has set it aside, or it is too slow for T. */
+const EXCUSED: readonly string[] = [
+  "avoided",
+  "frozen",
+  "revoked",
+  "scaling",
+  "insufficient_lead_time",
+  "person",
+  "overrun",
+];
+
+/** The number of skipped agents, and of those that were expected to act. */
+export function totalSkips(counts: SkipCounts): { skipped: number; unavailable: number } {
+  const totals = { skipped: 0, unavailable: 0 };
+  for (const [reason, count] of Object.entries(counts)) {
+    totals.skipped += count;
+    if (!EXCUSED.includes(reason)) totals.unavailable += count;
+  }
+  return totals;
+}
+
 /** The sum of several counts, reason by reason. */
 export function addSkipCounts(all: readonly (SkipCounts | undefined)[]): SkipCounts {
   const sum: Partial<Record<SkipReason, number>> = {};

@@ -23,7 +23,7 @@ export interface AllOptions<Fields = IndexFields> {
   readonly stored?: boolean;
   /** Share of the agents that must finish the action, 0 to 1. Default 0.95. */
   readonly quorum?: number;
-  /** The agents that `quorum` is a share of: those that were not skipped ("addressed", the default), or all. */
+  /** The agents that `quorum` is a share of. By default, "expected", an agent that is offline or down counts against it. */
   readonly quorumOf?: QuorumOf;
   /**
    * Only with `at`: for how long after T agents may still begin the action and results are awaited, ms. Default 5,000.

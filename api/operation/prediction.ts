@@ -22,7 +22,7 @@ export interface ActingSummary extends ErrorSummary {
  *
  * - `insufficient_lead_time`: it could not be READY by T.
  * - `circuit_open`: the breaker of its cluster, its sector or the mesh is open.
- * - `avoided`: traffic is routed around it, by `route.avoid`, a conflict, an impedance spike or the operating mode.
+ * - `avoided`: traffic is routed around it, by `route.avoid`, a conflict or an impedance spike.
  * - `isolated`: its cluster or sector is sealed off as compromised.
  * - `revoked`: its keys are revoked.
  * - `frozen`, `stopped`, `quarantined`: it is in that state.
@@ -30,7 +30,7 @@ export interface ActingSummary extends ErrorSummary {
  * - `scaling`: it is joining or leaving the mesh.
  * - `person`: priority-first has no phase for people; see `peopleTimeoutMs`.
  * - `expired`: the `ttlMs` or `timeoutMs` of the operation ended before its turn, or before T.
- * - `refused`: the operating mode did not let its phase begin.
+ * - `refused`: the operating mode keeps operations from its sector, or did not let its phase begin.
  * - `unavailable`: its sector skipped it, and the cause was no longer known when the operation ended.
  */
 export type SkipReason =

@@ -110,7 +110,7 @@ const OPERATION = {
   quorumOf: choiceOption(
     "agents",
     QUORUM_BASES,
-    "addressed (default), or selected: skipped agents count against the quorum",
+    "the skipped agents that count against the quorum. expected (default): those that are down; selected: all; addressed: none",
   ),
 } satisfies Parameters;
 

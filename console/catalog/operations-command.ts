@@ -1,22 +1,17 @@
 /** `operations`: lists and cancels the operations that wait for their T, or run. */
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { NodesStatus } from "../../api/mesh/node-api.ts";
 import type { CancelResult, OpenOperation } from "../../api/mesh/operation-api.ts";
-import { defined } from "../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choiceArgument, textArgument } from "../command/parameters.ts";
 import { describeT, renderOpenOperations } from "../reports/open-operations.ts";
 import { formatCount } from "../terminal/format.ts";
 
-interface Listed extends Pick<NodesStatus, "hasUnlistedOperations"> {
+interface Listed {
   readonly operations: readonly OpenOperation[];
 }
 
 type Outcome = Listed | CancelResult;
-
-const UNLISTED =
-  "A node of 0.9.0 or earlier does not report its operations, so others may wait or run there.";
 
 /** `operations [list|cancel ID]`. */
 export const operationsCommand: MeshCommand = meshCommand({
@@ -44,21 +39,13 @@ export const operationsCommand: MeshCommand = meshCommand({
       refuse("cancel needs an <id>; operations lists them", "id");
   },
   run: ({ mesh }, { id }): Outcome | Promise<Outcome> =>
-    id === undefined ? listOf(mesh) : mesh.operations.cancel(id),
+    id === undefined ? { operations: mesh.operations.list() } : mesh.operations.cancel(id),
   render: (outcome, style) => {
-    if ("operations" in outcome) {
-      const table = renderOpenOperations(outcome.operations, style);
-      return outcome.hasUnlistedOperations ? `${table}\n${style.yellow(UNLISTED)}` : table;
-    }
+    if ("operations" in outcome) return renderOpenOperations(outcome.operations, style);
     const late = style.yellow(`it came too late for ${formatCount(outcome.acted, "agent")}`);
     return `cancelled ${outcome.id}; ${outcome.acted === 0 ? "no agent has acted" : late}`;
   },
 });
-
-function listOf({ operations, nodes }: Mesh): Listed {
-  const hasUnlistedOperations = nodes?.status().hasUnlistedOperations;
-  return { operations: operations.list(), ...defined({ hasUnlistedOperations }) };
-}
 
 function openOperation({ operations }: Mesh, id: string): OpenOperation {
   const found = operations.list().find((operation) => operation.id === id);

@@ -1,6 +1,6 @@
 /**
  * Decides whether enough agents are READY to proceed: enough +1, few −1 and few 0. Rates are shares of the agents
- * *addressed* or *selected*, not of those that answered, so a silent agent counts as TRANSIT instead of being left out.
+ * that were expected to act, not of those that answered, so an agent that is silent or down counts against the quorum.
  */
 import { share } from "../primitives/check.ts";
 
@@ -13,13 +13,18 @@ export interface QuorumCounts {
   readonly failed?: number;
   /** Agents that were selected and not addressed. Default 0. */
   readonly skipped?: number;
+  /** Of those skipped, the agents that were expected to act: they were down, or behind a breaker. Default 0. */
+  readonly unavailable?: number;
   /** The number of people skipped because T was too soon. It changes only the recommendation. Default 0. */
   readonly skippedPeople?: number;
 }
 
 /** The values of {@link QuorumOf}, the default first. */
-export const QUORUM_BASES = ["addressed", "selected"] as const;
-/** The agents that a quorum is a share of. With "selected", a skipped agent counts against the quorum. */
+export const QUORUM_BASES = ["expected", "addressed", "selected"] as const;
+/**
+ * The agents that a quorum is a share of. "selected": all of them. "expected": all but those that an operator has set aside, or that
+ * are too slow for T. "addressed": those that got the message.
+ */
 export type QuorumOf = (typeof QUORUM_BASES)[number];
 
 /** Shares from 0 to 1. */
@@ -30,7 +35,7 @@ export interface QuorumThresholds {
   readonly maxConflictRate?: number;
   /** Share in TRANSIT above which the decision is to wait. Default 0.1. */
   readonly maxTransitRate?: number;
-  /** The agents that `requiredReadyRate` is a share of. Default "addressed". */
+  /** The agents that `requiredReadyRate` is a share of. Default "expected". */
   readonly quorumOf?: QuorumOf;
 }
 
@@ -75,7 +80,7 @@ export function decideQuorum(
       `ready and conflict: expected 0 or more and at most ${addressed} together, got ${ready} and ${conflict}`,
     );
   }
-  const skipped = thresholds.quorumOf === "selected" ? (counts.skipped ?? 0) : 0;
+  const skipped = skipsAgainstQuorum(counts, thresholds.quorumOf);
   const readyRate = ready / (addressed + skipped);
   const conflictRate = conflict / addressed;
   const counted: Counted = {
@@ -94,9 +99,10 @@ export function decideQuorum(
   ): QuorumDecision => ({ ...counted, achieved: false, decision, reason, recommendation });
   const required = `${percent(requiredReadyRate)} are required`;
   if (!enough && skipped > 0 && skipped >= addressed - ready) {
-    const reason = `${percent(readyRate)} of the selected agents are ready, ${required}; ${skipped} skipped`;
+    const reason = `${percent(readyRate)} of the ${thresholds.quorumOf ?? "expected"} agents are ready, ${required}; ${skipped} skipped`;
     const selected = addressed + skipped;
-    const needsPeople = (selected - (counts.skippedPeople ?? 0)) / selected < requiredReadyRate;
+    const people = thresholds.quorumOf === "selected" ? (counts.skippedPeople ?? 0) : 0;
+    const needsPeople = (selected - people) / selected < requiredReadyRate;
     const recommendation = needsPeople
       ? "the quorum needs people, who take minutes: ask them separately and leave them out of the selection, or count the quorum of the addressed agents"
       : "see why they were skipped, and retry with a later T or when they are back";
@@ -119,6 +125,15 @@ export function decideQuorum(
   }
   const reason = `${percent(readyRate)} of the agents are ready, ${required}`;
   return missed("RETRY", reason, "retry with adjusted impedance compensation");
+}
+
+/** The number of skipped agents that count against a quorum of this base. */
+export function skipsAgainstQuorum(
+  { skipped = 0, unavailable = 0 }: Pick<QuorumCounts, "skipped" | "unavailable">,
+  quorumOf: QuorumOf = "expected",
+): number {
+  if (quorumOf === "addressed") return 0;
+  return quorumOf === "selected" ? skipped : unavailable;
 }
 
 function percent(rate: number): string {

@@ -12,6 +12,7 @@ import { describeError } from "../../api/actor/error-details.ts";
 import { dataOf, isRefusal } from "../../api/actor/refusal.ts";
 import type { ConflictDetail } from "../../api/actor/result.ts";
 import type { GatherResult, SkipReason } from "../../api/mesh/operation-api.ts";
+import { totalSkips } from "../../api/mesh/skip-counts.ts";
 import type { AllOutcome, AllResult, AllSkipReason } from "../../api/named/all.ts";
 import { type ErrorReply, errorIn, type LargeReply } from "../../api/named/call.ts";
 import { CONFLICT_CODE, ConflictError } from "../../api/named/conflict-error.ts";
@@ -201,7 +202,7 @@ export function allResult(
   const { ready, failed, transit, skipped } = counts;
   const selected = ready + failed + transit + skipped;
   const addressed = Math.max(1, selected - skipped);
-  const tally = { addressed, ready, conflict, failed: failed - conflict, skipped };
+  const tally = { addressed, ready, conflict, failed: failed - conflict, ...totalSkips(skippedBy) };
   const quorum = selected === 0 ? NO_AGENTS : decideQuorum(tally, thresholds);
   let values: Map<string, unknown> | undefined;
   let outcomes: Outcomes | undefined;

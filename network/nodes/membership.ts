@@ -28,14 +28,7 @@ import type { HandoverPhase } from "./gateway/sector-migration.ts";
 import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
 import type { LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
-import {
-  CONFIG_KEY,
-  keyOf,
-  NODE_PROTOCOL,
-  nodeKey,
-  OPEN_OPERATIONS_PROTOCOL,
-  ORCHESTRATOR,
-} from "./leases/lease-records.ts";
+import { CONFIG_KEY, keyOf, NODE_PROTOCOL, nodeKey, ORCHESTRATOR } from "./leases/lease-records.ts";
 import { SectorLeases } from "./leases/sector-leases.ts";
 import { beginMesh, type MeshStartPorts, shapeOf } from "./mesh-start.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -488,7 +481,6 @@ export function membership(ports: MembershipPorts): JoinedNode {
     const alive = new Set<string>();
     const { nodes } = leases;
     const lowest = Math.min(NODE_PROTOCOL, ...nodes.map(({ protocol = 1 }) => protocol));
-    endpoint.operations.hasOlderNode = lowest < OPEN_OPERATIONS_PROTOCOL;
     ports.onPeerProtocol?.(lowest);
     for (const node of nodes) {
       if (node.name === name) continue;

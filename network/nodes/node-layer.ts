@@ -123,10 +123,7 @@ export class NodeLayer implements Nodes {
         named?.events.hub.onRejoined(formerKey);
         named?.watches.refresh();
       },
-      onPeerProtocol: (lowest: number) => {
-        named?.table.setPeerProtocol(lowest);
-        this.services.nodes.lowestProtocol = lowest;
-      },
+      onPeerProtocol: (lowest: number) => named?.table.setPeerProtocol(lowest),
       onLoss: (subject: string, error: string) =>
         local.incidents.add({
           atMs: clock.nowMs(),
@@ -212,6 +209,7 @@ export class NodeLayer implements Nodes {
     void this.#publishKinds?.();
     void this.#takeOverInboxes?.();
     this.#publishKeyOrders();
+    void this.services.route.publish();
     void this.services.publishHandover();
     this.services.inbox
       .catchUpWith(node.others)
@@ -225,7 +223,8 @@ export class NodeLayer implements Nodes {
   }
 
   async leave(drainMs: number): Promise<void> {
-    if (this.#nodes.member !== undefined) await this.services.publishHandover();
+    if (this.#nodes.member !== undefined)
+      await Promise.all([this.services.publishHandover(), this.services.route.publish()]);
     await this.#nodes.member?.leave(drainMs);
   }
 

@@ -39,7 +39,6 @@ export function nodesStatus(parts: StatusParts): NodesStatus {
     held: endpoint.gateway.held,
     ...(copied !== undefined && { copied }),
     ...(outage && { outage }),
-    ...(endpoint.operations.hasOlderNode && { hasUnlistedOperations: true }),
   };
 }
 

@@ -122,12 +122,11 @@ export class MainOperations {
       new OperationJournal(thread, hooks, outside.journal, gathers, () =>
         outside.named?.selections(),
       );
-    this.open = new OpenOperations({ thread, gathers, journal, peers });
+    this.open = new OpenOperations({ thread, gathers, journal });
     this.orchestrator = new Orchestrator({
       ...ports,
       open: this.open,
       isAdapter: (agent) => outside.adapters?.[plan.moduleOf?.[agent] ?? 0] === true,
-      peers,
       journal,
       gathers,
       isRunning: main.mayOperate,
@@ -147,7 +146,10 @@ export class MainOperations {
     });
     const { orchestrator } = this;
     const storesRoutes = journal !== undefined && plan.hasNodes !== true;
-    const routes = storesRoutes ? new StoredRoutes(thread, hooks, gathers, main.route) : undefined;
+    const nextNumber = (): number => gathers.nextOperation();
+    const routes = storesRoutes
+      ? new StoredRoutes({ routes: main.route, journal, log: thread.ports.log, nextNumber })
+      : undefined;
     this.unfinished = new UnfinishedOperations({ thread, orchestrator, journal, routes, peers });
 
     const { delegations } = this;

@@ -1,17 +1,22 @@
 /** The steps of a change of the tree that need no files, and that a test mesh takes too. */
-import { isResumable } from "../../actors/operations/orchestrator/operation-record.ts";
+
+import {
+  hasLapsed,
+  storedRecordIn,
+} from "../../actors/operations/orchestrator/operation-record.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { readHead } from "../../named/state/record.ts";
 import { StateCodec } from "../../named/state/state-codec.ts";
-import type { RecoveredJournal } from "../../storage/journal/journal-recovery.ts";
+import { cutOfJournal, type RecoveredJournal } from "../../storage/journal/journal-recovery.ts";
 import {
   type MovedCut,
   moveCut,
   refusedMove,
   UNFINISHED,
 } from "../../storage/tree-move/moved-cut.ts";
+import type { Settings } from "../config/options.ts";
 
 /** Moves a mesh snapshot to the topology `to`. Throws MESH_JOURNAL_MISMATCH. */
 export function moveSnapshot(cut: Cut, to: Topology, { treeChanges }: MeshOptions): MovedCut {
@@ -20,13 +25,21 @@ export function moveSnapshot(cut: Cut, to: Topology, { treeChanges }: MeshOption
   return moveCut(cut, { to, changes: treeChanges, nameOf });
 }
 
-/** Throws MESH_JOURNAL_MISMATCH if a start at `dateMs`, ms since the epoch, would resume an operation of the journal. */
-export function checkFinished(
-  { live }: RecoveredJournal,
+/**
+ * What a journal has for a move from the topology `from`, as a mesh snapshot. Throws MESH_JOURNAL_MISMATCH if a start at `dateMs`,
+ * ms since the epoch, would resume an operation that has begun.
+ */
+export function snapshotToMove(
+  recovered: RecoveredJournal,
   from: Topology,
-  to: Topology,
+  { topology: to, predictor }: Pick<Settings, "topology" | "predictor">,
   dateMs: number,
-): void {
-  for (const { opened } of live.operations.values())
-    if (isResumable(opened.value as Uint8Array, dateMs)) throw refusedMove(from, to, UNFINISHED);
+): Cut {
+  const records = Array.from(recovered.live.operations.values(), ({ opened }) =>
+    storedRecordIn(opened.value as Uint8Array),
+  );
+  if (!records.every((record) => hasLapsed(record, dateMs)))
+    throw refusedMove(from, to, UNFINISHED);
+  const routes = records.flatMap((record) => record.routes ?? []);
+  return { ...cutOfJournal(recovered, predictor, dateMs), routes };
 }

@@ -16,14 +16,14 @@ import { closeChunks } from "../../platform/files/file-chunks.ts";
 import { whileLocked } from "../../platform/locks/directory-lock.ts";
 import { hasKeys } from "../../platform/trust/keys/key-files.ts";
 import type { TreeChangedError } from "../../storage/journal/journal.ts";
-import { BY_BACKUP, cutOfJournal } from "../../storage/journal/journal-recovery.ts";
+import { BY_BACKUP } from "../../storage/journal/journal-recovery.ts";
 import { StoppedJournal } from "../../storage/journal/stopped-journal.ts";
 import { moveEntries } from "../../storage/tree-move/move-entries.ts";
 import { describeChanges, type MovedCut, refusedMove } from "../../storage/tree-move/moved-cut.ts";
 import { writeBackup } from "../backups/backup-files.ts";
 import type { Settings } from "../config/options.ts";
 import { isOfNodes, openLocalStore } from "../data/agent-store.ts";
-import { checkFinished, moveSnapshot } from "./move-snapshot.ts";
+import { moveSnapshot, snapshotToMove } from "./move-snapshot.ts";
 
 /** The warning that the mesh logs about a move. */
 export interface MoveSummary {
@@ -55,9 +55,12 @@ export function moveDirectory(
     let keys: string | undefined;
     try {
       const recovered = journal.recover();
-      const dateMs = systemClock.dateMs();
-      checkFinished(recovered, from, to, dateMs);
-      const cut = cutOfJournal(recovered, predictor, dateMs);
+      const cut = snapshotToMove(
+        recovered,
+        from,
+        { topology: to, predictor },
+        systemClock.dateMs(),
+      );
       moved = moveSnapshot(cut, to, options);
       entries = moveEntries(recovered, moved.cut);
       const resetKeys = await prepareKeys(dataDir, moved.move);

@@ -1,5 +1,6 @@
+import { recordOfRoutes } from "../../actors/operations/orchestrator/operation-record.ts";
 import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
-import { closedEntry, doneEntry, endedEntry } from "../../mailbox/journal-entry.ts";
+import { closedEntry, doneEntry, endedEntry, openedEntry } from "../../mailbox/journal-entry.ts";
 import type { RecoveredJournal } from "../journal/journal-recovery.ts";
 import { entriesOfLetter, frameOfMessage } from "../journal/letter-entries.ts";
 import { stateEntry } from "../journal/seed-entries.ts";
@@ -13,6 +14,9 @@ export function moveEntries({ live }: RecoveredJournal, moved: Cut): Uint8Array[
   const entries = Array.from(live.states.keys(), endedEntry);
   // Their windows have passed, and their maps of agents would not fit the new tree.
   for (const operation of live.operations.keys()) entries.push(closedEntry(operation));
+  const records = moved.routes.map((route) => recordOfRoutes([route]));
+  // The lowest numbers are those of the first process, so no later one uses them.
+  for (const [i, record] of records.entries()) entries.push(openedEntry(i + 1, record));
   for (const [origin, messages] of [...live.messages, ...live.letters])
     for (const [sequence] of messages)
       if (!kept.has(`${origin} ${sequence}`)) entries.push(doneEntry(origin, sequence));

@@ -3,8 +3,6 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { operationsCommand } from "../../console/catalog/operations-command.ts";
-import { createStyle } from "../../console/terminal/style.ts";
 import { serveMesh } from "../../dist/index.js";
 import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
 import { agentModule, until } from "../support/mesh.ts";
@@ -39,14 +37,6 @@ function attach(dataDir, terminal = true) {
 }
 
 describe("operations", () => {
-  test("says that the list lacks those of an older node", async () => {
-    const nodes = { status: () => ({ hasUnlistedOperations: true }) };
-    const mesh = { operations: { list: () => [] }, nodes };
-    const listed = await operationsCommand.run({ mesh }, {});
-    expect(listed).toEqual({ operations: [], hasUnlistedOperations: true });
-    expect(operationsCommand.render(listed, createStyle(false))).toContain("others may wait");
-  });
-
   test("lists by T, shows in status, and cancels with an audit entry", async () => {
     const { page, run, json, schedule, ids } = await plant();
     expect(await page("operations")).toBe("no operation waits or runs\n");

@@ -1,6 +1,5 @@
 // Waiting operations and the lease rule, on several nodes in virtual time.
 import { describe, expect, test } from "vitest";
-import { addressOf } from "../../coordination/topology/address.ts";
 import { LEASE_MS, PUMPS, PumpNodes } from "../support/node-operations.ts";
 
 const ONCE = PUMPS.map(() => [1]);
@@ -151,19 +150,6 @@ describe("a lost node", () => {
     await passTo(2_000);
     expect(await plant.states()).toEqual(ONCE);
   });
-});
-
-test("a part for an older node skips the agents that are avoided", async () => {
-  const { plant, nodes, dose, passTo } = await plantOf(2);
-  const { route, nodes: endpoint } = nodes[0].mesh.mainServices;
-  const avoided = PUMPS.find((pump) => nodes[1].runs(Math.floor(pump / 2)));
-  Object.defineProperty(endpoint.operations, "hasOlderNode", { get: () => true, set() {} });
-  // Virtual nodes do not share their routes, so the other node would send to it, as an older one does.
-  plant.on(nodes[0], () => route.avoid(addressOf(endpoint.topology, avoided)));
-  const call = dose(nodes[0]);
-  await passTo(2_000);
-  expect(call.value).toMatchObject({ ready: PUMPS.length - 1, skipped: 1 });
-  expect(plant.acts.map(({ pump }) => pump)).not.toContain(avoided);
 });
 
 describe("an id", () => {

@@ -100,7 +100,7 @@ describe("named agents", () => {
   test("a wrong quorumOf is named", async () => {
     await using mesh = await testMesh({ kinds: { unit }, log: "silent" });
     await expect(mesh.all("unit", { quorumOf: "all" }).tick()).rejects.toThrow(
-      /quorumOf.*"addressed" or "selected"/,
+      /quorumOf.*"expected", "addressed" or "selected"/,
     );
   });
 });

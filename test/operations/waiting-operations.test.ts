@@ -101,23 +101,43 @@ describe("a call with the id of an open operation", () => {
     },
   );
 
-  test("is judged by the first call's quorum, also after a restart", async () => {
+  test("is judged by its quorum, also after a restart", async () => {
     const { mesh, shed } = await plant();
     shed({}, { quorum: 1, quorumOf: "selected" });
     await mesh.advance(MINUTE);
     await mesh.crash();
     mesh.route.avoid("feeder-1/charger-1");
-    const result = shed({ at: "in 1s" });
+    const result = shed({ at: "in 1s" }, { quorum: 1, quorumOf: "selected" });
     await mesh.advance(10 * MINUTE);
     expect(await result).toMatchObject({ status: "PARTIAL", ready: 7, skipped: 1 });
   });
 
-  test("is warned of the options that do not apply", async () => {
-    const { mesh, shed } = await plant({ log: "warn" });
-    shed({}, { quorum: 1 });
-    shed({ aheadMs: 100 }, { quorum: 1, windowMs: MINUTE });
-    await mesh.advance(1);
-    expect(JSON.stringify(mesh.logs())).toContain('["windowMs","aheadMs"]');
+  test.each([
+    ["aheadMs", { aheadMs: 100 }, {}],
+    ["priority", { priority: 3 }, {}],
+    ["hold", { hold: false }, {}],
+    ["strategy", {}, { strategy: "parallel" }],
+    ["windowMs", {}, { windowMs: MINUTE }],
+    ["quorumOf", {}, { quorumOf: "selected" }],
+    ["maxConflictRate", {}, { maxConflictRate: 0 }],
+    ["answers", {}, { answers: true }],
+  ])("is refused if its %s differs, also after a restart", async (name, operation, options) => {
+    const { mesh, shed } = await plant();
+    shed();
+    await mesh.advance(MINUTE);
+    await mesh.crash();
+    await expect(shed(operation, options)).rejects.toThrow(`has another ${name}; cancel it first`);
+  });
+
+  test("may spell out the defaults, and gets its own progress", async () => {
+    const { shed } = await plant();
+    const first = shed();
+    const onProgress = ({ ready }) => {
+      if (ready === 8) throw new Error("seen");
+    };
+    const options = { windowMs: 500, quorum: 0.95, strategy: "wave", onProgress };
+    await expect(shed({ priority: 1, hold: true }, options)).rejects.toThrow("seen");
+    expect((await first).ready).toBe(8);
   });
 
   test("is refused if it asks for something else", async () => {
@@ -284,7 +304,7 @@ describe("an agent's state at its send decides", () => {
     expect(await result).toMatchObject({ ready: 8, skipped: 0 });
   });
 
-  test("and a restart keeps the routes, but only while an operation waits", async () => {
+  test("and a restart keeps the routes", async () => {
     const { mesh, acts, shed } = await plant();
     mesh.route.avoid("feeder-1/charger-1");
     shed();
@@ -299,8 +319,6 @@ describe("an agent's state at its send decides", () => {
     expect(acts.map(({ name }) => name).sort()).toEqual(
       [2, 3, 4].map((n) => `feeder-1/charger-${n}`),
     );
-    await mesh.crash();
-    expect(mesh.route.list()).toEqual([]);
   });
 
   test("and a stop keeps a route of its last moment", async () => {
@@ -384,7 +402,7 @@ describe("operations whose T has passed at a restart", () => {
     mesh.route.allow("feeder-1");
     await mesh.advance(5000);
     await mesh.crash();
-    const result = shed();
+    const result = shed({}, WINDOW);
     await mesh.advance(MINUTE);
     expect(await result).toMatchObject({ selected: 8, ready: 4, skipped: 4 });
     expect(acts).toHaveLength(4);
@@ -465,6 +483,54 @@ test("a message that waits out a freeze does not delay the next T", async () => 
   await mesh.advance(1000);
   const { availableMs } = await mesh.forecast({ payload: "shed" }, { select: "charger" });
   expect(availableMs).toBeLessThan(MINUTE);
+});
+
+describe("a route", () => {
+  test("lasts through crashes and a change of the tree, until it is allowed", async () => {
+    const { mesh } = await plant();
+    mesh.route.avoid("feeder-2", { reason: "a crew is at work" });
+    const routes = mesh.route.list();
+    await mesh.advance(MINUTE);
+    await mesh.crash();
+    await mesh.redeploy({ tree: { feeder: { ...TREE.feeder, clusters: 3 } } });
+    await mesh.advance(MINUTE);
+    await mesh.crash();
+    expect(mesh.route.list()).toEqual(routes);
+    mesh.route.allow("feeder-2");
+    await mesh.redeploy();
+    expect(mesh.route.list()).toEqual([]);
+  });
+
+  test("lasts also if there are more than one message could hold", async () => {
+    const tree = { feeder: { clusters: 4, agents: { meter: 1, charger: 100 } } };
+    const { mesh } = await plant({ tree, maxPayloadBytes: 4096 });
+    for (let n = 0; n < 400; n++)
+      mesh.route.avoid(`feeder-${1 + (n % 4)}/charger-${1 + (n >> 2)}`, { reason: "a crew" });
+    await mesh.redeploy();
+    expect(mesh.route.list()).toHaveLength(400);
+  });
+});
+
+describe("the default quorum", () => {
+  test("counts agents that are down or behind a breaker, but not those that are set aside", async () => {
+    const { mesh, shed } = await plant();
+    const statusOf = async (options) => (await shed({ at: "in 1s" }, options)).status;
+    mesh.route.avoid("feeder-2");
+    expect(await statusOf({})).toBe("SUCCESS");
+    mesh.route.allow("feeder-2");
+    await mesh.circuits.trip("feeder-2");
+    expect(await statusOf({})).toBe("PARTIAL");
+    await mesh.circuits.reset("feeder-2");
+    while (mesh.status().agents.quarantined === 0) {
+      mesh.tell("feeder-1/charger-1", "crash");
+      await mesh.advance(1000);
+    }
+    const forecast = await mesh.forecast({ payload: "shed" }, { select: "charger" });
+    expect(forecast.quorumProbability).toBe(0);
+    const result = await shed({ at: "in 1s" });
+    expect(result).toMatchObject({ status: "PARTIAL", ready: 7, quorumMs: undefined });
+    expect(await statusOf({ quorumOf: "addressed" })).toBe("SUCCESS");
+  });
 });
 
 describe("select", () => {

@@ -424,21 +424,25 @@ class OperationDriver {
     });
   }
 
-  /** A restart ends freezes and quarantines, and keeps the routes only for an operation that it resumes. */
-  async #restart(fault: "crash" | "stop", restart: () => Promise<void>, downMs = 0): Promise<void> {
+  /** A restart ends freezes and quarantines, and keeps the routes. */
+  async #restart(
+    fault: "crash" | "stop",
+    restart: () => Promise<unknown>,
+    downMs = 0,
+  ): Promise<void> {
     this.#log(fault, downMs);
     const ends = [this.ledger.fault(fault), this.#endFreeze, ...this.#quarantined.values()];
     const hasSettledRoutes = fault === "stop" || this.#mesh.wallMs > this.#routedMs + 1000;
     if (!hasSettledRoutes) for (const end of this.#avoided.values()) end();
     if (fault === "crash") this.ledger.starting(this.#mesh.wallMs + downMs);
-    await restart();
+    const isRestored = (await restart()) === "restored";
     this.#log("started");
     for (const end of ends) end?.();
     this.#endFreeze = undefined;
     this.#quarantined.clear();
     for (const call of this.#calls) call.controllers = [];
     const targets = this.#mesh.route.list().map(({ target }) => target);
-    if (hasSettledRoutes && this.#mesh.operations.list().length > 0) {
+    if (hasSettledRoutes && !isRestored) {
       const [found, wanted] = [targets, [...this.#avoided.keys()]].map((each) => `${each.sort()}`);
       if (found !== wanted) this.#accuse(`a restart has the routes [${found}], not [${wanted}]`);
     } else for (const target of [...targets, ...this.#avoided.keys()]) this.#allow(target);
@@ -465,6 +469,7 @@ class OperationDriver {
       this.ledger.restoring();
       for (const call of this.#calls) call.isOver = true;
       await this.#run.start(backup);
+      return "restored";
     });
     // A snapshot keeps a quarantine.
     if (this.#mesh.status().agents.quarantined > 0)

@@ -1,5 +1,4 @@
 import { MeshError } from "../../../api/actor/errors.ts";
-import type { Peers } from "../../../api/mesh/peers.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { addressIn } from "../../thread/addresses.ts";
 import type { OperationPlan } from "./operation-plan.ts";
@@ -8,23 +7,17 @@ import type { Routed } from "./selection.ts";
 
 /** What {@link checkActsAhead} needs to know. */
 export interface ActsAheadPorts extends Pick<OperationPorts, "thread" | "selector"> {
-  readonly peers: Pick<Peers, "hasOlderNode">;
   /** Whether a fixed agent runs an adapter. */
   readonly isAdapter: (agent: number) => boolean;
 }
 
 /** Throws MESH_UNSUPPORTED if the plan has `aheadMs`, and the mesh could not keep the effects of these agents' acts until T. */
 export function checkActsAhead(
-  { thread: { view }, selector, peers, isAdapter }: ActsAheadPorts,
+  { thread: { view }, selector, isAdapter }: ActsAheadPorts,
   { aheadMs }: OperationPlan,
   { agents, shut }: Routed,
 ): void {
   if (aheadMs === undefined) return;
-  if (peers.hasOlderNode())
-    throw new MeshError(
-      "MESH_UNSUPPORTED",
-      "aheadMs: a node runs a release that does not know it; finish the upgrade, or leave out aheadMs",
-    );
   const isOutside = (agent: number): boolean =>
     isNamedRow(view.topology, agent) || isAdapter(agent);
   const agent = agents.find(isOutside) ?? shut.find(isOutside);

@@ -2,7 +2,6 @@ import { deviceTrafficMs } from "../../../coordination/planning/device-traffic.t
 import { defined } from "../../../coordination/primitives/values.ts";
 import { aheadFlags, OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
-import type { ActsAheadPorts } from "./acts-ahead.ts";
 import { questionOf } from "./forecasts.ts";
 import type { GatherPlan } from "./gather.ts";
 import type { Attempt } from "./operation-attempt.ts";
@@ -15,7 +14,7 @@ import { countSkips, type Skip } from "./skips.ts";
 const SECTOR_THRESHOLD = 0.98;
 
 /** Dependencies of {@link AttemptPlanner}. */
-export interface PlannerPorts extends TurnPorts, Pick<ActsAheadPorts, "peers"> {
+export interface PlannerPorts extends TurnPorts {
   /** Bits of these capabilities, low and high word. */
   readonly capabilityBits: (names: readonly string[]) => readonly [low: number, high: number];
 }
@@ -126,7 +125,6 @@ export class AttemptPlanner {
 
   /** Whether the sectors apply the routes. A T that the mesh chooses is so near that those at the call stay valid. */
   isRoutedAtSend({ plan, earlier }: Attempt): boolean {
-    const isResumed = earlier !== undefined;
-    return (plan.at.kind === "time" || isResumed) && !this.#ports.peers.hasOlderNode();
+    return plan.at.kind === "time" || earlier !== undefined;
   }
 }

@@ -1,4 +1,4 @@
-import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
+import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
 import { keyOfName, kindOfName } from "../../../api/named/name.ts";
 import { isNamedRow, sectorOf } from "../../../coordination/topology/topology.ts";
@@ -64,17 +64,13 @@ export class AvoidedNames {
     }
   }
 
-  /** Throws InvalidOptionError unless a name or `kind:*` can be avoided now, and MESH_UNSUPPORTED while a node runs that could not follow. */
+  /** Throws InvalidOptionError unless a name or `kind:*` can be avoided now. */
   check(name: string): void {
     const isKind = this.#names.outline.some((kind) => name === `${kind.name}:*`);
     if (!isKind) this.checkAgent("target", name);
     if (this.#routes.size >= MAX_AVOIDED_NAMES && !this.#routes.has(name)) {
       const expected = `at most ${MAX_AVOIDED_NAMES} avoided names; allow some first`;
       throw new InvalidOptionError("target", name, expected);
-    }
-    if (!(isKind ? this.#names.peersAvoidKinds : this.#names.peersAvoidNames)) {
-      const text = `route: ${name} cannot be avoided while a node of version ${isKind ? "0.6.0" : "0.4.0"} or earlier runs; finish the upgrade first`;
-      throw new MeshError("MESH_UNSUPPORTED", text);
     }
   }
 

@@ -1,11 +1,13 @@
 import { proportionOf, type Weighing, weightOf } from "../../../api/actor/behavior.ts";
 import type { Forecast } from "../../../api/mesh/operation-api.ts";
+import { totalSkips } from "../../../api/mesh/skip-counts.ts";
 import { connectionWaitMs } from "../../../coordination/planning/connection-wait.ts";
 import {
   DEVICE_MARGIN_MS,
   type DeviceConnections,
   deviceSendMs,
 } from "../../../coordination/planning/device-traffic.ts";
+import { type QuorumOf, skipsAgainstQuorum } from "../../../coordination/planning/quorum.ts";
 import {
   agentsFor,
   earliestArrivalMs,
@@ -53,8 +55,7 @@ export interface Question extends Pick<OperationPlan, "readyBy" | "weight" | "pa
   /** Whether agents that are READY early wait for T. */
   readonly hold?: boolean;
   readonly quorum: number;
-  /** Whether skipped agents count against the quorum. */
-  readonly isOfSelected?: boolean;
+  readonly quorumOf?: QuorumOf | undefined;
   /** READY within this time after T counts, ms. */
   readonly windowMs: number;
   /** No turn begins later than this after `nowMs`, ms. */
@@ -162,17 +163,16 @@ export class Forecasts {
     }
     const skips = [...unreachable, ...slow.sort((a, b) => b.wouldNeedMs - a.wouldNeedMs)];
     const scheduled = inWindow.length;
-    const needed = agentsFor(
-      question.quorum,
-      scheduled + (question.isOfSelected ? skips.length : 0),
-    );
+    const skippedBy = countSkips(skips);
+    const against = skipsAgainstQuorum(totalSkips(skippedBy), question.quorumOf);
+    const needed = agentsFor(question.quorum, scheduled + against);
     return {
       arrivalMs: atMs,
       availableMs,
       selected: agents.length + shut.length,
       scheduled,
       skipped: skips.length,
-      skippedBy: countSkips(skips),
+      skippedBy,
       expectedReady: byT,
       expectedInWindow: expectedReady(inWindow),
       quorumProbability:
@@ -358,7 +358,7 @@ export class Forecasts {
    * by its `StallAllowance`.
    */
   #earliest(question: Question, leads: Float64Array): number {
-    const { agents, nowMs, quorum, isOfSelected, ttlMs, windowMs } = question;
+    const { agents, nowMs, quorum, quorumOf, ttlMs, windowMs } = question;
     const { registry } = this.#view;
     const machines = new Float64Array(leads.length);
     let count = 0;
@@ -374,7 +374,7 @@ export class Forecasts {
     );
     // Even with a quorum of 0, choose a T at which one agent can be READY. Where skips count against the quorum, a T
     // that skips as many agents as it allows would leave no room for one that is late.
-    const share = isOfSelected ? 1 : Math.max(quorum, 1 / Math.max(1, counted.length));
+    const share = quorumOf === "selected" ? 1 : Math.max(quorum, 1 / Math.max(1, counted.length));
     const readyMs = earliestArrivalMs(nowMs, counted, share) + DISPATCH_MS;
     const bareMs = workerTimeMs(this.#plan, this.#view, agents);
     const workMs =
@@ -411,6 +411,6 @@ export function questionOf(
     timeoutMs: isTimeoutChosen ? timeoutMs : undefined,
     isStored: changes(plan),
     quorum: thresholds.requiredReadyRate,
-    isOfSelected: thresholds.quorumOf === "selected",
+    quorumOf: thresholds.quorumOf,
   };
 }

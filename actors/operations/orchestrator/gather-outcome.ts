@@ -8,6 +8,7 @@ import type {
   ResumeOptions,
   SkipCounts,
 } from "../../../api/mesh/operation-api.ts";
+import { totalSkips } from "../../../api/mesh/skip-counts.ts";
 import { decideQuorum, type QuorumThresholds } from "../../../coordination/planning/quorum.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
 import {
@@ -60,7 +61,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   const { ready, conflict } = counts;
   const refusals = refusalsOf(gathers, facts);
   const { skippedBy, windowMs, topology } = facts;
-  const skipped = Object.values(skippedBy).reduce((sum, count) => sum + count, 0);
+  const { skipped, unavailable } = totalSkips(skippedBy);
   const skippedPeople = facts.skips.filter(
     ({ agent, reason }) => reason === "insufficient_lead_time" && facts.isPerson?.(agent),
   ).length;
@@ -72,6 +73,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
       conflict,
       failed: counts.failed,
       skipped,
+      unavailable,
       skippedPeople,
     },
     facts.thresholds,

@@ -6,6 +6,9 @@ import type { CapabilityTable } from "../../../coordination/registry/capability.
 import type { RouteTable } from "../../../coordination/routing/routes.ts";
 import type { AvoidedNames } from "./avoided-names.ts";
 
+/** Maximum characters of a route's reason, which is stored with it. */
+const MAX_REASON_LENGTH = 1000;
+
 /** Implements `mesh.route` over the route table, translating capability names to bits. */
 export class MeshRoutes implements Routes {
   /** Undefined in a mesh without named agents. */
@@ -13,8 +16,8 @@ export class MeshRoutes implements Routes {
   readonly #table: RouteTable;
   readonly #capabilities: CapabilityTable;
   readonly #nowMs: () => number;
-  /** Called when a place or a class was avoided or allowed. */
-  onChange: (() => unknown) | undefined;
+  /** Called when a target was avoided or allowed. */
+  readonly listeners: Set<() => void> = new Set();
 
   constructor(
     table: RouteTable,
@@ -33,28 +36,40 @@ export class MeshRoutes implements Routes {
     options: { readonly capability?: string; readonly reason?: string } = {},
   ): void {
     const { capability, reason } = options;
+    if (reason !== undefined && !(typeof reason === "string" && reason.length <= MAX_REASON_LENGTH))
+      throw new InvalidOptionError(
+        "reason",
+        reason,
+        `a text of at most ${MAX_REASON_LENGTH} characters`,
+      );
+    this.#namesFor(target, capability)?.check(target);
+    this.#add({ target, sinceMs: this.#nowMs(), ...defined({ capability, reason }) });
+  }
+
+  #add(route: AvoidedRoute): void {
+    const { target, capability, reason, sinceMs } = route;
     const capabilityBit = this.#bitOf(capability);
     const names = this.#namesFor(target, capability);
-    if (names !== undefined) {
-      names.check(target);
-      names.add({ target, sinceMs: this.#nowMs(), ...defined({ reason }) });
-      return;
-    }
     try {
-      this.#table.avoid(target, this.#nowMs(), defined({ capabilityBit, reason }));
+      if (names !== undefined) names.add(route);
+      else this.#table.avoid(target, sinceMs, defined({ capabilityBit, reason }));
     } catch (error) {
       if (!(error instanceof ArgumentError)) throw error;
       throw new InvalidOptionError("target", target, error.expected);
     }
-    this.onChange?.();
+    this.#onChange();
   }
 
   allow(target: string, options: { readonly capability?: string } = {}): boolean {
-    const names = this.#namesFor(target, options.capability);
-    if (names !== undefined) return names.remove(target);
-    const wasAvoided = this.#table.allow(target, this.#bitOf(options.capability));
-    if (wasAvoided) this.onChange?.();
+    const wasAvoided =
+      this.#namesFor(target, options.capability)?.remove(target) ??
+      this.#table.allow(target, this.#bitOf(options.capability));
+    if (wasAvoided) this.#onChange();
     return wasAvoided;
+  }
+
+  #onChange(): void {
+    for (const listener of this.listeners) listener();
   }
 
   /** Routes around the source of a conflict until {@link release}, regardless of `avoid` and `allow`. */
@@ -90,12 +105,12 @@ export class MeshRoutes implements Routes {
    * skipped: the conflict log restores them.
    */
   adopt(routes: readonly AvoidedRoute[]): void {
-    for (const { target, capability, reason, conflictId, sinceMs } of routes) {
+    for (const route of routes) {
+      const { target, capability, conflictId } = route;
       if (conflictId !== undefined) continue;
       if (capability !== undefined && this.#capabilities.bitOf(capability) < 0) continue;
       // A name is not checked: its kind may not be loaded yet, or be known only to another node.
-      if (target.includes(":")) this.names?.add({ target, sinceMs, ...defined({ reason }) });
-      else this.avoid(target, defined({ capability, reason }));
+      if (!target.includes(":") || this.names !== undefined) this.#add(route);
     }
   }
 
@@ -107,6 +122,14 @@ export class MeshRoutes implements Routes {
   #bitOf(capability: string | undefined): number | undefined {
     return capability === undefined ? undefined : knownBitOf(this.#capabilities, capability);
   }
+}
+
+/** What tells routes apart. */
+export function routeKeyOf({
+  target,
+  capability,
+}: Pick<AvoidedRoute, "target" | "capability">): string {
+  return JSON.stringify([target, capability]);
 }
 
 /** The bit of a capability. Throws InvalidOptionError when the mesh has no such capability. */

@@ -5,7 +5,6 @@ import type {
   OpenOperation,
   Operations,
 } from "../../../api/mesh/operation-api.ts";
-import type { Peers } from "../../../api/mesh/peers.ts";
 import { wallNowMs, wallOffsetMs } from "../../../platform/clock.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { OperationEntry, type OperationResult } from "./operation-entry.ts";
@@ -15,27 +14,22 @@ import {
   checkDateIsAhead,
   checkId,
   checkJoin,
-  ignoredOptions,
   unknownOperation,
 } from "./operation-request.ts";
 import type { ScatterGather } from "./scatter-gather.ts";
-
-const OPTIONS_IGNORED =
-  "a call has joined an operation with other options, and the first call's apply; to change them, cancel the operation first";
 
 /** Dependencies of {@link OpenOperations}. */
 export interface OpenOperationsPorts {
   readonly thread: ThreadContext;
   readonly gathers: ScatterGather;
   readonly journal: OperationJournal | undefined;
-  readonly peers: Pick<Peers, "hasOlderNode">;
 }
 
 /** Runs an operation's attempts under its entry, and ends them when the entry's signal aborts. */
 type Work<Result> = (entry: OperationEntry) => Promise<Result>;
 
 /** The options of a call that matter before it starts or joins an operation. */
-export type CallOptions = Pick<GatherOptions, "signal" | "timeoutMs">;
+export type CallOptions = Pick<GatherOptions, "signal" | "timeoutMs" | "onProgress">;
 
 /** What {@link OpenOperations} needs from the other nodes. */
 export interface OtherNodes {
@@ -103,10 +97,7 @@ export class OpenOperations implements Operations {
     return { id, acted };
   }
 
-  /**
-   * Starts an operation, or joins the one with its id. Throws InvalidOptionError for an invalid id, MESH_OPERATION_EXISTS, and
-   * MESH_UNSUPPORTED during an upgrade.
-   */
+  /** Starts an operation, or joins the one with its id. Throws InvalidOptionError for an invalid id, and MESH_OPERATION_EXISTS. */
   call<Result extends OperationResult>(
     asked: Asked,
     options: CallOptions,
@@ -117,11 +108,6 @@ export class OpenOperations implements Operations {
     signal?.throwIfAborted();
     if (id === undefined) return this.run(new OperationEntry(undefined, asked), signal, work);
     checkId(id);
-    if (this.#ports.peers.hasOlderNode())
-      throw new MeshError(
-        "MESH_UNSUPPORTED",
-        `id: a node runs a release that cannot join or cancel ${id}; finish the upgrade, or leave out the id`,
-      );
     const copy = this.#withOwnPayload(asked);
     const here = (): Promise<Result> => {
       signal?.throwIfAborted();
@@ -131,7 +117,7 @@ export class OpenOperations implements Operations {
         return this.run(new OperationEntry(id, copy), signal, work);
       }
       if (!entry.controller.signal.aborted)
-        return this.join(entry, copy, signal) as Promise<Result>;
+        return this.join(entry, copy, options) as Promise<Result>;
       // The operation is being cancelled, so this call replaces it.
       return this.#endOf(entry).then(() => this.call(copy, options, work));
     };
@@ -139,14 +125,27 @@ export class OpenOperations implements Operations {
   }
 
   /** The result of an operation, also after its end, for another call with its id. Throws MESH_OPERATION_EXISTS. */
-  join(entry: OperationEntry, asked: Asked, signal?: AbortSignal): Promise<OperationResult> {
+  async join(
+    entry: OperationEntry,
+    asked: Asked,
+    { signal, onProgress }: CallOptions = {},
+  ): Promise<OperationResult> {
     const dateMs = entry.dateMs(wallOffsetMs(this.#ports.thread.ports.clock));
     const [first, second] = [entry.asked, asked].map((each) => this.#withOwnPayload(each));
     checkJoin(entry.id as string, first, dateMs, second);
-    const ignored = ignoredOptions(first, second);
-    if (ignored.length > 0)
-      this.#ports.thread.ports.log.warn({ operation: entry.id, ignored }, OPTIONS_IGNORED);
-    return this.#await(entry, this.#endOf(entry), signal);
+    // An error of this caller's function concerns no other caller.
+    const faults: unknown[] = [];
+    if (onProgress !== undefined)
+      entry.followers.add((progress) => {
+        try {
+          onProgress(progress);
+        } catch (error) {
+          if (faults.length === 0) faults.push(error);
+        }
+      });
+    const result = await this.#await(entry, this.#endOf(entry), signal);
+    if (faults.length > 0) throw faults[0];
+    return result;
   }
 
   #endOf(entry: OperationEntry): Promise<void> {
@@ -183,7 +182,7 @@ export class OpenOperations implements Operations {
         await entry.result.catch((error) => {
           if (error instanceof MeshStoppedError && error !== signal.reason) throw error;
         });
-        await journal?.forgotten();
+        await journal?.written();
       }
       // A signal does not take back messages that were sent at once, so there is nothing to confirm.
       if (entry.arrivalMs > 0 || entry.isWithdrawn)

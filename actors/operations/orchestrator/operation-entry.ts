@@ -2,11 +2,13 @@ import type {
   CascadeResult,
   GatherResult,
   OpenOperation,
+  OperationProgress,
 } from "../../../api/mesh/operation-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { operationIdOf } from "../../sending/shared-payloads.ts";
 import type { Gather } from "./gather.ts";
+import { progressOf } from "./gather-outcome.ts";
 import type { Asked } from "./operation-request.ts";
 
 /** What the callers of an operation get. */
@@ -37,6 +39,8 @@ export class OperationEntry {
   /** Its attempts that have not ended. The people of a priority-first cascade outlast its result. */
   readonly running: Set<Promise<unknown>> = new Set();
   readonly controller: AbortController = new AbortController();
+  /** The `onProgress` of the calls that have joined it. */
+  readonly followers: Set<(progress: OperationProgress) => void> = new Set();
   readonly #recovered: Recovered | undefined;
 
   constructor(id: string | undefined, asked: Asked, recovered?: Recovered) {
@@ -60,6 +64,11 @@ export class OperationEntry {
     this.gathers.push(gather);
     this.id ??= operationIdOf(gather.plan.facts);
     this.isStored ||= (gather.plan.flags & OperationFlag.JOURNALED) !== 0;
+  }
+
+  /** Called when a sector has reported on an attempt. */
+  report(gather: Gather): void {
+    for (const follower of this.followers) follower(progressOf(gather));
   }
 
   /** Its first T, ms of the mesh clock; 0 for none. */

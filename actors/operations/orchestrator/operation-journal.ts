@@ -35,10 +35,11 @@ const COUNT_OF_OUTCOME: ReadonlyMap<number, "conflict" | "failed" | "skipped"> =
   [SKIPPED, "skipped"],
 ]);
 
-/** See {@link OperationJournal.takeUnfinished}. `number` is that of the routes' record. */
+/** See {@link OperationJournal.takeUnfinished}. */
 export interface Unfinished {
   readonly operations: readonly UnfinishedOperation[];
-  readonly routes: { readonly number: number; readonly list: readonly AvoidedRoute[] } | undefined;
+  /** By the number of their record. */
+  readonly routes: ReadonlyMap<number, readonly AvoidedRoute[]>;
 }
 
 /** What {@link OperationJournal} needs from the mesh's journal. */
@@ -77,8 +78,9 @@ export class OperationJournal {
   readonly #devices: () => Pick<DeviceLists, "rowsOfDevices"> | undefined;
   /** The ended operations whose outcomes are still in the journal. */
   readonly #retained = new Map<number, UnconfirmedEnd>();
-  /** By operation: the entries that end its record and wait for space. Each returns false until it is written. */
-  readonly #ending = new Map<number, () => boolean>();
+  /** By number, oldest first: the entries that wait for space. Each returns false until it is written. */
+  readonly #queued = new Map<number, () => boolean>();
+  #isRetrying = false;
 
   constructor(
     thread: ThreadContext,
@@ -103,7 +105,8 @@ export class OperationJournal {
     if (fault !== undefined) throw fault;
     // A retry has the number of its first attempt, and must not inherit that attempt's outcomes.
     if (this.#retained.has(operation.operation)) this.#remove(operation.operation);
-    if (this.#ending.has(operation.operation)) return false;
+    // It must not overtake the routes and records that it depends on.
+    if (this.#queued.size > 0) return false;
     const { agents, ...rest } = shifted(operation, wallOffsetMs(this.#thread.ports.clock));
     const map = new Uint8Array(Math.ceil(this.#thread.view.topology.agents / 8));
     for (const agent of agents) map[agent >>> 3] |= 1 << (agent & 7);
@@ -128,6 +131,11 @@ export class OperationJournal {
     return false;
   }
 
+  /** Writes or replaces a record that has no agents, as soon as there is space. {@link written} waits for it. */
+  keep(number: number, record: Uint8Array): void {
+    this.#write(number, () => this.#journal.opened(number, record));
+  }
+
   /** Closes an operation without a flush: it did not begin, or is no longer needed. */
   forget(operation: number): void {
     // If this node were lost now, a node that has not heard of the end would resume the operation. Only the outcomes
@@ -137,7 +145,7 @@ export class OperationJournal {
       this.#remove(operation);
       return;
     }
-    this.#end(operation, () => this.#journal.opened(operation, recordOfPart(end.messageId)));
+    this.#write(operation, () => this.#journal.opened(operation, recordOfPart(end.messageId)));
     this.#retained.set(operation, end);
     void end.confirmed.then(() => {
       if (this.#retained.get(operation) === end) this.#remove(operation);
@@ -146,26 +154,31 @@ export class OperationJournal {
 
   #remove(operation: number): void {
     this.#retained.delete(operation);
-    this.#end(operation, () => this.#journal.closed(operation));
+    this.#write(operation, () => this.#journal.closed(operation));
   }
 
-  #end(operation: number, write: () => boolean): void {
-    const { wheel } = this.#thread;
-    const onTimer = (): void => {
-      if (this.#ending.get(operation) !== write) return;
-      if (write()) this.#ending.delete(operation);
-      else wheel.schedule(this.#thread.refreshClock() + RETRY_MS, { onTimer }, 0);
-      this.#thread.nudge();
-    };
-    this.#ending.set(operation, write);
-    onTimer();
+  #write(number: number, write: () => boolean): void {
+    this.#queued.set(number, write);
+    if (!this.#isRetrying) this.#writeQueued();
   }
 
-  /** Resolves when no restart resumes the operations that were forgotten so far; rejects if the write fails. */
-  async forgotten(): Promise<void> {
+  #writeQueued(): void {
+    const thread = this.#thread;
+    for (const [number, write] of this.#queued) {
+      if (!write()) break;
+      this.#queued.delete(number);
+    }
+    this.#isRetrying = this.#queued.size > 0;
+    const onTimer = (): void => this.#writeQueued();
+    if (this.#isRetrying) thread.wheel.schedule(thread.refreshClock() + RETRY_MS, { onTimer }, 0);
+    thread.nudge();
+  }
+
+  /** Resolves when a restart finds what was kept so far, and nothing that was forgotten; rejects if the write fails. */
+  async written(): Promise<void> {
     let isWaiting: boolean;
     do {
-      isWaiting = this.#ending.size > 0;
+      isWaiting = this.#queued.size > 0;
       await new Promise<void>((resolve, reject) => {
         this.#journal.onDisk(resolve, reject);
         this.#thread.nudge();
@@ -185,21 +198,21 @@ export class OperationJournal {
   async close(operation: number, isComplete: boolean): Promise<void> {
     await this.flushed();
     this.forget(operation);
-    if (!isComplete) await this.forgotten();
+    if (!isComplete) await this.written();
   }
 
   /**
-   * What the previous process has left, once: its unfinished operations in the order of their T, and the routes that applied
-   * to them. The others are closed.
+   * What the previous process has left, once: its unfinished operations in the order of their T, and the routes. The
+   * other operations are closed.
    */
   takeUnfinished(nowMs: number): Unfinished {
     const operations: UnfinishedOperation[] = [];
-    let routes: Unfinished["routes"];
+    const routes = new Map<number, readonly AvoidedRoute[]>();
     const { operations: records, states } = this.#mesh.takeUnfinished();
     for (const [number, { opened, outcomes }] of records) {
       const stored = this.#codec.decodeBytes(opened.value as Uint8Array) as StoredRecord;
       if (stored.routes !== undefined) {
-        routes = { number, list: stored.routes };
+        routes.set(number, stored.routes);
         continue;
       }
       const operation = this.#restOf(stored, outcomes, states, nowMs);

@@ -1,7 +1,7 @@
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import { type RoutingStrategy, VERBS, type Verb } from "../../../api/actor/message.ts";
 import type { CutGather } from "../../../api/mesh/cut.ts";
-import type { GatherOptions, Operation } from "../../../api/mesh/operation-api.ts";
+import type { CascadeStrategy, GatherOptions, Operation } from "../../../api/mesh/operation-api.ts";
 import {
   type Arrival,
   type ArrivalTime,
@@ -119,6 +119,11 @@ export function planOperation(
   };
 }
 
+/** The share of the agents that must be READY unless the caller says otherwise. `strategy` is undefined for a scatter-gather. */
+export function defaultQuorum(strategy?: CascadeStrategy): number {
+  return strategy === "parallel" ? 0.9 : 0.95;
+}
+
 /** Default timeout, ms. */
 const USUAL_MS = 5_000;
 /** The longest timeout, ms. A T may be further away. */
@@ -131,9 +136,9 @@ export function planGather(
   usualMs: number = USUAL_MS,
 ): GatherSettings {
   checkSendOptions(options as { readonly timeoutMs?: number });
-  const { quorumOf = "addressed", onProgress, onScatter, onGathered, call, entry } = options;
+  const { quorumOf = "expected", onProgress, onScatter, onGathered, call, entry } = options;
   if (!QUORUM_BASES.includes(quorumOf))
-    throw new InvalidOptionError("quorumOf", quorumOf, '"addressed" or "selected"');
+    throw new InvalidOptionError("quorumOf", quorumOf, '"expected", "addressed" or "selected"');
   return {
     select: options.select,
     windowMs: within("windowMs", options.windowMs ?? 500, 0, 86_400_000),
@@ -144,7 +149,7 @@ export function planGather(
       requiredReadyRate: within("quorum", options.quorum ?? quorum, 0, 1),
       maxConflictRate: within("maxConflictRate", options.maxConflictRate ?? 0.05, 0, 1),
       maxTransitRate: within("maxTransitRate", options.maxTransitRate ?? 0.1, 0, 1),
-      ...(quorumOf === "selected" && { quorumOf }),
+      ...(quorumOf !== "expected" && { quorumOf }),
     },
     quorum: options.quorum,
     signal: options.signal,

@@ -21,7 +21,7 @@ export interface JournaledOperation extends Pick<CutGather, "windowMs" | "next">
   readonly deadlineMs: number;
   /** If it is not `arrivalMs`: the operation's first T, or without one its start, ms of the mesh clock. */
   readonly dueMs?: number;
-  /** These two are absent in the records of version 0.9.0 and earlier. */
+  /** These two are absent in the first format of the record. */
   readonly thresholds?: CutGather["thresholds"];
   readonly answers?: boolean;
   /** The target agents. */
@@ -54,21 +54,20 @@ export function recordOfPart(messageId: string): Uint8Array {
   return emptyRecord({ messageId });
 }
 
-/** The record of the routes that apply to the stored operations. */
+/** The record of avoided places. */
 export function recordOfRoutes(routes: readonly AvoidedRoute[]): Uint8Array {
   return emptyRecord({ messageId: "routes", routes });
 }
 
-/** Every release reads it as an operation without agents. */
+/** Decodes a record of the journal. */
+export function storedRecordIn(bytes: Uint8Array): StoredRecord {
+  return PayloadCodec.forwarding().decodeBytes(bytes) as StoredRecord;
+}
+
+/** It reads as an operation without agents, whose deadline has passed. */
 function emptyRecord(fields: Pick<StoredRecord, "messageId" | "routes">): Uint8Array {
   const record = { ...fields, arrivalMs: 0, deadlineMs: 0, map: new Uint8Array(0) };
   return PayloadCodec.forwarding().encodeBytes(record);
-}
-
-/** Whether a start at `dateMs`, ms since the epoch, may resume the operation of this record. */
-export function isResumable(bytes: Uint8Array, dateMs: number): boolean {
-  const record = PayloadCodec.forwarding().decodeBytes(bytes) as StoredRecord;
-  return !hasLapsed(record, dateMs);
 }
 
 /** Whether nothing of it may run at `nowMs`. The remaining classes of a cascade end with the window, if it has a T. */
@@ -79,7 +78,7 @@ export function hasLapsed(
   return deadlineMs <= nowMs && next?.at.kind !== "now";
 }
 
-/** The time by which resumed operations are ordered, ms; 0 for one without a T that version 0.9.0 or earlier has stored. */
+/** The time by which resumed operations are ordered, ms; 0 for one without a T in the first format of the record. */
 export function dueMsOf({ arrivalMs, dueMs }: JournaledOperation): number {
   return dueMs ?? arrivalMs;
 }

@@ -2,10 +2,21 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
-import type { CascadeStrategy, Operation } from "../../../api/mesh/operation-api.ts";
+import type {
+  CascadeOptions,
+  CascadeStrategy,
+  Operation,
+} from "../../../api/mesh/operation-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { digestOf, hexOf, type OperationRequestFacts } from "../../sending/shared-payloads.ts";
-import { type OperationPlan, readAt, type ScatterOptions } from "./operation-plan.ts";
+import {
+  defaultQuorum,
+  type OperationPlan,
+  planGather,
+  planOperation,
+  readAt,
+  type ScatterOptions,
+} from "./operation-plan.ts";
 import { isList, type Selector } from "./selection.ts";
 
 /** Maximum characters of an operation's id. */
@@ -39,11 +50,13 @@ export function unknownOperation(id: string): MeshError {
 
 /** The facts of a call whose operation is valid. `strategy` is undefined for a scatter-gather. */
 export function requestFactsOf(
-  { id, at, requiresCapabilities = [] }: Operation,
-  { select, windowMs, quorum }: Pick<ScatterOptions, "select" | "windowMs" | "quorum">,
+  operation: Operation,
+  options: ScatterOptions,
   strategy: CascadeStrategy | undefined,
   selector: Pick<Selector, "capabilitiesIn">,
 ): OperationRequestFacts {
+  const { id, at, requiresCapabilities = [] } = operation;
+  const { select } = options;
   const entries = isList(select) ? select : [String(select ?? "all")];
   const asSet = (list: readonly string[]): string[] => [...new Set(list)].sort();
   const text = JSON.stringify([asSet(entries), asSet(requiresCapabilities)]);
@@ -52,10 +65,37 @@ export function requestFactsOf(
   const capabilities = selector.capabilitiesIn(select);
   return {
     selection: hexOf(digestOf(new TextEncoder().encode(text))).slice(0, SELECTION_DIGITS),
-    ...defined({ id, strategy, windowMs, quorum }),
+    options: chosenOptions(operation, options, strategy),
+    ...defined({ id, strategy }),
     ...(capabilities.length > 0 && { capabilities }),
     ...(isDate && { dateMs: arrival.atMs }),
   };
+}
+
+/** The options that change what an operation does or how it is judged, without those that have their default. */
+function chosenOptions(
+  operation: Operation,
+  options: ScatterOptions & Pick<CascadeOptions, "peopleTimeoutMs">,
+  strategy: CascadeStrategy | undefined,
+): Record<string, unknown> {
+  const effective = (given: Operation, settings: typeof options): Record<string, unknown> => {
+    const plan = planOperation(given, 0);
+    const { payload: _, at: __, requiresCapabilities: ___, weight, ...ofPlan } = plan;
+    const { thresholds, windowMs, answers, oneTruth } = planGather(
+      settings,
+      defaultQuorum(strategy),
+    );
+    const { requiredReadyRate, ...rates } = thresholds;
+    const { timeoutMs, peopleTimeoutMs } = settings;
+    // Each class of a priority-first cascade has its own default.
+    const quorum = strategy === "priority-first" ? settings.quorum : requiredReadyRate;
+    const ofGather = { windowMs, quorum, answers, oneTruth, timeoutMs, peopleTimeoutMs };
+    return { ...ofPlan, payloadWeight: weight, ...rates, ...ofGather };
+  };
+  const { payload, at, verb } = operation;
+  const usual = effective({ payload, ...defined({ at, verb }) }, {});
+  const chosen = Object.entries(effective(operation, options));
+  return Object.fromEntries(chosen.filter(([name, value]) => value !== usual[name]));
 }
 
 /**
@@ -74,15 +114,6 @@ export function checkJoin(
     "MESH_OPERATION_EXISTS",
     `id: the operation ${id} has not ended, and ${difference}; cancel it first, or choose another id`,
   );
-}
-
-/** The options of `second` that differ from those of the operation that it joins. */
-export function ignoredOptions(first: Asked, second: Asked): string[] {
-  if (first.request === undefined) return [];
-  const names = (["strategy", "windowMs", "quorum"] as const).filter(
-    (name) => first.request?.[name] !== second.request?.[name],
-  );
-  return first.aheadMs === second.aheadMs ? names : [...names, "aheadMs"];
 }
 
 /**
@@ -104,9 +135,19 @@ function differenceOf(first: Asked, dateMs: number | undefined, second: Asked): 
   if (!isDeepStrictEqual(first.payload, second.payload)) return "has another payload";
   if (first.request !== undefined && first.request.selection !== second.request?.selection)
     return "has another selection";
+  const option = otherOptionOf(first.request, second.request);
+  if (option !== undefined) return `has another ${option}`;
   const askedMs = second.request?.dateMs;
   // An ISO date has no fractions of a ms.
   if (askedMs === undefined || Math.abs(askedMs - (dateMs ?? Number.NaN)) < 1) return undefined;
   const iso = (ms: number): string => new Date(ms).toISOString();
   return dateMs === undefined ? "has no T" : `has its T at ${iso(dateMs)}, not ${iso(askedMs)}`;
+}
+
+/** The name of an option in which two calls differ. */
+function otherOptionOf(first: Asked["request"], second: Asked["request"]): string | undefined {
+  if (first?.options === undefined || second?.options === undefined) return undefined;
+  if (first.strategy !== second.strategy) return "strategy";
+  const [ours, theirs] = [first.options, second.options];
+  return Object.keys({ ...ours, ...theirs }).find((name) => ours[name] !== theirs[name]);
 }

@@ -55,6 +55,7 @@ import { OperationEntry, type OperationResult } from "./operation-entry.ts";
 import { type OperationJournal, RETRY_MS } from "./operation-journal.ts";
 import {
   changes,
+  defaultQuorum,
   type GatherSettings,
   isInVain,
   planGather,
@@ -80,8 +81,6 @@ const STOPPED_BUT_JOURNALED =
   "the mesh has stopped; the operation is stored, and continues at the next start unless its window has ended, so a repeat without its id may act twice";
 /** Number of the operating mode that restricts nothing. */
 const FULL = 0;
-/** Default quorum of a parallel cascade. */
-const PARALLEL_QUORUM = 0.9;
 
 /** Dependencies of {@link Orchestrator}. */
 export interface OrchestratorPorts extends PlannerPorts, Pick<ActsAheadPorts, "isAdapter"> {
@@ -116,7 +115,7 @@ export class Orchestrator {
     const nowMs = nowOf(this.#ports);
     const offsetMs = this.#wallOffsetMs();
     const plan = planOperation(operation, nowMs, offsetMs);
-    const settings = planGather(options, 0.95);
+    const settings = planGather(options, defaultQuorum());
     const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
     checkActsAhead(this.#ports, plan, { agents, shut });
     const question = questionOf(plan, settings, agents, nowMs);
@@ -161,7 +160,7 @@ export class Orchestrator {
       const asked = { payload: message, requiresCapabilities, ...defined({ priority, ttlMs }) };
       const attempt: Attempt = {
         plan: planOperation({ ...asked, at: "now" }, nowMs),
-        settings: planGather(defined({ timeoutMs }), 0.95),
+        settings: planGather(defined({ timeoutMs }), defaultQuorum()),
         ...selector.split(select, requiresCapabilities),
         kind: "broadcast",
         isWave: false,
@@ -211,7 +210,7 @@ export class Orchestrator {
     options: ScatterOptions = {},
     usualMs?: number,
   ): Promise<GatherResult> {
-    const settings = planGather(options, 0.95, usualMs);
+    const settings = planGather(options, defaultQuorum(), usualMs);
     const { attempt, devices } = this.#attempt(operation, settings, "scatter-gather", false);
     return Object.assign(conclude([await this.#run(attempt)])[0].outcome, devices);
   }
@@ -227,7 +226,7 @@ export class Orchestrator {
       const problem = `expected wave, parallel or priority-first, got ${strategy}`;
       throw new MeshError("MESH_INVALID_OPTION", `strategy: ${problem}`);
     }
-    const settings = planGather(options, strategy === "parallel" ? PARALLEL_QUORUM : 0.95, usualMs);
+    const settings = planGather(options, defaultQuorum(strategy), usualMs);
     const { attempt, devices } = this.#attempt(operation, settings, "cascade", strategy === "wave");
     const result =
       strategy === "priority-first"
@@ -456,6 +455,7 @@ export class Orchestrator {
       const look = (): void => {
         quorumMs ??= this.#quorumSince(gather, settings, startedMs);
         try {
+          settings.entry?.report(gather);
           settings.onProgress?.(progressOf(gather));
         } catch (error) {
           // Agents are already working, so continue; the caller gets the error at the end.
@@ -549,7 +549,8 @@ export class Orchestrator {
     if (outcome.quorum.achieved) learnFromSuccess(thread, gather, agents);
     const judged = { gather, agents, quorumOf, wasFrozen };
     const quorum = withShortfall(outcome, judged, thread, forecastMs);
-    return Object.assign(outcome, { quorum });
+    // The reasons of the skips are known only now, and may take away a quorum that seemed to be there.
+    return Object.assign(outcome, { quorum }, quorum.achieved ? {} : { quorumMs: undefined });
   }
 
   #onGatherEnded({ settings }: Attempt, gather: Gather): void {

@@ -63,15 +63,19 @@ export function isList(selection: unknown): selection is readonly string[] {
   );
 }
 
-/** The entries of a selection. */
+/** The entries of a selection, each once. */
 function entriesOf(selection: unknown): readonly unknown[] {
-  return isList(selection) ? selection : [selection];
+  return isList(selection) ? distinct(selection) : [selection];
 }
 
-/** The rows that are in any of the lists, ascending. */
-function union(lists: readonly Iterable<number>[]): Int32Array {
+function distinct<Entry>(list: readonly Entry[]): Entry[] {
+  return [...new Set(list)];
+}
+
+/** The rows that any entry of a list selects, ascending. */
+function union(list: readonly string[], rowsOf: (entry: string) => Iterable<number>): Int32Array {
   const rows = new Set<number>();
-  for (const list of lists) for (const row of list) rows.add(row);
+  for (const entry of distinct(list)) for (const row of rowsOf(entry)) rows.add(row);
   return Int32Array.from(rows).sort();
 }
 
@@ -128,7 +132,7 @@ export class Selector {
 
   /** The agents that a selection names, without vacant places; see {@link selectAgents} and {@link NamedSelections}. */
   named(selection: AgentSelection | undefined, isLocal = true): Iterable<number> {
-    if (isList(selection)) return union(selection.map((entry) => this.named(entry, isLocal)));
+    if (isList(selection)) return union(selection, (entry) => this.named(entry, isLocal));
     const rows = this.#namedRows(selection, isLocal);
     if (rows !== undefined) return rows;
     const place = this.#placeOf(selection);
@@ -195,7 +199,7 @@ export class Selector {
   refresh(selection: unknown): Promise<void> | undefined {
     if (Array.isArray(selection)) {
       const place = selection.find((entry) => this.#placeOf(entry));
-      const others = selection.filter((entry) => !this.#placeOf(entry));
+      const others = distinct(selection).filter((entry) => !this.#placeOf(entry));
       // All places share one list of devices.
       const asked = (place === undefined ? others : [place, ...others]).flatMap(
         (entry) => this.refresh(entry) ?? [],
@@ -293,7 +297,7 @@ export class Selector {
   /** Do not mutate the result: the list of all fixed agents, the most common selection, is cached. */
   #agentsOf(selection: Selection): Int32Array {
     if (selection instanceof RowSelection) return selection.rows;
-    if (isList(selection)) return union(selection.map((entry) => this.#agentsOf(entry)));
+    if (isList(selection)) return union(selection, (entry) => this.#agentsOf(entry));
     if (selection !== undefined && selection !== "all") {
       const rows = this.#namedRows(selection, false);
       if (rows !== undefined) return rows;

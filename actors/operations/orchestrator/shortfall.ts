@@ -1,8 +1,13 @@
 /** Says what was too slow in an operation that missed its quorum, and how much time it needs. */
 
 import type { GatherResult } from "../../../api/mesh/operation-api.ts";
+import { totalSkips } from "../../../api/mesh/skip-counts.ts";
 import { PRIORITY_ADVICE } from "../../../coordination/planning/contention.ts";
-import type { QuorumDecision, QuorumOf } from "../../../coordination/planning/quorum.ts";
+import {
+  type QuorumDecision,
+  type QuorumOf,
+  skipsAgainstQuorum,
+} from "../../../coordination/planning/quorum.ts";
 import { MARK_ACTED, MARK_READY, markIn } from "../../../coordination/registry/operation-mark.ts";
 import { FROZEN_MARKS } from "../../../coordination/routing/routes.ts";
 import { coordinatorOf } from "../../../coordination/topology/topology.ts";
@@ -73,9 +78,9 @@ function withCause(
   thread: ThreadContext,
   forecastMs: () => number,
 ): QuorumDecision {
-  const { quorum, transit, failed, refused, skipped, addressed } = result;
+  const { quorum, transit, failed, refused, skippedBy, addressed } = result;
   const silent = transit - failed - refused;
-  const others = Math.max(failed + refused, quorumOf === "selected" ? skipped : 0);
+  const others = Math.max(failed + refused, skipsAgainstQuorum(totalSkips(skippedBy), quorumOf));
   if (quorum.achieved || quorum.decision === "RESOLVE_CONFLICTS" || silent <= others) return quorum;
   const { routes, registry, topology } = thread.view;
   const areMost = (test: (agent: number) => boolean): boolean =>

@@ -33,8 +33,9 @@ const REASON_OF_MARKS: readonly (readonly [marks: number, reason: SkipReason])[]
   [RouteMark.CLUSTER_SEALED | RouteMark.SECTOR_SEALED, "isolated"],
   [FROZEN_MARKS, "frozen"],
   [RouteMark.OUTSIDE, "scaling"],
-  [~CIRCUIT_MARKS, "avoided"],
+  [~(CIRCUIT_MARKS | RouteMark.UNHEALTHY), "avoided"],
   [CIRCUIT_MARKS, "circuit_open"],
+  [RouteMark.UNHEALTHY, "refused"],
 ];
 
 /** Whether the routes are the reason for a skip. */

@@ -1,100 +1,65 @@
-import { OperationFlag } from "../../../mailbox/operation-frame.ts";
-import type { Hooks } from "../../hooks.ts";
-import type { ThreadContext } from "../../thread/context.ts";
-import type { Gather } from "./gather.ts";
-import type { MeshRoutes } from "./mesh-routes.ts";
-import type { Unfinished } from "./operation-journal.ts";
+import type { Log } from "../../../api/actor/ports.ts";
+import { logFailure } from "../../../platform/log-failure.ts";
+import { type MeshRoutes, routeKeyOf } from "./mesh-routes.ts";
+import type { OperationJournal, Unfinished } from "./operation-journal.ts";
 import { recordOfRoutes } from "./operation-record.ts";
-import type { GatherWatcher, ScatterGather } from "./scatter-gather.ts";
 
-/** Delay before retrying a record for which the journal had no space, ms. */
-const RETRY_MS = 100;
+/** Dependencies of {@link StoredRoutes}. */
+export interface StoredRoutesPorts {
+  readonly routes: MeshRoutes;
+  readonly journal: OperationJournal;
+  readonly log: Log;
+  /** A number that no record of the journal has. */
+  nextNumber(): number;
+}
 
-const TOO_MANY =
-  "there are too many routes to store, so a waiting operation would reach these agents after a restart; avoid clusters instead of single agents";
-
-/**
- * Keeps the avoided places in the journal from the first stored operation on. Otherwise a restart would forget them, and the
- * operation would reach agents that an operator has taken out. Names have their own file.
- */
-export class StoredRoutes implements GatherWatcher {
-  readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "journal">;
-  readonly #gathers: ScatterGather;
-  readonly #routes: MeshRoutes;
-  /** An operation has been stored. It is open also between its phases, when it has no gather. */
-  #isNeeded = false;
-  /** The number of the record; undefined while the journal has none. */
-  #number: number | undefined;
+/** Keeps each avoided place in its own record of the journal, until it is allowed. Names have their own file. */
+export class StoredRoutes {
+  readonly #ports: StoredRoutesPorts;
+  /** By the key of a route: the number of its record, and the reason in that. */
+  readonly #stored = new Map<string, { number: number; reason: string | undefined }>();
   #isStale = false;
-  #isRetrying = false;
 
-  constructor(
-    thread: ThreadContext,
-    hooks: Pick<Hooks, "journal">,
-    gathers: ScatterGather,
-    routes: MeshRoutes,
-  ) {
-    this.#thread = thread;
-    this.#hooks = hooks;
-    this.#gathers = gathers;
-    this.#routes = routes;
-    routes.onChange = () => this.#isNeeded && this.#writeSoon();
-    gathers.watch(this);
+  constructor(ports: StoredRoutesPorts) {
+    this.#ports = ports;
+    ports.routes.listeners.add(() => this.#writeSoon());
   }
 
-  /** Applies the previous process's routes, if it has left an operation. */
-  restore({ operations, routes }: Unfinished): void {
-    if (routes === undefined) return;
-    this.#number = routes.number;
-    if (operations.length === 0) this.#writeSoon();
-    else this.#routes.adopt(routes.list);
+  /** Applies the previous process's routes, and stores them together with those of a mesh snapshot. */
+  restore(records: Unfinished["routes"]): void {
+    const { routes, journal } = this.#ports;
+    routes.adopt([...records.values()].flat());
+    this.#write();
+    // Only now, so that no crash finds the journal without them.
+    for (const number of records.keys()) journal.forget(number);
   }
 
-  began(gather: Gather): void {
-    if ((gather.plan.flags & OperationFlag.JOURNALED) === 0) return;
-    // In the operation's own cycle, so that no crash separates the two.
-    if (!this.#isNeeded || this.#isStale) this.#write();
-    this.#isNeeded = true;
-  }
-
-  /** The record stays, because a stop or a later phase needs it. A start without operations removes it. */
-  ended(): void {}
-
-  /** A loop of changes writes one record. No timer, because a stop would not wait for it. */
+  /** A loop of changes is compared once. No timer, because a stop would not wait for it. */
   #writeSoon(): void {
     if (this.#isStale) return;
     this.#isStale = true;
     queueMicrotask(() => this.#isStale && this.#write());
   }
 
-  #retry(): void {
-    if (this.#isRetrying) return;
-    this.#isRetrying = true;
-    const onTimer = (): void => {
-      this.#isRetrying = false;
-      this.#write();
-    };
-    this.#thread.wheel.schedule(this.#thread.refreshClock() + RETRY_MS, { onTimer }, 0);
-  }
-
   #write(): void {
+    const { routes, journal, log, nextNumber } = this.#ports;
     this.#isStale = false;
-    this.#thread.nudge();
-    const { journal } = this.#hooks;
-    const places = this.#routes.places();
-    if (places.length === 0) {
-      if (this.#number === undefined) return;
-      if (journal?.closed(this.#number) === true) this.#number = undefined;
-      else this.#retry();
-      return;
+    const allowed = new Map(this.#stored);
+    // The conflict log restores the routes of conflicts.
+    for (const route of routes.places().filter(({ conflictId }) => conflictId === undefined)) {
+      const key = routeKeyOf(route);
+      const known = allowed.get(key);
+      allowed.delete(key);
+      if (known !== undefined && known.reason === route.reason) continue;
+      const number = known?.number ?? nextNumber();
+      this.#stored.set(key, { number, reason: route.reason });
+      journal.keep(number, recordOfRoutes([route]));
     }
-    const record = recordOfRoutes(places);
-    if (record.length > this.#thread.plan.maxPayloadBytes) {
-      if (this.#gathers.size > 0) this.#thread.ports.log.warn({ routes: places.length }, TOO_MANY);
-      return;
+    for (const [key, { number }] of allowed) {
+      this.#stored.delete(key);
+      journal.forget(number);
     }
-    this.#number ??= this.#gathers.nextOperation();
-    if (journal?.opened(this.#number, record) !== true) this.#retry();
+    if (this.#stored.size + allowed.size > 0)
+      journal.written().catch(logFailure(log, "error", "could not store the routes"));
   }
 }

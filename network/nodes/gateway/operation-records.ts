@@ -36,7 +36,7 @@ export interface KnownOperation {
   readonly nowMs: number;
   readonly gather: Omit<CutGather, "operation" | "shares">;
   readonly about: SentAbout;
-  /** All sectors that the operation addresses. Nodes of version 0.1.0 read this key. */
+  /** All sectors that the operation addresses. */
   readonly whom: readonly TargetTuple[];
   /** The progress of the parts that this node has or had. */
   readonly parts: readonly (readonly [sector: number, maps: Uint8Array, final: boolean])[];
@@ -96,7 +96,6 @@ export class OperationRecords {
   hasId(id: string): boolean {
     return this.all.some((record) => {
       if (record.about === undefined) return false;
-      // From the payload, because a node of an earlier release passes that on unchanged.
       record.id ??= operationIdOf(
         (this.#wire.decodeBytes(record.payload) as [unknown, OperationFacts])[1],
       );

@@ -39,7 +39,6 @@ import { frameAt, InboundOperations, type PartCommits } from "./inbound-operatio
 import type { NodeGateway } from "./node-gateway.ts";
 import { bytesOf, outcomesOf, wordsOf } from "./operation-records.ts";
 import { type FaultEvidence, faultOf, type PeerState } from "./part-faults.ts";
-import { routableOf, skipUnroutable } from "./routed-parts.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 /** Interval for polling an operation's gate, which opens when enough sectors have confirmed, ms. */
@@ -133,8 +132,6 @@ export class RelayedOperations implements GatherRelay {
   readonly lease: ActLease;
   /** The other live nodes, by key. Set by the lease layer. */
   peers: () => ReadonlyMap<string, PeerState> = () => new Map();
-  /** Whether a live node runs a release from before protocol 8. Set by the lease layer. */
-  hasOlderNode = false;
   readonly #commits: PartCommits;
   /** Operations with a lower number began before this node was last declared dead. */
   #firstOfIncarnation = 0;
@@ -204,7 +201,6 @@ export class RelayedOperations implements GatherRelay {
   send(gather: Gather, share: SectorShare): boolean {
     const { node } = this.#map.hostOf(share.sector);
     if (node === undefined || !this.#maySend(gather)) return false;
-    if (this.#reachesOlderNode(gather)) skipUnroutable(this.#thread, gather, share);
     const sent = this.#sent.get(gather.operation) ?? this.#begin(gather, undefined);
     sent.nodeOf.set(share.sector, node);
     getOrCreate(sent.waiting, node, () => []).push(share);
@@ -230,11 +226,6 @@ export class RelayedOperations implements GatherRelay {
 
   #maySend(gather: Gather): boolean {
     return gather.cancelled === undefined && !this.isSuperseded(gather);
-  }
-
-  /** An older node that has joined since the call would send to all addressed agents, including the avoided ones. */
-  #reachesOlderNode({ plan }: Gather): boolean {
-    return this.hasOlderNode && (plan.flags & OperationFlag.ROUTED_AT_SEND) !== 0;
   }
 
   deferReport(gather: Gather, sector: number, ring: FrameMemory, word: number): boolean {
@@ -290,7 +281,6 @@ export class RelayedOperations implements GatherRelay {
     const tell = (node: string): Promise<unknown>[] =>
       outcomes.map((args) => this.#rpc.ask(node, OUTCOMES, args, HANDOVER_MS));
     for (const [messageId, list] of outcomes) this.taken.records.learn(messageId, list);
-    // An older node refuses the request, but has then got the reports, which precede it on the link.
     await Promise.allSettled([...this.peers().keys()].flatMap(tell));
   }
 
@@ -428,11 +418,7 @@ export class RelayedOperations implements GatherRelay {
       targets = [];
       bytes = 0;
     };
-    for (const share of shares.values()) {
-      const addressed = this.#reachesOlderNode(gather)
-        ? routableOf(this.#thread, gather, share)
-        : share;
-      const { sector, map, selected, agents } = addressed;
+    for (const { sector, map, selected, agents } of shares.values()) {
       const isAll = selected === agents;
       targets.push([sector, isAll ? null : bytesOf(map)]);
       if (!isAll) bytes += map.byteLength;

@@ -15,8 +15,6 @@ import type { MessagingKind, SharedConfig } from "../../../api/mesh/node-api.ts"
  * 7 adds avoided kinds, and 8 adds operations that have an id, are routed at their sends or act ahead.
  */
 export const NODE_PROTOCOL = 8;
-/** The version that adds those operations. */
-export const OPEN_OPERATIONS_PROTOCOL = 8;
 
 /** A node's heartbeat record. `dead` is written by another node, or by the node itself when it leaves. */
 export interface NodeRecord {

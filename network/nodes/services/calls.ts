@@ -136,7 +136,7 @@ export interface Calls {
   "operations.of"(key: string): readonly number[];
   "operations.known"(key: string, operation: number): KnownOperation | null;
   "operations.had"(messageId: string): boolean;
-  /** Reports a lost node whose operations wait for a successor. Nodes before protocol 8 lack this call and the next four. */
+  /** Reports a lost node whose operations wait for a successor. */
   "operations.lost"(key: string): void;
   "operations.state"(id: string): IdState;
   /** Answers when the operation has ended. */
@@ -144,7 +144,7 @@ export interface Calls {
   /** The piece of an offered result that begins at the byte `from`. */
   "operations.result"(number: number, from: number): Uint8Array;
   "operations.cancel": Mesh["operations"]["cancel"];
-  /** Null if the node knows of no end. A node of version 0.4.0 has neither this call nor the next. */
+  /** Null if the node knows of no end. */
   "operations.end-of"(messageId: string, operation: number): OperationEnd | null;
   /** Passes on an end that the lost node with this link key has not sent to all. */
   "operations.end"(key: string, operation: number, end: OperationEnd): void;

@@ -25,8 +25,6 @@ export class NodeClient {
   member: JoinedNode | undefined;
   /** This node's name. */
   name = "";
-  /** The lowest version of the protocol among the live nodes. */
-  lowestProtocol: number = Number.POSITIVE_INFINITY;
 
   constructor(rpc: Pick<NodeRpc, "ask" | "handlers">) {
     this.#rpc = rpc;

@@ -75,12 +75,7 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
 
   async cancel(id: string): Promise<CancelResult> {
     checkId(id);
-    const { nodes, endpoint } = this.#ports;
-    if (endpoint.operations.hasOlderNode)
-      throw new MeshError(
-        "MESH_UNSUPPORTED",
-        `id: a node runs a release that cannot confirm the cancellation of ${id}; finish the upgrade, or abort the call's signal`,
-      );
+    const { nodes } = this.#ports;
     const cancelAt = (node: string): Promise<CancelResult> =>
       nodes.askOwner(node, "operations.cancel", [id], AGREE_MS).catch((error) => {
         throw MOVED.includes(error?.code) ? unconfirmed(id, error.message) : error;

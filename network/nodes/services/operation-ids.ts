@@ -153,11 +153,8 @@ export class OperationIds {
       if (found !== undefined) return found.node;
       yields = replies.some(({ node, value }) => value?.role === "claims" && node < nodes.name);
       const { number } = this.#member.config;
-      // An older node does not know the question, and has no operation with a caller's id.
-      const busy = replies.find(({ value, error }) =>
-        error
-          ? error.code !== "MESH_QUESTION"
-          : isBusy(value, purpose, waitedMs) || value.revision > number,
+      const busy = replies.find(
+        ({ value }) => !value || isBusy(value, purpose, waitedMs) || value.revision > number,
       );
       // Without its lease, this node may not know all the others.
       const isCurrent = !endpoint.operations.lacksLease && this.#member.key === key;

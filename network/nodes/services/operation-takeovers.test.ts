@@ -44,7 +44,6 @@ const failing = (code: string) => () => {
 
 test.each([
   ["has heard of no end", 1, () => null],
-  ["is too old to know the question", 1, failing("MESH_QUESTION")],
   ["has heard of the end", 0, () => ({ isAborted: false })],
   ["is silent", 0, failing("MESH_NODE_SILENT")],
 ])("if the other node %s, %i operations are resumed", async (_how, resumed, endOf) => {

@@ -70,7 +70,7 @@ export function operationTakeovers(ports: TakeoverPorts): OperationTakeovers {
   /** The operation's end, if any node has heard of it. Rejects if a node does not answer. */
   async function endOf(messageId: string, operation: number): Promise<OperationEnd | undefined> {
     const replies = await nodes.askOthers("operations.end-of", [messageId, operation]);
-    for (const { error } of replies) if (error && error.code !== "MESH_QUESTION") throw error;
+    for (const { error } of replies) if (error) throw error;
     if (ports.ended.has(messageId)) return { isAborted: true };
     return replies.find(({ value }) => value)?.value ?? records.endOf(messageId, operation);
   }

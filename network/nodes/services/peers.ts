@@ -1,6 +1,5 @@
 import type { Peers } from "../../../api/mesh/peers.ts";
 import { sectorAddress } from "../../../coordination/topology/address.ts";
-import { OPEN_OPERATIONS_PROTOCOL } from "../leases/lease-records.ts";
 import type { DistributedServices } from "./distributed-services.ts";
 
 /** The {@link Peers} of a multi-node mesh. */
@@ -14,7 +13,6 @@ export function distributedPeers(services: DistributedServices): Peers {
     tasks: () => Array.from(services.gossip.counts.values(), ({ tasks }) => tasks),
     withdrawTasks: services.tasks.withdrawRemote,
     hasOperation: (messageId, id) => services.operations.isElsewhere(messageId, id),
-    hasOlderNode: () => nodes.lowestProtocol < OPEN_OPERATIONS_PROTOCOL,
     trace: services.traces.of,
     freezer: () => services.freezer,
   };

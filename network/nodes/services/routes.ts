@@ -1,8 +1,12 @@
-import type { MeshRoutes } from "../../../actors/operations/orchestrator/mesh-routes.ts";
+import {
+  type MeshRoutes,
+  routeKeyOf,
+} from "../../../actors/operations/orchestrator/mesh-routes.ts";
 import type { Log } from "../../../api/actor/ports.ts";
 import type { SharedConfig } from "../../../api/mesh/node-api.ts";
 import type { AvoidedRoute, Routes } from "../../../api/mesh/operation-api.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
+import { SerialTasks } from "../../../platform/promises.ts";
 import type { NodeClient } from "./node-client.ts";
 
 type Options = Parameters<Routes["avoid"]>[1];
@@ -11,6 +15,8 @@ type Options = Parameters<Routes["avoid"]>[1];
 export interface DistributedRoutes extends Routes {
   /** Applies the shared configuration. */
   applyConfig(config: SharedConfig): void;
+  /** Writes this node's changes that the shared configuration lacks. Never rejects; call it again about once a second. */
+  publish(): Promise<void>;
 }
 
 /**
@@ -22,43 +28,55 @@ export function distributedRoutes(
   nodes: NodeClient,
   log: Log,
 ): DistributedRoutes {
-  /** The avoided routes in the last applied configuration. */
-  let applied: readonly AvoidedRoute[] = [];
+  /** By key: the avoided routes in the last applied configuration. */
+  let applied = new Map<string, AvoidedRoute>();
+  /** By key: this node's changes that are not stored yet. Undefined is a route that was allowed. */
+  const unpublished = new Map<string, AvoidedRoute | undefined>();
+  const writes = new SerialTasks();
 
-  function updateConfig(
-    change: (avoided: readonly AvoidedRoute[]) => readonly AvoidedRoute[],
-  ): void {
-    nodes.joined
-      .updateConfig((config) => routesConfig(change(routesIn(config))))
-      .catch(logFailure(log, "warn", "could not publish the avoided routes to the other nodes"));
+  async function write(): Promise<void> {
+    const changes = new Map(unpublished);
+    if (changes.size === 0) return;
+    await nodes.joined.updateConfig((config) => {
+      const others = routesIn(config).filter((route) => !changes.has(routeKeyOf(route)));
+      return routesConfig([...others, ...[...changes.values()].flatMap((route) => route ?? [])]);
+    });
+    for (const [key, route] of changes) if (unpublished.get(key) === route) unpublished.delete(key);
+  }
+
+  function publish(): Promise<void> {
+    const text = "could not publish the routes to the other nodes yet";
+    return writes.run(write).catch(logFailure(log, "warn", text));
+  }
+
+  function onChange(key: string): void {
+    const isSame = (route: AvoidedRoute): boolean => !route.conflictId && routeKeyOf(route) === key;
+    unpublished.set(key, local.list().find(isSame));
+    void publish();
   }
 
   return {
     applyConfig(config: SharedConfig): void {
-      const avoided = routesIn(config);
       const before = applied;
-      applied = avoided;
-      for (const { target, ...options } of before)
-        if (!has(avoided, target, options)) local.allow(target, options);
-      local.adopt(avoided.filter(({ target, ...options }) => !has(before, target, options)));
+      applied = new Map(routesIn(config).map((route) => [routeKeyOf(route), route]));
+      for (const [key, { target, ...options }] of before)
+        if (!applied.has(key) && !unpublished.has(key)) local.allow(target, options);
+      for (const [key, route] of applied)
+        if (!before.has(key) && !unpublished.has(key)) local.adopt([route]);
     },
 
     avoid(target: string, options: Options = {}): void {
       local.avoid(target, options);
-      const sinceMs = local.list().find((route) => isSame(route, target, options))?.sinceMs ?? 0;
-      updateConfig((avoided) => [
-        ...without(avoided, target, options),
-        { target, ...options, sinceMs },
-      ]);
+      onChange(routeKeyOf({ target, ...options }));
     },
 
     allow(target: string, options: Options = {}): boolean {
       const allowed = local.allow(target, options);
-      if (has(routesIn(nodes.joined.config), target, options))
-        updateConfig((avoided) => without(avoided, target, options));
+      if (allowed) onChange(routeKeyOf({ target, ...options }));
       return allowed;
     },
 
+    publish,
     list: () => local.list(),
     revoked: () => local.revoked(),
   };
@@ -76,20 +94,4 @@ export function routesConfig(
 
 function routesIn({ avoided, avoidedNames = [] }: SharedConfig): readonly AvoidedRoute[] {
   return [...avoided, ...avoidedNames];
-}
-
-function isSame(route: AvoidedRoute, target: string, options: Options): boolean {
-  return route.target === target && route.capability === options?.capability;
-}
-
-function has(routes: readonly AvoidedRoute[], target: string, options: Options): boolean {
-  return routes.some((route) => isSame(route, target, options));
-}
-
-function without(
-  routes: readonly AvoidedRoute[],
-  target: string,
-  options: Options,
-): readonly AvoidedRoute[] {
-  return routes.filter((route) => !isSame(route, target, options));
 }
