@@ -186,12 +186,9 @@ describe("after a sector was inspected", () => {
       "restart it",
     );
     const offers = [...out.matchAll(/^ {2}(restart .*)$/gm)].map(([, offer]) => offer);
-    assert.deepEqual(offers, ["restart sector-2 --keep-state", `restart ${AGENT} --keep-state`]);
+    assert.deepEqual(offers, ["restart sector-2", `restart ${AGENT}`]);
     for (const about of [["tree sector-1"], ["status sector-2", "heal sector 1", "yes"]])
-      assert.match(
-        (await said(...about, "restart it")).out,
-        /^ {2}restart sector-1 --keep-state$/m,
-      );
+      assert.match((await said(...about, "restart it")).out, /^ {2}restart sector-1$/m);
   });
 
   test("a question that names another scope, or asks whether any exist, applies to that scope or the whole mesh", async () => {
@@ -200,7 +197,7 @@ describe("after a sector was inspected", () => {
   });
 
   test.each([
-    ["restart it", "restart sector-2 --keep-state"],
+    ["restart it", "restart sector-2"],
     ["kill it", "kill sector-2"],
   ])("%o means that sector, and is shown before it runs", async (order, meant) => {
     const { out, calls } = await said("status 2", order);
@@ -212,7 +209,7 @@ describe("after a sector was inspected", () => {
 
 test.each([
   ["freeze everything", "freeze"],
-  ["restart sector2", "restart sector-2 --keep-state"],
+  ["restart sector2", "restart sector-2"],
 ])("a command whose argument is not an address is read as a sentence: %o", async (order, meant) => {
   Object.assign(fake, { freeze: async (scope: string) => fake.ref(scope) });
   const { out, calls } = await said(order);

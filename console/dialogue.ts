@@ -24,11 +24,11 @@ import { asOvernightOutages } from "./grammar/overnight.ts";
 import { replyIn } from "./grammar/reply.ts";
 import { StandIns } from "./grammar/stand-ins.ts";
 import {
-  keepingState,
   topicOf,
   type Understanding,
   understand,
   understandEach,
+  withReset,
 } from "./grammar/understand.ts";
 import type { Concern } from "./reports/concerns.ts";
 import { type PlaceReport, suspectsOf } from "./reports/place-report.ts";
@@ -271,7 +271,7 @@ export class Dialogue {
       const proposal = await propose?.(sentence, commands);
       if (proposal === undefined) return undefined;
       if (proposal.changes)
-        return this.#mayForbid ? undefined : keepingState(proposal, sentence, commands);
+        return this.#mayForbid ? undefined : withReset(proposal, sentence, commands);
       const { command, args } = this.#callOf(proposal);
       print(`the model proposes: ${style.bold(writtenCommand(command, args))}`);
       return proposal;
@@ -437,7 +437,7 @@ export class Dialogue {
     const { commands } = this.#ports;
     const meaning = this.#read(sentence);
     // "Restart it" reads like a typed command once "it" is replaced by an address.
-    return meaning.understood ? keepingState(meaning, sentence, commands) : undefined;
+    return meaning.understood ? withReset(meaning, sentence, commands) : undefined;
   }
 
   /** Interprets a sentence with `name` in place of its pronouns. This never turns "leave it" into a command. */

@@ -205,8 +205,8 @@ describe("plain words", () => {
 
   test.each([
     ["pop the breaker on sector 2", "circuits trip sector-2"],
-    ["bounce sector 2", "restart sector-2 --keep-state"],
-    ["restart sector 2 from scratch", "restart sector-2"],
+    ["bounce sector 2", "restart sector-2"],
+    ["restart sector 2 from scratch", "restart sector-2 --reset"],
     ["fail over sector 2", "route avoid sector-2"],
     ["shut down the mesh", "stop"],
   ])("know on-call jargon: %s", async (sentence, command) => {

@@ -22,13 +22,6 @@ export function didYouMean(word: string, known: Iterable<string>): string {
   return guess === undefined ? "" : `; did you mean "${guess}"?`;
 }
 
-/** The end of a warning: the option that was probably `meant`, or else all keys of `known`. */
-export function optionHint(meant: string | undefined, known: object): string {
-  return meant === undefined
-    ? `known options: ${Object.keys(known).join(", ")}`
-    : `did you mean "${meant}"?`;
-}
-
 /** `logFile`, `LOG_FILE` and `log-file` are one word. */
 function normal(word: string): string {
   return word.toLowerCase().replaceAll(/[-_]/g, "");

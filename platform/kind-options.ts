@@ -1,6 +1,7 @@
 /** Option validation for the built-in adapters. Each error names the field, its value and what was expected. */
 
 import { InvalidOptionError } from "../api/actor/errors.ts";
+import { knownOptions } from "../api/actor/known-options.ts";
 import type { Secret } from "../api/mesh/agent-api.ts";
 import { isRecord } from "../coordination/primitives/values.ts";
 import type { BackOff } from "./back-off.ts";
@@ -35,12 +36,9 @@ export class KindOptions {
   /** `known` lists the valid option names. Throws InvalidOptionError for any other. */
   constructor(field: string, options: unknown, known: readonly string[]) {
     this.#field = field;
-    if (typeof options !== "object" || options === null)
-      throw new InvalidOptionError(field, options, `an object with some of ${known.join(", ")}`);
-    this.#options = options as Readonly<Record<string, unknown>>;
-    const unknown = Object.keys(options).find((name) => !known.includes(name));
-    if (unknown !== undefined)
-      throw new InvalidOptionError(field, unknown, `options among ${known.join(", ")}`);
+    this.#options = knownOptions(field, options ?? null, known) as Readonly<
+      Record<string, unknown>
+    >;
   }
 
   /** The error for an option that is not what was `expected`. */

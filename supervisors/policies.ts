@@ -1,6 +1,7 @@
 /** The supervision policies of the parts of the tree. */
 
 import type { MeshPlan } from "../actors/thread/memory.ts";
+import { knownOptions, type TableOf } from "../api/actor/known-options.ts";
 import type {
   RegionSupervisionOptions,
   SupervisionOptions,
@@ -26,6 +27,19 @@ import {
 } from "../coordination/topology/topology.ts";
 import { completeSupervision, RESTART_TYPES } from "./restart.ts";
 
+/** The options of supervision that the mesh and its regions share. */
+export const POLICY_OPTIONS = {
+  strategy: true,
+  intensity: { maxRestarts: true, withinMs: true },
+  backoff: { firstMs: true, factor: true, maxMs: true, jitter: true },
+  whenExceeded: true,
+} as const;
+
+const REGION_OPTIONS = {
+  ...POLICY_OPTIONS,
+  restart: true,
+} satisfies TableOf<RegionSupervisionOptions>;
+
 type Policies = Pick<MeshPlan, "supervision" | "restart" | "regions">;
 
 /** The policy of a supervisor, or of a topology agent's lead. `index` is its row. */
@@ -46,8 +60,10 @@ export function groupPolicies(
   tree: Tree | undefined,
   ofMesh: SupervisionPolicy,
 ): readonly RegionSupervisionOptions[] {
-  return Object.entries(tree ?? {}).map(([name, { agents, clusters, ...options }]) => {
-    narrow(ofMesh, options, name);
+  const known = ["agents", "clusters", ...Object.keys(ofMesh)];
+  return Object.entries(tree ?? {}).map(([name, group]) => {
+    const { agents, clusters, ...options } = knownOptions(`tree.${name}`, group, known);
+    narrow(ofMesh, options, `tree.${name}`);
     return options;
   });
 }
@@ -76,7 +92,7 @@ export function completeRegions(
   const applyRegions = (kind: NodeKind): void => {
     for (const [address, options] of Object.entries(given)) {
       const index = indexOfRegion(address, topology);
-      if (kindOf(topology, index) === kind) apply(index, options, `regions.${address}`);
+      if (kindOf(topology, index) === kind) apply(index, options, `supervision.regions.${address}`);
     }
   };
   applyRegions("coordinator");
@@ -102,12 +118,10 @@ function indexOfRegion(address: string, topology: Topology): number {
 
 function narrow(
   wider: SupervisionPolicy,
-  options: RegionSupervisionOptions,
+  given: RegionSupervisionOptions,
   path: string,
 ): SupervisionPolicy {
-  checkFields(path, options, wider);
-  for (const part of ["intensity", "backoff"] as const)
-    if (options[part] !== undefined) checkFields(`${path}.${part}`, options[part], wider[part]);
+  const options = knownOptions(path, given, REGION_OPTIONS);
   const { restart = wider.restart, strategy = wider.strategy } = options;
   if (!RESTART_TYPES.includes(restart))
     throw new ArgumentError(`${path}.restart`, `one of ${RESTART_TYPES.join(", ")}`, restart);
@@ -118,13 +132,6 @@ function narrow(
     whenExceeded: options.whenExceeded ?? wider.whenExceeded,
   };
   return { ...completeSupervision(supervision, path), restart };
-}
-
-function checkFields(path: string, given: object, known: object): void {
-  const expected = `an object with any of ${Object.keys(known).join(", ")}`;
-  checkObject(path, given, expected);
-  const unknown = Object.keys(given).find((name) => !Object.hasOwn(known, name));
-  if (unknown !== undefined) throw new ArgumentError(path, expected, unknown);
 }
 
 function checkObject(path: string, value: unknown, expected: string): void {

@@ -8,7 +8,7 @@ import { type NamedModuleOptions, namedBytes } from "../named/module-options.ts"
 import { namedBehavior } from "../named/named-agent.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import type { Settings } from "../runtime/config/options.ts";
-import { behaviorOf, hookWarnings, type MainModule } from "../runtime/modules/behavior-modules.ts";
+import { behaviorOf, type MainModule } from "../runtime/modules/behavior-modules.ts";
 import type { Code } from "./options.ts";
 import { sharedObjectCheck } from "./shared-objects.ts";
 
@@ -46,8 +46,6 @@ export function mainModules(
       roles: settings.moduleRoles?.[place],
     };
     const behavior = behaviorOf("the module", module, options, host);
-    for (const text of hookWarnings({ module, behavior }))
-      process.emitWarning(text, { code: "MESH_UNKNOWN_OPTION" });
     return { module, shared, behavior };
   });
 }

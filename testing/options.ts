@@ -1,12 +1,15 @@
 import type { Behavior } from "../api/actor/behavior.ts";
 import { InvalidOptionError } from "../api/actor/errors.ts";
+import { knownOptions } from "../api/actor/known-options.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import type { Tree } from "../api/mesh/tree.ts";
 import { isKind } from "../api/named/kind.ts";
 import { checkOptions } from "../client/options.ts";
+import { defined } from "../coordination/primitives/values.ts";
 import { POLICY_RULES } from "../network/web/access.ts";
 import { withNamedRows } from "../runtime/config/named-topology.ts";
+import { knownMeshOptions } from "../runtime/config/option-names.ts";
 import { readTree, withTree } from "../runtime/config/tree-option.ts";
 import { isBehavior } from "../runtime/modules/behavior-modules.ts";
 import { FAULT_MIXES, type FaultMixName } from "./fault-mixes.ts";
@@ -85,12 +88,10 @@ export interface TestSettings {
 }
 
 /** Checks the options that only `testMesh` has. Throws InvalidOptionError. */
-export function readTestOptions(options: TestMeshOptions & Definitions): TestSettings {
+export function readTestOptions(given: TestMeshOptions & Definitions): TestSettings {
+  const options = knownOptions("options", given, OPTIONS);
   const tree = options?.tree;
   const code = readCode(options, tree !== undefined);
-  const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
-  if (unknown !== undefined)
-    throw new InvalidOptionError("options", unknown, `one of ${OPTIONS.join(", ")}`);
   const { seed = 1, startMs = START_MS, realWaitMs = REAL_WAIT_MS, faults = "none" } = options;
   if (!Object.hasOwn(FAULT_MIXES, faults))
     throw new InvalidOptionError("faults", faults, `one of ${Object.keys(FAULT_MIXES).join(", ")}`);
@@ -110,7 +111,9 @@ export function readTestOptions(options: TestMeshOptions & Definitions): TestSet
     const expected = `no ${field}, which needs real time and sockets; let mesh.join() stand in for each service`;
     throw new InvalidOptionError(`remoteKinds.${served[0]}`, field, expected);
   }
-  const given = MESH_OPTIONS.filter((name) => options[name] !== undefined);
+  const shared = knownMeshOptions(
+    defined(Object.fromEntries(MESH_OPTIONS.map((name) => [name, options[name]]))),
+  );
   const { script, ...llm } = (options.llm ?? {}) as Partial<ScriptedLlm>;
   const model = script === undefined ? undefined : new ScriptedModel(script);
   const mesh = withNamedRows(
@@ -121,12 +124,12 @@ export function readTestOptions(options: TestMeshOptions & Definitions): TestSet
       trust: "off",
       workers: options.topology?.sectors === 1 ? 1 : WORKERS,
       ...(code.kinds && { kinds: KINDS_URL, maxActive: MAX_ACTIVE }),
-      ...Object.fromEntries(given.map((name) => [name, options[name]])),
+      ...shared,
       ...(code.agent && {
         agent: AGENT_URL,
         topology: {
           spawnCapacity: SPAWN_CAPACITY,
-          ...(options.topology ?? (tree ? {} : TOPOLOGY)),
+          ...(shared.topology ?? (tree ? {} : TOPOLOGY)),
         },
       }),
       ...(tree !== undefined && { tree: withStandIns(tree) }),
@@ -192,9 +195,7 @@ export function checkDuration(field: string, ms: number): void {
 
 /** The `downMs` among the options of `crash`. Throws InvalidOptionError. */
 export function readDowntime(options: unknown): number {
-  if (!isObject(options) || Object.keys(options).some((name) => name !== "downMs"))
-    throw new InvalidOptionError("options", options, "an object such as { downMs: 60_000 }");
-  const { downMs = 0 } = options as { readonly downMs?: number };
+  const { downMs = 0 } = knownOptions("options", options as { downMs?: number }, ["downMs"]);
   checkDuration("downMs", downMs);
   return downMs;
 }

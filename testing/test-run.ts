@@ -1,5 +1,6 @@
 import { hasOpenLaters } from "../actors/cell/open-laters.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../api/actor/errors.ts";
+import { knownOptions } from "../api/actor/known-options.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";
@@ -14,6 +15,7 @@ import { LocalWatches } from "../named/watches/local-watches.ts";
 import { readOptions } from "../runtime/config/options.ts";
 import { readRemoteKinds } from "../runtime/config/remote-kinds.ts";
 import { withJoinTokens } from "../runtime/data/join-tokens.ts";
+import { serviceOptions } from "../runtime/main/service-options.ts";
 import { type DrivenPorts, drivenMesh } from "./driven-mesh.ts";
 import { type Driver, startDriver } from "./driver.ts";
 import { ARMED_MS, FaultInjector } from "./fault-injector.ts";
@@ -172,7 +174,8 @@ export class TestRun {
       crashWorker: this.#crashWorker.bind(this),
       redeploy: this.#redeploy.bind(this),
       on: this.#on.bind(this),
-      stop: (options?: Parameters<Mesh["stop"]>[0]) => this.#end(options?.deadlineMs),
+      stop: async (options?: Parameters<Mesh["stop"]>[0]) =>
+        this.#end(serviceOptions("stop", options)?.deadlineMs),
       [Symbol.asyncDispose]: () => this.#end(),
     };
   }
@@ -296,7 +299,8 @@ export class TestRun {
     await this.#calls.watch(Promise.resolve());
   }
 
-  async #redeploy(next: (Definitions & NextTree) | undefined): Promise<TestMesh> {
+  async #redeploy(changes: (Definitions & NextTree) | undefined): Promise<TestMesh> {
+    const next = knownOptions("mesh.redeploy", changes, ["kinds", "agent", "tree", "treeChanges"]);
     if (this.#isEnded) throw new MeshStoppedError();
     const { options } = this.machine;
     const hasTree = (next?.tree ?? next?.treeChanges) !== undefined;

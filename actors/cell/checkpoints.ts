@@ -12,10 +12,10 @@ import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { SavedState } from "../thread/control-requests.ts";
 import type { AgentCell } from "./cell.ts";
-import { warnOncePerWorker } from "./warn-once.ts";
+import { restoredState } from "./restored-state.ts";
 
 const NO_SNAPSHOT =
-  "snapshot() returned undefined, so nothing of the state is stored. Return the value to store, or null if there is none";
+  "snapshot() returned undefined. Return the value to store, or null if there is none";
 
 /** A snapshot could not be saved. It fails one turn, and is no crash of the agent. */
 export class SnapshotError extends MeshError {}
@@ -78,14 +78,14 @@ export class Checkpoints {
    */
   prepare(cell: AgentCell): number {
     const snapshot = cell.behavior.snapshot?.(cell.state);
-    if (snapshot === undefined) this.#warnOfNoSnapshot(cell);
+    if (snapshot === undefined) this.#refuseNoSnapshot(cell);
     return this.#write(cell.self, snapshot);
   }
 
-  #warnOfNoSnapshot(cell: AgentCell): void {
+  #refuseNoSnapshot(cell: AgentCell): void {
     const isUsers = !isNamedRow(this.#thread.view.topology, cell.self);
     if (isUsers && cell.behavior.snapshot !== undefined && cell.state !== undefined)
-      warnOncePerWorker(cell, NO_SNAPSHOT);
+      throw new SnapshotError("MESH_SNAPSHOT_UNENCODABLE", NO_SNAPSHOT);
   }
 
   /** Like {@link prepare}, for binary data. It is copied once, behind the header that the codec would give it. */
@@ -246,7 +246,7 @@ export class Checkpoints {
 
   /** Restores the state from the newest snapshot. */
   restore(cell: AgentCell): unknown {
-    return cell.behavior.restore?.(this.#snapshotOf(cell.self), cell.context);
+    return restoredState(cell.behavior, this.#snapshotOf(cell.self), cell.context);
   }
 
   #snapshotOf(agent: number): unknown {

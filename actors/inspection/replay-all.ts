@@ -4,7 +4,6 @@ import type { DeadLetter, DeadLetters } from "../../api/mesh/mesh-api.ts";
 
 /** Letters that are resent together, so that they share a write of the journal. */
 const BATCH = 256;
-const FIELDS: readonly string[] = ["reason", "target", "node", "limit"];
 
 /** The filter of `list`, whose `limit` here keeps the oldest letters. */
 export type ReplayFilter = NonNullable<Parameters<DeadLetters["replayAll"]>[0]>;
@@ -53,13 +52,10 @@ export async function replayAll(
   return { replayed, remaining: wanted.length - replayed, ...(leftOut > 0 && { leftOut }) };
 }
 
-/** A misspelled field must not replay everything. */
+/** A missing filter must not replay everything. */
 function checkFilter(filter: ReplayFilter): void {
-  const expected = `an object with ${FIELDS.join(", ")}`;
-  if (typeof filter !== "object" || filter === null)
-    throw new InvalidOptionError("replayAll: filter", filter, expected);
-  const unknown = Object.keys(filter).find((field) => !FIELDS.includes(field));
-  if (unknown !== undefined) throw new InvalidOptionError("replayAll: filter", unknown, expected);
+  if (typeof filter !== "object")
+    throw new InvalidOptionError("replayAll: filter", filter, "an object");
   const { reason, limit } = filter;
   const reasons = `one of ${DEAD_LETTER_REASONS.join(", ")}`;
   if (reason !== undefined && !DEAD_LETTER_REASONS.includes(reason))

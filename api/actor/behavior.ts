@@ -1,3 +1,4 @@
+import { checkBehavior } from "./behavior-check.ts";
 import type { ActorContext } from "./context.ts";
 import type { RefusalError } from "./refusal.ts";
 import type { Conflict, Ready, Result } from "./result.ts";
@@ -264,35 +265,8 @@ export function defineAgent<
   behavior: AgentDefinition<State, Message, Returned, Snapshot, Restored, InitMessage>,
 ): Behavior<State, Message, AnswerOf<Returned>>;
 export function defineAgent(behavior: Behavior): Behavior {
-  if (typeof behavior.init !== "function" || typeof behavior.receive !== "function") {
-    throw new TypeError("defineAgent: a behavior needs both `init` and `receive` functions");
-  }
-  if ((behavior.snapshot === undefined) !== (behavior.restore === undefined)) {
-    throw new TypeError(
-      "defineAgent: `snapshot` and `restore` come as a pair; one of them is missing",
-    );
-  }
-  if (behavior.adoptContext !== undefined && behavior.context === undefined)
-    throw new TypeError(
-      "defineAgent: `adoptContext` needs `context`, which returns the adopted context",
-    );
-  if (behavior.durable === true && behavior.snapshot === undefined) {
-    throw new TypeError("defineAgent: `durable` needs `snapshot` and `restore`");
-  }
-  checkOnFailure(behavior);
+  checkBehavior(behavior, "defineAgent");
   return behavior;
-}
-
-/** Throws TypeError when `onFailure` is not one of its two values, or is `restore` without a snapshot to restore. */
-export function checkOnFailure(behavior: Pick<Behavior<never>, "onFailure" | "snapshot">): void {
-  const { onFailure } = behavior;
-  if (onFailure !== undefined && onFailure !== "restore" && onFailure !== "init") {
-    throw new TypeError(
-      `defineAgent: onFailure: expected "restore" or "init", got ${JSON.stringify(onFailure)}`,
-    );
-  }
-  if (onFailure === "restore" && behavior.snapshot === undefined)
-    throw new TypeError('defineAgent: `onFailure: "restore"` needs `snapshot` and `restore`');
 }
 
 export type { Conflict, Ready, Result };

@@ -15,8 +15,12 @@ export class InvalidOptionError extends MeshError {
   /** The value, if it is a string. Other values are omitted: they may contain secrets, and errors are logged whole. */
   readonly value: string | undefined;
 
-  constructor(field: string, value: unknown, expected: string) {
-    super("MESH_INVALID_OPTION", `${field}: expected ${expected}, got ${inspectBriefly(value)}`);
+  constructor(field: string, value: unknown, expected: string | { readonly problem: string }) {
+    const problem =
+      typeof expected === "string"
+        ? `expected ${expected}, got ${inspectBriefly(value)}`
+        : expected.problem;
+    super("MESH_INVALID_OPTION", `${field}: ${problem}`);
     this.field = field;
     this.value = typeof value === "string" ? value : undefined;
   }
@@ -100,8 +104,17 @@ export function deadlineError(): MeshError {
 }
 
 function inspectBriefly(value: unknown): string {
-  const text = typeof value === "string" ? JSON.stringify(value) : String(value);
+  const text = typeof value === "string" ? JSON.stringify(value) : textOf(value);
   return text.length > 80 ? `${text.slice(0, 77)}…` : text;
+}
+
+function textOf(value: unknown): string {
+  try {
+    return String(value);
+  } catch {
+    // An object without a prototype, or a list that is nested too deeply.
+    return Object.prototype.toString.call(value);
+  }
 }
 
 /** Returns `value` if it is a whole number from `min` to `max`, and otherwise throws InvalidOptionError. */

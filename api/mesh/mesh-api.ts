@@ -549,9 +549,9 @@ export interface Mesh extends AsyncDisposable {
   /** Recent incidents, newest first; bounded. */
   incidents(): readonly Incident[];
   /**
-   * Restarts an agent, a cluster or a sector with the same mailbox and, unless `keepState` is set, a new state: stored
-   * states are reset. Resolves when the agents are ready again. Named agents are reset only by `kind:key`, or by
-   * `kind:*` for the active ones of a kind; in a cluster or sector they keep their states.
+   * Restarts an agent, a cluster or a sector with the same mailbox and its stored state, and resolves when the agents
+   * are ready again. `keepState: false` erases the stored states. It erases a named agent only by `kind:key`, or by
+   * `kind:*` for the active ones of a kind.
    */
   restart(address: string, options?: RestartOptions): Promise<RestartResult>;
   /**

@@ -1,6 +1,9 @@
-/** Options of `mesh.restart`. Without any, the agents start again with `init` and their stored states are reset. */
+/** Options of `mesh.restart`. */
 export interface RestartOptions {
-  /** Restart from the last snapshot instead; agents without one start with `init`. */
+  /**
+   * By default the agents continue from their last snapshots, and those without one start with `init`. False erases the
+   * stored states, and starts every agent with `init`.
+   */
   readonly keepState?: boolean;
   /**
    * Undo a restart of the same address, by its `resetId`: the agents that it reset restart with the states they had
@@ -30,6 +33,4 @@ export interface RestartResult {
   readonly statesRestored?: number;
   /** The named agents that `restore` left as they are, because they have changed since. Absent if there are none. */
   readonly skipped?: readonly string[];
-  /** Set if a node of 0.6.0 or earlier has restored the states. Such a node ignores `skipChanged`. */
-  readonly mayHaveOverwritten?: boolean;
 }

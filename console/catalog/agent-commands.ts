@@ -184,19 +184,19 @@ async function storedPage(
   return { names: names.slice(0, limit), more: names.length > limit };
 }
 
-/** `restart`: keeps the mailbox, and resets the state unless `--keep-state` is given. */
+/** `restart`: keeps the mailbox, and the stored state unless `--reset` is given. */
 export const restartCommand: MeshCommand = meshCommand({
   name: "restart",
-  help: "Restart an agent, a cluster or a sector: new state, same mailbox.",
+  help: "Restart an agent, a cluster or a sector, with its mailbox and its stored state.",
   details:
-    "Resets stored states unless --keep-state is given. `undo` restores them as long as their workers are still " +
-    "running, and those of named agents in a data directory for a day. An agent without a snapshot hook loses its state either way. " +
-    "At a terminal, a restart that deletes a state asks first. A named agent is reset by its name, which deletes its state and schedule, and `lamp:*` restarts the " +
-    "active agents of a kind, which without --keep-state requires the admin role and a step-up. In a cluster or a " +
-    "sector, named agents keep their states.",
+    "An agent without a snapshot hook loses its state. --reset also deletes the stored states; `undo` restores them as long as their workers are still " +
+    "running, and those of named agents in a data directory for a day. " +
+    "At a terminal, a restart that deletes a state asks first. A named agent is reset only by its name, which deletes its state and schedule. `lamp:*` restarts the " +
+    "active agents of a kind, which with --reset requires the admin role and a step-up.",
   parameters: {
     address: ADDRESS,
-    keepState: flagOption("restart from the last snapshot"),
+    reset: flagOption("delete the stored states, and start with init"),
+    keepState: flagOption("keep the stored states, which is the default"),
     restore: textOption(
       "id",
       "the reset id of an earlier restart",
@@ -209,45 +209,49 @@ export const restartCommand: MeshCommand = meshCommand({
   },
   examples: [
     "restart sector-7/cluster-4/agent-12",
-    "restart sector-7 --keep-state",
-    "restart lamp:porch",
+    "restart sector-7",
+    "restart lamp:porch --reset",
   ],
   changes: true,
-  question: async ({ address, keepState, restore, yes }, mesh) => {
+  question: async ({ address, reset, restore, yes }, mesh) => {
     if (yes || restore !== undefined) return undefined;
     if (!address.includes(":")) {
-      const plan = await mesh.call("restart", { address, ...defined({ keepState }), dryRun: true });
+      const plan = await mesh.call("restart", { address, ...defined({ reset }), dryRun: true });
       const loss = (plan as BlastRadius).notes.find((note) => note.includes(NO_SNAPSHOT));
-      if (keepState) return loss;
-      const advice = loss ?? "With --keep-state, it stays.";
+      if (!reset) return loss;
+      const advice = loss ?? "Without --reset, it stays.";
       return `This resets the state of ${escapeControls(address)}, and deletes what is stored. ${advice}`;
     }
     const { kinds = [], remoteKinds = [] } = mesh.size;
     const kind = kindOfName(address);
-    if (keepState) return undefined;
+    if (!reset) return undefined;
     if (!kinds.includes(kind) || remoteKinds.includes(kind)) return undefined;
     const agents = WHOLE_KIND.test(address) ? `all active agents of ${kind}` : address;
-    return `This deletes the state, rows, schedule and runs of ${escapeControls(agents)}. With --keep-state, they stay.`;
+    return `This deletes the state, rows, schedule and runs of ${escapeControls(agents)}. Without --reset, they stay.`;
   },
   warnings: async ({ address, restore }, mesh) => {
     const unsaved = restore === undefined ? await mesh.countUnsaved(address) : 0;
     if (unsaved === 0) return [];
     const agents = unsaved === undefined ? "any agent" : formatCount(unsaved, "agent");
-    return [`The state of ${agents} ${NO_SNAPSHOT} is lost permanently, even with --keep-state.`];
+    return [`The state of ${agents} ${NO_SNAPSHOT} is lost permanently.`];
   },
   // Not `destroys`, which would hide the dashboard's restart button from the role operate.
   need: (args) =>
-    WHOLE_KIND.test(args.address) && args.keepState !== true && !("dryRun" in args && args.dryRun)
+    WHOLE_KIND.test(args.address) &&
+    (args.reset === true || args.restore !== undefined) &&
+    !("dryRun" in args && args.dryRun)
       ? { role: "admin", stepUp: true }
       : {},
   find: (mesh, { address, restore }) =>
     isNameIn(mesh, address) && !WHOLE_KIND.test(address) && restore === undefined
       ? mesh.why(address)
       : undefined,
-  run: async ({ mesh }, { address, keepState, restore, skipChanged }) => {
+  run: async ({ mesh }, { address, reset, keepState, restore, skipChanged }) => {
+    if (reset && (keepState || restore !== undefined))
+      throw usageError("restart", "--reset excludes --keep-state and --restore", "reset");
     const restoresNamed = restore !== undefined && isNameIn(mesh, address);
     const options = {
-      ...(keepState === true && { keepState }),
+      ...(reset === true && { keepState: false }),
       ...defined({ restore }),
       ...((restoresNamed || skipChanged) && { skipChanged: skipChanged === true }),
     };
@@ -285,7 +289,7 @@ export const restartCommand: MeshCommand = meshCommand({
       ].join("\n");
     if (statesReset === 0) return done;
     const reset = style.yellow(`${formatCount(statesReset, "stored state")} reset`);
-    return `${done}, ${reset}\nTo reverse that: undo, or restart ${typedAddress(address)} --restore ${resetId}\nTo restart without a reset, add --keep-state`;
+    return `${done}, ${reset}\nTo reverse that: undo, or restart ${typedAddress(address)} --restore ${resetId}`;
   },
   changed: ({ restarted }) => restarted > 0,
   inverse: ({ address }, { resetId }) =>

@@ -111,6 +111,8 @@ function parse(
       value = parts.join(" ");
       at += parts.length - 1;
     }
+    if (!flag.repeats && Object.hasOwn(values, name) && values[name] !== (value ?? true))
+      throw usageError(command.name, `${rawName} is given twice; keep one`);
     values[name] = flag.repeats ? [values[name] ?? [], value ?? true].flat() : (value ?? true);
   }
   return { values, positionals };

@@ -227,7 +227,7 @@ describe("a command with an extra word", () => {
     ]) {
       const { command, arguments: args } = understand(sentence, COMMANDS);
       assert.equal(command, "restart");
-      assert.deepEqual(args, { address: "sector-7", keepState: true });
+      assert.deepEqual(args, { address: "sector-7" });
     }
     assert.equal(
       understand("avoid sector 7 because it overheats", COMMANDS).arguments.reason,
@@ -294,7 +294,7 @@ describe("no part of a sentence is dropped when it would change the mesh", () =>
 
   for (const [sentence, line] of [
     ["freeze everything in sector 9", "freeze sector-9"],
-    ["sector 7 keeps crashing, restart it", "restart sector-7 --keep-state"],
+    ["sector 7 keeps crashing, restart it", "restart sector-7"],
     ["scale down by 300 agents", "scale remove 300"],
     ["run a cascade 20 times", "cascade --count 20"],
     ["send hello to everyone in sector 4", "broadcast hello --select sector-4"],
@@ -368,7 +368,7 @@ test("a request for repeated output becomes a watch", () => {
 
 test("offers the nearest commands, with the scope that was named", () => {
   const { nearest } = understand("sector 7 ought to be restarted when you find the time", COMMANDS);
-  assert.include(nearest, "restart sector-7 --keep-state");
+  assert.include(nearest, "restart sector-7");
 });
 
 test.each([

@@ -82,16 +82,16 @@ const RESETTING =
   /\b(?:from scratch|(?:clean|blank) slate|(?:fresh|empty|new|clean|blank) state|wip(?:e|ed|ing))\b/i;
 
 /** A restart in plain words keeps the agents' state, unless the sentence asks to discard it and forbids nothing. */
-export function keepingState(
+export function withReset(
   meaning: Understanding,
   sentence: string,
   commands: readonly Command[],
 ): Understanding {
   const restart = commands.find(({ name }) => name === "restart");
-  if (meaning.command !== "restart" || restart?.parameters.keepState === undefined) return meaning;
+  if (meaning.command !== "restart" || restart?.parameters.reset === undefined) return meaning;
   const isReset = RESETTING.test(sentence) && !mayForbid(sentence) && !/\bkeep/i.test(sentence);
-  if (isReset || /\s--[a-z]/.test(sentence)) return meaning;
-  return { ...meaning, arguments: { ...meaning.arguments, keepState: true } };
+  if (!isReset || /\s--[a-z]/.test(sentence)) return meaning;
+  return { ...meaning, arguments: { ...meaning.arguments, reset: true } };
 }
 
 /** An option, a method call, or unclosed JSON: a mistyped command gets an error, not a guess. */
@@ -182,7 +182,7 @@ function intentsIn(
           (!(ordered >= ORDERED && isApart(meaning, meanings)) ||
             isNoneOf(tokens, filled.said, found.command)));
       const isAboutChange = mood !== "look" && mood !== "watch";
-      const kept = keepingState(found, sentence, commands);
+      const kept = withReset(found, sentence, commands);
       return [{ found: kept, share: share / whole, isDoubtful, isAboutChange, widens }];
     });
 }

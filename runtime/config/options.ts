@@ -1,12 +1,14 @@
 import { resolve as resolvePath } from "node:path";
 import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
+import { knownOptions } from "../../api/actor/known-options.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { ReloadOptions } from "../../api/services/reload-api.ts";
 import { TRUST_LEVELS } from "../../api/services/trust-api.ts";
 import { PREDICTOR_KINDS } from "../../coordination/prediction/prediction.ts";
 import { ArgumentError } from "../../coordination/primitives/check.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import {
   BREAKER_SETTINGS,
   type BreakerSettings,
@@ -162,14 +164,9 @@ export function withRowsFor(
   return { ...settings, topology: withSpawnCapacity(topology, capacity) };
 }
 
-function readBreakers(breakers: MeshOptions["breakers"] = {}): Partial<BreakerSettings> {
+function readBreakers(given: MeshOptions["breakers"] = {}): Partial<BreakerSettings> {
+  const breakers = defined(knownOptions("breakers", given, Object.keys(BREAKER_SETTINGS)));
   for (const [name, value] of Object.entries(breakers) as [keyof BreakerSettings, number][]) {
-    if (BREAKER_SETTINGS[name] === undefined)
-      throw new InvalidOptionError(
-        "breakers",
-        name,
-        `one of ${Object.keys(BREAKER_SETTINGS).join(", ")}`,
-      );
     if (name !== "share")
       checkWholeNumber(`breakers.${name}`, value, 1, name.endsWith("Ms") ? 86_400_000 : 10_000);
     else if (!(value > 0 && value <= 1))
@@ -219,7 +216,7 @@ function named<T>(prefix: string, options: object | undefined, check: () => T): 
   } catch (error) {
     if (!(error instanceof ArgumentError)) throw error;
     const { expected, got } = error;
-    const field = error.field.replace(/^supervision\./, "");
+    const field = error.field.replace(/^(supervision|tree)\./, "");
     const given = valueAt(options, field) ?? got;
     // Of an object, only the check knows which part is wrong.
     const value = typeof given === "object" ? got : given;

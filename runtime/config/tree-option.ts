@@ -1,8 +1,8 @@
 /** Checks the option `tree`, and resolves it into a topology. */
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
+import { knownOptions } from "../../api/actor/known-options.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { Tree, TreeChanges, TreeGroup, TreeRole } from "../../api/mesh/tree.ts";
-import { nearest } from "../../coordination/nearest.ts";
 import { defined, isRecord } from "../../coordination/primitives/values.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import { MAX_AGENTS, MAX_SHAPE } from "../../coordination/topology/shape.ts";
@@ -231,12 +231,5 @@ function checkFields(
       "a behavior",
       `${expected}; export the behavior from the agent module`,
     );
-  const unknown = Object.keys(value).find((field) => !known.includes(field));
-  if (unknown === undefined) return;
-  const meant = nearest(unknown, known);
-  throw new InvalidOptionError(
-    path,
-    unknown,
-    meant === undefined ? `only ${known.join(", ")}` : `the field ${meant}`,
-  );
+  knownOptions(path, value, known);
 }

@@ -33,7 +33,6 @@ import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import type { NodeEndpoint } from "../../network/nodes/node-layer.ts";
 import { seededRandom, wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
 import { retentionDateMs, toDateMs, withDates } from "../../platform/dates.ts";
-import { warnOnce } from "../../platform/warnings.ts";
 import { restoreCut } from "../../storage/freeze/cut-restorer.ts";
 import { Freezer } from "../../storage/freeze/freezer.ts";
 import { isolatedIn } from "../../storage/freeze/isolated-parts.ts";
@@ -132,13 +131,11 @@ export class MainServices {
     const view = viewMemory(plan, 0, epoch);
     const random = seededRandom(plan.seed);
     const session = outside.openSession?.(epoch);
-    const warn = (text: string, code?: string): void => warnOnce(plan, text, code);
     const { measureContention } = outside;
     const main = {
       clock,
       random,
       log,
-      warn,
       sink: this.#sink(),
       measureContention,
       ...(session && { session }),

@@ -2,8 +2,8 @@ import { rowOfChildPath } from "../../actors/cell/child-paths.ts";
 import { fromUser, resolve, resolveRef } from "../../actors/cell/resolve.ts";
 import { datedTrace } from "../../actors/inspection/dated-traces.ts";
 import { addressIn, isName } from "../../actors/thread/addresses.ts";
+import { firstArgumentOf, optionsOf } from "../../actors/thread/call-options.ts";
 import type { ThreadPorts } from "../../actors/thread/context.ts";
-import { warnOfEvent, warnOfOptions } from "../../actors/thread/option-warnings.ts";
 import type { AskOptions, TellOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
@@ -61,6 +61,7 @@ import type { Topology } from "../../coordination/topology/topology.ts";
 import type { NamedClient } from "../../named/client.ts";
 import { withNameCircuits } from "../../supervisors/safeguards/name-circuits.ts";
 import type { MainServices } from "./main-services.ts";
+import { checkEvent, checked, serviceOptions } from "./service-options.ts";
 
 /** The members of `Mesh` that only pass a call on to main's services. Real and virtual meshes share them. */
 export abstract class MeshFacade {
@@ -91,15 +92,15 @@ export abstract class MeshFacade {
   }
 
   get conflicts(): Mesh["conflicts"] {
-    return this.#services.conflicts;
+    return checked("conflicts", this.#services.conflicts);
   }
 
   get quarantine(): Mesh["quarantine"] {
-    return this.#services.quarantine;
+    return checked("quarantine", this.#services.quarantine);
   }
 
   get inbox(): Mesh["inbox"] {
-    return this.#services.inbox;
+    return checked("inbox", this.#services.inbox);
   }
 
   get circuits(): Mesh["circuits"] {
@@ -108,7 +109,7 @@ export abstract class MeshFacade {
   }
 
   get threats(): Mesh["threats"] {
-    return this.#services.threats;
+    return checked("threats", this.#services.threats);
   }
 
   get roles(): Mesh["roles"] {
@@ -116,11 +117,11 @@ export abstract class MeshFacade {
   }
 
   get scale(): Mesh["scale"] {
-    return this.#services.scale;
+    return checked("scale", this.#services.scale);
   }
 
   get tasks(): Mesh["tasks"] {
-    return this.#services.tasks;
+    return checked("tasks", this.#services.tasks);
   }
 
   get operations(): Mesh["operations"] {
@@ -128,18 +129,21 @@ export abstract class MeshFacade {
   }
 
   get deadLetters(): Mesh["deadLetters"] {
-    return this.#services.deadLetters;
+    return checked("deadLetters", this.#services.deadLetters);
   }
 
   get traces(): Mesh["traces"] {
     const { traces } = this.#services;
     const { clock } = this.#mainServices.thread.ports;
     // Nodes join the parts of a message's trace by the mesh clock.
-    return { ...traces, of: async (target) => datedTrace(clock, await traces.of(target)) };
+    return checked("traces", {
+      ...traces,
+      of: async (target) => datedTrace(clock, await traces.of(target)),
+    });
   }
 
   get route(): Mesh["route"] {
-    return this.#services.route;
+    return checked("route", this.#services.route);
   }
 
   get mode(): Mesh["mode"] {
@@ -167,7 +171,8 @@ export abstract class MeshFacade {
     return this.#services.actors.why(this.#named(address));
   }
 
-  async browse(address: string, query: BrowseQuery = {}): Promise<BrowsedPage> {
+  async browse(address: string, given: BrowseQuery = {}): Promise<BrowsedPage> {
+    const query = serviceOptions("browse", given);
     if (address.includes(":")) return this.#namedFor("browse").browse(address, query);
     return this.#mainServices.adminActions.browse(this.#named(address), query);
   }
@@ -187,12 +192,18 @@ export abstract class MeshFacade {
     return this.#services.reports.incidents();
   }
 
-  heal(target?: string, options?: HealOptions): Promise<HealResult> {
-    return this.#services.healer.heal(target && this.#named(target), options);
+  async heal(target?: string, options?: HealOptions): Promise<HealResult> {
+    return this.#services.healer.heal(
+      target && this.#named(target),
+      serviceOptions("heal", options),
+    );
   }
 
-  freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult> {
-    return this.#services.freezer.freeze(scope && this.#named(scope), options);
+  async freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult> {
+    return this.#services.freezer.freeze(
+      scope && this.#named(scope),
+      serviceOptions("freeze", options),
+    );
   }
 
   thaw(scope?: string): Promise<ThawResult> {
@@ -208,48 +219,55 @@ export abstract class MeshFacade {
   }
 
   on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void {
-    warnOfEvent(this.#ports, event);
+    checkEvent(event, listener);
     return this.#services.events.on(event, listener);
   }
 
-  scatterGather(
+  async scatterGather(
     operation: Operation,
     options?: GatherOptions<AgentSelection>,
   ): Promise<GatherResult> {
-    if (typeof options === "string") return Promise.reject(selectionError(options));
-    warnOfOptions(this.#ports, "scatterGather", options, operation);
-    return this.#mainServices.ingress.scatterGather(operation, options);
+    return this.#mainServices.ingress.scatterGather(
+      firstArgumentOf("mesh.scatterGather", operation),
+      optionsOf("mesh.scatterGather", options),
+    );
   }
 
-  cascade(operation: Operation, options?: CascadeOptions<AgentSelection>): Promise<CascadeResult> {
-    if (typeof options === "string") return Promise.reject(selectionError(options));
-    warnOfOptions(this.#ports, "cascade", options, operation);
-    return this.#mainServices.ingress.cascade(operation, options);
+  async cascade(
+    operation: Operation,
+    options?: CascadeOptions<AgentSelection>,
+  ): Promise<CascadeResult> {
+    return this.#mainServices.ingress.cascade(
+      firstArgumentOf("mesh.cascade", operation),
+      optionsOf("mesh.cascade", options),
+    );
   }
 
-  pipeline<Value = unknown>(
+  async pipeline<Value = unknown>(
     message: unknown,
     stages: readonly PipelineStage[],
     options?: PipelineOptions,
   ): Promise<PipelineResult<Value>> {
-    warnOfOptions(this.#ports, "pipeline", options);
-    return this.#mainServices.ingress.pipeline(message, stages, options);
+    return this.#mainServices.ingress.pipeline(
+      message,
+      stages,
+      optionsOf("mesh.pipeline", options),
+    );
   }
 
-  broadcast(
+  async broadcast(
     message: unknown,
     options?: BroadcastOptions<AgentSelection>,
   ): Promise<BroadcastResult> {
-    warnOfOptions(this.#ports, "broadcast", options);
-    return this.#mainServices.ingress.broadcast(message, options);
+    return this.#mainServices.ingress.broadcast(message, optionsOf("mesh.broadcast", options));
   }
 
   agents(filter?: AgentFilter): readonly AgentImpedance[] {
-    return this.#mainServices.reader.agents(filter);
+    return this.#mainServices.reader.agents(serviceOptions("agents", filter));
   }
 
-  listAgents(filter?: AgentListFilter): Promise<readonly ListedAgent[]> {
-    return this.#services.reports.listAgents(filter);
+  async listAgents(filter?: AgentListFilter): Promise<readonly ListedAgent[]> {
+    return this.#services.reports.listAgents(serviceOptions("listAgents", filter));
   }
 
   clusters(sector: string): readonly ClusterSummary[] {
@@ -297,8 +315,11 @@ export abstract class MeshFacade {
   }
 
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
-    if (options !== undefined) warnOfOptions(this.#ports, "tell", options);
-    return this.#services.actors.tell(fromUser(this.topology, target), message, options);
+    return this.#services.actors.tell(
+      fromUser(this.topology, target),
+      message,
+      optionsOf("mesh.tell", options),
+    );
   }
 
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
@@ -312,29 +333,38 @@ export abstract class MeshFacade {
     message: unknown,
     options?: AskOptions,
   ): Promise<Answer | AskGroups> {
-    warnOfOptions(this.#ports, "ask", options, target);
     let own: typeof target;
+    let known: typeof options;
     try {
-      own = fromUser(this.topology, target);
+      own =
+        typeof target === "object"
+          ? firstArgumentOf("mesh.ask", target)
+          : fromUser(this.topology, target);
+      known = optionsOf("mesh.ask", options);
     } catch (error) {
       return Promise.reject(error);
     }
-    return this.#services.actors.ask(own, message, options);
+    return this.#services.actors.ask(own, message, known);
   }
 
-  forecast(operation: Operation, options?: ForecastOptions<AgentSelection>): Promise<Forecast> {
-    warnOfOptions(this.#ports, "forecast", options, operation);
-    const forecast = this.#mainServices.orchestrator.forecast(operation, options);
-    if (this.named === undefined) return forecast;
-    return forecast.then((found) => ({
-      ...found,
-      skips: found.skips.map((skip) => ({ ...skip, address: this.#nameAt(skip.address) })),
-    }));
+  async forecast(
+    operation: Operation,
+    options?: ForecastOptions<AgentSelection>,
+  ): Promise<Forecast> {
+    const found = await this.#mainServices.orchestrator.forecast(
+      firstArgumentOf("mesh.forecast", operation),
+      optionsOf("mesh.forecast", options),
+    );
+    if (this.named === undefined) return found;
+    const skips = found.skips.map((skip) => ({ ...skip, address: this.#nameAt(skip.address) }));
+    return { ...found, skips };
   }
 
-  delegate<Value>(task: unknown, options?: DelegateOptions): Promise<DelegationResult<Value>> {
-    warnOfOptions(this.#ports, "delegate", options);
-    return this.#mainServices.ingress.delegate<Value>(task, options);
+  async delegate<Value>(
+    task: unknown,
+    options?: DelegateOptions,
+  ): Promise<DelegationResult<Value>> {
+    return this.#mainServices.ingress.delegate<Value>(task, optionsOf("mesh.delegate", options));
   }
 
   /** The services compare addresses as text, so a numeric one becomes its name in the tree. */
@@ -387,25 +417,19 @@ export abstract class MeshFacade {
 
   async restart(address: string, options?: RestartOptions): Promise<RestartResult> {
     const { listeners } = this.#mainServices;
-    const result = await this.#services.actors.restart(this.#withoutChildPath(address), options);
+    const result = await this.#services.actors.restart(
+      this.#withoutChildPath(address),
+      serviceOptions("restart", options),
+    );
     if (result.restarted > 0) listeners.emit("restart", { address, restarted: result.restarted });
     return result;
   }
 
   async reload(module?: string, options?: ReloadOptions): Promise<readonly ReloadResult[]> {
-    return this.#services.reloads.reload(module, options);
+    return this.#services.reloads.reload(module, serviceOptions("reload", options));
   }
 
   async kill(target: string): Promise<void> {
     await this.#services.actors.kill(this.#withoutChildPath(target));
   }
-}
-
-/** The error for a selection that is given in place of an operation's options. */
-function selectionError(given: string): InvalidOptionError {
-  return new InvalidOptionError(
-    "options",
-    given,
-    `an object, such as { select: ${JSON.stringify(given)} }`,
-  );
 }

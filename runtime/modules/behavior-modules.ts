@@ -4,7 +4,8 @@ import {
   behaviorKey,
   type Origin,
 } from "../../actors/lifecycle/resource-snapshots.ts";
-import { type Behavior, checkOnFailure } from "../../api/actor/behavior.ts";
+import type { Behavior } from "../../api/actor/behavior.ts";
+import { checkBehavior } from "../../api/actor/behavior-check.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
@@ -14,7 +15,6 @@ import { loadErrorText } from "../../platform/modules/load-error.ts";
 import { importUserModule, prepareLoader } from "../../platform/modules/user-module.ts";
 import { codeUrl } from "../../platform/package-files.ts";
 import { type ExportedRoles, isReadyMade } from "../config/agent-modules.ts";
-import { misspelledHooks } from "./misspelled-hooks.ts";
 import type { TrialModule } from "./reload-preflight.ts";
 
 /** What a module gets of its thread, and for the module of a tree, the roles that it has to export. */
@@ -121,7 +121,7 @@ export function behaviorOf(
     );
   }
   // A module need not use `defineAgent`.
-  checkOnFailure(behavior);
+  checkBehavior(behavior, "the behavior", module.createAgent !== undefined);
   return behavior;
 }
 
@@ -136,17 +136,10 @@ function roleBehaviorsOf(url: string, module: AgentModule, roles: ExportedRoles)
         `${path}: expected ${url} to have \`export const ${role} = defineAgent({ init, receive })\`, but it exports ${found}`,
       );
     }
-    checkOnFailure(behavior);
+    checkBehavior(behavior, `the behavior ${role}`);
     return [role, behavior];
   };
   return new RoleBehaviors(new Map(Object.entries(roles).map(behaviorOfRole)), exported);
-}
-
-/** Warnings of misspelled hooks in the module's behavior, and in the others that it exports. */
-export function hookWarnings({ module, behavior }: Omit<MainModule, "shared">): string[] {
-  const exported = Object.entries(module).filter(([, value]) => isBehavior(value));
-  const isExported = exported.some(([, value]) => value === behavior);
-  return misspelledHooks(isExported ? exported : [...exported, ["default", behavior]]);
 }
 
 /** Whether a value has the hooks that every behavior needs. */

@@ -2,14 +2,14 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { RoleBehaviors } from "../../actors/cell/role-behaviors.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
+import { memberNames } from "../../api/actor/behavior-check.ts";
 import { describeError } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { openTelemetry } from "../../platform/logging/telemetry.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
-import { hookWarnings, readBehavior } from "./behavior-modules.ts";
-import { memberNames } from "./misspelled-hooks.ts";
+import { readBehavior } from "./behavior-modules.ts";
 import type { ModuleOutline, Trial, TrialAnswer } from "./reload-preflight.ts";
 
 async function load({ modules, topology: shape, threads }: Trial): Promise<TrialAnswer> {
@@ -27,7 +27,6 @@ async function load({ modules, topology: shape, threads }: Trial): Promise<Trial
       sharedBytes: shared.byteLength,
       attends: module.attend !== undefined,
       registersTelemetry,
-      warnings: hookWarnings({ module, behavior }),
     }));
     return { outlines };
   } catch (thrown) {

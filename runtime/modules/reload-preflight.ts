@@ -34,8 +34,6 @@ export interface ModuleOutline {
   readonly attends: boolean;
   /** An OpenTelemetry SDK was registered while the modules loaded. */
   readonly registersTelemetry: boolean;
-  /** One for each misspelled hook. */
-  readonly warnings: readonly string[];
 }
 
 /** The trial thread's reply. An error loses its class between threads, so the fields to rebuild it are included. */
@@ -83,10 +81,7 @@ export async function tryModules(
     worker.on("exit", (code) => reject(failure(`exits while loading, with code ${code}`)));
   });
   try {
-    const outlines = await untilAborted(answered, signal ? [signal] : []);
-    for (const text of new Set(outlines.flatMap(({ warnings }) => warnings)))
-      process.emitWarning(text, { code: "MESH_UNKNOWN_OPTION" });
-    return outlines;
+    return await untilAborted(answered, signal ? [signal] : []);
   } finally {
     await worker.terminate();
   }

@@ -10,10 +10,12 @@ import {
 } from "../../platform/compile-cache.ts";
 import { checkNodeVersion } from "../../platform/node-version.ts";
 import { codeUrl } from "../../platform/package-files.ts";
+import { knownMeshOptions } from "../config/option-names.ts";
 
 /** Starts a mesh without a control socket. Rejects as `createMesh` does. */
-export async function startMesh(options: MeshOptions): Promise<Mesh> {
+export async function startMesh(given: MeshOptions): Promise<Mesh> {
   checkNodeVersion();
+  const options = knownMeshOptions(given);
   options?.signal?.throwIfAborted();
   checkNotBundled();
   checkNotInAgentModule();

@@ -146,7 +146,6 @@ export class WarmUpMesh {
       log: silent,
       call,
       session: undefined,
-      warn() {},
       overhear: undefined,
       afterMicrotasks,
       traceContinuations,

@@ -24,7 +24,6 @@ import { backOffMs } from "../../platform/back-off.ts";
 import type { LogOptions } from "../../platform/logging/log.ts";
 import { Deferred, withinMs } from "../../platform/promises.ts";
 import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
-import { warnOnce } from "../../platform/warnings.ts";
 import type { PoolListener } from "../../supervisors/worker-host.ts";
 import type { ModuleVersions } from "../modules/module-versions.ts";
 import { serveAdapterServices } from "./main-thread-rpc.ts";
@@ -381,12 +380,6 @@ export class WorkerPool {
     const exited = new Promise<true>((resolve) => port1.once("close", () => resolve(true)));
     const { threads, plan, versions, services, logOptions, openSession, call } = this.#parts;
     serveAdapterServices(port1, services, { call: (asked) => call(worker.thread, asked) });
-    port1.on(
-      "message",
-      (said: { readonly kind: string; readonly text: string; readonly code?: string }) => {
-        if (said.kind === "warning") warnOnce(plan, said.text, said.code);
-      },
-    );
     worker.port = port1;
     // Pass the value to the successor and clear the word, so that any later value is the successor's own.
     const current = Atomics.exchange(worker.control, CONTROL_CURRENT, 0);

@@ -148,8 +148,6 @@ async function serve(task: WorkerTask): Promise<WorkerEnd> {
   const overhear = (actor: string, message: unknown): void =>
     log.info({ actor, message }, "message received");
   const isLoud = task.log.bodies === true;
-  const warn = (text: string, code?: string): void =>
-    lifeline.postMessage({ kind: "warning", text, code });
   // Keep the same fields in the same order as in `warmup-mesh.ts`, so that the object shape matches.
   const ports = {
     clock,
@@ -157,7 +155,6 @@ async function serve(task: WorkerTask): Promise<WorkerEnd> {
     log,
     call,
     session,
-    warn,
     overhear: isLoud ? overhear : undefined,
     afterMicrotasks,
     traceContinuations,

@@ -130,12 +130,7 @@ export class AdminActions {
     const counts = await Promise.all(
       selectRange(this.topology, address).map(async (range) => {
         const request = { verb: "count-unsaved", ...range } as const;
-        const reply = await this.#ports.requests
-          .ask(range.from, request, READ_MS)
-          .catch((error) => {
-            // A node of release 0.8.0 does not know the request.
-            if (error.code !== "MESH_REQUEST") throw error;
-          });
+        const reply = await this.#ports.requests.ask(range.from, request, READ_MS);
         return (reply as { readonly unsaved: number } | undefined)?.unsaved;
       }),
     );
@@ -224,27 +219,17 @@ export type RestartOrder =
   | { readonly verb: "restart" | "restart-keeping-state" }
   | { readonly verb: "undo-restart"; readonly restore: string };
 
-/** Strict, because an option that is misspelt and ignored would reset stored states. */
-export function restartOrder({
-  keepState = false,
-  restore,
-  skipChanged,
-  ...rest
-}: RestartOptions): RestartOrder {
-  const [other] = Object.keys(rest);
-  if (other !== undefined) throw new InvalidOptionError("options", other, "keepState or restore");
-  if (typeof keepState !== "boolean")
-    throw new InvalidOptionError("keepState", keepState, "true or false");
-  if (skipChanged !== undefined && (typeof skipChanged !== "boolean" || restore === undefined))
+/** Throws InvalidOptionError for options that exclude each other. */
+export function restartOrder({ keepState, restore, skipChanged }: RestartOptions): RestartOrder {
+  if (skipChanged !== undefined && restore === undefined)
     throw new InvalidOptionError(
       "skipChanged",
       skipChanged,
       "true or false, together with restore",
     );
-  if (restore === undefined) return { verb: keepState ? "restart-keeping-state" : "restart" };
-  if (typeof restore !== "string")
-    throw new InvalidOptionError("restore", restore, "the resetId of an earlier restart");
-  if (keepState)
+  if (restore === undefined)
+    return { verb: keepState === false ? "restart" : "restart-keeping-state" };
+  if (keepState !== undefined)
     throw new InvalidOptionError("keepState", keepState, "either keepState or restore, not both");
   return { verb: "undo-restart", restore };
 }

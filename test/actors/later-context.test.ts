@@ -417,14 +417,4 @@ describe("a mistake is logged once", () => {
     await deposits(12);
     expect(logged(warnings, "mailbox.maxMessages")).toBe(1);
   });
-
-  test.each([
-    [undefined, 1],
-    [null, 0],
-  ])("a snapshot that is %s: %i warnings", async (snapshot, count) => {
-    const { mesh, warnings } = await meshOf({}, { behavior: { snapshot: () => snapshot } });
-    await mesh.ask(A, "count");
-    await mesh.ask(A, "count");
-    expect(logged(warnings, "nothing of the state is stored")).toBe(count);
-  });
 });

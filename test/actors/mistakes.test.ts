@@ -1,15 +1,7 @@
 // What a user is told about common mistakes, in virtual time.
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { defineAgent, ready } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
-import { misspelledHooks } from "../../runtime/modules/misspelled-hooks.ts";
-
-function warnings() {
-  const texts = [];
-  const spy = vi.spyOn(process, "emitWarning").mockImplementation((text) => void texts.push(text));
-  onTestFinished(() => spy.mockRestore());
-  return texts;
-}
 
 const start = (valve, more = {}) =>
   testMesh({
@@ -56,29 +48,29 @@ test.each([
   [{ cleanUp() {} }, "cleanup"],
   [{ stoped() {} }, "stopped"],
   [{ onSignal() {} }, "signal"],
-])("a behavior with %o gets one warning, which names %s", async (members, meant) => {
-  const warned = warnings();
-  await start(members);
+])("a behavior with %o is refused, and the error names %s", async (members, meant) => {
   const [name] = Object.keys(members);
-  expect(warned).toEqual([
-    `the behavior valve has "${name}", which the mesh ignores; did you mean "${meant}"?`,
-  ]);
+  const refusal = `unknown member "${name}"; did you mean "${meant}"?`;
+  expect(() => start(members)).toThrow(refusal);
+  const valve = { init: () => ({}), receive: (_, message) => ready(message.action), ...members };
+  await expect(start({}, { agent: { valve } })).rejects.toThrow(refusal);
+  const mesh = await start({ receive: (_, __, ctx) => void ctx.spawn(valve) });
+  await expect(mesh.ask("office/valve-1", "spawn")).rejects.toThrow(refusal);
 });
 
-test("a behavior's helpers and constants get no warning", async () => {
-  const warned = warnings();
-  await start({
+test("a behavior may have helpers and constants", async () => {
+  const mesh = await start({
     receive() {
       return this.action();
     },
-    action() {},
+    action: () => ready(1),
     restock() {},
     add() {},
     weight: 3,
     probe() {},
     probes() {},
   });
-  expect(warned).toEqual([]);
+  expect(await mesh.ask("office/valve-1", "get")).toEqual(ready(1));
 });
 
 test("the search for misspelled hooks runs no getter, and reads its code", () => {
@@ -89,28 +81,92 @@ test("the search for misspelled hooks runs no getter, and reads its code", () =>
     action() {}
     stoped() {}
   }
-  expect(misspelledHooks([["clerk", new Clerk()]])).toEqual([expect.stringContaining('"stoped"')]);
+  expect(() => defineAgent(new Clerk())).toThrow('"stoped"');
 });
 
-test("a misspelled option or event gets one warning, also from an agent", async () => {
-  const warned = warnings();
-  const mesh = await start({
-    receive(_, message, ctx) {
-      if (message === "pass") ctx.tell("office/valve-2", "get", { ttl: 5 });
-    },
+const VALVE = "office/valve-1";
+const SHED = { payload: 1, at: "in 1s" };
+
+test.each([
+  [(mesh) => mesh.cascade({ ...SHED, select: VALVE }), '"select"; move it to the second argument'],
+  [(mesh) => mesh.scatterGather(SHED, { at: "in 9m" }), '"at"; move it to the first argument'],
+  [(mesh) => mesh.cascade({ payload: 1, at: null }), "at: expected a value"],
+  [(mesh) => mesh.cascade(SHED, { select: null }), "select: expected a value"],
+  [(mesh) => mesh.cascade(SHED, [VALVE]), "expected an object"],
+  [(mesh) => mesh.cascade(SHED, Object.create({ selct: VALVE })), 'did you mean "select"?'],
+  [(mesh) => mesh.broadcast(1, { selct: VALVE }), 'did you mean "select"?'],
+  [(mesh) => mesh.ask(VALVE, 1, { timeout: 100 }), 'did you mean "timeoutMs"?'],
+  [(mesh) => mesh.ask({ selct: VALVE }, 1), 'did you mean "select"?'],
+  [(mesh) => mesh.tell(VALVE, 1, { durabel: true }), 'did you mean "durable"?'],
+  [(mesh) => mesh.delegate(1, { select: "valve" }), 'did you mean "to"?'],
+  [(mesh) => mesh.heal(VALVE, { dryrun: true }), 'did you mean "dryRun"?'],
+  [(mesh) => mesh.heal(VALVE, { dryRun: "yes" }), "dryRun: expected true or false"],
+  [(mesh) => mesh.restart(VALVE, { keep: false }), 'did you mean "keepState"?'],
+  [(mesh) => mesh.scale.remove(1, { witin: "office" }), 'did you mean "within"?'],
+  [(mesh) => mesh.route.avoid(VALVE, { capabilty: "a" }), 'did you mean "capability"?'],
+  [(mesh) => mesh.deadLetters.replayAll({ taget: VALVE }), 'did you mean "target"?'],
+  [(mesh) => mesh.agents({ stat: "active" }), 'did you mean "state"?'],
+  [(mesh) => mesh.stop({ deadline: 0 }), 'did you mean "deadlineMs"?'],
+  [(mesh) => mesh.redeploy({ agents: {} }), 'did you mean "agent"?'],
+  [(mesh) => mesh.on("incidents", () => {}), 'unknown event "incidents"; did you mean "incident"?'],
+  [(mesh) => mesh.on("alarm", () => {}), "alert"],
+  [() => start({}, { mailbox: { maxMessage: 1 } }), 'did you mean "maxMessages"?'],
+])("%s is refused before any agent hears of it", async (call, text) => {
+  let heard = 0;
+  const mesh = await start({ receive: () => void heard++ });
+  await expect(async () => call(mesh)).rejects.toMatchObject({
+    code: "MESH_INVALID_OPTION",
+    message: expect.stringContaining(text),
   });
-  for (let round = 0; round < 2; round++) {
-    await mesh.ask("office/valve-1", "pass", { timeout: 100 });
-    await mesh.delegate("get", { select: "valve" });
-    mesh.on("incidents", () => {});
-    mesh.on("incident", () => {});
+  await mesh.advance(600_000);
+  expect(heard).toBe(0);
+});
+
+test("an agent's misspelled option is refused", async () => {
+  const mesh = await start({ receive: (_, __, ctx) => void ctx.tell(ctx.self, 1, { ttl: 5 }) });
+  await expect(mesh.ask(VALVE, 1)).rejects.toThrow(
+    'ctx.tell: unknown option "ttl"; did you mean "ttlMs"?',
+  );
+});
+
+test("options may be inherited or getters", async () => {
+  const acted = [];
+  const mesh = await start({ act: (_, __, ctx) => void acted.push(ctx.name) });
+  class Shedding {
+    #reports = 0;
+    get select() {
+      return VALVE;
+    }
+    onProgress() {
+      this.#reports++;
+    }
+    reports() {
+      return this.#reports;
+    }
   }
-  expect(warned).toEqual([
-    'ask ignores the option "timeout"; did you mean "timeoutMs"?',
-    'tell ignores the option "ttl"; did you mean "ttlMs"?',
-    'delegate ignores the option "select"; did you mean "to"?',
-    'mesh.on has no event "incidents"; did you mean "incident"?',
-  ]);
+  const options = new Shedding();
+  const startMs = mesh.nowMs;
+  await mesh.cascade(Object.create(SHED), options);
+  expect(acted).toEqual([VALVE]);
+  expect(mesh.nowMs - startMs).toBeGreaterThanOrEqual(1000);
+  expect(options.reports()).toBeGreaterThan(0);
+});
+
+test("a snapshot or restore that returns nothing does not replace what is stored", async () => {
+  const counter = {
+    init: () => ({ count: 0 }),
+    receive: (state) => ready(++state.count),
+    snapshot: (state) => state,
+    restore: (stored) => stored,
+  };
+  const forgetful = await start({ ...counter, snapshot: (state) => void state });
+  await expect(forgetful.ask(VALVE, 1)).rejects.toThrow("snapshot() returned undefined");
+  const mesh = await start(counter);
+  await mesh.ask(VALVE, 1);
+  const broken = { valve: { ...counter, restore() {} } };
+  await expect(mesh.redeploy({ agent: broken })).rejects.toThrow("restore() returned undefined");
+  await mesh.redeploy({ agent: { valve: counter } });
+  expect(await mesh.ask(VALVE, 1)).toEqual(ready(2));
 });
 
 test("errors name the mistake", async () => {

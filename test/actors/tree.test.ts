@@ -215,7 +215,10 @@ describe("a mistake gets its path and the fix", () => {
     ],
     [{ line: {} }, "tree.line.agents: expected counts by role"],
     [{ line: { agents: ["pump"] } }, "tree.line.agents: expected counts by role"],
-    [{ line: { agents, cluster: 2 } }, 'tree.line: expected the field clusters, got "cluster"'],
+    [
+      { line: { agents, cluster: 2 } },
+      'tree.line: unknown option "cluster"; did you mean "clusters"?',
+    ],
     [{ line: { agents, clusters: 0 } }, "tree.line.clusters: expected a whole number from 1"],
     [{ line: { agents, strategy: "rest" } }, "tree.line.strategy: expected one of"],
     [

@@ -9,16 +9,6 @@ import { call, startMesh, until } from "../support/mesh.ts";
 
 const [FIRST, SAME_THREAD, OTHER_THREAD] = [1, 2, 4].map((n) => `sector-${n}/cluster-1/agent-1`);
 
-/** Collects the texts of the process warnings with this code during the test. */
-function warnings(code: string): string[] {
-  const texts: string[] = [];
-  const hear = (warning: Error & { code?: string }) =>
-    warning.code === code && texts.push(warning.message);
-  process.on("warning", hear);
-  onTestFinished(() => void process.off("warning", hear));
-  return texts;
-}
-
 describe("values", () => {
   test("messages and answers arrive as they were, on any thread and in an operation", async () => {
     await using mesh = await startMesh("echo");
@@ -82,31 +72,4 @@ describe("values", () => {
     expect(await call(mesh, FIRST, { read: true })).toBe(7);
     expect(mesh.status().restarts).toEqual({ agents: 0, workers: 0 });
   });
-});
-
-test("a misspelled option causes a process warning, and the mesh starts", async () => {
-  const warned = warnings("MESH_UNKNOWN_OPTION");
-  const options = { datadir: "x", topology: { total: 6 }, workers: 1 };
-  await using mesh = await startMesh("echo", options);
-  expect(mesh.status().agents.total).toBe(6);
-  expect(warned).toEqual([
-    'createMesh ignores the unknown option "datadir"; did you mean "dataDir"?',
-  ]);
-});
-
-test("a misplaced or misspelled option of an operation causes one warning, with its fix", async () => {
-  const warned = warnings("MESH_UNKNOWN_OPTION");
-  await using mesh = await startMesh("echo");
-  const operation = { payload: {}, at: "now" };
-  await mesh.cascade(operation, { select: "sector-1", strategy: "parallel" });
-  await mesh.broadcast({ anyField: 1 }, { select: "sector-1" });
-  expect(warned).toEqual([]);
-  for (let i = 0; i < 2; i++) await mesh.cascade(operation, { at: "in 60s" });
-  await mesh.scatterGather({ ...operation, select: "sector-1" });
-  await mesh.broadcast({}, { selct: "sector-1" });
-  expect(warned).toEqual([
-    'cascade ignores the option "at"; move it to the first argument',
-    'scatterGather ignores the option "select"; move it to the second argument',
-    'broadcast ignores the option "selct"; did you mean "select"?',
-  ]);
 });

@@ -187,7 +187,7 @@ test.each([
   [{ url: "ftp://a" }, "agent.a2a.url: expected an http or https URL"],
   [{}, "agent.a2a.url: expected"],
   [{ url: "http://a", attempts: 0 }, "agent.a2a.attempts: expected a whole number from 1"],
-  [{ url: "http://a", card: "x" }, "agent.a2a: expected options among url, skill"],
+  [{ url: "http://a", card: "x" }, 'agent.a2a: unknown option "card"'],
 ])("invalid options are named in the error: %j", async (a2a, sentence) => {
   const error = await failure(createMesh({ ...SMALL, agent: { a2a: a2a as never } }));
   assert.include(error, sentence);

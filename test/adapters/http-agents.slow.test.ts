@@ -303,7 +303,7 @@ test.each([
   [{ url: "http://a", secret: "whsk_AAAA" }, "agent.http.secret: expected an Ed25519 key"],
   [{ url: "http://a", secret: { env: "NOT_SET" } }, "agent.http.secret: expected a variable that"],
   [{ url: "http://a", timeoutMs: 0 }, "agent.http.timeoutMs: expected a whole number from 1"],
-  [{ url: "http://a", retries: 3 }, "agent.http: expected options among url, secret"],
+  [{ url: "http://a", retries: 3 }, 'agent.http: unknown option "retries"'],
 ])("invalid options are named in the error: %j", async (http, sentence) => {
   const error = await failure(createMesh({ ...SMALL, agent: { http: http as never } }));
   assert.include(error, sentence);

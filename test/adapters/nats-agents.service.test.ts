@@ -257,8 +257,8 @@ test.each([
   [{ url: "nats://a", presenceMs: 1 }, "agent.nats.presenceMs: expected a whole number from 10"],
   [{ url: "nats://a", probe: 1 }, "agent.nats.probe: expected true or false"],
   [{ url: "nats://a", token: { env: "NOT_SET" } }, "agent.nats.token: expected a variable that"],
-  [{ url: "nats://a", tls: { pem: "x" } }, "agent.nats.tls: expected options among ca, cert, key"],
-  [{ url: "nats://a", subject: "x" }, "agent.nats: expected options among url, prefix"],
+  [{ url: "nats://a", tls: { pem: "x" } }, 'agent.nats.tls: unknown option "pem"'],
+  [{ url: "nats://a", subject: "x" }, 'agent.nats: unknown option "subject"'],
 ])("invalid options are named in the error: %j", async (nats, sentence) => {
   const error = await failure(createMesh({ ...SMALL, agent: { nats: nats as never } }));
   assert.include(error, sentence);

@@ -109,7 +109,7 @@ test("by keyboard alone: search, then a restart that keeps the state", async () 
   await find("2/1/3");
   expect(await page.textContent("#agent-title")).toBe(AGENT);
   for (const key of ["Tab", "Tab", "Enter"]) await page.keyboard.press(key);
-  await reads("#dialog code", `restart ${AGENT} --keep-state`);
+  await reads("#dialog code", `restart ${AGENT}`);
   expect(await focused()).toBe("dialog-cancel");
   await page.keyboard.press("Escape");
   expect(await focused()).toBe("agent-restart");

@@ -135,7 +135,7 @@ describe("a mesh of kinds", () => {
     await mesh.restart("orchestrator");
     await mesh.restart("lamp:*", { keepState: true });
     expect(await lamp.read()).toEqual({ color: "newer" });
-    const { resetId } = await mesh.restart("lamp:hall");
+    const { resetId } = await mesh.restart("lamp:hall", { keepState: false });
     expect(await lamp.read()).toEqual({ color: "off" });
     await mesh.restart("lamp:hall", { restore: resetId });
     expect(await lamp.read()).toEqual({ color: "newer" });
@@ -147,7 +147,7 @@ describe("a mesh of kinds", () => {
   test("an undo that skips its only agent does not say that the restart is undone", async () => {
     const lamp = mesh.get("lamp", "attic");
     await lamp.set("earlier");
-    await type("restart lamp:attic --yes");
+    await type("restart lamp:attic --reset --yes");
     await lamp.set("later");
     expect((await type("undo")).page).toMatch(/^restart not undone: .*Not restored.*lamp:attic/s);
     expect(await lamp.read()).toEqual({ color: "later" });

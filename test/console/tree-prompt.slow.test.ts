@@ -33,18 +33,20 @@ test("restart asks at a terminal before it loses a state, and says what was lost
   const { mesh, run, state } = await office();
   const typed = (line, input) => run(line, { isTTY: true, input });
   await mesh.ask("office/till-1", { amount: 5 });
-  expect((await typed("restart office/till-1", "n\n")).text).toMatch(
+  expect((await typed("restart office/till-1 --reset", "n\n")).text).toMatch(
     /deletes.*nothing was changed/s,
   );
-  expect((await typed("restart office/till-1 --keep-state", "")).code).toBe(0);
+  expect((await typed("restart office/till-1", "")).code).toBe(0);
   expect((await state()).total).toBe(105);
-  expect((await typed("restart office --keep-state", "n\n")).text).toMatch(
+  expect((await typed("restart office", "n\n")).text).toMatch(
     /1 agent without a snapshot hook.*nothing was changed/s,
   );
-  expect((await run("restart office/clerk --keep-state")).text).toContain(
+  expect((await run("restart office/clerk")).text).toContain(
     "the state of 1 agent without a snapshot hook is lost",
   );
-  expect((await typed("restart office/till-1", "y\n")).text).toContain("1 stored state reset");
+  expect((await typed("restart office/till-1 --reset", "y\n")).text).toContain(
+    "1 stored state reset",
+  );
   expect((await state()).total).toBe(100);
 });
 
@@ -118,7 +120,7 @@ test("an attached terminal shows one line for a crash loop, and one for its quar
   const session = person.run("attach");
   person.stdin.write("why\r");
   await until("the prompt", () => person.out.includes("Nothing is stuck"));
-  for (let i = 0; i < 6; i++) mesh.tell("office/till-1", "crash");
+  for (let i = 0; i < 6; i++) mesh.tell("office/till-1 --reset", "crash");
   await until("the notice", () => person.talk.includes("→ quarantine"));
   expect(person.talk).toMatch(/office\/till-1: .*no change.* → restart/);
   expect(person.talk).not.toContain("\u001b[2J");

@@ -98,8 +98,8 @@ test("a reset agent is gone, but its keys last as long as before", async () => {
   const payAll = () => Promise.all(Array.from({ length: 1100 }, (_, i) => pay(i)));
   await payAll();
   await get("bob", { idempotencyKey: "payment" }).add(1);
-  await mesh.restart("member:*");
-  await mesh.restart("member:ada");
+  await mesh.restart("member:*", { keepState: false });
+  await mesh.restart("member:ada", { keepState: false });
   await expect(get("ada").fail()).rejects.toThrow("down");
   await mesh.crash();
   await mesh.advance(DAY_MS);
@@ -116,7 +116,7 @@ test("destroy erases the keys that a reset has kept", async () => {
   const { mesh, get } = await start();
   const pay = () => get("ada", { idempotencyKey: "payment" }).add(1);
   await pay();
-  await mesh.restart("member:ada");
+  await mesh.restart("member:ada", { keepState: false });
   await mesh.named.destroy("member:ada");
   await pay();
   expect(await get("ada").read()).toBe(1);
@@ -125,7 +125,7 @@ test("destroy erases the keys that a reset has kept", async () => {
 test("a subscription after a reset is no change that an undo skips", async () => {
   const { mesh, get } = await start();
   for (const key of ["ada", "bob"]) await get(key, { idempotencyKey: "payment" }).add(5);
-  const { resetId } = await mesh.restart("member:*");
+  const { resetId } = await mesh.restart("member:*", { keepState: false });
   await mesh.subscribe("member", "ada", { said() {} });
   await get("bob").add(1);
   expect(await mesh.restart("member:*", { restore: resetId, skipChanged: true })).toEqual({
@@ -141,7 +141,7 @@ test("an undone agent counts as changed, and has no runs", async () => {
   await get("ada").read();
   await mesh.named.import([{ ...line("ada"), lastScheduleId: 1 }]);
   await get("bob", { idempotencyKey: "payment" }).add(5);
-  const { resetId } = await mesh.restart("member:*");
+  const { resetId } = await mesh.restart("member:*", { keepState: false });
   await mesh.advance(180_000);
   await mesh.restart("member:*", { restore: resetId });
   await expect(mesh.named.import([line("ada")])).rejects.toThrow("exists");

@@ -63,7 +63,7 @@ test("commands reach another node's agents, a fork has them all, and a store out
   await expect.poll(() => command(`why ${spark}`), PATIENT).toMatch(/is unloaded/);
   expect(await command(`inspect ${spark}`)).toMatch(/unloaded.*flashes: 1/s);
   for (const name of [lamp, spark]) {
-    expect(await command(`restart ${name}`)).toMatch(/1 stored state reset/);
+    expect(await command(`restart ${name} --reset`)).toMatch(/1 stored state reset/);
     expect(await a.named.call(name, "read")).toMatchObject({ flashes: 0 });
     expect(await command("undo")).toMatch(/restart undone/);
   }

@@ -23,19 +23,19 @@ async function setUp() {
 
 test("a reset asks at a terminal, but not in a script", async () => {
   const { mesh, run } = await setUp();
-  const declined = await run("restart 'account:*'", { isTTY: true, input: "n\n" });
-  expect(declined).toMatchObject({ code: 1, stderr: expect.stringContaining("--keep-state") });
-  expect(await run("restart 'account:*' --keep-state", { isTTY: true })).toMatchObject({ code: 0 });
+  const declined = await run("restart 'account:*' --reset", { isTTY: true, input: "n\n" });
+  expect(declined).toMatchObject({ code: 1, stderr: expect.stringContaining("--reset") });
+  expect(await run("restart 'account:*'", { isTTY: true })).toMatchObject({ code: 0 });
   expect(await balances(mesh)).toEqual([100, 100, 100]);
-  await run("restart account:ada", { isTTY: true, input: "y\n" });
-  await run("restart account:bob --yes", { isTTY: true });
-  await run("restart account:cy");
+  await run("restart account:ada --reset", { isTTY: true, input: "y\n" });
+  await run("restart account:bob --reset --yes", { isTTY: true });
+  await run("restart account:cy --reset");
   expect(await balances(mesh)).toEqual([0, 0, 0]);
 });
 
 test("after a restart of the app, undo restores the agents that were only read, and names a changed one", async () => {
   const { dataDir, mesh, run } = await setUp();
-  await run("restart 'account:*'");
+  await run("restart 'account:*' --reset");
   expect(await balances(mesh)).toEqual([0, 0, 0]);
   await mesh.get("account", "bob").add(7);
   await mesh.stop();
@@ -53,7 +53,7 @@ test.each([false, true])(
     let { dataDir, mesh, run } = await setUp();
     const pay = (key) => mesh.get("account", key, { idempotencyKey: "payment" }).add(10);
     for (const key of KEYS) await pay(key);
-    const { resetId } = JSON.parse((await run("restart 'account:*' --json")).stdout);
+    const { resetId } = JSON.parse((await run("restart 'account:*' --reset --json")).stdout);
     await pay("ada");
     await mesh.get("account", "bob").add(7);
     if (restarts) {
@@ -82,7 +82,7 @@ test("the copy has every call that was answered before the reset", async () => {
       if (!isReset) last = balance;
     }
   })();
-  const { resetId } = await mesh.restart("account:ada");
+  const { resetId } = await mesh.restart("account:ada", { keepState: false });
   await calling;
   const [line] = readFileSync(join(dataDir, "resets", `${resetId}.jsonl`), "utf8").split("\n");
   expect(JSON.parse(line).state.balance).toBe(last);
@@ -90,7 +90,7 @@ test("the copy has every call that was answered before the reset", async () => {
 
 test("undo names a reset that a later change hides, and a copy ends after a day", async () => {
   const { dataDir, mesh, run, copies } = await setUp();
-  await run("restart 'account:*'");
+  await run("restart 'account:*' --reset");
   await run("ask account:ada add 0");
   await mesh.stop();
   const next = await start(dataDir);
@@ -110,7 +110,7 @@ test("undo names a reset that a later change hides, and a copy ends after a day"
 test("destroy erases the copies: by name, by condition, and in a stopped directory", async () => {
   const { dataDir, mesh, run, copies } = await setUp();
   await mesh.get("account", "dee").open("dee", 1);
-  const { resetId } = await mesh.restart("account:*");
+  const { resetId } = await mesh.restart("account:*", { keepState: false });
   await mesh.named.destroy("account:ada");
   await mesh.named.destroy("account", { where: { owner: "bob" } });
   await expect(mesh.restart("account:bob", { restore: resetId })).rejects.toThrow(/no states/);
@@ -129,7 +129,9 @@ test("destroy erases the copies: by name, by condition, and in a stopped directo
 test("an agent is not reset if its copy cannot be written", async () => {
   const { dataDir, mesh } = await setUp();
   writeFileSync(join(dataDir, "resets"), "");
-  await expect(mesh.restart("account:ada")).rejects.toThrow(/was not reset.*resets/);
+  await expect(mesh.restart("account:ada", { keepState: false })).rejects.toThrow(
+    /was not reset.*resets/,
+  );
   expect(await balances(mesh)).toEqual([100, 100, 100]);
 });
 

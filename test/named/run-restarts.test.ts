@@ -11,7 +11,7 @@ test.each([
   const { mesh, job, oneWay, runs } = await start(work);
   await oneWay.work();
   await mesh.advance(waitMs);
-  expect(await mesh.restart("job:a")).toMatchObject({ statesReset: 1 });
+  expect(await mesh.restart("job:a", { keepState: false })).toMatchObject({ statesReset: 1 });
   expect(await runs()).toEqual([]);
   await mesh.advance(2 * DAY_MS);
   expect(await job.peek()).toBe("none");
@@ -40,7 +40,7 @@ test.each([100, 120_000])(
     );
     await oneWay.work();
     await mesh.advance(waitMs);
-    await mesh.restart("hotel:h");
+    await mesh.restart("hotel:h", { keepState: false });
     await mesh.advance(3 * DAY_MS);
     expect([await job.result(), charges]).toEqual(["MESH_RUN_NOT_FOUND", 1]);
   },

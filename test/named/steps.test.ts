@@ -201,7 +201,7 @@ test("rows and fields survive a crash and an undone reset, and inspect shows the
   await job.work(1);
   await mesh.crash();
   expect((await mesh.find("job", { result: 1 }).next()).value.key).toBe("a");
-  const { resetId } = await mesh.restart("job:a");
+  const { resetId } = await mesh.restart("job:a", { keepState: false });
   await job.work(2);
   await mesh.restart("job:a", { restore: resetId });
   for (const active of [true, false]) {

@@ -36,7 +36,7 @@ test("refusals reach the caller, and stored states survive a failure and an undo
     });
     await expect(call(a, address, { add: 1, next: "throw" })).rejects.toThrow(/malformed/);
   }
-  const { resetId = "", statesReset } = await a.restart("orchestrator");
+  const { resetId = "", statesReset } = await a.restart("orchestrator", { keepState: false });
   expect(statesReset).toBe(2);
   await b.restart("orchestrator", { restore: resetId });
   for (const address of AGENTS) expect(await call(a, address, {})).toBe(100);

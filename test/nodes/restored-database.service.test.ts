@@ -223,7 +223,7 @@ test("after a deploy, an undo finds the other node's copy, and erasure leaves no
   const keys = Array.from({ length: 8 }, (_, i) => `k${i}`);
   const first = await start("first");
   for (const key of keys) await first.get("account", key).open(key, 5);
-  const { resetId } = await first.restart("account:*");
+  const { resetId } = await first.restart("account:*", { keepState: false });
   await first.get("account", "ada").open("ada", 100);
   const second = await start("second");
   for (const key of keys) await second.restart(`account:${key}`, { restore: resetId });

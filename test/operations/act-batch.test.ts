@@ -37,7 +37,7 @@ async function atT(behavior, count = 8, payload = undefined, plan = {}) {
 
 test("all acts run before the first snapshot", async () => {
   const log = [];
-  const snapshot = () => void log.push("snapshot");
+  const snapshot = () => log.push("snapshot");
   const { settle, gather } = await atT({ ...SAVED, snapshot, act: () => void log.push("act") });
   expect(log).not.toContain("act");
   log.length = 0;
@@ -50,7 +50,7 @@ test("acts that tell stay in the batch", async () => {
   const log = [];
   const { settle } = await atT({
     ...SAVED,
-    snapshot: () => void log.push("snapshot"),
+    snapshot: () => log.push("snapshot"),
     act: (_state, _message, ctx) => void log.push(ctx.tell(0, "opened").status),
   });
   log.length = 0;
@@ -106,7 +106,7 @@ test("an act that throws ends after the acts before it in its sector, which a re
       log.push(`init ${ctx.self}`);
       return { self: ctx.self };
     },
-    snapshot: ({ self }) => void log.push(`snapshot ${self}`),
+    snapshot: ({ self }) => log.push(`snapshot ${self}`),
     act(_state, _message, ctx) {
       if (ctx.self === 6) throw new Error("stuck");
     },

@@ -449,7 +449,7 @@ describe("without a data directory", () => {
   ])("%s is refused", async (_, options) => {
     await using mesh = await startMesh("commanded");
     await expect(mesh.ask(AGENT, { do: "seen" }, options as never)).rejects.toThrow(
-      "no value: this option applies to tell, not to ask",
+      "it applies to tell, not to ask",
     );
   });
 });

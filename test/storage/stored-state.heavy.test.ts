@@ -163,8 +163,8 @@ test("the command line counts resets, undoes them, and reports states that do no
   const first = await run(data, [
     `ask ${ONE} '{"add": 4242}'`,
     `ask ${TWO} '{"add": 1}'`,
-    "restart sector-1 --keep-state",
     "restart sector-1",
+    "restart sector-1 --reset",
     "undo",
     `ask ${ONE} '{"add": 1}'`,
     `ask ${ONE} '{"next": "return-refusal"}'`,

@@ -279,17 +279,17 @@ test("a broadcast does not count a failure as a refusal", async () => {
   expect(result).toMatchObject({ addressed: 1, transit: 1, refused: 0, refusals: [] });
 });
 
-test("restart resets stored states, counts them and can be undone; keepState keeps them", async () => {
+test("restart keeps stored states; without keepState it resets and counts them, and can be undone", async () => {
   const dataDir = newDirectory();
   {
     await using mesh = await start({ dataDir, workers: 2 });
     for (const address of [ONE, FAR]) await call(mesh, address, { add: 100 });
-    expect(await mesh.restart("orchestrator", { keepState: true })).toEqual({
+    expect(await mesh.restart("orchestrator")).toEqual({
       restarted: 6,
       statesReset: 0,
     });
     await expect(mesh.restart(ONE, { keepstate: true } as never)).rejects.toThrow(/keepState/);
-    const { resetId = "", ...reset } = await mesh.restart("orchestrator");
+    const { resetId = "", ...reset } = await mesh.restart("orchestrator", { keepState: false });
     expect(reset).toEqual({ restarted: 6, statesReset: 2 });
     expect(await balance(mesh)).toBe(0);
     await expect(mesh.restart(ONE, { restore: "other" })).rejects.toMatchObject({

@@ -36,7 +36,7 @@ const DEFAULTS: Readonly<Record<string, Values>> = {
   top: { sort: "total" },
   agents: { slow: false, limit: 100 },
   // Natural-language restarts always keep the state; console/prompt-safety.test.ts checks that.
-  restart: { keepState: true },
+  restart: { reset: false },
   tell: { priority: 1 },
   ask: { select: "all", sample: 100, timeout: 5_000, priority: 1 },
   broadcast: { select: "all", quorum: 0, timeout: 5_000, priority: 2 },

@@ -55,7 +55,7 @@ export function showActions(
       effect.textContent = discard.checked
         ? "Stored state is reset and init runs again. Waiting messages are kept."
         : "Stored state and waiting messages are kept. State that is in no snapshot is lost.";
-      typed.textContent = `restart ${quoted(address)}${discard.checked ? "" : " --keep-state"}`;
+      typed.textContent = `restart ${quoted(address)}${discard.checked ? " --reset" : ""}`;
       const confirm = byId("dialog-confirm");
       confirm.className = discard.checked ? "danger" : "primary";
       confirm.textContent = discard.checked ? "Reset state and restart" : "Restart";
@@ -67,11 +67,11 @@ export function showActions(
       body: [
         effect,
         element("label", { class: "check" }, discard, "Reset the stored state"),
-        radiusOf(session, "restart", { address, keepState: true }),
+        radiusOf(session, "restart", { address }),
         paragraph(typed),
       ],
       act: async () => {
-        const args = discard.checked ? { address } : { address, keepState: true };
+        const args = discard.checked ? { address, reset: true } : { address };
         const { restarted, resetId } = await run<Restarted>("restart", args);
         const done = `${address}: ${count(restarted)} ${restarted === 1 ? "agent" : "agents"} restarted`;
         if (resetId === undefined) return done;

@@ -22,9 +22,6 @@ const INSPECT_MS = 3_000;
 const REMOTE_CHILD = /^([^/:]+)\/(spawned-\d+(?:\/[^/:]+)?)$/;
 const REMOTE_WORKER = /^([^/:]+)\/(worker-\d+)$/;
 
-/** The message with which a node of 0.6.0 or earlier refuses that option. */
-const UNKNOWN_SKIP_CHANGED = /options: expected keepState or restore, got .skipChanged./;
-
 type RemoteActor = { readonly node: string; readonly address: string };
 
 /**
@@ -76,21 +73,12 @@ export function distributedActors(
     return { node: match[1], address: match[2] };
   }
 
-  /** A node of 0.6.0 or earlier refuses the option `skipChanged` before it does anything, and gets the request without it. */
-  async function restartOn(
+  function restartOn(
     node: string | undefined,
     address: string,
     options: RestartOptions,
   ): Promise<RestartResult> {
-    try {
-      return await nodes.askOwner(node, "child.restart", [address, options]);
-    } catch (error) {
-      const { code, message } = Object(error);
-      if (code !== "MESH_INVALID_OPTION" || !UNKNOWN_SKIP_CHANGED.test(message)) throw error;
-      const { skipChanged, ...older } = options;
-      const result = await nodes.askOwner(node, "child.restart", [address, older]);
-      return { ...result, ...(skipChanged && { mayHaveOverwritten: true }) };
-    }
+    return nodes.askOwner(node, "child.restart", [address, options]);
   }
 
   return {
