@@ -16,6 +16,7 @@ import { readOptions } from "../runtime/config/options.ts";
 import { readRemoteKinds } from "../runtime/config/remote-kinds.ts";
 import { withJoinTokens } from "../runtime/data/join-tokens.ts";
 import { serviceOptions } from "../runtime/main/service-options.ts";
+import type { StoredThreats } from "../supervisors/safeguards/threats-file.ts";
 import { type DrivenPorts, drivenMesh } from "./driven-mesh.ts";
 import { type Driver, startDriver } from "./driver.ts";
 import { ARMED_MS, FaultInjector } from "./fault-injector.ts";
@@ -86,6 +87,7 @@ export class TestRun {
     const mix = FAULT_MIXES[faults];
     this.#code = code;
     this.#emptyDisk = () => new JournalDisk(() => diskChance.next());
+    let threats: StoredThreats | undefined;
     this.machine = {
       options,
       settings,
@@ -96,6 +98,12 @@ export class TestRun {
       log: lazyLog(settings.log),
       journalDisk: this.#emptyDisk(),
       conflictDisk: new Disk(time),
+      threatStore: {
+        read: () => threats,
+        write(stored) {
+          threats = stored;
+        },
+      },
       store: new MemoryStore(),
       slowDisk: mix.slowDisk,
       model,

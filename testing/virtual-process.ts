@@ -31,6 +31,7 @@ import { checkStarted } from "../runtime/start/start-check.ts";
 import { AdapterServices } from "../runtime/workers/adapter-services.ts";
 import { journalRingBytes } from "../storage/journal/journal.ts";
 import { checkRestored, unrestoredStatus } from "../storage/restore-check.ts";
+import type { ThreatStore } from "../supervisors/safeguards/threats-file.ts";
 import { mainModules } from "./modules.ts";
 import type { Code } from "./options.ts";
 import type { ScriptedModel, Sleep } from "./scripted-model.ts";
@@ -61,6 +62,7 @@ export interface Machine {
   readonly log: Log & { read(): readonly LogEntry[] };
   journalDisk: JournalDisk;
   readonly conflictDisk: Disk;
+  readonly threatStore: ThreatStore;
   readonly store: AgentStore;
   readonly slowDisk: boolean;
   readonly model: ScriptedModel | undefined;
@@ -188,6 +190,7 @@ export class VirtualProcess
       adapters: settings.modules.map(isAdapter),
       breakers: settings.breakers,
       operators: machine.options.operators,
+      threatStore: machine.threatStore,
       named: code.kinds && { store, selections: () => this.named?.selections },
       openConflictLog: async () => machine.conflictDisk.log,
     });

@@ -17,6 +17,7 @@ import { isSealedByPassphrase } from "../../platform/trust/keys/sealed-file.ts";
 import { JOURNAL_DIRECTORY, openJournalFiles } from "../../storage/journal/journal-files.ts";
 import { checkLog } from "../../supervisors/conflicts/store/log-copier.ts";
 import { adoptLog } from "../../supervisors/conflicts/store/sqlite-log.ts";
+import { threatsFile } from "../../supervisors/safeguards/threats-file.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { avoidedNamesFile } from "../data/avoided-names-file.ts";
 import { storedToken } from "../data/join-tokens.ts";
@@ -116,6 +117,11 @@ function startFilesOf(dataDir: string, { env, consoleFiles }: DamageContext): St
         return [store.agentSigners(), store.orders];
       },
       loss: "the agents have no stored identities and no revocations; run keys init, and revoke again",
+    },
+    {
+      paths: ["threats.json"],
+      read: (directory) => threatsFile(directory).read(),
+      loss: "the open threats are lifted, and their agents run again",
     },
     {
       paths: ["avoided.json"],

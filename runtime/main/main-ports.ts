@@ -17,6 +17,7 @@ import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
 import type { NamedSnapshotSource } from "../../storage/freeze/freezer.ts";
 import type { DeviceActs } from "../../storage/freeze/outside-acts.ts";
 import type { RunningJournal } from "../../storage/journal/journal.ts";
+import type { ThreatStore } from "../../supervisors/safeguards/threats-file.ts";
 import type { WorkerHost } from "../../supervisors/worker-host.ts";
 
 /** What main's services use of named agents. */
@@ -43,6 +44,8 @@ export interface MainServicesPorts {
   readonly openSession?: ((epoch: number) => Session) | undefined;
   /** Directory for persistent data; undefined when nothing is persisted. */
   readonly dataDir?: string | undefined;
+  /** Only for a mesh that has no other nodes. */
+  readonly threatStore?: ThreatStore | undefined;
   /** A database for the conflict log, shared by several nodes. */
   readonly store?: StorePlan | undefined;
   /** Circuit breaker thresholds; omitted ones take their defaults. */

@@ -225,6 +225,7 @@ export class MainServices {
     this.conflicts = this.#createConflicts(outside, common, this.route);
     this.guards = this.#createSafeguards(outside, common, routes, this.#peers);
     if (from?.guards !== undefined && !isShared) this.guards.adopt(from.guards);
+    this.guards.adoptStoredThreats();
     this.ingress = openIngress(this.operations, this.guards.modes, dispatcher.spans, thread);
     this.#agentTasks = new AgentTasks({
       thread,
@@ -330,6 +331,7 @@ export class MainServices {
       freeze: () => meshFreezer().freeze(),
       isPaused: () => meshFreezer().isFrozen,
       replace: (thread, reason) => outside.workers.kill(thread, reason),
+      threatStore: outside.threatStore,
       usual: outside.dataDir === undefined ? undefined : new OperatorBaselineFile(outside.dataDir),
       operators: {
         approve: (request) => approvalFrom(this.conflicts.inbox, request),

@@ -6,6 +6,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import type { Log } from "../../api/actor/ports.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { mirrorFile, removeMirror } from "../../platform/files/mirrored-file.ts";
+import { withOwnPlace } from "./own-place.ts";
 
 /** Maximum number of modules whose original source is kept for rollback. The others fall back to their file. */
 const MAX_KEPT = 256;
@@ -91,7 +92,7 @@ export class ModuleCopies {
     if (left === undefined || left.length === 0) return;
     this.#log.warn(
       { files: left.slice(0, MAX_LISTED), count: left.length },
-      "a reloaded module created or replaced files next to its temporary copy, and not in its own directory; move them, and have the module write to an absolute path",
+      "there are files next to the temporary copy of a reloaded module; move them to the module's directory",
     );
   }
 
@@ -106,7 +107,8 @@ export class ModuleCopies {
     // An earlier process may have left files.
     do folder = join(this.#home, String(++this.#count));
     while (existsSync(folder));
-    const copy = await mirrorFile(folder, placeOf(url), text).catch(async (error) => {
+    const file = placeOf(url);
+    const copy = await mirrorFile(folder, file, withOwnPlace(text, file)).catch(async (error) => {
       if (existsSync(folder)) await this.#remove(folder);
       throw error;
     });

@@ -10,6 +10,7 @@ import type { RouteTable } from "../../coordination/routing/routes.ts";
 import type { BreakerSettings } from "../../coordination/safeguards/breaker-tree.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
+import type { ThreatStore } from "./threats-file.ts";
 
 /** The parts of the mesh that the safeguards use. */
 export interface SafeguardPorts {
@@ -29,6 +30,8 @@ export interface SafeguardPorts {
   readonly operators: OperatorOptions;
   /** Stores the operators' baseline behavior; without it, the baseline lasts only as long as the process. */
   readonly usual?: OperatorBaselineFile | undefined;
+  /** Without it, threats last only as long as the process. */
+  readonly threatStore?: ThreatStore | undefined;
   /** Cancels operations that are scheduled for a future time. */
   readonly cancelScheduled: (reason: Error) => void;
   /** Freezes the whole mesh and saves its state; rejects when that is not possible yet. */

@@ -1,7 +1,9 @@
 import type { Clock } from "../../api/actor/ports.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
-import { QUARANTINED } from "../../coordination/registry/agent-state.ts";
+import { QUARANTINED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { WorkerIncident } from "../supervision-tree.ts";
 import { MeshCircuits } from "./circuits.ts";
@@ -19,6 +21,8 @@ export class Safeguards {
   readonly failures: FailureClassifier;
   readonly threats: ThreatResponder;
   readonly #ports: SafeguardPorts;
+  /** What the store has, as JSON. */
+  #storedThreats = JSON.stringify({ threats: [], suspended: [], quarantined: [] });
 
   constructor(given: Omit<SafeguardPorts, "nowMs" | "dateMs">) {
     const clock = (): Clock => given.thread.ports.clock;
@@ -28,6 +32,7 @@ export class Safeguards {
     this.modes = new MeshModes(ports);
     this.failures = new FailureClassifier(ports, this.circuits);
     this.threats = new ThreatResponder(ports, this.circuits);
+    ports.listeners.on("threat", () => this.#storeThreats());
     const byName = /^worker-(\d+)$/;
     ports.listeners.on("workerLost", ({ worker, reason }) =>
       this.failures.workerLost(Number(byName.exec(worker)?.[1]), reason),
@@ -58,25 +63,51 @@ export class Safeguards {
     return listed;
   }
 
-  /** Called when the mesh stops: withdraws approval requests and saves the operators' baseline. */
+  /** Called when the mesh stops: withdraws approval requests and saves the operators' baseline and the threats. */
   close(): void {
     this.modes.abandon();
     this.threats.operators.saveBaseline(true);
+    this.#storeThreats();
   }
 
-  /** Called at the stop of a mesh without other nodes: warns of the open threats and quarantines, which are not stored. */
-  warnOfLifted(): void {
-    const { thread, log } = this.#ports;
-    const { registry, topology } = thread.view;
-    const states = registry.state.subarray(0, topology.agents);
-    const quarantined = states.filter((state) => state === QUARANTINED).length;
-    const threats = this.threats
-      .snapshot()
-      .threats.map(({ kind, subject }) => `${kind} of ${subject}`);
-    if (quarantined + threats.length === 0) return;
-    const text =
-      "this stop lifts the open threats and quarantines: their agents run again at the next start, unless that is from a frozen file";
-    log.warn({ threats, quarantined }, text);
+  /** Continues the stored threats, unless a cut has brought some. Call it before the workers start. Throws what the store throws. */
+  adoptStoredThreats(): void {
+    const stored = this.#ports.threatStore?.read();
+    if (stored === undefined) return;
+    const { threats, suspended, quarantined } = stored;
+    this.#storedThreats = JSON.stringify({ threats, suspended, quarantined });
+    if (!this.threats.isClear) return;
+    this.threats.adopt(threats, suspended);
+    const { registry, topology } = this.#ports.thread.view;
+    for (const row of quarantined.map((address) => indexOfAddress(topology, address)))
+      if (this.#isFixed(row) && registry.state[row] !== VACANT_SLOT)
+        registry.state[row] = QUARANTINED;
+  }
+
+  /** A child does not outlive its process, and a named agent gets another row. */
+  #isFixed(row: number): boolean {
+    const { topology } = this.#ports.thread.view;
+    return row >= 0 && row < topology.agents && !isNamedRow(topology, row);
+  }
+
+  /** Stores the open threats if they have changed. After a failure, the next tick tries again. */
+  #storeThreats(): void {
+    const { threatStore, thread, log } = this.#ports;
+    if (threatStore === undefined) return;
+    const quarantined = this.threats
+      .isolated()
+      .filter(({ kind }) => kind === "rogue_agent")
+      .map(({ subject }) => subject)
+      .filter((address) => this.#isFixed(indexOfAddress(thread.view.topology, address)));
+    const stored = { ...this.threats.snapshot(), quarantined };
+    const text = JSON.stringify(stored);
+    if (text === this.#storedThreats) return;
+    try {
+      threatStore.write(stored);
+      this.#storedThreats = text;
+    } catch (error) {
+      log.error({ error: String(error) }, "the open threats could not be stored");
+    }
   }
 
   /** Updates all safeguards; called about once a second while the mesh runs. */
@@ -85,5 +116,6 @@ export class Safeguards {
     this.failures.tick();
     this.circuits.tick();
     this.threats.tick(traffic);
+    this.#storeThreats();
   }
 }

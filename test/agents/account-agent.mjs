@@ -25,7 +25,7 @@ function handle(state, { add = 0, next }, ctx) {
     case "cycle":
       state.extra = state;
       break;
-    case "object-key":
+    case "function":
       state.extra = new Map([[{}, 1]]);
       break;
     case "fill":

@@ -1,4 +1,5 @@
 // What the console, the KPIs and the log say about quarantined agents.
+import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { COMMANDS } from "../../console/cli/commands.ts";
@@ -43,19 +44,35 @@ test("a quarantined agent lowers the availability, however many places for devic
   );
 });
 
-test("a stop warns that it lifts threats and quarantines, and only if there are any", async () => {
+test("a quarantine for a threat outlasts restarts, until its agent is healed", async () => {
+  const options = { topology: TEN, workers: 1, dataDir: temporaryDirectory() };
+  const inForce = (mesh: Mesh) => [mesh.threats.status().open, mesh.status().agents.quarantined];
+  {
+    await using mesh = await startMesh("commanded", options);
+    await quarantineOne(mesh);
+  }
+  {
+    await using mesh = await startMesh("commanded", options);
+    expect(inForce(mesh)).toEqual([1, 1]);
+    await expect(call(mesh, LIAR, { do: "count" })).rejects.toThrow("in quarantine");
+    await mesh.heal(LIAR);
+  }
+  {
+    await using mesh = await startMesh("commanded", options);
+    expect(inForce(mesh)).toEqual([1, 0]);
+    await mesh.threats.lift("threat-1", { by: "ada" });
+  }
+  await using mesh = await startMesh("commanded", options);
+  expect(inForce(mesh)).toEqual([0, 0]);
+});
+
+test("stored threats of format 1 open", async () => {
   const dataDir = temporaryDirectory();
-  const logFile = join(temporaryDirectory(), "log");
-  const options = { topology: TEN, workers: 1, dataDir, log: "warn", logFile } as const;
-  const warnings = (mesh: Mesh) =>
-    mesh.logs().filter(({ message }) => message.includes("this stop lifts"));
-  const first = await startMesh("commanded", options);
-  await quarantineOne(first).finally(() => first.stop());
-  expect(warnings(first)).toMatchObject([
-    { fields: { threats: [`rogue_agent of ${LIAR}`], quarantined: 1 } },
-  ]);
-  const second = await startMesh("commanded", options);
-  const left = [second.threats.list().length, second.status().agents.quarantined];
-  await second.stop();
-  expect([left, warnings(second)]).toEqual([[0, 0], []]);
+  copyFileSync(
+    new URL("../fixtures/threats-1.json", import.meta.url),
+    join(dataDir, "threats.json"),
+  );
+  await using mesh = await startMesh("commanded", { topology: TEN, workers: 1, dataDir });
+  expect(mesh.threats.list()).toMatchObject([{ id: "threat-1", subject: LIAR, state: "open" }]);
+  expect(mesh.agents({ state: "quarantined" })).toHaveLength(1);
 });

@@ -1,6 +1,6 @@
 // What libraries in an agent module rely on: one run of their code, their files, their connections and their output.
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { call, createMesh, until } from "../support/mesh.ts";
 import { projectWith } from "../support/project.ts";
@@ -25,11 +25,11 @@ const mainWith = (agents: string): string => `
 test("the spare thread does not import the module", async () => {
   const { directory, node } = projectWith({
     "agent.js": `
-      import { appendFileSync } from "node:fs";
+      import { mkdirSync, appendFileSync } from "node:fs";
       appendFileSync("imports", "x");
       export const clerk = { init: () => ({}), receive() {} };`,
     "main.js": `
-      import { readFileSync } from "node:fs";
+      import { mkdirSync, readFileSync } from "node:fs";
       import { createMesh } from "mesh-30k";
       const spare = new Promise((resolve) => process.on("worker", ({ threadId }) => threadId > 2 && resolve()));
       const tree = { office: { clusters: 10, agents: { clerk: 100 } } };
@@ -65,34 +65,44 @@ test("a native add-on that cannot load on a worker points to the guide", async (
   await expect(start(source)).rejects.toThrow(/main thread: see docs\/raspberry-pi.md#hardware/);
 });
 
-test("a file that a reloaded module writes outlasts its copy and the next start, and is named", async () => {
-  const source = `
-    import { writeFileSync } from "node:fs";
-    export const clerk = { init: () => ({}), receive: (_, name) => void writeFileSync(new URL(name, import.meta.url), name) };`;
+test("a file among the copies of modules outlasts a start, and is named", async () => {
   const dataDir = join(projectWith({}).directory, "data");
-  const { mesh, file } = await start(source, { dataDir });
-  const named = (of): string[] => of.logs().flatMap(({ fields }) => fields.files ?? []);
-  for (const name of ["monday", "tuesday"]) {
-    await mesh.reload(undefined, QUICK);
-    await call(mesh, "office/clerk", name);
-  }
+  const saved = join(dataDir, ".reloaded", "1", "saved.txt");
+  mkdirSync(dirname(saved), { recursive: true, mode: 0o700 });
+  writeFileSync(saved, "monday");
+  const { mesh } = await start("export const clerk = { init: () => ({}), receive() {} };", {
+    dataDir,
+  });
+  expect(await mesh.reload(undefined, QUICK)).toMatchObject([{ outcome: "reloaded" }]);
   await mesh.stop();
-  const files = named(mesh);
-  expect(files.map((path) => readFileSync(path, "utf8"))).toEqual(["monday", "tuesday"]);
-  // As if the process had been killed.
-  const copy = join(files[0], "../agent.js");
-  writeFileSync(copy, source);
-  const next = await createMesh({ agent: file, tree: TREE, dataDir, log: "warn" });
-  expect(await next.reload(undefined, QUICK)).toMatchObject([{ outcome: "reloaded" }]);
-  await next.stop();
-  expect([named(next), existsSync(copy)]).toEqual([files, false]);
-  const left = readdirSync(join(dataDir, ".reloaded"), { recursive: true, withFileTypes: true });
-  expect(left.filter((entry) => !entry.isDirectory())).toHaveLength(2);
+  expect(mesh.logs().flatMap(({ fields }) => fields.files ?? [])).toEqual([saved]);
+  expect(readFileSync(saved, "utf8")).toBe("monday");
 });
 
-test("a file that a reloaded module replaces by a rename is kept and named", async () => {
+test.each([
+  [
+    "agent.mjs",
+    "#!/usr/bin/env node\nexport const clerk = CLERK;",
+    '[import.meta.url, import.meta.dirname, import.meta.resolve("./new")]',
+  ],
+  ["agent.mts", "export const clerk: object = CLERK;", "[import.meta.url]"],
+  [
+    "agent.cjs",
+    '// no import.meta\n"use strict";\nexports.clerk = CLERK;',
+    "[__dirname, __filename, (function () { return !this; })()]",
+  ],
+])("a reloaded %s is still in its own place", async (name, source, place) => {
+  const clerk = `{ init: () => ({}), receive: () => ({ state: 1, value: ${place} }) }`;
+  const { directory } = projectWith({ [name]: source.replace("CLERK", clerk) });
+  await using mesh = await createMesh({ agent: join(directory, name), tree: TREE, log: "silent" });
+  const before = await call(mesh, "office/clerk", "where");
+  expect(await mesh.reload(undefined, QUICK)).toMatchObject([{ outcome: "reloaded" }]);
+  expect(await call(mesh, "office/clerk", "where")).toEqual(before);
+});
+
+test("a file that a reloaded module replaces by a rename is the real one", async () => {
   const { mesh, file } = await start(
-    `import { renameSync, writeFileSync } from "node:fs";
+    `import { mkdirSync, renameSync, writeFileSync } from "node:fs";
     const [draft, saved] = ["cfg.tmp", "cfg.json"].map((name) => new URL(name, import.meta.url));
     export const clerk = { init: () => ({}), receive(_, text) { writeFileSync(draft, text); renameSync(draft, saved); } };`,
     { dataDir: join(projectWith({}).directory, "data") },
@@ -101,15 +111,11 @@ test("a file that a reloaded module replaces by a rename is kept and named", asy
   await mesh.reload(undefined, QUICK);
   await call(mesh, "office/clerk", "two");
   await mesh.stop();
-  const files = [
-    join(file, "../cfg.json"),
-    ...mesh.logs().flatMap(({ fields }) => fields.files ?? []),
-  ];
-  expect(files.map((path) => readFileSync(path, "utf8"))).toEqual(["one", "two"]);
+  expect(readFileSync(join(file, "../cfg.json"), "utf8")).toBe("two");
 });
 
 const versioned = (name: string, { configure = "", restore = "" } = {}): string => `
-  import { appendFileSync } from "node:fs";
+  import { mkdirSync, appendFileSync } from "node:fs";
   export function configure({ events }, { signal }) {
     appendFileSync(events, "+${name} ");
     signal.addEventListener("abort", () => appendFileSync(events, "-${name} "));
@@ -162,7 +168,7 @@ test("a reload whose configure never settles is refused, and the old version is 
 test("a start names a slow configure and waits for it, until the stop command ends it", async () => {
   const { directory, node } = projectWith({
     "agent.js": `
-      import { existsSync } from "node:fs";
+      import { mkdirSync, existsSync } from "node:fs";
       export const configure = ({ gate }) =>
         new Promise((resolve) => setInterval(() => existsSync(gate) && resolve(), 20));
       export const clerk = { init: () => ({}), receive() {} };`,

@@ -13,6 +13,7 @@ const FILES = {
   "conflicts.sqlite": [/conflicts\.sqlite/, 4096, 8192],
   "conflicts.head": [/conflicts\.head/],
   "audit/signer.sealed": [/signer\.sealed/],
+  "threats.json": [/threats\.json/],
   "avoided.json": [/avoided\.json/],
   "join-token-sensor": [/join-token-sensor/],
   "journal/population.json": [/population\.json/],

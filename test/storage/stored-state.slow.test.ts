@@ -123,7 +123,7 @@ describe("a snapshot that cannot be saved", () => {
         /at most 65536 \(maxPayloadBytes, --max-payload\)/,
       );
     }
-    for (const next of ["cycle", "object-key"])
+    for (const next of ["cycle", "function"])
       await expect(call(mesh, ONE, { add: 1, next })).rejects.toThrow(/cannot be encoded/);
     await settled(mesh);
     expect(await balance(mesh)).toBe(100);
