@@ -1,5 +1,7 @@
 /** Checks options, so that the mesh never closes a gateway's connection for one agent's mistake. */
+
 import { InvalidOptionError } from "../api/actor/errors.ts";
+import { knownOptions } from "../api/actor/known-options.ts";
 import {
   MAX_CAPABILITIES,
   MAX_ID_LENGTH,
@@ -99,21 +101,21 @@ export const CALL_RULES: Rules<LinkCallOptions> = {
   signal: SIGNAL,
 };
 
-/** Throws InvalidOptionError for an unknown or invalid option, and for a missing one that is `required`. */
-export function checkOptions(
-  options: object,
+/**
+ * The options as a plain object. Throws InvalidOptionError for an unknown or invalid one, and for a missing one that is
+ * `required`.
+ */
+export function checkOptions<Options extends object>(
+  given: Options,
   rules: Readonly<Record<string, Rule>>,
   required: readonly string[] = [],
-): void {
-  const known = Object.keys(rules).join(", ");
-  if (typeof options !== "object" || options === null)
-    throw new InvalidOptionError("options", options, `an object with ${known}`);
+): Options {
+  const options = knownOptions("options", given ?? null, Object.keys(rules)) as Options;
   for (const field of [...Object.keys(options), ...required]) {
-    if (!Object.hasOwn(rules, field))
-      throw new InvalidOptionError("options", field, `one of ${known}`);
     const [expected, isValid] = rules[field];
     const value = (options as Record<string, unknown>)[field];
     if (value === undefined ? required.includes(field) : !isValid(value))
       throw new InvalidOptionError(field, field === "joinToken" ? typeof value : value, expected);
   }
+  return options;
 }

@@ -1,4 +1,5 @@
 /** Options are not expanded as in a shell or a Compose file, which is easy to miss in a header or a URL. */
+import { InvalidOptionError } from "../api/actor/errors.ts";
 
 /** What to do about the first `${NAME}` in a value; undefined if it has none. It never quotes the rest of the value. */
 export function variableHint(value: unknown): string | undefined {
@@ -7,8 +8,8 @@ export function variableHint(value: unknown): string | undefined {
   return `\${${name}} is not replaced; put the whole value in a variable, and write { env: ${name} }`;
 }
 
-/** Emits a process warning for each `${NAME}` in the URL or the headers of the option `field`. */
-export function warnOfVariables(
+/** Throws InvalidOptionError for a `${NAME}` in the URL or the headers of the option `field`. */
+export function refuseVariables(
   field: string,
   { url, headers }: { readonly url: string; readonly headers: Readonly<Record<string, string>> },
 ): void {
@@ -16,6 +17,6 @@ export function warnOfVariables(
   for (const [name, value] of [["url", url], ...ofHeaders]) {
     const hint = variableHint(value);
     if (hint !== undefined)
-      process.emitWarning(`${field}.${name}: ${hint}`, { code: "MESH_UNEXPANDED_VARIABLE" });
+      throw new InvalidOptionError(`${field}.${name}`, undefined, { problem: hint });
   }
 }

@@ -1,6 +1,7 @@
 /** Turns refs and addresses into registry rows. */
 
 import { UnknownActorError } from "../../api/actor/errors.ts";
+import { checkType } from "../../api/actor/known-options.ts";
 import { refOf, withoutTag } from "../../coordination/registry/child-ref.ts";
 import { expectedAgent, indexOfAddress } from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
@@ -37,7 +38,7 @@ function resolveOther({ view }: ThreadContext, target: number | string): number 
       `a ref of an agent (0 to ${topology.agents - 1}) or of a spawned child`,
     );
   }
-  const index = indexOfAddress(topology, target);
+  const index = indexOfAddress(topology, checkType("target", target, "string"));
   if (index >= 0 && takesMessages(topology, index)) return index;
   const child = rowOfChildPath(view, target);
   if (child >= 0) return child;

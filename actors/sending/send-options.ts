@@ -1,5 +1,7 @@
 import type { AskOptions, SendOptions, TellOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { checkType } from "../../api/actor/known-options.ts";
+import { MAX_DATE_MS } from "../../coordination/planning/arrival-time.ts";
 
 const PRIORITIES: readonly unknown[] = [0, 1, 2, 3];
 
@@ -12,7 +14,9 @@ export function checkSendOptions(options: AskOptions | SendOptions | undefined):
   if (priority !== undefined && !PRIORITIES.includes(priority))
     throw new InvalidOptionError("priority", priority, "a whole number from 0 to 3");
   checkTime("ttlMs", options.ttlMs);
-  if ("timeoutMs" in options) checkTime("timeoutMs", options.timeoutMs);
+  const { timeoutMs, signal } = options as AskOptions;
+  checkTime("timeoutMs", timeoutMs);
+  if (signal !== undefined) checkType("signal", signal, "signal");
 }
 
 /** Like {@link checkSendOptions}, and also checks `durable` and `volatile`, which only a `tell` has. */
@@ -46,8 +50,12 @@ function checkBoolean(field: string, value: boolean | undefined): void {
 }
 
 function checkTime(field: string, value: number | undefined): void {
-  if (value === undefined || (typeof value === "number" && value >= 0)) return;
+  if (value === undefined || (typeof value === "number" && value >= 0 && isTime(value))) return;
   throw new InvalidOptionError(field, value, "ms from 0 up, or Infinity");
+}
+
+function isTime(ms: number): boolean {
+  return ms <= MAX_DATE_MS || ms === Number.POSITIVE_INFINITY;
 }
 
 /** The deadline `ms` from now, ms of the mesh clock; 0 for never, as in frames. */

@@ -29,63 +29,72 @@ const OPERATION: TableOf<Operation> = {
   id: true,
   payload: "data",
   verb: true,
-  at: true,
+  at: "time",
   readyBy: true,
   hold: "boolean",
   aheadMs: true,
   priority: true,
   ttlMs: true,
   payloadWeight: true,
-  requiresCapabilities: true,
-  correlationId: true,
-  causationId: true,
+  requiresCapabilities: "names",
+  correlationId: "string",
+  causationId: "string",
   trinaryExpectation: true,
   idempotent: "boolean",
 };
 
 const GATHER: TableOf<GatherOptions> = {
-  select: true,
+  select: "selection",
   windowMs: true,
   quorum: true,
   quorumOf: true,
   maxConflictRate: true,
   maxTransitRate: true,
   timeoutMs: true,
-  signal: true,
+  signal: "signal",
   answers: "boolean",
   oneTruth: "boolean",
   onProgress: "function",
 };
 
-const CASCADE: TableOf<CascadeOptions> = { ...GATHER, strategy: true, peopleTimeoutMs: true };
+const CASCADE: TableOf<CascadeOptions> = {
+  ...GATHER,
+  strategy: "string",
+  peopleTimeoutMs: "number",
+};
 
 const SEND: TableOf<SendOptions> = {
   priority: true,
   ttlMs: true,
-  requiresCapabilities: true,
+  requiresCapabilities: "names",
   token: true,
 };
 const TELL: TableOf<TellOptions> = { ...SEND, durable: "boolean", volatile: "boolean" };
-const ASK: TableOf<AskOptions> = { ...SEND, timeoutMs: true, signal: true, detached: "boolean" };
+const ASK: TableOf<AskOptions> = {
+  ...SEND,
+  timeoutMs: true,
+  signal: "signal",
+  detached: "boolean",
+};
 const DELEGATE: TableOf<DelegateOptions> = { ...ASK, to: true, idempotent: "boolean" };
 const BROADCAST: TableOf<BroadcastOptions> = {
   ...SEND,
-  select: true,
+  select: "selection",
   timeoutMs: true,
-  signal: true,
+  signal: "signal",
   onProgress: "function",
 };
 const SAMPLE: TableOf<AskSelection> = {
-  select: true,
-  capability: true,
+  select: "selection",
+  capability: "string",
   sample: true,
   oneTruth: "boolean",
 };
-const PIPELINE: TableOf<PipelineOptions> = { timeoutMs: true, signal: true };
+const PIPELINE: TableOf<PipelineOptions> = { timeoutMs: true, signal: "signal" };
 // A forecast is usually given the options of the cascade that it predicts.
 const FORECAST: TableOf<ForecastOptions & CascadeOptions> = { ...CASCADE, limit: true };
 
-const RESUME: TableOf<ResumeOptions> = { at: true, timeoutMs: true, signal: true };
+const RESUME: TableOf<ResumeOptions> = { at: "time", timeoutMs: true, signal: "signal" };
 const SPAWN: TableOf<SpawnOptions> = { name: "string" };
 
 type Call =

@@ -5,12 +5,22 @@ import { InvalidOptionError } from "./errors.ts";
 /**
  * What an option may be, besides undefined:
  *
- * - the name of a type: a value of that type, and not NaN
+ * - a type: a value that passes its test in {@link TYPES}
  * - `true`: anything but null, for an option whose reader checks it
  * - `data`: anything, because it is the user's own
  * - a table: like `true`, and if it is an object, one with those options
  */
-type OptionRule = "boolean" | "number" | "string" | "function" | "data" | true | OptionTable;
+type OptionRule = OptionType | "data" | true | OptionTable;
+
+type OptionType =
+  | "boolean"
+  | "number"
+  | "string"
+  | "function"
+  | "signal"
+  | "names"
+  | "selection"
+  | "time";
 
 /** The options of one argument. */
 export interface OptionTable {
@@ -29,12 +39,30 @@ export type TableOf<Options> = {
 /** Advice for an unknown name that is no typo, such as where it belongs. Undefined if there is none. */
 export type OptionAdvice = (name: string, field: string) => string | undefined;
 
-const EXPECTED = {
-  boolean: "true or false",
-  number: "a number",
-  string: "a string",
-  function: "a function",
+const isString = (value: unknown): boolean => typeof value === "string";
+const isNumber = (value: unknown): boolean => typeof value === "number" && !Number.isNaN(value);
+const isNames = (value: unknown): boolean => Array.isArray(value) && value.every(isString);
+
+const TYPES: Readonly<Record<OptionType, [expected: string, test: (value: unknown) => boolean]>> = {
+  boolean: ["true or false", (value) => typeof value === "boolean"],
+  number: ["a number", isNumber],
+  string: ["a string", isString],
+  function: ["a function", (value) => typeof value === "function"],
+  signal: ["an AbortSignal", (value) => typeof Object(value).throwIfAborted === "function"],
+  names: ["an array of names", isNames],
+  selection: ["a name or an array of names", (value) => isString(value) || isNames(value)],
+  time: [
+    'a Date, ms of the epoch, or a string such as "in 10 minutes"',
+    (value) => isString(value) || isNumber(value) || value instanceof Date,
+  ],
 };
+
+/** Returns `value` if it is of that type, and otherwise throws InvalidOptionError. */
+export function checkType<Value>(field: string, value: Value, type: OptionType): Value {
+  const [expected, test] = TYPES[type];
+  if (test(value)) return value;
+  throw new InvalidOptionError(field, value, expected);
+}
 
 /**
  * Checks an argument of options, called `field` in errors, against a table, or against a list of names whose values the
@@ -66,6 +94,12 @@ export function knownOptions<Options>(
   return options as Options;
 }
 
+/** Like {@link knownOptions}, for options that another process checks. */
+export function plainOptions<Options>(given: Options): Options {
+  const isInstance = typeof given === "object" && given !== null && !Array.isArray(given);
+  return isInstance ? (flattened(given, []) as Options) : given;
+}
+
 /** The error for a `name` that is not among the `known` ones. It suggests the nearest, unless there is other `advice`. */
 export function unknownName(
   field: string,
@@ -92,10 +126,8 @@ function checkedValue(
   advice: OptionAdvice | undefined,
 ): unknown {
   if (rule === "data") return value;
-  if (typeof rule === "string") {
-    if (typeof value === rule && !Number.isNaN(value)) return value;
-    throw new InvalidOptionError(pathOf(field, name), value, EXPECTED[rule]);
-  }
+  if (typeof rule === "string")
+    return TYPES[rule][1](value) ? value : checkType(pathOf(field, name), value, rule);
   if (value === null)
     throw new InvalidOptionError(
       pathOf(field, name),

@@ -1,4 +1,5 @@
 import { InvalidOptionError } from "../actor/errors.ts";
+import { knownOptions } from "../actor/known-options.ts";
 import type { CheckedFunction, PlainAction } from "./action-types.ts";
 import type {
   AccessRequest,
@@ -248,8 +249,7 @@ export function defineKind(definition: Partial<Kind>): Kind {
     version = 1,
     migrate,
   } = definition;
-  const unknown = Object.keys(definition).find((field) => !FIELDS.includes(field));
-  if (unknown !== undefined) throw invalid("field", unknown, `one of ${FIELDS.join(", ")}`);
+  knownOptions("defineKind", definition, FIELDS);
   if (typeof state !== "function")
     throw invalid("state", state, "a function that returns a new state, such as () => ({})");
   if (typeof idleMs !== "number" || !(idleMs >= 0))

@@ -29,8 +29,10 @@ export function splitFindOptions(
     after: FOR_THE_QUERY,
     limit: FOR_THE_QUERY,
   };
-  checkOptions(options, { ...forList, ...rules });
-  const { orderBy, reverse, after, limit, ...watch } = options;
+  const { orderBy, reverse, after, limit, ...watch } = checkOptions(options, {
+    ...forList,
+    ...rules,
+  });
   return [{ orderBy, reverse, after, limit } as ListOptions, watch];
 }
 

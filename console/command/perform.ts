@@ -68,7 +68,7 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
     const data = await command.run(frontEnd, invocation.args, what.words);
     return finish(frontEnd, command, data, what);
   }
-  checkMessage(frontEnd, what);
+  checkMessage(what);
   const paths = command.streams?.(invocation.args);
   const notice = command.ifInterrupted?.(invocation.args);
   const call = (task: (streams?: CommandStreams) => Promise<unknown>): Promise<unknown> =>
@@ -121,13 +121,11 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
   return code;
 }
 
-/** Refuses a person's message that is invalid JSON. A script may rely on its being sent as text, and gets a warning. */
-function checkMessage(frontEnd: FrontEnd, what: Performance): void {
+/** Refuses a message that resembles JSON but is invalid, because its agent would get it as text. */
+function checkMessage(what: Performance): void {
   const problem = mistypedJson(what);
-  if (problem === undefined) return;
-  if (frontEnd.stdin.isTTY === true && what.form === "page" && what.once !== true)
+  if (problem !== undefined)
     throw usageError(what.command.name, `nothing was sent: ${problem}`, "message");
-  say(frontEnd, `warning: the message is sent as text: ${problem}`);
 }
 
 async function untilInterrupted(running: Promise<unknown>, signal?: AbortSignal): Promise<number> {

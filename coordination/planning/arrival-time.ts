@@ -1,5 +1,8 @@
 import { ArgumentError } from "../primitives/check.ts";
 
+/** The latest time of a Date, ms since the epoch. */
+export const MAX_DATE_MS = 8.64e15;
+
 /**
  * When the agents of an operation should be READY: a time (ms since the epoch, a Date, ISO 8601), `"in 500ms"` (also
  * `in 1m30s`, `in 10 minutes`, `in 1 hour and 30 minutes`), `"now"` (as soon as possible, without a plan), or `"earliest-quorum"` (the earliest time by
@@ -43,7 +46,7 @@ export function readArrivalTime(at: ArrivalTime, nowMs: number, wallOffsetMs = 0
   if (at === "now" || at === "earliest-quorum") return { kind: at };
   const delay = typeof at === "string" ? DELAY.exec(at.trim()) : null;
   const atMs = delay === null ? dateMs(at) - wallOffsetMs : nowMs + durationMs(delay[1]);
-  if (!Number.isFinite(atMs)) throw new ArgumentError("at", EXPECTED, String(at));
+  if (!(Math.abs(atMs) <= MAX_DATE_MS)) throw new ArgumentError("at", EXPECTED, String(at));
   return delay === null ? { kind: "time", atMs, wallOffsetMs } : { kind: "time", atMs };
 }
 

@@ -10,6 +10,7 @@ import {
   MeshStoppedError,
   UndeliverableError,
 } from "../../api/actor/errors.ts";
+import { knownOptions } from "../../api/actor/known-options.ts";
 import type { Answer, Transit } from "../../api/actor/result.ts";
 import { actionOf, agentOf, type Call, resultOf } from "../../api/named/call.ts";
 import type { CallOptions, OneWayOptions } from "../../api/named/handle.ts";
@@ -64,6 +65,7 @@ const OPTIONS: readonly string[] = [
   "create",
   "user",
 ];
+const GET_OPTIONS = [...OPTIONS, "oneWay"];
 
 /** How often a call with an idempotency key or ticket is resent after its agent's node was lost. */
 const UNCERTAIN_RETRIES = 3;
@@ -200,13 +202,9 @@ function defaultsOf({ timeoutMs }: KindOutline): StubOptions {
   return { timeoutMs, streamIdleMs: timeoutMs };
 }
 
-function withDefaults(options: GetOptions | undefined, defaults: StubOptions): StubOptions {
-  if (options === undefined) return defaults;
-  if (typeof options !== "object" || options === null)
-    throw new InvalidOptionError("options", options, `an object with ${OPTIONS.join(", ")}`);
-  for (const field in options)
-    if (field !== "oneWay" && !OPTIONS.includes(field))
-      throw new InvalidOptionError("options", field, `one of ${OPTIONS.join(", ")}`);
+function withDefaults(given: GetOptions | undefined, defaults: StubOptions): StubOptions {
+  if (given === undefined) return defaults;
+  const options = knownOptions("options", given, GET_OPTIONS);
   const { timeoutMs = defaults.timeoutMs as number, oneWay = false } = options as CallOptions;
   if (typeof oneWay !== "boolean") throw new InvalidOptionError("oneWay", oneWay, "true or false");
   const hasOwnTimeout = (options as CallOptions).timeoutMs !== undefined;

@@ -6,6 +6,7 @@
 import type { OnCounting } from "../../actors/operations/orchestrator/progress-reports.ts";
 import type { ReservationEnd } from "../../actors/operations/tasks/delegations.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { checkType, knownOptions } from "../../api/actor/known-options.ts";
 import type { GroupOrigin } from "../../api/named/client-port.ts";
 import type { RequestKey } from "../../api/named/devices.ts";
 import { AnonymousHandle, displayAs } from "../../api/named/handle-display.ts";
@@ -111,16 +112,16 @@ export function groupHeader({
 export function groupHandle(
   verb: Verb,
   { name: kind, actions, remote, timeoutMs }: KindOutline,
-  options: object = {},
+  argument: object = {},
   send: (call: GroupCall) => unknown,
 ): object {
-  const known = OPTIONS[verb].join(", ");
-  if (typeof options !== "object" || options === null)
-    throw new InvalidOptionError("options", options, `an object with ${known}`);
+  const options = knownOptions("options", argument, OPTIONS[verb]);
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   for (const [field, value] of given) {
-    if (!OPTIONS[verb].includes(field))
-      throw new InvalidOptionError("options", field, `one of ${known}`);
+    if (field === "at") checkType(field, value, "time");
+    if (field === "signal") checkType(field, value, "signal");
+    if (value === null && field !== "user")
+      throw new InvalidOptionError(field, value, "a value, or undefined for the default");
     if (BOOLEANS.includes(field) && typeof value !== "boolean")
       throw new InvalidOptionError(field, value, "true or false");
     if (field === "requiresCapabilities" && !Array.isArray(value))

@@ -4,7 +4,6 @@ import type { GroupOrigin } from "../../api/named/client-port.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { FindOptions } from "../../api/named/queries.ts";
 import { checkOptions } from "../../client/options.ts";
-import { isPlainObject } from "../../coordination/primitives/values.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
@@ -47,12 +46,6 @@ export async function* findAgents(
   options: FindOptions = {},
   origin?: GroupOrigin,
 ): AsyncGenerator<Found, void, void> {
-  if (!isPlainObject(options as unknown))
-    throw new InvalidOptionError(
-      "options",
-      options,
-      `an object with ${Object.keys(FIND_RULES).join(", ")}`,
-    );
   checkOptions(options, FIND_RULES);
   const { orderBy, reverse = false, limit = Number.POSITIVE_INFINITY, signal } = options;
   const conditions = parseWhere(where);

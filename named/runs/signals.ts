@@ -12,8 +12,10 @@
  * - A signal's key is kept for at least 24 hours after its run has ended. Destroying or resetting the agent deletes the
  *   key. An operator's `restart` or `destroy` also deletes a run's waiting signals.
  */
+
 import type { CellTimers } from "../../actors/cell/cell-timers.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import { knownOptions } from "../../api/actor/known-options.ts";
 import type { ReceiveOptions } from "../../api/named/signals.ts";
 import { Deferred } from "../../platform/promises.ts";
 import type { KindEntry } from "../catalog.ts";
@@ -201,10 +203,7 @@ export function checkReceive(
   if (names.length === 0) throw new InvalidOptionError("receive: name", given, expected);
   for (const name of names)
     if (!signals?.has(name)) throw new InvalidOptionError("receive: name", name, expected);
-  if (typeof options !== "object" || options === null)
-    throw new InvalidOptionError("receive: options", options, "an object with timeoutMs");
-  const unknown = Object.keys(options).find((field) => field !== "timeoutMs");
-  if (unknown !== undefined) throw new InvalidOptionError("receive: option", unknown, "timeoutMs");
+  knownOptions("receive: options", options, ["timeoutMs"]);
   const { timeoutMs = Number.POSITIVE_INFINITY } = options;
   if (typeof timeoutMs !== "number" || Number.isNaN(timeoutMs))
     throw new InvalidOptionError("receive: timeoutMs", timeoutMs, "a number of ms");

@@ -1,4 +1,5 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { knownOptions } from "../../api/actor/known-options.ts";
 import type { StepOptions } from "../../api/named/steps.ts";
 
 /** Maximum characters of a step's name, which is stored in the run's history. */
@@ -13,22 +14,16 @@ export function checkStep(name: unknown, run: unknown, options: StepOptions): vo
   const invalid = (field: string, value: unknown, expected: string): Error =>
     new InvalidOptionError(`step ${JSON.stringify(name)}: ${field}`, value, expected);
   if (typeof run !== "function") throw invalid("run", run, "a function, such as () => fetch(url)");
-  if (typeof options !== "object" || options === null)
-    throw invalid("options", options, "an object, such as { attempts: 3 }");
-  for (const [field, value] of Object.entries(options)) {
-    const least = LEAST.get(field);
+  const known = [...LEAST.keys(), "retryIf", "cancellable"];
+  const checked = knownOptions(`step ${JSON.stringify(name)}: options`, options, known);
+  for (const [field, value] of Object.entries(checked)) {
+    const least = LEAST.get(field) ?? 0;
     if (value === undefined) continue;
     if (field === "retryIf") {
       if (typeof value !== "function") throw invalid(field, value, "a function of the error");
     } else if (field === "cancellable") {
       if (typeof value !== "boolean") throw invalid(field, value, "true or false");
-    } else if (least === undefined)
-      throw invalid(
-        "option",
-        field,
-        `one of ${[...LEAST.keys()].join(", ")}, retryIf, cancellable`,
-      );
-    else if (typeof value !== "number" || !(value >= least))
+    } else if (typeof value !== "number" || !(value >= least))
       throw invalid(field, value, `a number from ${least} up`);
   }
 }

@@ -28,22 +28,26 @@ const IMPORT: Rules = {
 /** Export, import, destroy and compact, on a running mesh or a stopped data directory. */
 export function agentTransfer(ports: TransferPorts): AgentTransfer {
   return {
-    async *export(selection, options = {}) {
-      checkOptions(options, SELECTION);
+    async *export(selection, given = {}) {
+      const options = checkOptions(given, SELECTION);
       for await (const line of exportAgents(ports, selection, options)) {
         yield line;
         // The store may have been closed while the reader was busy.
         ports.stopping?.throwIfAborted();
       }
     },
-    async import(source, options = {}) {
-      checkOptions(options, IMPORT);
+    async import(source, given = {}) {
+      const options = checkOptions(given, IMPORT);
       const result = await importAgents(ports, source, options);
       await storeRepairs(ports);
       return result;
     },
-    async destroy(selection, options = {}) {
-      checkOptions(options, { ...SELECTION, dryRun: BOOLEAN, onErased: COMMON.onProgress });
+    async destroy(selection, given = {}) {
+      const options = checkOptions(given, {
+        ...SELECTION,
+        dryRun: BOOLEAN,
+        onErased: COMMON.onProgress,
+      });
       const count = await destroyAgents(ports, selection, options);
       await storeRepairs(ports);
       return count;

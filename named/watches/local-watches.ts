@@ -33,8 +33,8 @@ export class LocalWatches {
   }
 
   /** See `WatchAccess.watch`. */
-  handle(kind: string, key: string, options: WatchOptions = {}): never {
-    checkOptions(options, RULES);
+  handle(kind: string, key: string, given: WatchOptions = {}): never {
+    const options = checkOptions(given, RULES);
     return proxyHandle(`${kind}:${key}`, (action, args) =>
       this.#watch(`${action} of ${kind}:${key}`, options, (origin, listener) =>
         this.#port().watch(kind, key, action, args, origin, listener),

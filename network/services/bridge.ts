@@ -11,7 +11,7 @@ import { prepareProbe } from "../../platform/http/http-probe.ts";
 import { LoopBatches } from "../../platform/loop-batches.ts";
 import { Deferred, withinMs } from "../../platform/promises.ts";
 import type { CommandEnd } from "../../platform/run-command.ts";
-import { warnOfVariables } from "../../platform/variable-hint.ts";
+import { refuseVariables } from "../../platform/variable-hint.ts";
 import type { LocalDevices } from "../devices/hub/hub.ts";
 import type { TagRegistry } from "../devices/tags.ts";
 import { CLOSED_AT_ONCE, type HealthPorts, ServiceHealth } from "./health.ts";
@@ -141,6 +141,8 @@ export class ServiceBridge implements MemberSource {
 
   /** Adds, changes and removes members. The others notice nothing. */
   setMembers(members: readonly Member[]): MemberChanges {
+    for (const member of members)
+      refuseVariables(`remoteKinds.${this.#kind.name}.http.members.${member.key}`, member);
     const byName = new Map(members.map((member) => [`${this.#kind.name}:${member.key}`, member]));
     const [added, changed]: string[][] = [[], []];
     const removed = [...this.#services.keys()].filter((name) => !byName.has(name));
@@ -151,7 +153,6 @@ export class ServiceBridge implements MemberSource {
     for (const [name, member] of byName) {
       const known = this.#services.get(name);
       if (isDeepStrictEqual(known?.session.target.member, member)) continue;
-      warnOfVariables(`remoteKinds.${this.#kind.name}.http.members.${member.key}`, member);
       if (known === undefined) this.#add(name, member);
       else this.#change(known, member);
       (known === undefined ? added : changed).push(name);

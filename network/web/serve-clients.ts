@@ -66,10 +66,10 @@ export function serveClients(
       typeof server,
       "an http.Server, as app.listen() returns",
     );
-  checkOptions(options, ATTACH_RULES);
+  const known = checkOptions(options, ATTACH_RULES);
   const { state, nodes } = mesh.status();
   if (isOver(state)) throw new MeshStoppedError();
-  const { path = CLIENT_PATH, origins = [], allowHeaders = [], ...policy } = options;
+  const { path = CLIENT_PATH, origins = [], allowHeaders = [], ...policy } = known;
   const ports = { named, clock: systemClock, later: systemLater, maxSockets: connectionLimit() };
   const access = new Access(ports, policy);
   const endpoint = new ClientEndpoint(access, setImmediate);

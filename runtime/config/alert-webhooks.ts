@@ -3,7 +3,7 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { isRecord } from "../../coordination/primitives/values.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
-import { variableHint } from "../../platform/variable-hint.ts";
+import { refuseVariables, variableHint } from "../../platform/variable-hint.ts";
 import type { AlertFormat } from "../../supervisors/alerts/alert-formats.ts";
 
 const FIELDS = ["url", "format", "headers"];
@@ -36,11 +36,13 @@ export function readWebhooks({ alerts = [] }: MeshOptions): Webhook[] {
       const expected = ["an http or https URL", variableHint(url) ?? []].flat().join("; ");
       throw read.invalid("url", url && "***", expected);
     }
+    const headers = read.headers("headers");
+    refuseVariables(name, { url, headers });
     return {
       name,
       url,
       format: read.oneOf("format", ["json", "text", "discord", "gotify", "pushover"]),
-      headers: read.headers("headers"),
+      headers,
     };
   });
 }

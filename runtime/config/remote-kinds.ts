@@ -2,6 +2,7 @@
 
 import { isKindName, MAX_KIND_BYTES } from "../../actors/thread/names.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { knownOptions } from "../../api/actor/known-options.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { hasMembers, type RemoteKind, type RemoteKindOptions } from "../../api/named/devices.ts";
 import { isRecord } from "../../coordination/primitives/values.ts";
@@ -102,7 +103,7 @@ export function listedCapabilities(kind: RemoteKindPlan): string[] {
   return [...new Set([...(kind.capabilities ?? []), ...ofMembers.sort()])];
 }
 
-function readKind(name: string, options: RemoteKindOptions): RemoteKindPlan {
+function readKind(name: string, given: RemoteKindOptions): RemoteKindPlan {
   if (!isKindName(name))
     throw new InvalidOptionError(
       "remoteKinds",
@@ -110,12 +111,7 @@ function readKind(name: string, options: RemoteKindOptions): RemoteKindPlan {
       `a name that is an identifier of up to ${MAX_KIND_BYTES} bytes`,
     );
   const at = `remoteKinds.${name}`;
-  // Types instead of values, which could be tokens.
-  if (!isRecord(options as unknown))
-    throw new InvalidOptionError(at, typeof options, `an object with ${FIELDS.join(", ")}`);
-  const unknown = Object.keys(options).find((field) => !FIELDS.some((known) => known === field));
-  if (unknown !== undefined)
-    throw new InvalidOptionError(at, unknown, `one of ${FIELDS.join(", ")}`);
+  const options = knownOptions(at, given ?? null, FIELDS) as RemoteKindOptions;
   const { joinToken, maxDevices = 1, idleMs = DEFAULT_IDLE_MS } = options;
   const { impedanceClass, twin, mqtt } = options;
   const classes = IMPEDANCE_CLASSES.map((each) => each.name);

@@ -7,7 +7,6 @@ import type { Alert } from "../../api/services/alert-api.ts";
 import type { WebhookClient } from "../../network/adapters/shared/webhook-client.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { systemLater } from "../../platform/scheduler.ts";
-import { warnOfVariables } from "../../platform/variable-hint.ts";
 import { AlertBoard } from "../../supervisors/alerts/alert-board.ts";
 import { AlertChannel } from "../../supervisors/alerts/alert-channel.ts";
 import { alertBody } from "../../supervisors/alerts/alert-formats.ts";
@@ -31,7 +30,6 @@ export function openAlerts(
 
 function channelOf(webhook: Webhook, log: Log): AlertChannel {
   const { name, url, format } = webhook;
-  warnOfVariables(name, webhook);
   const type = format === "text" ? "text/plain; charset=utf-8" : "application/json";
   const target = { url, headers: { "content-type": type, ...webhook.headers }, sign: undefined };
   // Loaded at once, because an alert may be about the disk. A mesh without webhooks never loads it.

@@ -6,6 +6,7 @@ import { firstArgumentOf, optionsOf } from "../../actors/thread/call-options.ts"
 import type { ThreadPorts } from "../../actors/thread/context.ts";
 import type { AskOptions, TellOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
+import { checkType } from "../../api/actor/known-options.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
 import type { ActorRef, Target } from "../../api/actor/ref.ts";
@@ -173,13 +174,14 @@ export abstract class MeshFacade {
 
   async browse(address: string, given: BrowseQuery = {}): Promise<BrowsedPage> {
     const query = serviceOptions("browse", given);
-    if (address.includes(":")) return this.#namedFor("browse").browse(address, query);
+    if (checkType("address", address, "string").includes(":"))
+      return this.#namedFor("browse").browse(address, query);
     return this.#mainServices.adminActions.browse(this.#named(address), query);
   }
 
   async countUnsaved(address: string): Promise<number | undefined> {
     // Named agents are always saved, and a child of another node has no address here.
-    if (address.includes(":")) return 0;
+    if (checkType("address", address, "string").includes(":")) return 0;
     if (/^[^/]+\/spawned-\d/.test(address)) return undefined;
     return this.#mainServices.adminActions.countUnsaved(this.#named(address));
   }
@@ -194,20 +196,20 @@ export abstract class MeshFacade {
 
   async heal(target?: string, options?: HealOptions): Promise<HealResult> {
     return this.#services.healer.heal(
-      target && this.#named(target),
+      target === undefined ? target : this.#named(target),
       serviceOptions("heal", options),
     );
   }
 
   async freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult> {
     return this.#services.freezer.freeze(
-      scope && this.#named(scope),
+      scope === undefined ? scope : this.#named(scope),
       serviceOptions("freeze", options),
     );
   }
 
   thaw(scope?: string): Promise<ThawResult> {
-    return this.#services.freezer.thaw(scope && this.#named(scope));
+    return this.#services.freezer.thaw(scope === undefined ? scope : this.#named(scope));
   }
 
   cut(): Cut {
@@ -271,7 +273,7 @@ export abstract class MeshFacade {
   }
 
   clusters(sector: string): readonly ClusterSummary[] {
-    return this.#mainServices.reader.clusters(sector);
+    return this.#mainServices.reader.clusters(checkType("sector", sector, "string"));
   }
 
   sectors(): readonly SectorSummary[] {
@@ -375,7 +377,7 @@ export abstract class MeshFacade {
   /** The address of the child that a path such as `office/reader/s1` names. Any other text stays as it is. */
   #withoutChildPath(address: string): string {
     const { view } = this.#mainServices.thread;
-    const row = rowOfChildPath(view, address);
+    const row = rowOfChildPath(view, checkType("address", address, "string"));
     return row < 0 ? address : addressIn(view, row);
   }
 
@@ -396,14 +398,15 @@ export abstract class MeshFacade {
 
   select(selection: AgentSelection): readonly ActorRef[] {
     const { operations, dispatcher } = this.#mainServices;
-    return Array.from(operations.selector.named(selection), (row) =>
-      refOf(this.topology, dispatcher.view.registry, row),
+    return Array.from(
+      operations.selector.named(checkType("selection", selection, "selection")),
+      (row) => refOf(this.topology, dispatcher.view.registry, row),
     );
   }
 
   ref(address: string): ActorRef {
     const { thread, view } = this.#mainServices.dispatcher;
-    if (!isName(view, address)) return resolveRef(thread, address);
+    if (!isName(view, checkType("address", address, "string"))) return resolveRef(thread, address);
     throw new UnknownActorError(
       address,
       "a fixed address: a named agent has no lasting ref, so use its name",
@@ -411,7 +414,9 @@ export abstract class MeshFacade {
   }
 
   address(ref: ActorRef): string {
-    const row = withoutTag(this.topology, fromUser(this.topology, ref));
+    const row = withoutTag(this.topology, fromUser(this.topology, checkType("ref", ref, "number")));
+    if (!(Number.isInteger(row) && row >= 0 && row < this.topology.rows))
+      throw new UnknownActorError(ref, "a ref of this mesh");
     return addressIn(this.#mainServices.dispatcher.view, row);
   }
 

@@ -14,17 +14,17 @@ const HOW_TO_MOVE =
   'restore a backup into a new directory (see "Moving to several machines" in docs/multi-node.md)';
 
 /**
- * Throws MESH_JOURNAL_MISMATCH if a node would discard the states of a single mesh's fixed agents. Warns with MESH_NODE_ALONE
+ * Throws MESH_JOURNAL_MISMATCH if a node would discard the states of a single mesh's fixed agents. Throws MESH_NODE_ALONE
  * if a node's directory starts as a single mesh.
  */
 export function checkDirectoryUse(dataDir: string, journal: MeshJournal, topology: Topology): void {
   const wasNode = NODE_FILES.some((name) => existsSync(join(dataDir, JOURNAL_DIRECTORY, name)));
   const isNode = journal.tail !== undefined;
   if (wasNode && !isNode)
-    process.emitWarning(
-      `the data directory ${dataDir} has belonged to one of several nodes, and now runs a whole mesh of its own. If the other nodes still run, ` +
-        `every agent exists twice: stop this one, and check nodes, --join or DATABASE_URL. To go back to one node, ${HOW_TO_MOVE}`,
-      { code: "MESH_NODE_ALONE" },
+    throw new MeshError(
+      "MESH_NODE_ALONE",
+      `the data directory ${dataDir} belongs to one of several nodes, and lacks the states of the others. ` +
+        `Check nodes, --join or DATABASE_URL. To go back to one node, ${HOW_TO_MOVE}`,
     );
   if (wasNode || !isNode) return;
   const states = journal.cut?.snapshots.filter(({ agent }) => !isNamedRow(topology, agent)) ?? [];

@@ -1,6 +1,6 @@
 // What a user is told about common mistakes, in virtual time.
 import { expect, test } from "vitest";
-import { defineAgent, ready } from "../../dist/index.js";
+import { defineAgent, defineKind, ready } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 
 const start = (valve, more = {}) =>
@@ -85,13 +85,22 @@ test("the search for misspelled hooks runs no getter, and reads its code", () =>
 });
 
 const VALVE = "office/valve-1";
+const NESTED = Array.from({ length: 20_000 }).reduce((inner) => [inner], VALVE);
 const SHED = { payload: 1, at: "in 1s" };
 
 test.each([
   [(mesh) => mesh.cascade({ ...SHED, select: VALVE }), '"select"; move it to the second argument'],
   [(mesh) => mesh.scatterGather(SHED, { at: "in 9m" }), '"at"; move it to the first argument'],
-  [(mesh) => mesh.cascade({ payload: 1, at: null }), "at: expected a value"],
-  [(mesh) => mesh.cascade(SHED, { select: null }), "select: expected a value"],
+  [(mesh) => mesh.cascade({ payload: 1, at: null }), "at: expected a Date"],
+  [(mesh) => mesh.cascade({ payload: 1, at: 1e18 }), "at: expected a time"],
+  [(mesh) => mesh.cascade(SHED, { select: NESTED }), "select: expected a name"],
+  [(mesh) => mesh.ask(VALVE, 1, { timeoutMs: 1e18 }), "timeoutMs: expected ms"],
+  [(mesh) => mesh.ask(VALVE, 1, { signal: new AbortController() }), "expected an AbortSignal"],
+  [(mesh) => mesh.heal(null), "address: expected a string"],
+  [async (mesh) => mesh.all("lamp", { at: null }).on(), "at: expected a Date"],
+  [async (mesh) => mesh.all("lamp", { wher: {} }).on(), 'did you mean "where"?'],
+  [async (mesh) => mesh.get("lamp", "a", { timeout: 1 }).on(), 'did you mean "timeoutMs"?'],
+  [(mesh) => mesh.cascade(SHED, { select: null }), "select: expected a name"],
   [(mesh) => mesh.cascade(SHED, [VALVE]), "expected an object"],
   [(mesh) => mesh.cascade(SHED, Object.create({ selct: VALVE })), 'did you mean "select"?'],
   [(mesh) => mesh.broadcast(1, { selct: VALVE }), 'did you mean "select"?'],
@@ -113,7 +122,8 @@ test.each([
   [() => start({}, { mailbox: { maxMessage: 1 } }), 'did you mean "maxMessages"?'],
 ])("%s is refused before any agent hears of it", async (call, text) => {
   let heard = 0;
-  const mesh = await start({ receive: () => void heard++ });
+  const lamp = defineKind({ state: () => ({}), actions: { on: () => void heard++ } });
+  const mesh = await start({ receive: () => void heard++ }, { kinds: { lamp } });
   await expect(async () => call(mesh)).rejects.toMatchObject({
     code: "MESH_INVALID_OPTION",
     message: expect.stringContaining(text),

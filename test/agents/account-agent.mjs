@@ -26,7 +26,7 @@ function handle(state, { add = 0, next }, ctx) {
       state.extra = state;
       break;
     case "function":
-      state.extra = new Map([[{}, 1]]);
+      state.extra = () => 1;
       break;
     case "fill":
       state.extra = "x".repeat(60_000);

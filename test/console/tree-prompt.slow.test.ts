@@ -17,14 +17,15 @@ async function office() {
   return { mesh, dataDir, run, state, page: async (line) => (await run(line)).text };
 }
 
-test("a terminal refuses a message that resembles JSON, and a script is warned", async () => {
+test("a message that resembles JSON is refused, at a terminal and in a script", async () => {
   const { run, state, page } = await office();
   const refused = await run("tell office/till-1 '{amount: 5}'", { isTTY: true });
   expect(refused.text).toContain(`write '{"amount":5}'`);
   expect([refused.code, (await state()).total]).toEqual([2, 100]);
   expect((await run(`ask office/till-1 '{"amount": 5}'`, { isTTY: true })).text).toContain("105");
   const script = await run("ask office/till-1 '{amount: 5}'");
-  expect(script.text).toMatch(/warning: the message is sent as text.*\n.*READY NaN/);
+  expect([script.code, (await state()).total]).toEqual([2, 105]);
+  await run("ask office/till-1 text");
   expect(await page("ask office/till-1 state")).toContain("total: NaN");
   expect(JSON.parse(await page("ask office/till-1 state --json")).value.total).toBeNull();
 });

@@ -52,7 +52,7 @@ describe("all", () => {
     });
     expect(await flashes(mesh, "lamp", [...KEYS, "broken"])).toEqual([2, 2, 2, 2, 2, 0]);
     expect(await mesh.all("spark").read()).toMatchObject({ status: "SUCCESS", selected: 0 });
-    expect(() => mesh.all("lamp", { when: 1 })).toThrow(/options: expected one of at/);
+    expect(() => mesh.all("lamp", { when: 1 })).toThrow(/unknown option "when"/);
     await expect(mesh.all("spark", { at: "soon" }).read()).rejects.toThrow(/^at:/);
     await expect(mesh.all("lamp").history()).rejects.toThrow(/is a stream/);
     const late = await mesh.all("lamp", { timeoutMs: 1500 }).hang("hall");

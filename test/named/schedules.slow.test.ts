@@ -162,7 +162,7 @@ describe("cron", () => {
       ["2031-01-01T00:00:00", {}, /expression: expected a cron expression/],
       ["0 0 30 2 *", {}, /matches a future date/],
       ["@daily", { timeZone: "Mars" }, /timeZone: expected an IANA name/],
-      ["@daily", { timezone: "UTC" }, /options: expected an object with timeZone/],
+      ["@daily", { timezone: "UTC" }, /did you mean "timeZone"/],
     ])
       await expect(alarm.plan("cron", expression, "ring", options)).rejects.toThrow(message);
     expect(await alarm.plan("list")).toEqual([]);

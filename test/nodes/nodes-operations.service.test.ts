@@ -1,7 +1,7 @@
 // Cascades of fixed agents on two real nodes, with PostgreSQL as the shared store and NATS for messages.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, vi } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import { createMesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
 import { temporaryDirectory } from "../support/named.ts";
@@ -80,17 +80,13 @@ test("a directory's states are not lost to a change between one mesh and several
   await single.cascade({ payload: "dose" }, DOSE);
   await single.stop();
   await expect(start("single", { nodes })).rejects.toThrow("3 fixed agents of a single mesh");
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  const warnings = () => warn.mock.calls.filter(([, more]) => more?.code === "MESH_NODE_ALONE");
   const again = await start("single");
   expect((await again.ask("line/pump-1", 0)).value).toBe(1);
   await again.stop();
 
   await (await start("node", { nodes })).stop();
-  expect(warnings()).toHaveLength(0);
-  await (await start("node")).stop();
-  expect(warnings()).toHaveLength(1);
+  await expect(start("node")).rejects.toMatchObject({ code: "MESH_NODE_ALONE" });
+  await (await start("node", { nodes })).stop();
 });
 
 test("a stop does not wait for the distant T of an operation that its node has taken over", async () => {

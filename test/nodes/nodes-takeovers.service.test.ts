@@ -407,6 +407,12 @@ test("data loaded from a file outlives the nodes that loaded it: states, durable
     threats.map(({ subject }) => subject),
     [threat.subject],
   );
+  // The isolation also outlasts a stop of all nodes.
+  await other.do("stop");
+  const again = start(host === "c" ? "d" : "c");
+  await again.ready;
+  await until("it is isolated again", async () => (await again.do<Threat[]>("threats")).length > 0);
+  await assertRejects(again.do("resetCircuit", threat.subject), /held open for a threat/);
 }, 90_000);
 
 async function assertRejects(promise: Promise<unknown>, why: RegExp): Promise<void> {

@@ -207,13 +207,13 @@ test("a probe follows only a redirect that appends a slash, and an unprobed memb
   expect((await mesh.heal("service:silent")).found).toBe(0);
 });
 
-test("bytes without a content-type, and a variable that is not replaced, get a warning", async () => {
+test("bytes without a content-type get a warning, and a variable in a header is refused", async () => {
   const [server, warnings] = [await mockService(), recordWarnings()];
   vi.stubEnv("PHOTOS_URL", server.url);
   onTestFinished(() => void vi.unstubAllEnvs());
   const members = {
     json: { env: "PHOTOS_URL" },
-    raw: { url: server.url, headers: { "content-type": "text/csv", "x-key": `s3cret-$\{KEY}` } },
+    raw: { url: server.url, headers: { "content-type": "text/csv" } },
   };
   const mesh = await startFleet({ members });
   server.onPost = answer(200);
@@ -221,11 +221,11 @@ test("bytes without a content-type, and a variable that is not replaced, get a w
     await mesh.get("service", key)["upload/"](Buffer.from("-a,b").subarray(1));
   expect(server.posts[0]).toMatchObject({ url: "/upload/", body: "a,b" });
   expect(server.posts[1].headers["content-type"]).toBe("application/json");
-  expect(warnings).toEqual([
-    expect.stringMatching(/x-key: .*\{ env: KEY \}/),
-    expect.stringContaining("content-type"),
-  ]);
-  expect(warnings.join()).not.toContain("s3cret");
+  expect(warnings).toEqual([expect.stringContaining("content-type")]);
+  const raw = { url: server.url, headers: { "x-key": `s3cret-$\{KEY}` } };
+  const { message } = await startFleet({ members: { raw } }).catch((error) => error);
+  expect(message).toMatch(/x-key: .*\{ env: KEY \}/);
+  expect(message).not.toContain("s3cret");
 });
 
 test("a reload adds, changes and removes members, and a later worker knows of it", async () => {

@@ -373,7 +373,7 @@ test.each([
   [{ kinds: counter }, /kinds: expected the definitions by name/],
   [{ kinds: {} }, /exports no kind/],
   [{ agent: "./agent.js" }, /agent: expected the result of defineAgent/],
-  [{ kinds, dataDir: "data" }, /options: expected one of .*, got "dataDir"/],
+  [{ kinds, dataDir: "data" }, /unknown option "dataDir"/],
   [{ kinds, faults: "many" }, /faults: expected one of none, crashes, storm/],
   [{ kinds, seed: -1 }, /seed: expected/],
 ])("bad options %# are refused", async (options, message) => {

@@ -11,6 +11,7 @@ import { addSkipCounts } from "../../../api/mesh/skip-counts.ts";
 import type { QuorumDecision } from "../../../coordination/planning/quorum.ts";
 import { IMPEDANCE_CLASSES } from "../../../coordination/topology/impedance-class.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
+import { optionsOf } from "../../thread/call-options.ts";
 import { conclude, type Ended } from "./ended.ts";
 import type { Gather, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts } from "./gather-outcome.ts";
@@ -64,7 +65,8 @@ function wholeOf(
       quorumMs: isAchieved
         ? outcomes.reduce((sum, { quorumMs = 0 }) => sum + quorumMs, 0)
         : undefined,
-      resume: (options) => resumeOpen([...ended, ...blocked], unphased, options),
+      resume: async (options) =>
+        resumeOpen([...ended, ...blocked], unphased, optionsOf("result.resume", options)),
     },
   );
   const quorum = quorumOf(ended, whole.quorum);

@@ -24,6 +24,7 @@ import {
 } from "../../../mailbox/operation-frame.ts";
 import { operationIdOf } from "../../sending/shared-payloads.ts";
 import { type AddressView, addressIn, nameMember } from "../../thread/addresses.ts";
+import { optionsOf } from "../../thread/call-options.ts";
 import { meshMessageOf } from "../sector/operation-envelope.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import { quantiles, summarizeErrors } from "./error-summary.ts";
@@ -130,7 +131,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
     },
     plan: () => plansOf(gathers, facts),
     outcomes: () => outcomesOf(gathers, facts),
-    resume: (options) => facts.resume(options),
+    resume: async (options) => facts.resume(optionsOf("result.resume", options)),
   };
 }
 

@@ -1,4 +1,5 @@
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
+import { knownOptions } from "../../../api/actor/known-options.ts";
 import type { MqttOptions } from "../../../api/named/mqtt.ts";
 import { isTopicLevel } from "../../../named/remote/protocol.ts";
 
@@ -107,11 +108,7 @@ function checkFirmware(at: string, options: MqttOptions): void {
 }
 
 function checkFields(at: string, value: unknown, fields: readonly string[]): void {
-  if (typeof value !== "object" || value === null)
-    throw new InvalidOptionError(at, typeof value, `an object with ${fields.join(", ")}`);
-  const unknown = Object.keys(value).find((field) => !fields.includes(field));
-  if (unknown !== undefined)
-    throw new InvalidOptionError(at, unknown, `one of ${fields.join(", ")}`);
+  knownOptions(at, value ?? null, fields);
 }
 
 function checkTopic(at: string, topic: unknown, mayHaveAction: boolean): void {
