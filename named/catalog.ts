@@ -132,6 +132,7 @@ function entryOf(
   const outline = {
     name,
     version,
+    ...(Number.isFinite(idleMs) && { idleMs }),
     ...(events.length > 0 && { events }),
     ...(tables.length > 0 && { tables }),
     ...(definition.allow && { hasRule: true as const }),
@@ -211,8 +212,10 @@ function remoteEntryOf(remote: RemoteKindSettings, index: number, codec: StateCo
   const ofClass = classIndex !== undefined && { impedanceClass: impedanceClassName(classIndex) };
   const entry = entryOf(name, index, { state: () => null, actions: {}, idleMs }, codec);
   const ofServices = remote.members !== undefined && ({ http: true } as const);
+  // A device stays active while it is online.
+  const { idleMs: _, ...common } = entry.outline;
   const outline = {
-    ...entry.outline,
+    ...common,
     remote: true,
     ...ofServices,
     ...ofClass,

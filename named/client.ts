@@ -226,9 +226,9 @@ export class NamedClient implements NamedAgents {
       servers: new Set(),
       call: (kind, key, action, args, options, origin) =>
         this.#invoke(kind, this.#handle(kind, key, options, markAnonymous(origin)), action, args),
-      all: async (kind, action, args, options, origin) => {
+      all: async (kind, action, args, options, origin, maxSelected) => {
         const run = (call: GroupCall): unknown =>
-          this.#runGroup({ ...call, origin: markAnonymous(origin) });
+          this.#runGroup({ ...call, origin: markAnonymous(origin), maxSelected });
         const handle = groupHandle("all", this.#outlineOf(kind), options, run);
         return this.#invoke(kind, handle, action, args);
       },

@@ -9,16 +9,15 @@ import type { IndexFields, Where } from "./queries.ts";
 /** Options of `all`. */
 export interface AllOptions<Fields = IndexFields> {
   /**
-   * Selects the agents whose index fields match, as `find` does, including unloaded ones. Without `at`, they are called
-   * in batches, and by default each call gets 30 s, or ten minutes with a model. With `at`, they are loaded first, as
-   * with `stored`.
+   * Selects the agents whose index fields match, as `find` does. Without `at`, they are called in batches, and by
+   * default each call gets 30 s, or ten minutes with a model.
    */
   readonly where?: Where<Fields>;
   /** T, the moment at which the agents run the action. Default "now": each as soon as it can. */
   readonly at?: ArrivalTime;
   /**
-   * Also loads the agents that are not active; a relative `at` counts from when they are loaded. Rejects with
-   * MESH_TOO_MANY_AGENTS if `maxActive` is too small for all of them. Default false.
+   * False selects only the active agents. Default true: also the stored ones, in any number. With `at` they are loaded
+   * first, a relative `at` counts from then, and the call rejects with MESH_TOO_MANY_AGENTS if they exceed `maxActive`.
    */
   readonly stored?: boolean;
   /** Share of the agents that must finish the action, 0 to 1. Default 0.95. */
@@ -58,7 +57,7 @@ export interface AllProgress {
   readonly failed: number;
 }
 
-/** Options of `all` for a prediction. No action runs, but `stored` loads the agents. */
+/** Options of `all` for a prediction. No action runs, but the selected agents are loaded. */
 export interface AllForecastOptions<Fields = IndexFields>
   extends Omit<AllOptions<Fields>, "forecast"> {
   readonly forecast: true;

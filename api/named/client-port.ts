@@ -131,13 +131,14 @@ export interface ClientPort {
     options: CallOptions | OneWayOptions | undefined,
     origin: CallOrigin,
   ): unknown;
-  /** As a call through `mesh.all`. */
+  /** As a call through `mesh.all`. Rejects with MESH_TOO_MANY_AGENTS if it would select more than `maxSelected`. */
   all(
     kind: string,
     action: string,
     args: readonly unknown[],
     options: object | undefined,
     origin: GroupOrigin,
+    maxSelected?: number,
   ): Promise<unknown>;
   /** As `mesh.find`. */
   find(

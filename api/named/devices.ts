@@ -24,7 +24,7 @@ export interface RemoteKindOptions {
    * without fixed agents; in any other, results count the devices in `leftOut`. Services are never selected that way.
    */
   readonly all?: boolean | undefined;
-  /** The kinds that these devices may call. By default, all kinds of the `kinds` module, and no remote kind. */
+  /** The kinds that these devices may call. A kind's `allow` is not asked for a device. Default: the kinds without `allow`, and no remote kind. */
   readonly calls?: readonly string[] | undefined;
   /** How long an offline device stays listed, and a message without a deadline waits for it, ms. Default 600,000. */
   readonly idleMs?: number | undefined;

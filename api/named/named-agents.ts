@@ -32,6 +32,8 @@ export interface KindOutline {
   readonly index?: readonly string[];
   /** The names of the kind's tables, if it has any. */
   readonly tables?: readonly string[];
+  /** For how long an unused agent stays active, ms. Absent if it stays without end, and for a remote kind. */
+  readonly idleMs?: number;
   /** The kind has an `allow` rule. */
   readonly hasRule?: true;
   /** The kind has an `onUnload` hook. */

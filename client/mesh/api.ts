@@ -18,7 +18,10 @@ export interface ConnectOptions {
   readonly ca?: string | Uint8Array | undefined;
   /** How long the first connection is retried, ms. Later ones are retried without end. Default 3,000. */
   readonly connectTimeoutMs?: number | undefined;
-  /** Values that a generator may yield before they are read, 0 to 32. With 0, each takes a round trip. Default 32. */
+  /**
+   * Values that a generator may yield before they are read, 0 to 32. They are lost if the reader leaves. Default 0: each
+   * value takes a round trip.
+   */
   readonly readAhead?: number | undefined;
   /** Called when the status changes. Without it, an error that closes the client goes to `console.error`. */
   onStatus?(status: LinkStatus, error?: Error): void;

@@ -42,7 +42,6 @@ app.addHook("preClose", () => vite.close());
 app.addHook("onClose", () => mesh.stop());
 
 await attachMesh(mesh, app.server, {
-  errors: "refusals",
   async authenticate({ token = "" }) {
     const id = /^(\w{1,20}):/.exec(token)?.[1];
     if (id === undefined) return undefined;

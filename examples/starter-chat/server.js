@@ -34,7 +34,6 @@ const app = express();
 const server = createServer(app);
 const clients = await attachMesh(mesh, server, {
   authenticate: ({ token }) => userOf(token),
-  errors: "refusals",
   // For images. The default is 1 MiB.
   limits: { maxMessageBytes: 16 * 1024 * 1024 },
 });

@@ -22,7 +22,7 @@ function Lamp({ name }) {
   );
 }
 
-const allGreen = () => mesh.all("lamp", { at: "in 1s", stored: true }).set("green");
+const allGreen = () => mesh.all("lamp", { at: "in 1s" }).set("green");
 
 createRoot(document.querySelector("#root")).render(
   <StrictMode>

@@ -52,7 +52,7 @@ else {
   app.use((await vite.createServer(options)).middlewares);
 }
 // Every visitor may do what a kind's `allow` admits. Add `authenticate` before you serve other machines.
-await attachMesh(mesh, server, { errors: "refusals" });
+await attachMesh(mesh, server);
 await once(server.listen(Number(PORT), HOST), "listening");
 
 // On a separate port, so that visitors cannot read them.

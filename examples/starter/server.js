@@ -23,7 +23,7 @@ const server = createServer(async (request, response) => {
   response.end(await readFile(new URL("./index.html", import.meta.url)));
 });
 // Every visitor may do what a kind's `allow` admits. Add `authenticate` before you serve other machines.
-await attachMesh(mesh, server, { errors: "refusals" });
+await attachMesh(mesh, server);
 await once(server.listen(Number(PORT), HOST), "listening");
 
 // On a separate port, so that visitors cannot read them.

@@ -4,7 +4,7 @@ import { withProgressReports } from "../../actors/operations/orchestrator/progre
 import type { AllOptions, AllProgress, AllResult } from "../../api/named/all.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { DESTROYED, UNLOADED } from "../calls/protocol.ts";
-import type { Outcomes } from "./all-result.ts";
+import type { Outcomes, RowOutcomes } from "./all-result.ts";
 import type { GroupCall } from "./group-calls.ts";
 
 /** Runs a call of `all`. If the call has an `onProgress` option, reports progress to that callback meanwhile. */
@@ -25,17 +25,29 @@ export function runWithProgress(
   );
 }
 
-/** The progress of an `all` that has selected `selected` agents. `outcomes` has the agents that have finished. */
-export function countOutcomes(selected: number, outcomes: Outcomes): AllProgress {
-  const counts = { selected, ready: 0, failed: 0 };
+/**
+ * The progress of an `all` that calls `selected` agents by name. `outcomes` has those that have finished, and `rows` the
+ * agents of the operation that came before.
+ */
+export function countOutcomes(
+  selected: number,
+  outcomes: Outcomes,
+  rows?: RowOutcomes,
+): AllProgress {
+  const ready = rows?.ready ?? 0;
+  const counts = { selected: selected + ready, ready, failed: 0 };
+  for (const outcome of rows?.others ?? []) {
+    if (outcome !== undefined) counts.selected++;
+    if (outcome?.status === "failed") counts.failed++;
+  }
   for (const { status } of outcomes.values())
     if (status === "ready" || status === "failed") counts[status]++;
   return counts;
 }
 
-/** The progress of an `all` that was sent as one scatter-gather operation, from the answers gathered so far. */
-export function countGathered(gather: Gather): AllProgress {
-  let selected = gather.selected + gather.leftOut;
+/** The progress of an `all` from the answers that its operation has gathered. `others` agents are called afterwards. */
+export function countGathered(gather: Gather, others: number): AllProgress {
+  let selected = gather.selected + gather.leftOut + others;
   let failed = 0;
   for (const { code } of gather.refusals.values()) {
     if (code === DESTROYED) selected--;

@@ -107,6 +107,19 @@ export class RowOutcomes {
     return this.#others.values();
   }
 
+  /** Removes the agents that were unloaded before the operation reached them, and returns their keys. */
+  takeUnloaded(): string[] {
+    const keys: string[] = [];
+    if (this.#others.size === 0) return keys;
+    this.#roster.forEach((row, key) => {
+      const outcome = this.#others.get(row);
+      if (outcome?.status !== "skipped" || outcome.reason !== "unloaded") return;
+      this.#others.set(row, undefined);
+      keys.push(key);
+    });
+    return keys;
+  }
+
   #classify(row: number, share: SectorShare | undefined, reason: SkipReason | undefined): void {
     const has = (map: number): boolean => share?.has(map, row % share.agents) === true;
     const refusal = has(ProgressMap.FAILED) ? this.#gather.refusals.get(row) : undefined;

@@ -56,6 +56,8 @@ export interface GroupCall {
   readonly caller?: string;
   /** The user on whose behalf the call is made. */
   readonly origin?: GroupOrigin;
+  /** Set for a client: the maximum number of agents that the call may select, before permissions are checked. */
+  readonly maxSelected?: number | undefined;
   readonly tick?: TickCall;
   /** Called with a function that reads the current counts. Set only if the call has an `onProgress` option. */
   readonly onCounting?: OnCounting;

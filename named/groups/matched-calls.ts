@@ -1,6 +1,6 @@
 /**
- * Runs `all({ where })` without a T as ordinary calls, a limited number at a time, so that the matching agents need not
- * all be in memory at once.
+ * Runs an `all` without a T as ordinary calls, a limited number at a time, so that the agents need not all be
+ * in memory at once.
  */
 
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
@@ -9,10 +9,10 @@ import type { Answer } from "../../api/actor/result.ts";
 import type { AllOptions, AllOutcome } from "../../api/named/all.ts";
 import { callOf, fieldsOf, NOT_FOUND } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
+import { outlineIn } from "../calls/stubs.ts";
 import { isErrorAbout } from "../error-subjects.ts";
 import type { MainParts } from "../main.ts";
 import { FORBIDDEN } from "../users.ts";
-import { countOutcomes } from "./all-progress.ts";
 import { failedOutcome, type Outcomes, TRANSIT } from "./all-result.ts";
 import { type GroupCall, groupHeader } from "./group-calls.ts";
 import { wholeResultOf } from "./large-group-values.ts";
@@ -20,20 +20,22 @@ import { wholeResultOf } from "./large-group-values.ts";
 const OPEN_CALLS = 512;
 
 /**
- * Calls the agents with these keys, unless they have been destroyed. The call's `timeoutMs` counts from `startedMs`, ms
- * of the mesh clock. Rejects with the reason of the call's signal.
+ * Calls the agents with these keys, unless they have been destroyed, and adds each one's outcome to `outcomes`. The
+ * call's `timeoutMs` counts from `startedMs`, ms of the mesh clock. Rejects with the reason of the call's signal.
  */
 export async function callMatches(
   parts: MainParts,
   call: GroupCall,
   keys: ReadonlySet<string>,
-  interrupts: boolean,
-  startedMs: number = parts.main.thread.ports.clock.nowMs(),
-): Promise<Outcomes> {
+  outcomes: Outcomes,
+  startedMs: number,
+): Promise<void> {
   const { kind, action, args, caller } = call;
   const { priority = 1, signal, timeoutMs: totalMs } = call.options as AllOptions;
   const { main } = parts;
   const { view, ports } = main.thread;
+  const outline = outlineIn(parts.kinds(), kind).actions[action];
+  const interrupts = (outline?.interrupts ?? outline?.signal) === true;
   const header = { ...fieldsOf(groupHeader(call)), mustExist: true };
   const outcomeOf = async (name: string): Promise<AllOutcome<unknown> | undefined> => {
     const timeoutMs =
@@ -58,8 +60,6 @@ export async function callMatches(
       return isAbsent || isRefused ? undefined : failedOutcome(thrown);
     }
   };
-  const outcomes: Outcomes = new Map();
-  call.onCounting?.(() => countOutcomes(keys.size, outcomes));
   const rest = keys.values();
   const work = async (): Promise<void> => {
     for (const key of rest) {
@@ -68,5 +68,4 @@ export async function callMatches(
     }
   };
   await Promise.all(Array.from({ length: Math.min(OPEN_CALLS, keys.size) }, work));
-  return outcomes;
 }

@@ -38,6 +38,10 @@ export class Roster {
       for (let i = 0; i < rows.length; i++) visit(rows[i], keys[i]);
   }
 
+  keys(): Set<string> {
+    return new Set(this.sectors.flatMap(({ keys }) => keys));
+  }
+
   /** The name of the agent in a row, by a scan; undefined if it is not listed. */
   nameAt(row: number): string | undefined {
     const agents = this.sectors.find(({ rows }) => row <= rows[rows.length - 1]);

@@ -45,6 +45,11 @@ export function everyHandle(
 ): object {
   if (!(typeof periodMs === "number" && periodMs >= 1 && periodMs <= MAX_PERIOD_MS))
     throw new InvalidOptionError("periodMs", periodMs, `a number from 1 to ${MAX_PERIOD_MS}`);
+  const { name, idleMs } = outline;
+  if (idleMs !== undefined && periodMs >= idleMs) {
+    const expected = `less than the idleMs of ${name}, ${idleMs}, because its agents would be unloaded between two ticks and miss the rest; raise idleMs, or use ctx.schedule`;
+    throw new InvalidOptionError("periodMs", periodMs, expected);
+  }
   const handle = groupHandle("every", outline, options, (call) => {
     if (!main.isRunning) throw new MeshStoppedError();
     const { codec } = main.thread;

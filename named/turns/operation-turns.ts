@@ -137,7 +137,7 @@ export class OperationTurns {
     if (isNewerThanList(activation, shared, part))
       return refuse(
         UNLOADED,
-        "the agent left memory after it was selected, and did not run the call; select it with stored: true",
+        "the agent left memory after it was selected, and did not run the call",
       );
     // The agent may have been selected while it had a row only for a call that was then refused, so it does not exist.
     const isUnlisted = activation.record === undefined && view.names?.kindOf(activation.row) === -1;

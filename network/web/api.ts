@@ -56,6 +56,8 @@ export interface ClientLimits {
   readonly maxQueuedCalls: number;
   /** One user's running calls of `all` (MESH_CALL_LIMIT). Default 256. */
   readonly maxOperations: number;
+  /** The agents that a call of `all` may select, before `allow` is asked (MESH_TOO_MANY_AGENTS). Default 30,000. */
+  readonly maxSelected: number;
   /** The results that one agent stores for one user's idempotency keys in a day (MESH_CLIENT_LIMIT). Default 16 MiB. */
   readonly maxResultBytes: number;
   /** MESH_SUBSCRIPTION_LIMIT. Default 1,000. */
@@ -96,8 +98,8 @@ export interface ClientPolicy<User = ClientUser> {
   /** A user's lasting identity, for idempotency keys and resuming. Default: its `id` or `sub`, or else all of it. */
   identify?(user: User): string | number;
   /**
-   * The errors whose message a client sees. "actions": refusals, and what an action has thrown unless it comes from the
-   * mesh or the operating system. "refusals": only those. Default "actions".
+   * The errors whose message a client sees. "refusals", the default: only those. "actions": also what an action has
+   * thrown, unless it comes from the mesh or the operating system. A library's error may quote a password.
    */
   readonly errors?: "actions" | "refusals" | undefined;
   /** How long subscriptions and streams wait for a lost client to return, ms. Default 15,000. */

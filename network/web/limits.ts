@@ -19,6 +19,7 @@ const DEFAULTS: ClientLimits = {
   maxStreams: 256,
   maxQueuedCalls: 512,
   maxOperations: 256,
+  maxSelected: 30_000,
   maxResultBytes: MAX_RESULT_BYTES,
   maxSubscriptions: 1000,
   maxWatches: 1000,

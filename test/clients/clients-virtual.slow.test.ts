@@ -199,7 +199,9 @@ describe("a subscription", () => {
 
   test("is refused by the agent, for an unknown event, and by allow when it resumes", async () => {
     const allow = vi.fn(() => true);
-    const { mesh, client, inside } = await connected({ clients: { allow, onError() {} } });
+    const { mesh, client, inside } = await connected({
+      clients: { errors: "actions", allow, onError() {} },
+    });
     await expect(client.subscribe("room", "closed", {})).rejects.toThrow("this room is closed");
     expect(await codeOf(client.subscribe("room", "a", { lien() {} }))).toBe("MESH_UNKNOWN_EVENT");
     const { lines, onError } = await listen(client);

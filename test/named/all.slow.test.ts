@@ -76,17 +76,17 @@ describe("all", () => {
     expect(await flashes(mesh)).toEqual([2, 1, 1, 1, 1]);
   });
 
-  test("with stored, loads the others and keeps them until T", async () => {
+  test("loads the stored agents and keeps them until T", async () => {
     const mesh = await start("spark", KEYS, { dataDir: temporaryDirectory() });
     const isEmpty = () => mesh.select("spark:*").length === 0;
     await until("all are unloaded", isEmpty);
-    expect((await mesh.all("spark").flash("red")).selected).toBe(0);
-    const result = await mesh.all("spark", { ...TIMED, stored: true }).flash("red");
+    expect((await mesh.all("spark", { stored: false }).flash("red")).selected).toBe(0);
+    const result = await mesh.all("spark", TIMED).flash("red");
     expect(result).toMatchObject({ selected: 5, ready: 5 });
     await until("they are unloaded again", isEmpty);
     expect(await flashes(mesh, "spark")).toEqual([1, 1, 1, 1, 1]);
     await Promise.all(Array.from({ length: 300 }, (_, i) => mesh.get("spark", `${i}`).read()));
-    await expect(mesh.all("spark", { stored: true }).read()).rejects.toMatchObject({
+    await expect(mesh.all("spark", TIMED).read()).rejects.toMatchObject({
       code: "MESH_TOO_MANY_AGENTS",
     });
   });

@@ -12,7 +12,7 @@ const PAGE = `<button id="one">Gold</button> <button id="all">All green in a sec
   const mesh = await connectMesh({});
   const key = location.hash.slice(1) || "porch";
   one.onclick = () => mesh.get("lamp", key).set("gold");
-  all.onclick = () => mesh.all("lamp", { at: "in 1s", stored: true }).set("green");
+  all.onclick = () => mesh.all("lamp", { at: "in 1s" }).set("green");
 
   const color = await mesh.watch("lamp", key).color(); // stays current, also across restarts
   color.subscribe((value) => (document.body.style.background = value));

@@ -13,6 +13,7 @@ import type {
 import { bitsOf, type GrowingCapabilityTable } from "../../../coordination/registry/capability.ts";
 import { sectorsOfWorker } from "../../../coordination/topology/placement.ts";
 import { coordinatorOf } from "../../../coordination/topology/topology.ts";
+import { ErrorLog } from "../../../named/access/error-log.ts";
 import { restoreBuffers } from "../../../named/remote/buffers.ts";
 import { ConnectionTable } from "../../../named/remote/connection-table.ts";
 import {
@@ -22,6 +23,7 @@ import {
 } from "../../../named/remote/protocol.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { pauseOn } from "../../../platform/promises.ts";
+import { ErrorAudience } from "../../web/error-audience.ts";
 import { unavailable } from "../refusal.ts";
 import { type DeviceCall, type DeviceCallsPorts, deviceCalls } from "./device-calls.ts";
 import { capabilityGrants, type Grant } from "./grants.ts";
@@ -88,7 +90,8 @@ export class LocalDevices implements DeviceHub {
     this.warn = limitedWarnings(thread.ports);
     this.plannedActs = new PlannedActs(thread.ports.clock);
     this.twins = new Twins(parts.named, this.warn);
-    this.call = deviceCalls({ ...parts, view: thread.view });
+    const errors = new ErrorAudience(new ErrorLog(thread.ports), true);
+    this.call = deviceCalls({ ...parts, view: thread.view, errors });
     this.heartbeatMs = heartbeatMs;
     this.maxPayloadBytes = thread.plan.maxPayloadBytes;
     this.#linkOfRow = new Array(topology.agents).fill(undefined);
