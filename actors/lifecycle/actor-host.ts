@@ -29,6 +29,7 @@ import type { ReplyRouter } from "../messaging/reply-router.ts";
 import { keepEvent, postEvent } from "../sending/agent-events.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { Outbox } from "../sending/outbox.ts";
+import { optionsOf } from "../thread/call-options.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ActorLifecycle } from "./actor-lifecycle.ts";
 import type { DeathWatch } from "./death-watch.ts";
@@ -237,11 +238,8 @@ export class ActorHost implements CellHost {
     this.#parts.deathWatch.unwatch(cell, resolveRef(this.thread, actor));
   }
 
-  passOn(
-    cell: AgentCell,
-    token: Uint8Array | string,
-    tokenRequest: TokenRequest,
-  ): Promise<Uint8Array> {
+  passOn(cell: AgentCell, token: Uint8Array | string, given: TokenRequest): Promise<Uint8Array> {
+    const tokenRequest = optionsOf("ctx.passOn", given);
     const { call } = this.thread.ports;
     if (call === undefined) throw new MeshError("MESH_NO_DESK", NO_KEYS);
     const holder = cell.self;

@@ -5,6 +5,7 @@ import type {
   SendOptions,
   SpawnOptions,
   TellOptions,
+  TokenRequest,
 } from "../../api/actor/context.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import {
@@ -95,12 +96,14 @@ const PIPELINE: TableOf<PipelineOptions> = { timeoutMs: true, signal: "signal" }
 const FORECAST: TableOf<ForecastOptions & CascadeOptions> = { ...CASCADE, limit: true };
 
 const RESUME: TableOf<ResumeOptions> = { at: "time", timeoutMs: true, signal: "signal" };
+const TOKEN: TableOf<TokenRequest> = { to: true, capabilities: true, audience: true, ttlMs: true };
 const SPAWN: TableOf<SpawnOptions> = { name: "string" };
 
 type Call =
   | `mesh.${"scatterGather" | "cascade" | "forecast" | "broadcast" | "pipeline"}`
   | `${"mesh" | "ctx"}.${"tell" | "ask" | "delegate"}`
-  | "ctx.spawn"
+  | `mesh.trust.${"grant" | "narrow"}`
+  | `ctx.${"spawn" | "passOn"}`
   | "result.resume";
 
 /** By call: the options of its last argument, and of its first if that has some. */
@@ -118,6 +121,9 @@ const CALLS: Readonly<Record<Call, readonly object[]>> = {
   "ctx.ask": [ASK],
   "ctx.delegate": [DELEGATE],
   "ctx.spawn": [SPAWN],
+  "ctx.passOn": [TOKEN],
+  "mesh.trust.grant": [TOKEN],
+  "mesh.trust.narrow": [TOKEN],
 };
 
 /** The options of a call as a plain object. Throws InvalidOptionError for one that the call does not have. */

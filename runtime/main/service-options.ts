@@ -1,12 +1,14 @@
 /** The options and events of the calls that operate a mesh. Those that send are in `actors/thread/call-options.ts`. */
-import { InvalidOptionError } from "../../api/actor/errors.ts";
+
 import {
+  checkType,
   knownOptions,
   type OptionTable,
   type TableOf,
   unknownName,
 } from "../../api/actor/known-options.ts";
 import type { Mesh, MeshEvents } from "../../api/mesh/mesh-api.ts";
+import type { ConflictEvents, InboxEvents } from "../../api/services/conflict-api.ts";
 import { nearest } from "../../coordination/nearest.ts";
 
 /** The table for the argument at `Index` of a method. */
@@ -121,6 +123,21 @@ const OF_SERVICES: {
   traces: { operation: [1, { limit: "number", within: "string" }] },
 };
 
+const SERVICE_EVENTS: { readonly [Name in ServiceName]?: readonly string[] } = {
+  conflicts: Object.keys({
+    recorded: true,
+    escalated: true,
+    resolution: true,
+    overdue: true,
+  } satisfies Record<keyof ConflictEvents, true>),
+  inbox: Object.keys({
+    opened: true,
+    decided: true,
+    reminder: true,
+    overdue: true,
+  } satisfies Record<keyof InboxEvents, true>),
+};
+
 /** The service, with methods that refuse the options that they do not have. */
 export function checked<Name extends ServiceName>(name: Name, service: Mesh[Name]): Mesh[Name] {
   const methods: Readonly<Record<string, readonly [number, unknown, "sync"?]>> = OF_SERVICES[name];
@@ -128,6 +145,11 @@ export function checked<Name extends ServiceName>(name: Name, service: Mesh[Name
     get(target, key) {
       const member: unknown = Reflect.get(target, key);
       if (typeof member !== "function") return member;
+      if (key === "on")
+        return (event: string, listener: unknown) => {
+          checkListener(`mesh.${name}.on`, event, listener, SERVICE_EVENTS[name] ?? []);
+          return member.call(target, event, listener);
+        };
       if (typeof key !== "string" || !Object.hasOwn(methods, key)) return member.bind(target);
       const [index, table, isSync] = methods[key];
       const call = (...args: unknown[]): unknown => {
@@ -162,16 +184,18 @@ const EVENTS = Object.keys({
 
 /** Throws InvalidOptionError for a listener of `mesh.on` that would never be called. */
 export function checkEvent(event: string, listener: unknown): void {
-  if (!EVENTS.includes(event)) {
-    const others = `the events of ctx.emit arrive as "emit", and the others are ${EVENTS.join(", ")}`;
-    throw unknownName(
-      "mesh.on",
-      "event",
-      String(event),
-      EVENTS,
-      nearest(String(event), EVENTS) ? undefined : others,
-    );
-  }
-  if (typeof listener !== "function")
-    throw new InvalidOptionError("listener", listener, "a function");
+  const isOfAgent = !EVENTS.includes(event) && nearest(String(event), EVENTS) === undefined;
+  const advice = `the events of ctx.emit arrive as "emit", and the others are ${EVENTS.join(", ")}`;
+  checkListener("mesh.on", event, listener, EVENTS, isOfAgent ? advice : undefined);
+}
+
+function checkListener(
+  call: string,
+  event: string,
+  listener: unknown,
+  events: readonly string[],
+  advice?: string,
+): void {
+  if (!events.includes(event)) throw unknownName(call, "event", String(event), events, advice);
+  checkType("listener", listener, "function");
 }

@@ -118,6 +118,7 @@ test.each([
   [(mesh) => mesh.stop({ deadline: 0 }), 'did you mean "deadlineMs"?'],
   [(mesh) => mesh.redeploy({ agents: {} }), 'did you mean "agent"?'],
   [(mesh) => mesh.on("incidents", () => {}), 'unknown event "incidents"; did you mean "incident"?'],
+  [(mesh) => mesh.inbox.on("open", () => {}), 'did you mean "opened"?'],
   [(mesh) => mesh.on("alarm", () => {}), "alert"],
   [() => start({}, { mailbox: { maxMessage: 1 } }), 'did you mean "maxMessages"?'],
 ])("%s is refused before any agent hears of it", async (call, text) => {
@@ -177,6 +178,29 @@ test("a snapshot or restore that returns nothing does not replace what is stored
   await expect(mesh.redeploy({ agent: broken })).rejects.toThrow("restore() returned undefined");
   await mesh.redeploy({ agent: { valve: counter } });
   expect(await mesh.ask(VALVE, 1)).toEqual(ready(2));
+});
+
+test("become keeps the hooks of a behavior's class", async () => {
+  class Counter {
+    #step = 1;
+    init() {
+      return { count: 0 };
+    }
+    receive(state, _, ctx) {
+      ctx.become({ receive: (later) => ready(++later.count) });
+      return ready(++state.count);
+    }
+    snapshot({ count }) {
+      return count * this.#step;
+    }
+    restore(count) {
+      return { count };
+    }
+  }
+  const mesh = await start({}, { agent: { valve: new Counter() } });
+  for (let i = 0; i < 3; i++) await mesh.ask(VALVE, 1);
+  await mesh.redeploy();
+  expect(await mesh.ask(VALVE, 1)).toEqual(ready(4));
 });
 
 test("errors name the mistake", async () => {

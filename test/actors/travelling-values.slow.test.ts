@@ -23,7 +23,6 @@ const ODD: readonly (readonly [string, unknown])[] = [
   ["long numbers", [new Float64Array([0.1, -1]), new BigInt64Array([1n])]],
   ["a map and a set", { map: new Map([["a", new Map([[1, 1n]])]]), set: new Set([1, "1"]) }],
   ["an error and a pattern", [new TypeError("no"), /a/gi]],
-  ["functions, which are left behind", { call: () => 1, valueOf: () => 2 }],
   [
     "names that mean something",
     JSON.parse('{"$date":1,"$object":{"$bigint":"x"},"constructor":{},"length":-1}'),

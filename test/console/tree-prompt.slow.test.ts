@@ -121,7 +121,7 @@ test("an attached terminal shows one line for a crash loop, and one for its quar
   const session = person.run("attach");
   person.stdin.write("why\r");
   await until("the prompt", () => person.out.includes("Nothing is stuck"));
-  for (let i = 0; i < 6; i++) mesh.tell("office/till-1 --reset", "crash");
+  for (let i = 0; i < 6; i++) mesh.tell("office/till-1", "crash");
   await until("the notice", () => person.talk.includes("→ quarantine"));
   expect(person.talk).toMatch(/office\/till-1: .*no change.* → restart/);
   expect(person.talk).not.toContain("\u001b[2J");
