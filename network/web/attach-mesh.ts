@@ -15,7 +15,7 @@ import type { AttachOptions, ClientUser, MeshClients } from "./api.ts";
 export async function attachMesh<User extends ClientUser = ClientUser>(
   mesh: Mesh,
   server: { readonly listening: boolean },
-  options: AttachOptions<User>,
+  options: AttachOptions<User> = {},
 ): Promise<MeshClients<User>> {
   // Imported lazily, so that a mesh without clients does not load their server.
   const { serveClients } = await import("./serve-clients.ts");
