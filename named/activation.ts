@@ -8,6 +8,7 @@ import type { TicketBook } from "./idempotency/ticket-book.ts";
 import type { MemoryBudget } from "./loading/memory-budget.ts";
 import type { KeptRuns } from "./runs/stored/kept-runs.ts";
 import { type ImportStage, NO_SCHEDULE, type ScheduleTable } from "./schedules/schedule-table.ts";
+import { type FirstField, firstFieldsOf } from "./state/first-fields.ts";
 import { hasSchedule, readHead, scheduleIn, stateAt } from "./state/record.ts";
 import { copyFlat } from "./state/shapes.ts";
 import type { StateCodec } from "./state/state-codec.ts";
@@ -87,7 +88,7 @@ export class Activation {
    * reproduce.
    */
   mustCommit = false;
-  /** `record` was migrated to a newer version and is not committed yet, so no read or watch may expose it. */
+  /** `record` was migrated, or has got new fields, and is not committed yet, so no read or watch may expose it. */
   isMigrated = false;
   /** An action has succeeded, but nothing was committed or stored: the agent is stored when it is unloaded. */
   isUnsaved = false;
@@ -115,6 +116,7 @@ export class Activation {
   /** False if the agent is known to have no stored steps in the format of release 0.2.0. */
   mayHaveSteps = true;
   #local: Record<string, unknown> | undefined = undefined;
+  #firstFields: readonly FirstField[] | undefined = undefined;
   #state: unknown = UNDECODED;
   #schedule: ScheduleTable | undefined = undefined;
 
@@ -139,6 +141,16 @@ export class Activation {
   /** Whether the agent was destroyed. An agent that has only been read has no record either, but its revision is 0. */
   get isDestroyed(): boolean {
     return this.record === undefined && this.revision > 0;
+  }
+
+  /** The fields of the agent's first state. Reading them may overwrite the codec's scratch buffer. Needs a `kind`. */
+  get firstFields(): readonly FirstField[] {
+    this.#firstFields ??= firstFieldsOf(this.#codec, this.kind as KindEntry, this.key);
+    return this.#firstFields;
+  }
+
+  set firstFields(fields: readonly FirstField[]) {
+    this.#firstFields = fields;
   }
 
   /** The object behind `ctx.local`, created on first use. */

@@ -27,7 +27,7 @@ import { retentionDateMs } from "../platform/dates.ts";
 import { trackImport } from "../platform/lazy-imports.ts";
 import { withinMs } from "../platform/promises.ts";
 import { afterMicrotasks } from "../platform/scheduler.ts";
-import { warnOfOrphans } from "./admin/orphans.ts";
+import { checkStoredKinds, warnOfOrphans } from "./admin/orphans.ts";
 import { agentRanking } from "./admin/ranking.ts";
 import { ResetCopies } from "./admin/reset-copies.ts";
 import { copiesMatching } from "./admin/reset-files.ts";
@@ -415,7 +415,12 @@ export class NamedClient implements NamedAgents {
     return (await reply.catch(() => {})) ?? {};
   }
 
-  /** Logs stored data that the kinds no longer cover, and deletes expired arguments and copies. Call it once the mesh runs. Never rejects. */
+  /** Rejects with MESH_KINDS_MODULE if the module lacks a kind that has stored agents, and that no other node serves. */
+  checkKinds(isServedElsewhere: (kind: string) => boolean = () => false): Promise<void> {
+    return checkStoredKinds(this.#parts, () => this.flush(), isServedElsewhere);
+  }
+
+  /** Logs scheduled actions that the kinds no longer have, and deletes expired arguments and copies. Call it once the mesh runs. Never rejects. */
   async checkStore(): Promise<void> {
     this.resets.expireUntil(this.#stopping.signal, this.#parts.main.thread.ports.log);
     await Promise.all([warnOfOrphans(this.#parts), this.#argumentStore.sweep()]);

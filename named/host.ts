@@ -113,7 +113,6 @@ export class NamedHost implements NamedRouter {
   #restore(row: number, snapshot: Uint8Array): Activation {
     const activation = this.#init(row);
     this.#parts.loader.restore(activation, snapshot);
-    this.#parts.addedFields.check(activation, true);
     this.#parts.committer.watchDisk(activation);
     this.#parts.wakeups.arm(activation);
     return activation;

@@ -18,7 +18,6 @@ import { SubscriptionActions } from "./events/subscription-actions.ts";
 import { KindLeases } from "./groups/listing.ts";
 import type { ThreadLimits } from "./llm/limited-request.ts";
 import type { ThreadModel } from "./llm/thread-model.ts";
-import { AddedFields } from "./loading/added-fields.ts";
 import { LoadHooks } from "./loading/load-hooks.ts";
 import { Loader } from "./loading/loader.ts";
 import { MemoryBudget } from "./loading/memory-budget.ts";
@@ -169,7 +168,6 @@ export function buildComponents(
   };
   const loadHooks = new LoadHooks(base);
   const mistakes = new Mistakes(ports.log, onMistake);
-  const addedFields = new AddedFields(codec, mistakes);
   const loader = new Loader(base, profiles, memory, loads);
   const wakeups = new Wakeups(base);
   const contentsOf = storedContents(base);
@@ -259,7 +257,6 @@ export function buildComponents(
   return {
     ...contextParts,
     loader,
-    addedFields,
     loads,
     loadHooks,
     reads,

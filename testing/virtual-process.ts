@@ -302,6 +302,14 @@ export class VirtualProcess
     const { dispatcher, incidents } = this.main;
     const incidentsOf = (agent: number) => incidents.of(addressOf(this.topology, agent));
     await checkRestored(dispatcher.thread, this.#restored, incidentsOf, pause);
+    let isChecked = false;
+    const checked = Promise.resolve(this.named?.checkKinds());
+    void Promise.allSettled([checked]).then(() => {
+      isChecked = true;
+    });
+    // The check may wait for the workers, which run only while virtual time passes.
+    for (await pause(0); !isChecked; ) await pause(1);
+    await checked;
     this.#devices?.hub.twins.check(this.#devices.hub.kinds.values());
     await checkStarted(dispatcher, () => incidents.list(), undefined, pause);
   }

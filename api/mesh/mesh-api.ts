@@ -779,8 +779,8 @@ export interface MeshOptions {
    *
    * - With `nodes`, even `nodes: {}`, it keeps the named agents and the conflict log. A new mesh also keeps its leases
    *   and journal copies there, so the data directory need not last.
-   * - Without `nodes`, it keeps only the conflict log. **The named agents stay in the data directory**, and a mesh with
-   *   kinds warns with MESH_STORE_WITHOUT_NODES.
+   * - Without `nodes`, it keeps only the conflict log. A mesh with kinds is then refused, unless `agents: "local"`
+   *   says that its named agents stay in the data directory.
    */
   readonly store?: string | StoreOptions;
   /**

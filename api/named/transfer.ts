@@ -71,8 +71,6 @@ export interface ImportOptions {
 export interface ImportResult extends TransferCounts {
   /** Number of imported agents that already existed and were replaced. */
   readonly replaced: number;
-  /** MESH_FIELD_MISSING for the first state that lacks each field of its kind's `state()`. Absent if there are none. */
-  readonly warnings?: readonly { readonly code: string; readonly message: string }[];
 }
 
 /**

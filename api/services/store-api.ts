@@ -44,6 +44,8 @@ export interface StoreOptions {
    * 1, and up to 4 while statements take over a second. docs/hosting.md lists a node's other connections.
    */
   readonly connections?: number;
+  /** Required with kinds and without `nodes`: the named agents stay in the data directory, and are lost with it. */
+  readonly agents?: "local";
 }
 
 /** Where the conflict log is stored, and whether it is reachable. */

@@ -76,6 +76,7 @@ export interface Settings {
   readonly store: string | undefined;
   readonly storePasswordFile: string | undefined;
   readonly storeNode: string | undefined;
+  readonly storeAgents: string | undefined;
   readonly for: number | undefined;
   readonly repl: boolean;
   readonly http: ListenAddress | "off";
@@ -249,6 +250,11 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     text("the address of a database"),
   ),
   storePasswordFile: file("file with the store's password, which is read for each new connection"),
+  storeAgents: setting(
+    "with --store and without --join: keep the named agents in the data directory",
+    "local",
+    text("local"),
+  ),
   storeNode: setting(
     "name of this node in the store (default: --node, otherwise a name kept in the data directory)",
     "name",

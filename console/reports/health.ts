@@ -100,7 +100,6 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     ...diskLines(mesh.status()),
     ...storeLines(mesh.status(), nowMs),
     ...clockLines(mesh.status()),
-    ...localAgentLines(mesh),
     ...(await damageLines(mesh)),
     ...storedStateLines(mesh, nowMs),
     ...keyLines(mesh, nowMs),
@@ -423,15 +422,6 @@ export function storeLines({ store }: MeshStatus, nowMs: number): readonly Healt
     `unreachable for ${formatDuration(nowMs - trouble.sinceMs)}, ` +
     `${formatNumber(waiting)} entries queued, ${formatNumber(lost)} dropped: ${trouble.error}`;
   return [checkLine("store", "critical", found, "status --json")];
-}
-
-/** Empty unless a mesh with kinds has a database, which its owner may expect to keep the agents, but no `nodes`. */
-function localAgentLines(mesh: Mesh): readonly HealthLine[] {
-  const { store, nodes } = mesh.status();
-  if (mesh.named === undefined || store?.kind !== "postgres" || nodes !== undefined) return [];
-  const place = mesh.dataDir === undefined ? "in memory" : "on the local disk";
-  const found = `${place}, not in the database, because store is set without nodes; set \`nodes: {}\` (start --join store)`;
-  return [checkLine("named agents", "attention", found)];
 }
 
 /** Empty unless a call or query has met damage in the store that is still there. */

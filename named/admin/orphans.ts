@@ -1,5 +1,6 @@
-/** Warns at start-up about stored agents and scheduled calls whose kind or action is no longer in the code. */
+/** Finds stored agents and scheduled calls whose kind or action is no longer in the code, at a start. */
 import { thrownMessage } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { namedRowsOf } from "../../coordination/topology/topology.ts";
 import { completed } from "../loading/whole-record.ts";
@@ -12,16 +13,10 @@ import { type DueAgent, RESERVED_PREFIX } from "../stores/store.ts";
 const MAX_SCHEDULES = 10_000;
 const PAGE = 128;
 
-/** Logs the warnings. Runs in the background, ends when the mesh stops, and never rejects. */
+/** Logs the scheduled actions that are gone. Runs in the background, ends when the mesh stops, and never rejects. */
 export async function warnOfOrphans(parts: MainParts): Promise<void> {
   const { log } = parts.main.thread.ports;
   try {
-    for (const [kind, agents] of await orphanedKinds(parts))
-      log.warn(
-        { kind, agents },
-        `agents of the kind ${kind} are stored, but the module does not export it; if it was renamed, move them with: ` +
-          `mesh-30k export ${kind} --to FILE, then mesh-30k import FILE --as NEW; if it is gone: mesh-30k destroy ${kind}`,
-      );
     for (const [action, { agents, example }] of await orphanedActions(parts))
       log.warn(
         { action, agents, example },
@@ -36,28 +31,37 @@ export async function warnOfOrphans(parts: MainParts): Promise<void> {
   }
 }
 
-/** For each kind that the module does not export, the number of its agents that still exist. */
-async function orphanedKinds({
-  main,
-  store,
-  table,
-  kinds,
-}: MainParts): Promise<Map<string, number>> {
+/**
+ * Rejects with MESH_KINDS_MODULE if agents of a kind are stored that the module does not export, unless `isServedElsewhere`.
+ * `flush` writes the active agents to the store.
+ */
+export async function checkStoredKinds(
+  { main, store, table, kinds }: MainParts,
+  flush: () => Promise<void>,
+  isServedElsewhere: (kind: string) => boolean,
+): Promise<void> {
   const { plan, view } = main.thread;
-  const counts = new Map<string, number>();
   // After a crash, some agents are in the journal but not yet in the store. Those were restored into registry rows.
+  let hasUnknownRows = false;
   for (let sector = 0; plan.journal?.restored && sector < view.topology.sectors; sector++) {
     const { from, to } = namedRowsOf(view.topology, sector);
-    for (let row = from; row < to; row++) {
-      const name = table.kindOf(row) < 0 ? table.nameOf(row) : undefined;
-      if (name !== undefined) counts.set(kindOfName(name), (counts.get(kindOfName(name)) ?? 0) + 1);
-    }
+    for (let row = from; row < to; row++)
+      hasUnknownRows ||= table.kindOf(row) < 0 && table.nameOf(row) !== undefined;
   }
-  for (const [kind, stored] of Object.entries(await store.counts()))
-    if (!kind.startsWith(RESERVED_PREFIX))
-      counts.set(kind, Math.max(stored, counts.get(kind) ?? 0));
-  for (const { name } of kinds()) counts.delete(name);
-  return counts;
+  if (hasUnknownRows) await flush();
+  for (const [kind, count] of Object.entries(await store.counts())) {
+    const isKnown = kind.startsWith(RESERVED_PREFIX) || kinds().some(({ name }) => name === kind);
+    if (isKnown || count === 0 || isServedElsewhere(kind)) continue;
+    const first = plan.hasNodes
+      ? `Export ${kind} again next to the new kinds, and start the mesh. `
+      : "";
+    throw new MeshError(
+      "MESH_KINDS_MODULE",
+      `kinds: the store has agents of the kind ${kind} (${count}), but the module does not export it. ${first}` +
+        `To rename the kind, run: mesh-30k export ${kind} --to FILE; mesh-30k import FILE --as NEW; mesh-30k destroy ${kind}. ` +
+        `To drop it, run only: mesh-30k destroy ${kind}`,
+    );
+  }
 }
 
 /** The scheduled actions that no longer exist, by `kind.action`, with the number of agents affected and one example. */

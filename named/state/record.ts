@@ -19,11 +19,16 @@
  *
  * Formats 5 to 8 are formats 1 to 4 with the results of clients' latest calls (`idempotency/recent-results.ts`). Those
  * follow the schedule, and end with their length as a u16. `schedule bytes` includes both.
+ *
+ * Formats 9 to 16 are formats 1 to 8 with a list of deleted fields (`first-fields.ts`). It follows the name as JSON, and
+ * ends with its length as a u16. `name bytes` includes both.
  */
 const FORMAT = 1;
-/** Added to the format number if the record has table row writes, patches, and results. */
-const [WITH_ROWS, PATCHED, WITH_RESULTS] = [1, 2, 4];
-const LAST_FORMAT = FORMAT + WITH_ROWS + PATCHED + WITH_RESULTS;
+/** Added to the format number if the record has table row writes, patches, results, and deleted fields. */
+const [WITH_ROWS, PATCHED, WITH_RESULTS, WITH_DELETED] = [1, 2, 4, 8];
+const LAST_FORMAT = FORMAT + WITH_ROWS + PATCHED + WITH_RESULTS + WITH_DELETED;
+const DELETED_LENGTH_BYTES = 2;
+const NONE_DELETED: readonly string[] = Object.freeze([]);
 const RESULTS_LENGTH_BYTES = 2;
 const ROWS_LENGTH_BYTES = 4;
 const TRIMMED_BYTES = 2 * ROWS_LENGTH_BYTES;
@@ -44,6 +49,8 @@ const DESTROYED = 1;
  * flag is called "whole".
  */
 const BODY_IN_STORE = 2;
+/** Flag: the record lists every field of `state()` that its state lacked when it was written. */
+const LISTS_DELETED = 4;
 
 /** Spare bytes allocated after a resized record, so that the next small changes of length need no allocation. */
 const SPARE_BYTES = 16;
@@ -62,6 +69,8 @@ export interface RecordHead {
   readonly dueMs: number;
   readonly isDestroyed: boolean;
   readonly isBodyInStore: boolean;
+  /** The fields of `state()` that an action has deleted; undefined if that is not known. */
+  readonly deleted?: readonly string[] | undefined;
   /** Byte offsets of the body and of the state, in the record with its body. */
   readonly bodyAt: number;
   readonly stateAt: number;
@@ -88,7 +97,8 @@ export function readHead(bytes: Uint8Array): RecordHead {
     );
   const bodyAt = HEADER_BYTES + record.readUInt16LE(NAME_BYTES_AT);
   return {
-    name: record.toString("utf8", HEADER_BYTES, bodyAt),
+    name: record.toString("utf8", HEADER_BYTES, deletedAt(record)),
+    deleted: deletedIn(record),
     version: record.readUInt32LE(VERSION_AT),
     // `Math.trunc` makes V8 use a small integer. Storing a double in an agent's field would deoptimize the code of
     // every call.
@@ -101,16 +111,43 @@ export function readHead(bytes: Uint8Array): RecordHead {
   };
 }
 
+function deletedAt(record: Buffer): number {
+  if (((record[0] - FORMAT) & WITH_DELETED) === 0) return bodyAt(record);
+  const end = bodyAt(record) - DELETED_LENGTH_BYTES;
+  return end - record.readUInt16LE(end);
+}
+
+/** {@link RecordHead.deleted}, without reading the rest of the header. */
+export function deletedIn(record: Buffer): readonly string[] | undefined {
+  if ((record[FLAGS_AT] & LISTS_DELETED) === 0) return undefined;
+  if (((record[0] - FORMAT) & WITH_DELETED) === 0) return NONE_DELETED;
+  const end = bodyAt(record) - DELETED_LENGTH_BYTES;
+  return JSON.parse(record.toString("utf8", deletedAt(record), end));
+}
+
+/** Notes in place that a record's state has all fields of `state()`. */
+export function markComplete(record: Buffer): void {
+  record[FLAGS_AT] |= LISTS_DELETED;
+}
+
 /** Builds a whole record in a dedicated buffer. If `state` is undefined, the record marks the agent as destroyed. */
 export function createRecord(
-  { name, version, revision, dueMs }: Pick<RecordHead, "name" | "version" | "revision" | "dueMs">,
+  {
+    name,
+    version,
+    revision,
+    dueMs,
+    deleted,
+  }: Pick<RecordHead, "name" | "version" | "revision" | "dueMs" | "deleted">,
   schedule: Uint8Array,
   state: Uint8Array | undefined,
   rows?: Uint8Array,
   results?: Uint8Array,
   isPatches = false,
 ): Buffer {
-  const nameBytes = Buffer.byteLength(name);
+  const list = deleted?.length ? JSON.stringify(deleted) : "";
+  const listBytes = list === "" ? 0 : Buffer.byteLength(list) + DELETED_LENGTH_BYTES;
+  const nameBytes = Buffer.byteLength(name) + listBytes;
   const rowsBytes = rows === undefined ? 0 : ROWS_LENGTH_BYTES + rows.length;
   const resultsBytes = results === undefined ? 0 : results.length + RESULTS_LENGTH_BYTES;
   const scheduleAt = HEADER_BYTES + nameBytes + rowsBytes;
@@ -120,12 +157,18 @@ export function createRecord(
   record[0] = FORMAT + (rows === undefined ? 0 : WITH_ROWS) + (isPatches ? PATCHED : 0);
   if (results !== undefined) record[0] += WITH_RESULTS;
   record[FLAGS_AT] = state === undefined ? DESTROYED : 0;
+  if (deleted !== undefined && state !== undefined) record[FLAGS_AT] |= LISTS_DELETED;
   record.writeUInt16LE(nameBytes, NAME_BYTES_AT);
   record.writeUInt32LE(version, VERSION_AT);
   setRevision(record, revision);
   record.writeDoubleLE(dueMs, DUE_AT);
   record.writeUInt32LE(rowsBytes + schedule.length + resultsBytes, SCHEDULE_BYTES_AT);
   record.write(name, HEADER_BYTES);
+  if (list !== "") {
+    const at = HEADER_BYTES + nameBytes - listBytes;
+    record[0] += WITH_DELETED;
+    record.writeUInt16LE(record.write(list, at), at + listBytes - DELETED_LENGTH_BYTES);
+  }
   if (rows !== undefined)
     record.set(rows, record.writeUInt32LE(rows.length, HEADER_BYTES + nameBytes));
   record.set(schedule, scheduleAt);

@@ -115,7 +115,7 @@ function scheduleOf(codec: StateCodec, copy: AgentCopy, spool: Spool): ScheduleT
 
 /** The JSON members of an agent's line that follow `kind` and `key`. */
 function fieldsOf(codec: StateCodec, record: Buffer, { calls, lastId }: ScheduleTable): string {
-  const { version, revision, stateAt } = readHead(record);
+  const { version, revision, stateAt, deleted } = readHead(record);
   // The runtime's own calls have negative ids.
   const own = calls.filter(({ id }) => id > 0);
   const schedule = own.map(({ id, action, args, dueMs, everyMs, cron, createdMs }) => ({
@@ -131,5 +131,6 @@ function fieldsOf(codec: StateCodec, record: Buffer, { calls, lastId }: Schedule
   // again.
   const ids = lastId > Math.max(0, ...own.map(({ id }) => id)) ? `,"lastScheduleId":${lastId}` : "";
   const state = tagged(codec.decode(record.subarray(stateAt)));
-  return `"version":${version},"revision":${revision},"state":${state},"schedule":${JSON.stringify(schedule)}${ids}`;
+  const list = deleted?.length ? `,"deleted":${JSON.stringify(deleted)}` : "";
+  return `"version":${version},"revision":${revision},"state":${state}${list},"schedule":${JSON.stringify(schedule)}${ids}`;
 }

@@ -24,14 +24,8 @@ import { appendWrites, KEEP_ROWS, type Row, sizeOfWrite } from "../stores/row-wr
 import { isUnchangedRecord } from "../unchanged-agents.ts";
 import { DuplicateLines } from "./duplicates.ts";
 import { LineParser } from "./line-parser.ts";
-import type {
-  ImportedAgent,
-  ImportMode,
-  LineProblem,
-  MissingFields,
-  TransferPorts,
-} from "./ports.ts";
-import { addMissing, conflictOf, migratedRevision, missingFieldsProblem } from "./replacement.ts";
+import type { ImportedAgent, ImportMode, LineProblem, TransferPorts } from "./ports.ts";
+import { conflictOf, migratedRevision } from "./replacement.ts";
 import { PAGE_AGENTS } from "./selection.ts";
 import { sourceLines } from "./source-lines.ts";
 import { Spool, type SpooledBlock } from "./spool.ts";
@@ -87,7 +81,6 @@ async function checkSource(
   const parser = new LineParser(await ports.kinds(), ports.codec, as);
   const duplicates = new DuplicateLines(spool);
   const checked = { agents: 0, rows: 0, replaced: 0, batches: [] as SpooledBlock[] };
-  const missing: MissingFields[] = [];
   const entries: Entry[] = [];
   const rows: Row[] = [];
   let [line, batchBytes, rowBytes] = [0, 0, 0];
@@ -102,7 +95,7 @@ async function checkSource(
     endPage();
     const batch = entries.splice(0);
     if (batch.length === 0) return;
-    checked.replaced += await checkAgents(ports, batch, mode, missing);
+    checked.replaced += await checkAgents(ports, batch, mode);
     checked.batches.push(spool.add(ports.codec.view(ports.codec.encode(batch, "import"))));
     checked.agents += batch.length;
     batchBytes = 0;
@@ -139,11 +132,7 @@ async function checkSource(
   }
   await endBatch();
   const twice = await duplicates.find();
-  const warnings = missing.map((each) => ({
-    code: "MESH_FIELD_MISSING",
-    message: `${kindOfName(each.name)} ${missingFieldsProblem(each)}`,
-  }));
-  if (twice === undefined) return { ...checked, ...(warnings.length > 0 && { warnings }) };
+  if (twice === undefined) return checked;
   throw refusal({
     line: twice.line,
     problem: `it is the same agent or row as line ${twice.earlier}`,
@@ -151,14 +140,13 @@ async function checkSource(
 }
 
 /**
- * Throws MESH_IMPORT if one of the agents cannot be imported. Gives each the revision that its commit has to find, adds
- * to `missing`, and resolves to how many of them already exist.
+ * Throws MESH_IMPORT if one of the agents cannot be imported. Gives each the revision that its commit has to find,
+ * and resolves to how many of them already exist.
  */
 async function checkAgents(
   ports: TransferPorts,
   entries: readonly Entry[],
   mode: ImportMode,
-  missing: MissingFields[],
 ): Promise<number> {
   const agents = entries.map(({ agent }) => agent);
   const [stored, check, kinds] = await Promise.all([
@@ -166,7 +154,6 @@ async function checkAgents(
     ports.check(agents),
     ports.kinds(),
   ]);
-  if (!("problem" in check)) for (const each of check.missing ?? []) addMissing(missing, each);
   let existing = 0;
   for (const [i, agent] of agents.entries()) {
     if ("problem" in check && agent.line === check.line) throw refusal(check);

@@ -11,6 +11,7 @@ import { outlineIn, unknownAction } from "../calls/stubs.ts";
 import { firstCronMs } from "../schedules/cron.ts";
 import { sizeOfSchedule } from "../schedules/schedule-rows.ts";
 import { MAX_SCHEDULED, type ScheduleEntry } from "../schedules/schedule-table.ts";
+import { MAX_DELETED_BYTES } from "../state/first-fields.ts";
 import { MAX_STATE_BYTES } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { type Row, sizeOfWrite } from "../stores/row-writes.ts";
@@ -19,7 +20,16 @@ import { rowKeyOf } from "./row-keys.ts";
 import type { SourceLine } from "./source-lines.ts";
 import { MAX_LINE_BYTES } from "./source-lines.ts";
 
-const AGENT_FIELDS = ["kind", "key", "version", "revision", "state", "schedule", "lastScheduleId"];
+const AGENT_FIELDS = [
+  "kind",
+  "key",
+  "version",
+  "revision",
+  "state",
+  "deleted",
+  "schedule",
+  "lastScheduleId",
+];
 const ROW_FIELDS = ["kind", "key", "table", "row", "value"];
 const CALL_FIELDS = ["id", "action", "args", "dueMs", "everyMs", "cron", "timeZone", "createdMs"];
 const MAX_ROW_KEY_BYTES = 1024;
@@ -32,6 +42,14 @@ const CSV_ADVICE =
   "it looks like CSV, and import reads one JSON object on each line; convert the file as in docs/changing-an-app.md#import-a-spreadsheet";
 
 type Fields = Readonly<Record<string, unknown>>;
+
+function deletedOf(deleted: unknown): readonly string[] | undefined {
+  if (deleted === undefined) return undefined;
+  const isList = Array.isArray(deleted) && deleted.every((path) => typeof path === "string");
+  if (isList && Buffer.byteLength(JSON.stringify(deleted)) <= MAX_DELETED_BYTES) return deleted;
+  const expected = `a list of fields such as ["coupon"], in at most ${MAX_DELETED_BYTES} bytes`;
+  throw new InvalidOptionError("deleted", deleted, expected);
+}
 
 /** Reads the lines of one import in order. */
 export class LineParser {
@@ -95,6 +113,7 @@ export class LineParser {
       version,
       revision: revision as number | undefined,
       state: this.#encoded("state", fields.state),
+      deleted: deletedOf(fields.deleted),
       ...this.#schedule(outline, schedule, lastScheduleId),
     };
   }

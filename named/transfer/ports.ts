@@ -16,6 +16,8 @@ export interface ImportedAgent {
   readonly revision: number | undefined;
   /** The agent's state, encoded by a `StateCodec`. */
   readonly state: Uint8Array;
+  /** The fields of `state()` that an action has deleted; undefined if the line does not say. */
+  readonly deleted?: readonly string[] | undefined;
   /** The agent's scheduled calls, sorted by due time. */
   readonly calls: readonly ScheduleEntry[];
   /** The highest id that its schedule has given out. */
@@ -35,15 +37,8 @@ export interface LineProblem {
   readonly problem: string;
 }
 
-/** An agent whose state lacks top-level fields of its kind's `state()`. */
-export interface MissingFields {
-  readonly line: number;
-  readonly name: string;
-  readonly fields: readonly string[];
-}
-
-/** The first agent that cannot be imported, or else the first agent that lacks each field. Release 0.6.0 gives no `missing`. */
-export type StatesCheck = LineProblem | { readonly missing?: readonly MissingFields[] };
+/** The first agent that cannot be imported; empty if all can. */
+export type StatesCheck = LineProblem | { readonly line?: undefined };
 
 /** A transfer's access to the agents, either of a running mesh or of the data directory of a stopped mesh. */
 export interface TransferPorts {

@@ -1,17 +1,13 @@
 /** How an imported agent replaces a stored one, in a running mesh and in a stopped data directory alike. */
 import { thrownMessage } from "../../api/actor/error-details.ts";
-import { keyOfName, kindOfName } from "../../api/named/name.ts";
-import { isPlainObject } from "../../coordination/primitives/values.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import type { Catalog, KindEntry } from "../catalog.ts";
-import { initialFields } from "../loading/added-fields.ts";
 import { currentState } from "../loading/loader.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";
 import { createRecord } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
-import type { ImportedAgent, ImportMode, MissingFields, StatesCheck } from "./ports.ts";
+import type { ImportedAgent, ImportMode, StatesCheck } from "./ports.ts";
 
-/** Maximum agents that an import reports for missing fields. */
-const MAX_MISSING = 10;
 const NOTHING = new Uint8Array(0);
 
 /** Why `mode` forbids replacing an agent that exists with this revision; undefined if it does not. */
@@ -37,13 +33,13 @@ export function migratedRevision(
   return at.revision + (at.version < version ? 1 : 0);
 }
 
-/** The agent's state in the kind's version. Throws what `migrate` throws. */
+/** The agent's state in the kind's version. Throws what `migrate` throws, and if a field may be either new or deleted. */
 export function migratedState(
   codec: StateCodec,
   kind: KindEntry,
-  { name, version, state }: ImportedAgent,
+  { name, version, state, deleted }: ImportedAgent,
 ): unknown {
-  const head = { name, version, revision: 0, dueMs: Number.POSITIVE_INFINITY };
+  const head = { name, version, revision: 0, dueMs: Number.POSITIVE_INFINITY, deleted };
   return currentState(codec, kind, createRecord(head, NOTHING, state));
 }
 
@@ -53,19 +49,15 @@ export function checkStates(
   catalog: Catalog,
   agents: readonly ImportedAgent[],
 ): StatesCheck {
-  const missing: MissingFields[] = [];
   for (const agent of agents) {
-    let step = "migrated";
+    let step =
+      agent.version === catalog.find(kindOfName(agent.name))?.version ? "imported" : "migrated";
     try {
       const kind = catalog.find(kindOfName(agent.name)) as KindEntry;
       const state = migratedState(codec, kind, agent);
       if (agent.version !== kind.version) codec.encode(state, "state");
       step = "indexed";
       kind.fields?.encode(state);
-      const { line, name } = agent;
-      const expected = isPlainObject(state) ? initialFields(codec, kind, keyOfName(name)) : [];
-      const fields = expected.filter((field) => !Object.hasOwn(state as object, field));
-      addMissing(missing, { line, name, fields });
     } catch (error) {
       return {
         line: agent.line,
@@ -73,22 +65,7 @@ export function checkStates(
       };
     }
   }
-  return { missing };
-}
-
-/** Adds those fields of `next` to `known` that no earlier agent of its kind lacks. */
-export function addMissing(known: MissingFields[], next: MissingFields): void {
-  const isKnown = (field: string): boolean =>
-    known.some(
-      ({ name, fields }) => kindOfName(name) === kindOfName(next.name) && fields.includes(field),
-    );
-  const fields = next.fields.filter((field) => !isKnown(field));
-  if (fields.length > 0 && known.length < MAX_MISSING) known.push({ ...next, fields });
-}
-
-/** The text of MESH_FIELD_MISSING for an import. It continues a sentence that begins with the kind's name. */
-export function missingFieldsProblem({ line, name, fields }: MissingFields): string {
-  return `has ${fields.join(", ")} in state(), which the imported ${name} (line ${line}) lacks and would read as undefined; give every state in the file all its fields`;
+  return {};
 }
 
 /**

@@ -5,6 +5,7 @@ import type { KindEntry } from "../catalog.ts";
 import { completed } from "../loading/whole-record.ts";
 import { readSchedule, SCHEDULE_TABLE } from "../schedules/schedule-rows.ts";
 import { dueOf, NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";
+import { deletedFields, firstFieldsOf } from "../state/first-fields.ts";
 import { createRecord, hasRows, readHead, resultsIn, stateAt } from "../state/record.ts";
 import { appendWrites, KEEP_ROWS, type RowWrite } from "../stores/row-writes.ts";
 import type { StoredAgent } from "../stores/store.ts";
@@ -28,6 +29,7 @@ interface Contents {
   readonly version: number;
   readonly revision: number;
   readonly state: Uint8Array;
+  readonly deleted?: readonly string[] | undefined;
   readonly schedule: ScheduleTable;
 }
 
@@ -53,8 +55,8 @@ export async function importStopped(
   );
 
   async function save(contents: Contents, writes: readonly RowWrite[] | undefined): Promise<void> {
-    const { version, revision, state, schedule } = contents;
-    const head = { name, version, revision, dueMs: dueOf(schedule) };
+    const { version, revision, state, deleted, schedule } = contents;
+    const head = { name, version, revision, dueMs: dueOf(schedule), deleted };
     const encoded = schedule === NO_SCHEDULE ? NOTHING : codec.copyOf(schedule, "schedule");
     const rows = writes && appendWrites(KEEP_ROWS, [...writes, ...scheduleRows.splice(0)]);
     await parts.save(
@@ -75,7 +77,9 @@ export async function importStopped(
     return { name, store, hasRows: hadRows, commit };
   }
 
-  const state = codec.copyOf(migratedState(codec, kind, agent), "state");
+  const migrated = migratedState(codec, kind, agent);
+  const deleted = deletedFields(firstFieldsOf(codec, kind, keyOfName(name)), migrated);
+  const state = codec.copyOf(migrated, "state");
   const before = targetOf(() => old ?? absent(parts, name));
   if (old?.schedule.importStage !== undefined)
     await finishStagedRows(before, old.schedule.importStage);
@@ -84,6 +88,7 @@ export async function importStopped(
     version: kind.version,
     revision: (old ? migratedRevision(old, kind.version) : 0) + 1,
     state,
+    deleted,
     schedule: replacedSchedule(old?.schedule ?? NO_SCHEDULE, agent),
   };
   const after = targetOf(() => imported);
@@ -96,7 +101,13 @@ export async function importStopped(
 /** A new agent that is stored only for its staged rows. */
 function absent({ codec, kind }: StoppedImportParts, name: string): Contents {
   const state = codec.copyOf(kind.definition.state(keyOfName(name)), "state");
-  return { version: kind.version, revision: 0, state, schedule: { ...NO_SCHEDULE, absentAt: 0 } };
+  return {
+    version: kind.version,
+    revision: 0,
+    state,
+    deleted: [],
+    schedule: { ...NO_SCHEDULE, absentAt: 0 },
+  };
 }
 
 /** A record as the store takes it. An infinite `dueMs` means that nothing is scheduled. */

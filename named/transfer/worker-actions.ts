@@ -3,9 +3,7 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
-import { kindOfName } from "../../api/named/name.ts";
 import type { ActionFunction } from "../catalog.ts";
-import type { Mistakes } from "../mistakes.ts";
 import { meets, parseWhere } from "../queries/conditions.ts";
 import { decodeFields } from "../queries/fields.ts";
 import type { ImportStage } from "../schedules/schedule-table.ts";
@@ -17,13 +15,7 @@ import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
 import { openParcel, type Parcel } from "./parcels.ts";
 import type { ImportedAgent, ImportMode, StatesCheck } from "./ports.ts";
-import {
-  checkStates,
-  conflictOf,
-  migratedState,
-  missingFieldsProblem,
-  replacedSchedule,
-} from "./replacement.ts";
+import { checkStates, conflictOf, migratedState, replacedSchedule } from "./replacement.ts";
 import { finishStagedRows, prepareRows, type RowTarget } from "./staged-rows.ts";
 import { unjudged } from "./unjudged.ts";
 
@@ -79,18 +71,13 @@ export function transferAction(
   };
 }
 
-/** The reply to a `check-import` request: see `TransferPorts.check`. Also logs the missing fields. */
+/** The reply to a `check-import` request: see `TransferPorts.check`. */
 export async function checkImport(
-  { store, codec, catalog, mistakes }: Parts & { readonly mistakes: Mistakes },
+  { store, codec, catalog }: Parts,
   parcel: Parcel,
 ): Promise<StatesCheck> {
   const agents = codec.decode(await openParcel(store, parcel)) as ImportedAgent[];
-  const check = checkStates(codec, catalog, agents);
-  for (const missing of "problem" in check ? [] : (check.missing ?? [])) {
-    const site = { kind: { name: kindOfName(missing.name) }, activation: missing };
-    mistakes.report("MESH_FIELD_MISSING", site, missingFieldsProblem(missing));
-  }
-  return check;
+  return checkStates(codec, catalog, agents);
 }
 
 async function importAgent(

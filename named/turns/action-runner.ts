@@ -24,7 +24,6 @@ import { UNSUBSCRIBE } from "../events/notices.ts";
 import type { SubscriptionActions } from "../events/subscription-actions.ts";
 import { onceByKey } from "../idempotency/keyed-calls.ts";
 import { onceByTicket } from "../idempotency/ticketed-calls.ts";
-import type { AddedFields } from "../loading/added-fields.ts";
 import type { LoadHooks } from "../loading/load-hooks.ts";
 import type { Loader } from "../loading/loader.ts";
 import { CommittedContext, runRead } from "../reads/read-context.ts";
@@ -56,7 +55,6 @@ const LOGGED_LOADS = 10;
 /** The dependencies of {@link ActionRunner}. */
 export interface RunnerParts extends OutcomeParts {
   readonly loader: Loader;
-  readonly addedFields: AddedFields;
   readonly loads: LoadQueue;
   readonly loadHooks: LoadHooks;
   readonly wakeups: Wakeups;
@@ -154,7 +152,6 @@ export class ActionRunner implements TurnSteps {
         await this.#parts.loader.load(activation, kind, permit);
         this.#parts.loader.unreadable.delete(kind, activation.name);
         if (cell.extras !== undefined) cell.extras.unreadableState = undefined;
-        this.#parts.addedFields.check(activation, false);
       } catch (error) {
         if (error instanceof MeshError && error.code === "MESH_STATE_UNREADABLE") {
           this.#parts.loader.unreadable.add(kind, activation.name, error.message);

@@ -10,10 +10,12 @@ import type { EventHost } from "../events/event-host.ts";
 import { sizeOfSchedule, writeSchedule } from "../schedules/schedule-rows.ts";
 import { dueOf } from "../schedules/schedule-table.ts";
 import type { Wakeups } from "../schedules/wakeups.ts";
+import { deletedFields } from "../state/first-fields.ts";
 import { withState } from "../state/patches.ts";
 import {
   bodyAt,
   createRecord,
+  deletedIn,
   hasRows,
   isPatched,
   MAX_STATE_BYTES,
@@ -155,8 +157,11 @@ export class Committer implements SnapshotListener {
     if (transaction.sends !== undefined) this.#checkOverflow(activation, transaction.sends);
     if (transaction.kind.fields !== undefined) this.#index(transaction);
     const before = activation.record as Buffer;
+    transaction.deletedFields =
+      hasState && !isDestroying ? changedDeletions(activation) : undefined;
     const isRewritten =
       isDestroying ||
+      transaction.deletedFields !== undefined ||
       newSchedule !== undefined ||
       activation.mustCommit ||
       transaction.rowWrites !== undefined ||
@@ -261,6 +266,7 @@ export class Committer implements SnapshotListener {
       length !== undefined &&
       !isDestroying &&
       newSchedule === undefined &&
+      transaction.deletedFields === undefined &&
       rowBytesIn(before) === (rows?.length ?? -1) &&
       (recentResults === undefined || resultBytesIn(before) === recentResults.length);
     if (keepsLayout && this.#fits(transaction, stateAt(before) + length)) {
@@ -272,6 +278,7 @@ export class Committer implements SnapshotListener {
       name,
       version: kind.version,
       revision: activation.revision + 1,
+      deleted: isDestroying ? [] : (transaction.deletedFields ?? deletedIn(before)),
       dueMs: length === undefined ? Number.POSITIVE_INFINITY : dueAfter(activation, newSchedule),
     };
     const record = createRecord(
@@ -300,7 +307,8 @@ export class Committer implements SnapshotListener {
     checkSize(name, "state", state.length);
     transaction.tracked = tracked;
     const dueMs = dueAfter(activation, newSchedule);
-    const head = { name, version: kind.version, revision: revision + 1, dueMs };
+    const deleted = transaction.deletedFields ?? deletedIn(before);
+    const head = { name, version: kind.version, revision: revision + 1, dueMs, deleted };
     return createRecord(head, schedule, state, rows, results, patches !== undefined);
   }
 
@@ -489,6 +497,19 @@ function withBodyInStore(transaction: Transaction, record: Buffer): PendingCommi
   const whole =
     tracked && isPatched(record) ? withState(record, tracked.whole(stateChange)) : record;
   return new PendingCommit(transaction, whole, withoutBody(whole));
+}
+
+/** The fields of `state()` that the live state lacks; undefined if the record already lists exactly those. */
+function changedDeletions({
+  firstFields,
+  state,
+  record,
+}: Activation): readonly string[] | undefined {
+  const now = deletedFields(firstFields, state);
+  const listed = deletedIn(record as Buffer);
+  if (now.length !== listed?.length) return now;
+  for (let i = 0; i < now.length; i++) if (now[i] !== listed[i]) return now;
+  return undefined;
 }
 
 function dueAfter(activation: Activation, schedule: Transaction["newSchedule"]): number {

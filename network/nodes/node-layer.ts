@@ -21,7 +21,7 @@ import type { MeshJournal } from "../../storage/journal/journal.ts";
 import { NodeEndpoint, type NodeEndpointPorts } from "./gateway/node-endpoint.ts";
 import { type JoinPorts, openNode } from "./join-nodes.ts";
 import type { CutStart } from "./replication/cut-start.ts";
-import { rollingUpgrade } from "./rolling-upgrade.ts";
+import { isServedByNewerCode, rollingUpgrade } from "./rolling-upgrade.ts";
 import { shareLetterDeletion } from "./services/dead-letters.ts";
 import { type DistributedServices, distributedServices } from "./services/distributed-services.ts";
 import { inboxTakeover } from "./services/inbox-takeover.ts";
@@ -151,7 +151,19 @@ export class NodeLayer implements Nodes {
   async join(signal: AbortSignal | undefined): Promise<void> {
     await this.#nodes.member?.join(signal);
     await this.#publishKinds?.();
+    await this.#checkKinds();
     await this.#takeOverInboxes?.();
+  }
+
+  /** Rejects if this node's code lacks a kind that has stored agents, after handing the sectors back. */
+  async #checkKinds(): Promise<void> {
+    const { named } = this.#ports;
+    try {
+      await named?.checkKinds((kind) => isServedByNewerCode(this.#nodes.joined, named, kind));
+    } catch (error) {
+      await this.leave(HAND_BACK_MS);
+      throw error;
+    }
   }
 
   /**

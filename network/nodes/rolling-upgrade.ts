@@ -49,6 +49,18 @@ export function codeView(
   };
 }
 
+/**
+ * Whether a live node has this kind and all kinds of this node, as while a release that adds the kind is rolled out. This
+ * node's code then cannot have renamed the kind.
+ */
+export function isServedByNewerCode(node: JoinedNode, named: NamedClient, kind: string): boolean {
+  const live = [...node.others.values()];
+  const needed = [kind, ...named.kinds.map(({ name }) => name)];
+  return Object.values(node.config.code ?? {}).some(
+    ({ key, kinds }) => live.includes(key) && needed.every((each) => supports(kinds, each)),
+  );
+}
+
 /** Whether a sector's states include a named agent's record in a format of a later release. */
 export function hasNewerRecords(topology: Topology, start: SectorStart): boolean {
   if (typeof start === "string") return false;

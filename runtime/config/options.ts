@@ -31,6 +31,7 @@ import { spawnRowsNeeded } from "../../storage/freeze/cut-rows.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { completeRegions, groupPolicies } from "../../supervisors/policies.ts";
 import { completeSupervision, RESTART_TYPES } from "../../supervisors/restart.ts";
+import { checkAgentLocation } from "./agent-location.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
 import { readWebhooks, type Webhook } from "./alert-webhooks.ts";
 import { type BackupPlan, readBackupPlan } from "./backup-plan.ts";
@@ -76,6 +77,7 @@ export function readOptions(options: MeshOptions): Settings {
   if (typeof options !== "object" || options === null) {
     throw new InvalidOptionError("options", options, "an object with at least `agent` or `kinds`");
   }
+  checkAgentLocation(options);
   const { nodes } = options;
   const shape = named("topology", options.topology, () =>
     createTopology(topologyFrom(withNamedRows(options))),

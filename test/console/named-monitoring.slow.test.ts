@@ -122,7 +122,7 @@ test("why shows a client's call without its session", async () => {
   await mesh.stop({ deadlineMs: 0 });
 });
 
-test("a start warns once about a kind and an action that are gone", async () => {
+test("a start refuses a kind that is gone, and warns once about an action", async () => {
   const [dataDir, project] = [newDirectory(), newDirectory()];
   const first = await openMesh({ kinds, dataDir });
   for (const key of ["a", "b", "c"]) await first.get("cart", key).plan();
@@ -145,9 +145,7 @@ test("a start warns once about a kind and an action that are gone", async () => 
     await mesh.stop();
     return orphans().map((entry) => JSON.stringify(entry));
   };
-  expect(await warningsWith("a.mjs", "basket")).toEqual([
-    expect.stringContaining("mesh-30k export cart"),
-  ]);
+  await expect(warningsWith("a.mjs", "basket")).rejects.toThrow("mesh-30k export cart");
   expect(await warningsWith("b.mjs", "cart")).toEqual([
     expect.stringContaining("calls of cart.checkout"),
   ]);

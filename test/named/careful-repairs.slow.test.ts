@@ -65,22 +65,17 @@ test("a migration is no change for an import", async () => {
   expect(await get("ada").read()).toBe(5);
 });
 
-test("every import reports a missing field once, and so fails a strict test", async () => {
-  const lines = [line("ada"), line("bob", { id: "" }), line("cy", { id: "" }), line("dee", {})];
+test("an import refuses a state that lacks a field, unless its line lists the deleted ones", async () => {
   const { mesh } = await start();
+  const short = line("bob", { id: "" });
   for (const dryRun of [true, false])
-    expect((await mesh.named.import(lines, { dryRun })).warnings).toEqual([
-      { code: "MESH_FIELD_MISSING", message: expect.stringMatching(/has credit .*bob \(line 2\)/) },
-      { code: "MESH_FIELD_MISSING", message: expect.stringMatching(/has id .*dee \(line 4\)/) },
-    ]);
-  const strict = await testMesh({
-    kinds: { member: memberOf(usual) },
-    strict: true,
-    log: "silent",
-  });
-  await expect(strict.named.import(lines).then(() => strict.stop())).rejects.toMatchObject({
-    code: "MESH_FIELD_MISSING",
-  });
+    await expect(mesh.named.import([line("ada"), short], { dryRun })).rejects.toThrow(
+      /line 2.*lacks credit/,
+    );
+  await mesh.named.import([{ ...short, deleted: ["credit"] }]);
+  const exported = [];
+  for await (const text of mesh.named.export("member")) exported.push(JSON.parse(text));
+  expect(exported).toMatchObject([{ key: "bob", deleted: ["credit"] }]);
 });
 
 test.each([

@@ -170,26 +170,6 @@ describe("a deploy", () => {
     await deploy(after);
     expect(codes()).toEqual(["MESH_CODE_CHANGED"]);
   });
-
-  const wider = { state: () => ({ status: "new", note: "", cents: 0, optional: undefined }) };
-  const byKey = { state: (key) => ({ status: "new", note: "", ...(key === "b" && { b: 1 }) }) };
-  test.each([
-    ["an added field warns", wider, ["MESH_FIELD_MISSING"]],
-    [
-      "a migration does not",
-      { ...wider, version: 2, migrate: (old) => ({ ...old, cents: 0 }) },
-      [],
-    ],
-    ["a field of another key does not", byKey, []],
-  ])("with %s", async (_, definition, expected) => {
-    const work = (ctx, more) => void Object.assign(ctx.state, { note: "used" }, more);
-    const { mesh, codes } = await logging(kindsOf(work));
-    await mesh.get("job", "b").work({ b: 1 });
-    await mesh.get("job", "a").work();
-    await mesh.redeploy({ kinds: kindsOf(work, definition) });
-    for (const key of ["b", "a"]) expect(await mesh.get("job", key).note()).toBe("used");
-    expect(codes()).toEqual(expected);
-  });
 });
 
 test("an index without fields keeps an agent that was only read out of a list", async () => {

@@ -656,8 +656,8 @@ test.each([
       "Warning: the file has no agents",
     );
     await expect(shell("npx mesh-30k import members.csv")).rejects.toThrow(/looks like CSV/);
-    expect(await shell("npx mesh-30k import short.jsonl --dry-run")).toMatch(
-      /MESH_FIELD_MISSING: member has creditCents/,
+    await expect(shell("npx mesh-30k import short.jsonl --dry-run")).rejects.toThrow(
+      /lacks creditCents/,
     );
     writeFileSync(join(directory, "members.csv"), csv.replace("\ufeff", ""), "latin1");
     await expect(shell("node convert.js")).rejects.toThrow(/it is not UTF-8; save it again/);

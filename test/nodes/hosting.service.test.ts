@@ -198,32 +198,8 @@ test("nodes with the same host name and process id get different names", async (
   await expect.poll(names, { timeout: 90_000 }).toBe(2);
 });
 
-test("a store without nodes warns at each start and in health that the agents are on the disk", async () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  async function complaintsOf(nodes, options) {
-    warn.mockClear();
-    const mesh = await start(nodes, options);
-    const { lines } = await healthOf(mesh, Date.now());
-    await mesh.stop();
-    return {
-      warnings: warn.mock.calls
-        .filter(([, details]) => details?.code === "MESH_STORE_WITHOUT_NODES")
-        .map(([text]) => text),
-      lines: lines.filter(({ name }) => name === "named agents"),
-    };
-  }
-
-  const dataDir = newDirectory();
-  const found = expect.stringMatching(/on the local disk.*nodes: \{\}/);
-  for (let starts = 0; starts < 2; starts++)
-    expect(await complaintsOf(undefined, { dataDir })).toMatchObject({
-      warnings: [found],
-      lines: [{ grade: "attention", found }],
-    });
-  const none = { warnings: [], lines: [] };
-  expect(await complaintsOf({ mesh: "warnings" }, {})).toEqual(none);
-  expect(await complaintsOf(undefined, { store: undefined })).toEqual(none);
+test("a store without nodes is refused", async () => {
+  await expect(start(undefined, { dataDir: newDirectory() })).rejects.toThrow(/agents: "local"/);
 });
 
 test("a restored start warns only if the database has a mesh that it returns to the backup", async () => {

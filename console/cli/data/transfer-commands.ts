@@ -242,11 +242,10 @@ export const importCommand: MeshCommand = dataCommand({
     });
     return { ...result, dryRun };
   },
-  render: ({ agents, rows, replaced, dryRun, warnings = [] }, style) =>
+  render: ({ agents, rows, replaced, dryRun }, style) =>
     [
       `${style.green(dryRun ? "Would import" : "Imported")} ${formatCount(agents, "agent")} and ${formatCount(rows, "row")}` +
         (replaced > 0 ? `, replacing ${formatNumber(replaced)}` : ""),
-      ...warnings.map(({ code, message }) => style.yellow(`${code}: ${escapeControls(message)}`)),
       ...(agents === 0
         ? [style.yellow("Warning: the file has no agents; check the command that wrote it")]
         : []),

@@ -35,6 +35,7 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
       store: {
         url: settings.store,
         ...defined({ node: storeNode, passwordFile: settings.storePasswordFile }),
+        ...defined({ agents: settings.storeAgents as "local" | undefined }),
       },
     }),
     log: settings.log,
