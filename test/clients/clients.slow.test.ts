@@ -57,12 +57,16 @@ describe("a client", () => {
     expect(await Promise.all(numbers(1000).map((n) => room.say(n)))).toEqual(numbers(1000));
   });
 
-  test("sees only an error's name, code and message, and reaches only actions", async () => {
+  test("sees only an error's name and code, and reaches only actions", async () => {
     const { send, frames } = await raw((await serve(mesh)).url);
     const actions = ["sweep", "constructor", "__proto__", "onSubscribe", "1", "count", "fail"];
     send(...actions.map((action, i) => ["call", i + 1, "room", "a", action, [], null, 30_000, 0]));
     await until("all answers", () => frames.length === 8);
-    expect(frames.pop()[2]).toEqual({ name: "TypeError", code: "E_LUCK", message: "no luck" });
+    expect(frames.pop()[2]).toEqual({
+      name: "TypeError",
+      code: "E_LUCK",
+      message: "the server could not complete the request",
+    });
     expect(frames.slice(1).map((frame) => frame[2].code)).toEqual([
       ...["MESH_FORBIDDEN", ...Array(4).fill("MESH_UNKNOWN_ACTION"), "MESH_STREAM_ACTION"],
     ]);
@@ -272,7 +276,7 @@ describe("the server", () => {
     [{ allow: undefined }, /^allow: expected a function/],
     [{ origins: ["https://app.test/"] }, /^origins: /],
     [{ limits: { maxCalls: 0 } }, /^limits\.maxCalls: /],
-    [{ autenticate() {} }, /authenticate.*got "autenticate"/],
+    [{ autenticate() {} }, /"autenticate"; did you mean "authenticate"/],
   ])("refuses the options %o", (options, message) =>
     expect(serve(mesh, options)).rejects.toThrow(message),
   );

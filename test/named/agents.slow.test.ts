@@ -58,7 +58,9 @@ describe("a mesh with only kinds", () => {
       /at most 512 bytes of UTF-8, not 514/,
     );
     expect(() => mesh.get("counter", "\ud800")).toThrow(/lone surrogate/);
-    expect(() => mesh.get("counter", "a", { timeout: 5 })).toThrow(/timeoutMs.*got "timeout"/);
+    expect(() => mesh.get("counter", "a", { timeout: 5 })).toThrow(
+      /"timeout"; did you mean "timeoutMs"/,
+    );
     await expect(mesh.named.call("counter:a", "toString")).rejects.toMatchObject({
       code: "MESH_UNKNOWN_ACTION",
     });
@@ -352,7 +354,7 @@ describe("mistakes", () => {
       { state, actions: { a: { input: {}, run() {} } } },
       /actions\.a\.input: expected a Standard Schema/,
     ],
-    [{ state, actions: {}, idle: 5 }, /idleMs.*got "idle"/],
+    [{ state, actions: {}, idle: 5 }, /"idle"; did you mean "idleMs"/],
     [{ state, actions: {}, version: 0 }, /version: expected a whole number/],
   ])("in a definition: %#", (definition, message) => {
     expect(() => defineKind(definition)).toThrow(message);
