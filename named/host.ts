@@ -52,7 +52,7 @@ export class NamedHost implements NamedRouter {
   /** Throws MESH_KINDS_MODULE if `kinds` has no usable kind. */
   constructor(options: NamedHostOptions) {
     const { kinds, remoteKinds, model } = options;
-    const codec = new StateCodec((warning) => options.callMain?.(warning).catch(() => {}));
+    const codec = new StateCodec();
     const catalog = new Catalog(kinds, codec, remoteKinds, model?.callTimeoutMs);
     this.behavior = {
       init: ({ self }) => this.#init(self),

@@ -8,7 +8,6 @@ import type { CopyResetRequest } from "./calls/protocol.ts";
 import type { EventRequest } from "./events/notices.ts";
 import type { GroupRequest } from "./groups/group-rpc.ts";
 import type { DeviceRequest } from "./remote/protocol.ts";
-import { type ClassWarning, classWarner } from "./state/stored-classes.ts";
 import type { StoreAccess } from "./stores/store.ts";
 import { type StoreRequest, serveStore } from "./stores/store-rpc.ts";
 import { type BlockingReport, blockingLogger } from "./turns/blocking-actions.ts";
@@ -25,12 +24,7 @@ export type ClientRequest =
   | RaisedTiers;
 
 /** Any request from a worker to main. */
-export type MainRequest =
-  | ClientRequest
-  | StoreRequest
-  | DeviceRequest
-  | ClassWarning
-  | BlockingReport;
+export type MainRequest = ClientRequest | StoreRequest | DeviceRequest | BlockingReport;
 
 /** The components on main that answer workers' requests. */
 export interface MainServers {
@@ -44,7 +38,6 @@ export interface MainServers {
  * Makes the function that passes each request of a worker to its component, and rejects with that component's error.
  */
 export function mainServer(servers: MainServers): (request: unknown) => Promise<unknown> {
-  const warn = classWarner();
   const logBlocking = blockingLogger(servers.warn);
   return async (given) => {
     const request = given as MainRequest;
@@ -54,8 +47,6 @@ export function mainServer(servers: MainServers): (request: unknown) => Promise<
       case "poll devices":
       case "send to devices":
         return servers.devices(request);
-      case "class warning":
-        return warn(request);
       case "blocking action":
         return logBlocking(request);
       default:

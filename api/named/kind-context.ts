@@ -194,7 +194,7 @@ export interface KindContext<
   /**
    * The agent's state. Change it in place, or assign a new value, which is copied. It may hold whatever
    * `structuredClone` can copy, up to 16 MiB (MESH_STATE_TOO_LARGE). If it holds an agent handle or an instance with
-   * private fields, the action fails with MESH_UNSUPPORTED_VALUE.
+   * methods or private fields, the action fails with MESH_UNSUPPORTED_VALUE.
    *
    * @example
    * ctx.state.status = "paid";

@@ -18,14 +18,23 @@ export function classWithPrivateFields(value: object): string | undefined {
   return hasSome ? classes[0].name || "an unnamed class" : undefined;
 }
 
+interface UserClass {
+  readonly name: string;
+  readonly source: string;
+  /** Getters count as methods. */
+  readonly hasMethods: boolean;
+}
+
 /** The classes of a prototype chain that are not built in. */
-export function classesOf(first: object): { name: string; source: string }[] {
+export function classesOf(first: object): readonly UserClass[] {
   const classes = [];
   for (let each: object | null = first; each !== null; each = Object.getPrototypeOf(each)) {
     const type: unknown = Object.getOwnPropertyDescriptor(each, "constructor")?.value;
     if (typeof type !== "function") continue;
     const source = Function.prototype.toString.call(type);
-    if (!/\{\s*\[native code\]\s*\}$/.test(source)) classes.push({ name: type.name, source });
+    if (/\{\s*\[native code\]\s*\}$/.test(source)) continue;
+    const hasMethods = Object.getOwnPropertyNames(each).some((name) => name !== "constructor");
+    classes.push({ name: type.name, source, hasMethods });
   }
   return classes;
 }

@@ -1,19 +1,13 @@
 import { USER_VALUES } from "../../actors/thread/value-policy.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
-import { type ClassWarning, instanceCheck } from "./stored-classes.ts";
+import { checkInstance } from "./stored-classes.ts";
 
 /** Up to this many bytes, a plain loop is faster than creating views for a native copy or comparison. */
 const SHORT_BYTES = 128;
 
 /** Encodes states and schedules exactly and without the mesh's shape table, so that any later mesh can read them. */
 export class StateCodec {
-  readonly #codec: PayloadCodec;
-
-  /** `warn` is called for the first instance of each class, because an instance is stored without its class. */
-  constructor(warn?: (warning: ClassWarning) => void) {
-    const policy = { ...USER_VALUES, onInstance: instanceCheck(warn) };
-    this.#codec = new PayloadCodec(undefined, policy);
-  }
+  readonly #codec = new PayloadCodec(undefined, { ...USER_VALUES, onInstance: checkInstance });
 
   /** Encodes into a scratch buffer that the thread's next encoding overwrites; returns the length, bytes. */
   encode(value: unknown, root: string): number {

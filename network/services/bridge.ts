@@ -84,7 +84,6 @@ export class ServiceBridge implements MemberSource {
   #workloads = new Map<string, Workload>();
   #keysByClass = new Map<string | undefined, Set<string>>();
   /** The members that have been warned of bytes in JSON. */
-  readonly #warnedOfBytes = new Set<string>();
   #tags: "unstored" | "storing" | "stored" = "unstored";
   #cancelTick: (() => void) | undefined;
   #isClosed = false;
@@ -108,7 +107,6 @@ export class ServiceBridge implements MemberSource {
       ...ports,
       poolOf,
       prepareProbe: (target) => prepareProbe(target, poolOf(target), ports.clock),
-      onBytesAsJson: (name) => this.#warnOfBytes(name),
       batches: new LoopBatches(Math.max(1, Math.ceil(members.length / TURNS_PER_ROUND))),
       heartbeatMs,
       spreadMs: Math.min(heartbeatMs, members.length * FIRST_PROBE_MS),
@@ -236,7 +234,6 @@ export class ServiceBridge implements MemberSource {
   #remove(name: string): void {
     this.#end(this.#services.get(name) as Service);
     this.#services.delete(name);
-    this.#warnedOfBytes.delete(name);
     void this.supervisor.services.get(name)?.remove();
     this.supervisor.services.delete(name);
   }
@@ -326,13 +323,6 @@ export class ServiceBridge implements MemberSource {
       const fields = { error: thrownMessage(error, 500) };
       this.#ports.warn(fields, "the tags of services cannot be stored yet");
     }
-  }
-
-  #warnOfBytes(name: string): void {
-    if (this.#warnedOfBytes.has(name)) return;
-    this.#warnedOfBytes.add(name);
-    const text = `${name} is sent an argument of bytes as JSON; to send the bytes themselves, give the member a content-type header, such as application/octet-stream`;
-    process.emitWarning(text, { code: "MESH_BYTES_AS_JSON" });
   }
 
   #tick(): void {

@@ -26,8 +26,6 @@ export interface ServiceRequest {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | Uint8Array | undefined;
-  /** Its argument is bytes, and is sent as JSON because the member has no `content-type`. */
-  readonly hasBytesAsJson: boolean;
 }
 
 /** The request for a delivery; undefined for a cascade without a message. Throws a MeshError if it can have none. */
@@ -39,19 +37,20 @@ export function requestOf(member: Member, delivery: Delivery): ServiceRequest | 
   if (args.length > 1)
     throw new InvalidOptionError("arguments", args.length, "at most one, which is the JSON body");
   const bytes = bytesOf(args[0]);
-  const type = member.headers["content-type"];
-  const isRaw = bytes !== undefined && type !== undefined && !JSON_TYPE.test(type);
+  const type =
+    member.headers["content-type"] ??
+    (bytes === undefined ? "application/json" : "application/octet-stream");
+  const isRaw = bytes !== undefined && !JSON_TYPE.test(type);
   const body = isRaw ? bytes : bodyOf(args[0]);
   return {
     label: `POST /${action ?? ""}`,
     url: action === undefined ? member.url : urlUnder(member.url, `/${action}`),
     headers: {
-      ...(body !== undefined && { "content-type": "application/json" }),
+      ...(body !== undefined && { "content-type": type }),
       ...member.headers,
       "idempotency-key": `"${requestIdOf(delivery)}"`,
     },
     body,
-    hasBytesAsJson: bytes !== undefined && type === undefined,
   };
 }
 

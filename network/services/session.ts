@@ -44,8 +44,6 @@ export interface SessionPorts extends SentRequestsPorts {
   readonly later: Scheduler;
   /** A pool that opens a connection for each request. */
   readonly poolOf: (member: Member) => Pick<HttpPool, "send" | "bounds">;
-  /** Called for each request whose argument is bytes, and is sent as JSON. */
-  readonly onBytesAsJson: (name: string) => void;
   /** How long a request without a deadline may take, ms. */
   readonly idleMs: number;
 }
@@ -132,7 +130,6 @@ export class ServiceSession implements DeviceSession {
     if (request === undefined) return void link.acted(id, atMs ?? Number.NaN, undefined);
     if (atMs !== undefined) link.ready(id, undefined, 0);
     if (this.#open.get(id)?.phase.name === "sent") return;
-    if (request.hasBytesAsJson) this.#ports.onBytesAsJson(this.#name);
     this.#drop(id);
     const exchange: Exchange = { delivery, request, target, phase: { name: "scheduled" } };
     this.#open.set(id, exchange);

@@ -156,17 +156,17 @@ describe("a POST", () => {
     expect(onError).not.toHaveBeenCalled();
   });
 
-  test("warns once of users without a lasting identity", async () => {
-    const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-    onTestFinished(() => warning.mockRestore());
+  test("may have an idempotency key only if the user has a lasting identity", async () => {
     const authenticate = () => ({ userId: "ada", exp: 5 });
-    for (const identify of [undefined, ({ userId }) => userId]) {
-      const { url } = await serve(mesh, { authenticate, identify });
-      for (const _ of [1, 2]) await post(`${url}/room/a/who`, "");
-    }
-    expect(warning.mock.calls).toEqual([
-      [expect.stringContaining("identify"), { code: "MESH_NO_IDENTITY" }],
+    const keyed = { "idempotency-key": "k-1" };
+    const unnamed = await serve(mesh, { authenticate });
+    expect((await post(`${unnamed.url}/room/a/who`, ""))[0]).toBe(200);
+    expect(await post(`${unnamed.url}/room/a/who`, "", keyed)).toMatchObject([
+      400,
+      { code: "MESH_INVALID_OPTION", message: expect.stringContaining("identify") },
     ]);
+    const named = await serve(mesh, { authenticate, identify: ({ userId }) => userId });
+    expect((await post(`${named.url}/room/a/who`, "", keyed))[0]).toBe(200);
   });
 
   test("may have the headers of allowHeaders", async () => {

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noAssignInExpressions: one-line actions
 import { format, inspect } from "node:util";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { defineKind } from "../../dist/index.js";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { defineKind, table } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 import { kindsModule, startNamed } from "../support/named.ts";
 
@@ -10,6 +10,7 @@ async function startBoxes() {
   const functions = [];
   const box = defineKind({
     state: () => ({}),
+    tables: { prices: table() },
     actions: { run: (ctx, at) => functions[at](ctx), read: (ctx) => ctx.state },
   });
   const mesh = await testMesh({ kinds: { box }, log: "silent" });
@@ -26,6 +27,12 @@ describe("the state", () => {
     }
   }
   class Subclass extends Secret {}
+  class Money {
+    cents = 250;
+    get euros() {
+      return this.cents / 100;
+    }
+  }
 
   test.each([
     [() => new Secret(), /state\.items\[0\] is an instance of Secret, whose private fields/],
@@ -33,6 +40,7 @@ describe("the state", () => {
       () => new Map([["a", new Subclass()]]),
       /state\.items\[0\]\.get\("a"\) is an instance of Subclass/,
     ],
+    [() => new Money(), /state\.items\[0\] is an instance of Money, whose methods/],
     [(ctx) => ctx.get("box", "b"), /state\.items\[0\] is a handle.*store the key/],
     [(ctx) => ctx.all("box"), /state\.items\[0\] is a handle/],
   ])("refuses a value that would lose data: %#", async (make, message) => {
@@ -44,9 +52,18 @@ describe("the state", () => {
     expect(await read("a")).toEqual({});
   });
 
-  test("keeps the properties of other instances, with one warning for each class", async () => {
-    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-    onTestFinished(() => warn.mockRestore());
+  test("refuses methods also in a large state and in a row, but not in a result", async () => {
+    const { run } = await startBoxes();
+    await run("a", (ctx) => void (ctx.state.lines = Array(5000).fill("a long line")));
+    const refused = { code: "MESH_UNSUPPORTED_VALUE", message: expect.stringContaining("Money") };
+    expect(await run("a", () => new Money())).toStrictEqual({ cents: 250 });
+    const add = (ctx) => void ctx.state.lines.push(new Money());
+    await expect(run("a", add)).rejects.toMatchObject(refused);
+    const set = (ctx) => ctx.tables.prices.set("tea", new Money());
+    await expect(run("a", set)).rejects.toMatchObject(refused);
+  });
+
+  test("keeps the properties of other instances", async () => {
     class Point {
       static #made = 0;
       tag = "this.#tag";
@@ -58,12 +75,8 @@ describe("the state", () => {
       }
     }
     const { run, read } = await startBoxes();
-    for (const key of "abcdef")
-      await run(key, (ctx) => void Object.assign(ctx.state, { at: new Point(), set: new Set() }));
+    await run("f", (ctx) => void Object.assign(ctx.state, { at: new Point(), set: new Set() }));
     expect(await read("f")).toStrictEqual({ at: { tag: "this.#tag" }, set: new Set() });
-    expect(warn.mock.calls).toEqual([
-      [expect.stringMatching(/^state\.at: an instance of Point/), { code: "MESH_VALUE_CONVERTED" }],
-    ]);
   });
 
   test("is copied when it is assigned, and the test kit reports other shared objects", async () => {

@@ -207,21 +207,22 @@ test("a probe follows only a redirect that appends a slash, and an unprobed memb
   expect((await mesh.heal("service:silent")).found).toBe(0);
 });
 
-test("bytes without a content-type get a warning, and a variable in a header is refused", async () => {
-  const [server, warnings] = [await mockService(), recordWarnings()];
+test("bytes are sent as they are, and a variable in a header is refused", async () => {
+  const server = await mockService();
   vi.stubEnv("PHOTOS_URL", server.url);
   onTestFinished(() => void vi.unstubAllEnvs());
   const members = {
-    json: { env: "PHOTOS_URL" },
+    untyped: { env: "PHOTOS_URL" },
     raw: { url: server.url, headers: { "content-type": "text/csv" } },
   };
   const mesh = await startFleet({ members });
   server.onPost = answer(200);
-  for (const key of ["raw", "json", "json"])
+  for (const key of ["raw", "untyped"])
     await mesh.get("service", key)["upload/"](Buffer.from("-a,b").subarray(1));
-  expect(server.posts[0]).toMatchObject({ url: "/upload/", body: "a,b" });
-  expect(server.posts[1].headers["content-type"]).toBe("application/json");
-  expect(warnings).toEqual([expect.stringContaining("content-type")]);
+  expect(server.posts).toMatchObject([
+    { url: "/upload/", body: "a,b", headers: { "content-type": "text/csv" } },
+    { url: "/upload/", body: "a,b", headers: { "content-type": "application/octet-stream" } },
+  ]);
   const raw = { url: server.url, headers: { "x-key": `s3cret-$\{KEY}` } };
   const { message } = await startFleet({ members: { raw } }).catch((error) => error);
   expect(message).toMatch(/x-key: .*\{ env: KEY \}/);
