@@ -2,6 +2,7 @@ import { isOwner, type LetterOwners } from "../actors/inspection/dead-letters.ts
 import { coordinatorOfName } from "../actors/thread/addresses.ts";
 import { NameTable } from "../actors/thread/name-table.ts";
 import { MeshError, MeshStoppedError } from "../api/actor/errors.ts";
+import { knownOptions } from "../api/actor/known-options.ts";
 import type { BrowsedPage, BrowseQuery } from "../api/named/browse.ts";
 import type { CallOrigin, ClientPort } from "../api/named/client-port.ts";
 import type { SubscribeOptions, Subscription } from "../api/named/events.ts";
@@ -427,7 +428,8 @@ export class NamedClient implements NamedAgents {
   }
 
   async browse(name: string, query: BrowseQuery = {}): Promise<BrowsedPage> {
-    return (await trackImport(import("./admin/browse.ts"))).browse(this.#parts, name, query);
+    const known = knownOptions("options", query, ["table", "row", "path", "from"]);
+    return (await trackImport(import("./admin/browse.ts"))).browse(this.#parts, name, known);
   }
 
   rowOf(name: string): number {
@@ -439,7 +441,9 @@ export class NamedClient implements NamedAgents {
     return this.table.nameOf(fromUserRef(this.#parts.main.thread.view.topology, row));
   }
 
-  stored(kind: string, { after, limit = 100 }: StoredQuery = {}): Promise<readonly string[]> {
+  async stored(kind: string, query: StoredQuery = {}): Promise<readonly string[]> {
+    const known = { after: "string", limit: "number" } as const;
+    const { after, limit = 100 } = knownOptions("options", query, known);
     return this.store.names(kind, after, limit);
   }
 

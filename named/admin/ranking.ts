@@ -1,5 +1,7 @@
 /** Finds the named agents that are called most, and those that are largest. */
+
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { knownOptions } from "../../api/actor/known-options.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type { NamedAgents, RankedAgent } from "../../api/named/named-agents.ts";
 import { outlineIn } from "../calls/stubs.ts";
@@ -54,7 +56,8 @@ export function agentRanking(
     return row < 0 ? {} : { calls: callsAt(row), errors: view.registry.failed[row] };
   }
 
-  return async function ranking({ by, kind, limit = 20 }) {
+  return async function ranking(query) {
+    const { by, kind, limit = 20 } = knownOptions("options", query, ["by", "kind", "limit"]);
     if (by !== "calls" && by !== "size") throw new InvalidOptionError("by", by, "calls or size");
     if (!Number.isInteger(limit) || limit < 1 || limit > MAX_LIMIT)
       throw new InvalidOptionError("limit", limit, `a whole number from 1 to ${MAX_LIMIT}`);

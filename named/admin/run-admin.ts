@@ -1,6 +1,7 @@
 import { printed } from "../../actors/inspection/printed.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import { knownOptions } from "../../api/actor/known-options.ts";
 import type { DeadLetters } from "../../api/mesh/mesh-api.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type { AgentDetails } from "../../api/named/named-agents.ts";
@@ -141,7 +142,9 @@ export function runAdmin(parts: RunAdminParts): Runs {
   }
 
   return {
-    async list({ agent, status, limit = 100 }: RunQuery = {}): Promise<RunSummary[]> {
+    async list(query: RunQuery = {}): Promise<RunSummary[]> {
+      const known = { agent: "string", status: true, limit: true } as const;
+      const { agent, status, limit = 100 } = knownOptions("options", query, known);
       if (status !== undefined && !STATUSES.includes(status))
         throw new InvalidOptionError("status", status, `one of ${STATUSES.join(", ")}`);
       if (!(Number.isInteger(limit) && limit >= 1))

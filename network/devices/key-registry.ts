@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { checkWholeNumber, InvalidOptionError, UnknownActorError } from "../../api/actor/errors.ts";
+import { knownOptions } from "../../api/actor/known-options.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { DeviceKey, DeviceKeyQuery, DeviceKeys } from "../../api/named/device-access.ts";
 import type { RemoteKind } from "../../api/named/devices.ts";
@@ -70,7 +71,8 @@ export class KeyRegistry implements DeviceKeys {
     return value && { address, ...value };
   }
 
-  async list(kind: string, { after, limit = 100 }: DeviceKeyQuery = {}): Promise<DeviceKey[]> {
+  async list(kind: string, query: DeviceKeyQuery = {}): Promise<DeviceKey[]> {
+    const { after, limit = 100 } = knownOptions("options", query, ["after", "limit"]);
     if (typeof kind !== "string" || !/^[^:]+$/.test(kind))
       throw new InvalidOptionError("kind", kind, "the name of a remote kind");
     if (after !== undefined && !checked(after).startsWith(`${kind}:`))
@@ -116,8 +118,9 @@ export class KeyRegistry implements DeviceKeys {
 
   async rotate(
     address: string,
-    { publicKey }: { readonly publicKey?: string | undefined } = {},
+    options: { readonly publicKey?: string | undefined } = {},
   ): Promise<DeviceKey> {
+    const { publicKey } = knownOptions("options", options, ["publicKey"]);
     const invalid = (expected: string): Error =>
       new InvalidOptionError("publicKey", publicKey, expected);
     if (publicKey !== undefined && !isPublicKey(publicKey))

@@ -1,6 +1,7 @@
 import { Server as HttpServer } from "node:http";
 import { Server } from "node:net";
 import { InvalidOptionError, MeshStoppedError } from "../../api/actor/errors.ts";
+import { knownOptions } from "../../api/actor/known-options.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { NodeOutage } from "../../api/mesh/node-api.ts";
 import { CLIENT_PATH } from "../../api/protocol/client-frames.ts";
@@ -146,7 +147,10 @@ export function serveClients(
     get connections() {
       return endpoint.connections;
     },
-    disconnect: (user, { reconnect = false } = {}) => endpoint.disconnect(user, reconnect),
+    disconnect: (user, given = {}) => {
+      const { reconnect = false } = knownOptions("options", given, { reconnect: "boolean" });
+      return endpoint.disconnect(user, reconnect);
+    },
     close,
     [Symbol.asyncDispose]: close,
   };

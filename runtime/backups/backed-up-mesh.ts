@@ -3,6 +3,7 @@ import type { MeshOptions, MeshStatus } from "../../api/mesh/mesh-api.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { endLoadingRestore } from "../../storage/pending-restore.ts";
 import type { Settings } from "../config/options.ts";
+import { serviceOptions } from "../main/service-options.ts";
 import { type MeshParts, ThreadedMesh } from "../mesh.ts";
 import { MeshBackups } from "./mesh-backups.ts";
 
@@ -38,7 +39,8 @@ export class BackedUpMesh extends ThreadedMesh {
   }
 
   /** A backup that is under way gets half of the time, because a mesh that it has paused could not drain. */
-  override stop({ deadlineMs = 10_000 }: { readonly deadlineMs?: number } = {}): Promise<void> {
+  override async stop(options: { readonly deadlineMs?: number } = {}): Promise<void> {
+    const { deadlineMs = 10_000 } = serviceOptions("stop", options);
     const endMs = systemClock.nowMs() + deadlineMs;
     const stopLate = (): Promise<void> =>
       super.stop({ deadlineMs: Math.max(0, endMs - systemClock.nowMs()) });

@@ -107,6 +107,7 @@ const OF_SERVICES: {
   },
   inbox: {
     list: [0, { all: "boolean", here: "boolean" }],
+    open: [0, { kind: true, text: true, about: "data", withinMs: true, itemId: "string" }],
     approve: [1, DECISION],
     deny: [1, DECISION],
     close: [1, DECISION],

@@ -1,5 +1,7 @@
 /** Main's side of the kinds with `http` or `docker`: what their probes need to know of the mesh, and `mesh.devices.services`. */
+
 import { MeshStoppedError } from "../../api/actor/errors.ts";
+import { knownOptions } from "../../api/actor/known-options.ts";
 import type { RemoteKind } from "../../api/named/devices.ts";
 import type { MemberChanges, Services } from "../../api/named/services.ts";
 import { FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
@@ -65,7 +67,8 @@ export function servicesOf(parts: ServicesParts): Services {
   return {
     states: () => fleet().states(),
     engines: () => fleet().engines(),
-    outages: (query = {}) => fleet().outages(query),
+    outages: async (query = {}) =>
+      fleet().outages(knownOptions("options", query, { service: "string", fromMs: "number" })),
     reload: (remoteKinds) => reloads.run(() => reload(remoteKinds)),
   };
 }

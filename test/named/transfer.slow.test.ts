@@ -584,16 +584,19 @@ test("a destroy and an import that wait too long for a run say what to do", asyn
   ]);
 }, 120_000);
 
-test("agents of a kind that is gone can be exported and destroyed", async () => {
+test("a running mesh that exports both kinds moves the agents to the new one", async () => {
   const [dataDir, project] = [newDirectory(), newDirectory()];
+  const renamed = join(project, "kinds.mjs");
+  writeFileSync(renamed, `export { channel } from "${kinds}";`);
   const first = await openMesh({ kinds, dataDir });
   await first.get("room", "a").fill({ value: 7, lines: [[1, 1]] });
   await first.stop();
-  const renamed = join(project, "kinds.mjs");
-  writeFileSync(renamed, `export { channel } from "${kinds}";`);
+  await expect(openMesh({ kinds: renamed, dataDir })).rejects.toThrow(/export room/);
+  const both = await openMesh({ kinds, dataDir });
+  await both.named.import(both.named.export("room"), { as: "channel" });
+  expect(await both.named.destroy("room")).toBe(1);
+  await both.stop();
   const mesh = await openMesh({ kinds: renamed, dataDir });
-  await mesh.named.import(mesh.named.export("room"), { as: "channel" });
-  expect(await mesh.named.destroy("room")).toBe(1);
   expect(await mesh.get("channel", "a").value()).toBe(7);
   expect(Object.keys(await mesh.named.counts())).toEqual(["channel"]);
 });

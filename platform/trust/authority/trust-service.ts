@@ -1,3 +1,4 @@
+import { knownOptions } from "../../../api/actor/known-options.ts";
 import type { Clock, Log } from "../../../api/actor/ports.ts";
 import type { ActorRef } from "../../../api/actor/ref.ts";
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
@@ -57,8 +58,10 @@ export function openTrustService(
       grant: (tokenRequest) => trust.tokens.grant(tokenRequest, dateMs()),
       narrow: (token, tokenRequest) => trust.tokens.narrow(token, tokenRequest, dateMs()),
       read: (token) => trust.tokens.read(token, dateMs()),
-      evidence: (address, { withinMs = 10_000 } = {}) =>
-        trust.evidence(ref(address), withinMs, () => clock.nowMs()),
+      evidence: (address, given = {}) => {
+        const { withinMs = 10_000 } = knownOptions("options", given, { withinMs: "number" });
+        return trust.evidence(ref(address), withinMs, () => clock.nowMs());
+      },
     },
     openSession: (thread, epoch) => trust.open(thread, epoch, dateMs()),
     delegateToken: (thread, request) =>
