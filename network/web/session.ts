@@ -13,12 +13,12 @@ import {
 import { ValueDecoder } from "../../api/protocol/json-values.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import { defined } from "../../coordination/primitives/values.ts";
+import type { Subject } from "../../named/access/error-audience.ts";
 import { inClientSpan } from "../../named/call-spans.ts";
 import type { Access, Principal } from "./access.ts";
 import { errorFrame, resultFrame } from "./answers.ts";
 import type { ClientRequest } from "./api.ts";
 import type { ClientConnection } from "./connection.ts";
-import type { Subject } from "./error-audience.ts";
 import { limitError, Rate } from "./limits.ts";
 import { badFrame } from "./parse-frames.ts";
 import { ResumeGate } from "./resume-gate.ts";

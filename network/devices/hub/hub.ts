@@ -13,6 +13,7 @@ import type {
 import { bitsOf, type GrowingCapabilityTable } from "../../../coordination/registry/capability.ts";
 import { sectorsOfWorker } from "../../../coordination/topology/placement.ts";
 import { coordinatorOf } from "../../../coordination/topology/topology.ts";
+import { ErrorAudience } from "../../../named/access/error-audience.ts";
 import { ErrorLog } from "../../../named/access/error-log.ts";
 import { restoreBuffers } from "../../../named/remote/buffers.ts";
 import { ConnectionTable } from "../../../named/remote/connection-table.ts";
@@ -23,7 +24,6 @@ import {
 } from "../../../named/remote/protocol.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { pauseOn } from "../../../platform/promises.ts";
-import { ErrorAudience } from "../../web/error-audience.ts";
 import { unavailable } from "../refusal.ts";
 import { type DeviceCall, type DeviceCallsPorts, deviceCalls } from "./device-calls.ts";
 import { capabilityGrants, type Grant } from "./grants.ts";

@@ -1,13 +1,12 @@
-/** Decides what a client learns of an error, and logs what the server's owner has to know. */
+/** Decides what a client or device learns of an error, and logs what the server's owner has to know. */
 import { constants } from "node:os";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal, reasonOf } from "../../api/actor/refusal.ts";
 import type { AllResult } from "../../api/named/all.ts";
 import type { ClientError } from "../../api/protocol/client-frames.ts";
 import { toWire } from "../../client/errors.ts";
-import type { ErrorLog } from "../../named/access/error-log.ts";
-import { isErrorAbout } from "../../named/error-subjects.ts";
-import type { ClientRequest } from "./api.ts";
+import { isErrorAbout } from "../error-subjects.ts";
+import type { ErrorLog } from "./error-log.ts";
 
 const codes = (names: string): RegExp => new RegExp(`^MESH_(${names.replaceAll(/\s+/g, "|")})$`);
 
@@ -36,7 +35,11 @@ export class TransientError extends MeshError {
 }
 
 /** What was asked when an error happened, for the log. */
-export type Subject = Partial<Pick<ClientRequest<unknown>, "kind" | "key" | "action">>;
+export interface Subject {
+  readonly kind?: string | undefined;
+  readonly key?: string | undefined;
+  readonly action?: string | undefined;
+}
 
 /** The errors of one server's clients. */
 export class ErrorAudience {
