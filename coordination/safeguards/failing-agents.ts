@@ -25,6 +25,8 @@ export class FailingAgents {
   readonly #failedMs: Float64Array;
   readonly #missedProbeMs: Float64Array;
   readonly #handledAtFailure: Uint32Array;
+  /** One crash says little: the agent's supervisor has restarted it, and it may well work. */
+  readonly #isConfirmed: Uint8Array;
 
   constructor(registry: Rows, agents: number) {
     this.#registry = registry;
@@ -33,6 +35,7 @@ export class FailingAgents {
     this.#failedMs = new Float64Array(agents).fill(Number.NEGATIVE_INFINITY);
     this.#missedProbeMs = new Float64Array(agents).fill(Number.NEGATIVE_INFINITY);
     this.#handledAtFailure = new Uint32Array(agents);
+    this.#isConfirmed = new Uint8Array(agents);
   }
 
   /** Notes which agents have had a turn since the last call. Call it about once a second. */
@@ -46,16 +49,25 @@ export class FailingAgents {
     }
   }
 
-  /** Records a failure at `handled` finished turns. The agent counts as failing until it finishes another turn. */
-  failed(agent: number, nowMs: number, handled: number = this.#registry.handled[agent]): void {
+  /**
+   * Records a crash at `crashedAt` finished turns, including its own. Without that, the agent has been silent for several
+   * requests. It counts as failing from its second crash in a row, or from its silence, until it finishes another turn.
+   */
+  failed(agent: number, nowMs: number, crashedAt?: number): void {
     if (agent >= this.#failedMs.length) return;
+    const handled = crashedAt ?? this.#registry.handled[agent];
+    const isRepeat =
+      Number.isFinite(this.#failedMs[agent]) && handled - this.#handledAtFailure[agent] <= 1;
+    this.#isConfirmed[agent] = Number(crashedAt === undefined || isRepeat);
     this.#failedMs[agent] = nowMs;
     this.#handledAtFailure[agent] = handled;
   }
 
-  /** Records that the agent's failure was a missed probe. */
+  /** Records that the agent's failure was a missed probe, which is reported only after several. */
   missedProbe(agent: number, nowMs: number): void {
-    if (agent < this.#missedProbeMs.length) this.#missedProbeMs[agent] = nowMs;
+    if (agent >= this.#missedProbeMs.length) return;
+    this.#missedProbeMs[agent] = nowMs;
+    this.#isConfirmed[agent] = 1;
   }
 
   /** When the agent last missed a probe, ms; −Infinity if it never has. */
@@ -63,9 +75,10 @@ export class FailingAgents {
     return this.#missedProbeMs[agent] ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Whether the agent has failed since `sinceMs`, and has not finished a turn since. */
+  /** Whether the agent has failed repeatedly, last since `sinceMs`, and has not finished a turn since. */
   isFailing(agent: number, sinceMs: number): boolean {
     const { handled } = this.#registry;
+    if (this.#isConfirmed[agent] === 0) return false;
     return this.#failedMs[agent] >= sinceMs && handled[agent] === this.#handledAtFailure[agent];
   }
 

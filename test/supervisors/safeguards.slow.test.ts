@@ -45,7 +45,7 @@ test("a default breaker opens when half of the agents in use fail, and not befor
   await Promise.all(all.map((agent) => mesh.ask(agent, {}, PATIENT)));
   await failTwice(mesh, all.slice(0, 14));
   expect(mesh.circuits.list()).toEqual([]);
-  await mesh.ask(all[14], { do: "fail" }, PATIENT).catch(() => {});
+  await failTwice(mesh, [all[14]]);
   await until("the breaker", () => mesh.circuits.state(CLUSTER).state === "OPEN");
 });
 

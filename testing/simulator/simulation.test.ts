@@ -115,11 +115,13 @@ describe("invariants", () => {
 
 test("breakers and modes go through all their states, at the right times", async () => {
   const away = { kind: "lose-worker", thread: 3, ms: 9000 } as const;
+  // So that the turns in which an agent crashes follow each other.
+  const seconds = Array.from({ length: 10 }, (_, i) => 1000 * (i + 1));
   const seen = new Set<string>();
   const { violation } = await simulateSmall(2, {
     forMs: 110_000,
     faults: profile("none"),
-    script: [...failingCluster(1000, 4000, 7000), { atMs: 12_000, fault: away }],
+    script: [...failingCluster(...seconds), { atMs: 12_000, fault: away }],
     load: { ...DENSE_LOAD, tellEveryMs: 150, askEveryMs: 900, cascadeEveryMs: 10_000 },
     sabotage: {
       mainServices: ({ listeners }) => {
