@@ -1,18 +1,25 @@
-/** A promise that reports when something begins to wait for it. `await` calls `then` of any subclass. */
-class WatchedPromise<T> extends Promise<T> {
-  onAwait: (() => void) | undefined;
+/** How something waits for a promise: it cannot go on without it, or it has only left a callback. */
+type Interest = "await" | "callback";
 
-  static override get [Symbol.species](): PromiseConstructor {
-    return Promise;
-  }
+/**
+ * A promise that reports when something begins to wait for it, or for a promise that its `then` has made. `await` and `Promise.all`
+ * call `then` of any subclass, with the engine's own functions.
+ */
+class WatchedPromise<T> extends Promise<T> {
+  onInterest: ((interest: Interest) => void) | undefined;
 
   // biome-ignore lint/suspicious/noThenProperty: it is a promise
   override then<R = T, E = never>(
     onValue?: ((value: T) => R | PromiseLike<R>) | null,
     onError?: ((error: unknown) => E | PromiseLike<E>) | null,
   ): Promise<R | E> {
-    this.onAwait?.();
-    return super.then(onValue, onError);
+    const isAwait = [onValue, onError].some(
+      (each) => each && String(each).includes("[native code]"),
+    );
+    this.onInterest?.(isAwait ? "await" : "callback");
+    const derived = super.then(onValue, onError) as WatchedPromise<R | E>;
+    derived.onInterest = (interest) => this.onInterest?.(interest);
+    return derived;
   }
 }
 
@@ -26,7 +33,7 @@ interface Call {
 export class OpenCalls {
   readonly #wake: () => void;
   readonly #open = new Set<Call>();
-  readonly #awaited = new Set<Call>();
+  readonly #awaited = new Map<Call, Interest>();
   #outcomes: (() => void)[] = [];
 
   /** `wake` is called when a call is awaited or has an outcome. */
@@ -39,6 +46,15 @@ export class OpenCalls {
     return this.#awaited.size > 0;
   }
 
+  /**
+   * Call it when the test has let time pass itself. It has evidently not waited for the calls that have only a callback, so they no
+   * longer move the clock. Otherwise a plan that issues its next event in a callback would run for ever.
+   */
+  forgetCallbacks(): void {
+    for (const [call, interest] of this.#awaited)
+      if (interest === "callback") this.#awaited.delete(call);
+  }
+
   /** The promise that the test gets instead of `source`. `isRemote`: a client or device has made the call. */
   watch<T>(source: PromiseLike<T>, isRemote = false): Promise<T> {
     let resolve!: (value: T) => void;
@@ -48,9 +64,9 @@ export class OpenCalls {
     });
     const call = { promise, reject, isRemote };
     this.#open.add(call);
-    promise.onAwait = () => {
+    promise.onInterest = (interest) => {
       if (!this.#open.has(call)) return;
-      this.#awaited.add(call);
+      if (this.#awaited.get(call) !== "await") this.#awaited.set(call, interest);
       this.#wake();
     };
     source.then(
