@@ -106,6 +106,7 @@ export type {
   SharedRecord,
 } from "./api/mesh/node-api.ts";
 export type * from "./api/mesh/operation-api.ts";
+export type { CascadeSchedule } from "./api/mesh/schedule-api.ts";
 export type * from "./api/mesh/supervision.ts";
 export type * from "./api/mesh/task-api.ts";
 export type * from "./api/mesh/tree.ts";

@@ -57,6 +57,7 @@ import { groupRunner, type RunGroupCall } from "./groups/group-runner.ts";
 import { type EnrolmentSource, KindSelections } from "./groups/kind-selections.ts";
 import { withLargeArguments } from "./groups/large-group-values.ts";
 import { everyHandle } from "./groups/ticker.ts";
+import { withWaitingCalls } from "./groups/waiting-calls.ts";
 import { activityReader, type ReadActivity } from "./kind-activity.ts";
 import type { MainParts, NamedMain } from "./main.ts";
 import { MainCaller, type Replication, unorderedAsk } from "./main-caller.ts";
@@ -163,7 +164,8 @@ export class NamedClient implements NamedAgents {
     this.#parts = parts;
     const run = withLargeArguments(parts, sender, groupRunner(parts, this.selections));
     this.#replication = replication;
-    this.#runGroup = replication === undefined ? run : confirmedGroupCalls(replication, run);
+    const confirmed = replication === undefined ? run : confirmedGroupCalls(replication, run);
+    this.#runGroup = withWaitingCalls(parts, this.selections, confirmed);
     this.#readActivity = activityReader(parts);
     const askInAnyOrder = unorderedAsk(main, replication);
     const hubId = (): string => this.events.relay.id;

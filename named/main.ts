@@ -1,5 +1,7 @@
 import type { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
+import type { RunAll } from "../actors/operations/agenda/record-sender.ts";
+import type { TimedCall } from "../actors/operations/agenda/timed-call.ts";
 import type { MeshRoutes } from "../actors/operations/orchestrator/mesh-routes.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
@@ -26,6 +28,8 @@ export interface NamedMain {
   readonly thread: Pick<ThreadContext, "plan" | "view" | "ports" | "codec" | "wheel" | "nudge">;
   readonly ingress: {
     scatterGather(operation: Operation, options?: ScatterOptions): Promise<GatherResult>;
+    scheduleAll(call: TimedCall): Promise<unknown> | undefined;
+    serveAll(run: RunAll): void;
     delegate(task: unknown, options?: TaskOptions): Promise<DelegationResult<unknown>>;
     reserve(task: unknown, options: TaskOptions): Promise<Reservation>;
     release(id: number, end: ReservationEnd): void;

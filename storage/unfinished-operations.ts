@@ -1,3 +1,12 @@
+import type { Agenda } from "../actors/operations/agenda/agenda.ts";
+import {
+  decodeItem,
+  eventKeyOf,
+  isRecord,
+  keyOf,
+  loadsAgents,
+} from "../actors/operations/agenda/agenda-record.ts";
+import type { JournalKeeper } from "../actors/operations/agenda/journal-keeper.ts";
 import type { SectorShare } from "../actors/operations/orchestrator/gather.ts";
 import type { OperationJournal } from "../actors/operations/orchestrator/operation-journal.ts";
 import {
@@ -10,6 +19,7 @@ import { operationIdOf } from "../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { Cut, CutGather } from "../api/mesh/cut.ts";
 import type { Peers } from "../api/mesh/peers.ts";
+import { wallOffsetMs } from "../platform/clock.ts";
 import { carriedOperations } from "./freeze/carried-operations.ts";
 
 /** Dependencies of {@link UnfinishedOperations}. */
@@ -19,6 +29,9 @@ export interface UnfinishedPorts {
   readonly journal: OperationJournal | undefined;
   /** Undefined without a journal, and on several nodes, which share their routes. */
   readonly routes: StoredRoutes | undefined;
+  /** Undefined in the same cases. */
+  readonly keeper: JournalKeeper | undefined;
+  readonly agenda: Agenda;
   readonly peers: Peers;
 }
 
@@ -33,29 +46,74 @@ export class UnfinishedOperations {
     this.#ports = ports;
   }
 
-  /** Resumes the operations of the starting cut and of the journal. */
+  /** Resumes the operations of the starting cut and of the journal, and starts the agenda with their records. */
   resumePending(from: Cut | undefined, nowMs: number): void {
-    const { thread, journal } = this.#ports;
+    const { thread, journal, routes, keeper, agenda } = this.#ports;
     if (from !== undefined)
       for (const { gather, shares } of carriedOperations(from, thread.view.topology).operations)
         this.resumeOperation(gather, shares, nowMs - from.takenMs + (from.wallOffsetMs ?? 0));
-    if (journal !== undefined) this.#resumeJournaled(journal, nowMs);
+    const carried = (from?.agenda ?? []).map((text) => Buffer.from(text, "base64"));
+    const unfinished = journal?.takeUnfinished(nowMs);
+    const kept = [...(unfinished?.agenda.values() ?? [])];
+    let attempts = unfinished?.attempts ?? [];
+    if (journal !== undefined && unfinished !== undefined) {
+      routes?.restore(unfinished.routes);
+      for (const [number, bytes] of unfinished.agenda)
+        if (keeper === undefined) journal.forget(number);
+        else keeper.adopt(keyOf(decodeItem(bytes)), number);
+      const waitsAgain = this.#waitingAgain(agenda.nodes?.items() ?? kept, nowMs);
+      const dropped = unfinished.operations.filter(waitsAgain);
+      for (const { operation } of dropped) journal.forget(operation);
+      attempts = attempts.filter(
+        ({ request }) => !dropped.some(({ plan }) => plan.request?.id === request.id),
+      );
+      this.#resumeJournaled(
+        journal,
+        unfinished.operations.filter((each) => !dropped.includes(each)),
+        nowMs,
+      );
+    }
+    agenda.start({ items: keeper === undefined ? [...kept, ...carried] : carried, attempts });
+    if (agenda.nodes === undefined) agenda.lead(keeper === undefined ? [] : kept);
   }
 
-  #resumeJournaled(journal: OperationJournal, nowMs: number): void {
-    const { thread, orchestrator, routes } = this.#ports;
-    const unfinished = journal.takeUnfinished(nowMs);
-    routes?.restore(unfinished.routes);
-    const prepared = unfinished.operations.map((each) => this.#prepare(journal, each));
+  /** A test for the calls of `mesh.all` that begin again from their records: no agent has acted, and the agents have other rows now. */
+  #waitingAgain(
+    items: readonly Uint8Array[],
+    nowMs: number,
+  ): (operation: UnfinishedOperation) => boolean {
+    const records = items.map(decodeItem).filter(isRecord);
+    const keys = new Set(
+      records.filter((each) => each.phase === "waiting" && loadsAgents(each)).map(keyOf),
+    );
+    const isAlone = this.#ports.agenda.nodes === undefined;
+    return ({ plan: { request }, hasActs, earlier, arrivalMs }) => {
+      // This node's journal does not have the acts of other nodes.
+      const mayHaveActs = hasActs || (earlier?.ready ?? 0) > 0 || (!isAlone && arrivalMs <= nowMs);
+      return request !== undefined && keys.has(eventKeyOf(request)) && !mayHaveActs;
+    };
+  }
+
+  #resumeJournaled(
+    journal: OperationJournal,
+    operations: readonly UnfinishedOperation[],
+    nowMs: number,
+  ): void {
+    const { thread, orchestrator, agenda } = this.#ports;
+    const prepared = operations.map((each) => this.#prepare(journal, each));
     // All are sent together, so that their sectors can keep their order.
     const all = Promise.allSettled(prepared);
     // A sector does not know of the classes that a cascade has yet to run, so later overdue operations wait for its end.
     let phased: Promise<unknown> = all;
-    for (const [i, journaled] of unfinished.operations.entries()) {
+    for (const [i, journaled] of operations.entries()) {
       const { plan, messageId, kind, agents } = journaled;
       const operation = operationIdOf({ ...plan, messageId });
       thread.ports.log.info({ operation, kind, agents: agents.length }, "operation resumed");
-      const turn = dueMsOf(journaled) <= nowMs ? phased : all;
+      const isOverdue = dueMsOf(journaled) <= nowMs;
+      const dateMs = dueMsOf(journaled) + wallOffsetMs(thread.ports.clock);
+      const records =
+        isOverdue && agenda.nodes === undefined ? agenda.line.after(dateMs) : undefined;
+      const turn = Promise.all([isOverdue ? phased : all, records]);
       const ended = orchestrator
         .resumePending(
           journaled,

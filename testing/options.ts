@@ -36,6 +36,7 @@ const MESH_OPTIONS = [
   "checkpointMs",
   "breakers",
   "operators",
+  "schedules",
   "log",
   "seed",
 ] as const satisfies readonly (keyof TestMeshOptions & keyof MeshOptions)[];

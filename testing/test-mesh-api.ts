@@ -53,6 +53,7 @@ export interface TestMeshOptions
     | "checkpointMs"
     | "breakers"
     | "operators"
+    | "schedules"
     | "log"
     | "seed"
   > {

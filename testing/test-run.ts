@@ -155,6 +155,7 @@ export class TestRun {
         checkDuration("ms", ms);
         if (this.#isEnded) throw new MeshStoppedError();
         await this.#driver.pass(ms);
+        this.#calls.forgetCallbacks();
         this.#throwMistakes();
       },
       settle: (timeoutMs?: number) => this.settle(timeoutMs),
@@ -249,7 +250,8 @@ export class TestRun {
   async settle(timeoutMs: number = SETTLE_MS): Promise<void> {
     checkDuration("timeoutMs", timeoutMs);
     const endMs = this.machine.time.currentMs + timeoutMs;
-    const isIdle = (): boolean => this.#process.isDrainedBy(endMs);
+    const isIdle = (): boolean =>
+      this.#process.isDrainedBy(endMs) && !this.#process.main.operations.agenda.hasDueBy(endMs);
     await this.#driver.pass(timeoutMs, () => isIdle() && this.#network.isIdle);
     this.#throwMistakes();
     if (isIdle()) return;
@@ -346,6 +348,9 @@ export class TestRun {
   async #shutDown(process: VirtualProcess, deadlineMs: number): Promise<void> {
     if (!process.isAlive) return;
     const driver = this.#driver;
+    const stopMs = this.machine.time.currentMs + deadlineMs;
+    const dueRecords = process.main.operations.agenda.beginDueBy(stopMs);
+    if (dueRecords !== undefined) await this.#calls.watch(dueRecords);
     process.beginStop();
     this.#network.stop();
     try {

@@ -191,7 +191,12 @@ export class VirtualProcess
       breakers: settings.breakers,
       operators: machine.options.operators,
       threatStore: machine.threatStore,
-      named: code.kinds && { store, selections: () => this.named?.selections },
+      schedules: machine.options.schedules,
+      named: code.kinds && {
+        store,
+        selections: () => this.named?.selections,
+        deviceActs: () => this.#devices?.hub.plannedActs,
+      },
       openConflictLog: async () => machine.conflictDisk.log,
     });
     const { mainServices: main, threads, later } = this.#host;
@@ -291,6 +296,7 @@ export class VirtualProcess
     const { main } = this;
     await this.#host.boot();
     if (!this.#host.isAlive) return;
+    main.operations.agenda.checkSchedules();
     this.#adapterServices.open(mesh);
     main.setState("running");
     main.resumePending();

@@ -25,6 +25,7 @@ import type {
   PipelineOptions,
   ResumeOptions,
 } from "../../api/mesh/operation-api.ts";
+import type { CascadeSchedule } from "../../api/mesh/schedule-api.ts";
 
 const OPERATION: TableOf<Operation> = {
   id: true,
@@ -45,6 +46,7 @@ const OPERATION: TableOf<Operation> = {
 };
 
 const GATHER: TableOf<GatherOptions> = {
+  catchUp: "boolean",
   select: "selection",
   windowMs: true,
   quorum: true,
@@ -62,6 +64,19 @@ const CASCADE: TableOf<CascadeOptions> = {
   ...GATHER,
   strategy: "string",
   peopleTimeoutMs: "number",
+};
+
+const { id: _id, ttlMs: _ttlMs, ...OF_MESSAGE } = OPERATION;
+const { signal: _signal, onProgress: _onProgress, timeoutMs: _timeoutMs, ...OF_GATHER } = GATHER;
+
+/** The options of a schedule. */
+export const SCHEDULE_OPTIONS: TableOf<CascadeSchedule> = {
+  ...OF_MESSAGE,
+  ...OF_GATHER,
+  strategy: true,
+  at: "function",
+  cron: "string",
+  timeZone: "string",
 };
 
 const SEND: TableOf<SendOptions> = {

@@ -64,6 +64,8 @@ export interface Cut {
   readonly operations: readonly CutOperation[];
   /** The orchestrator's state of running operations. A mesh that starts from the mesh snapshot resumes them. */
   readonly gathers: readonly CutGather[];
+  /** The operations that wait for their T or are remembered, and how far the schedules have come. Each is encoded, in base64. */
+  readonly agenda?: readonly string[];
   /** The registry's rows. */
   readonly registry: CutRegistry;
   /** The learned arrival predictions. */

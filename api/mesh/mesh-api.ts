@@ -76,6 +76,7 @@ import type {
   Routes,
   SkipCounts,
 } from "./operation-api.ts";
+import type { CascadeSchedule } from "./schedule-api.ts";
 import type {
   Children,
   RestartType,
@@ -418,6 +419,19 @@ export interface MeshEvents {
     readonly addressed: number;
     readonly ready: number;
     readonly reason: string;
+  };
+  /**
+   * An occurrence of a schedule, or an operation that has waited for its T, has its `result` or has failed with `error`. Agents may
+   * still be catching up. On several nodes, the orchestrator's node emits it.
+   */
+  operationEnded: {
+    readonly id: string;
+    readonly schedule?: string;
+    /** T, ms since the epoch. */
+    readonly arrivalMs: number;
+    /** For a call of `all`, it is an `AllResult`. */
+    readonly result?: GatherResult | CascadeResult;
+    readonly error?: Error;
   };
   /** The operating mode has changed. */
   mode: ModeEvent;
@@ -828,6 +842,8 @@ export interface MeshOptions {
   readonly logFile?: string;
   /** Also logs each message that an agent receives, with its full payload. Default false. */
   readonly logBodies?: boolean;
+  /** Recurring cascades, by name. */
+  readonly schedules?: Readonly<Record<string, CascadeSchedule>>;
   /** Overrides the default thresholds and times of the circuit breakers. */
   readonly breakers?: BreakerOptions;
   /** Callbacks for approving operations and saving state while the mesh is degraded. */

@@ -290,6 +290,8 @@ export interface SharedConfig {
   readonly movedLetters?: readonly string[];
   /** By `store.node`, oldest first: the key of the node that serves the inbox items that were opened under that name. */
   readonly inboxes?: readonly (readonly [storeNode: string, key: string])[];
+  /** Rises when the mesh starts afresh or from a mesh snapshot, which voids the stored waiting operations. Absent for 0. */
+  readonly agendaGeneration?: number;
   /** The operations that no node may resume; absent before the first. */
   readonly endedOperations?: readonly EndedOperation[];
 }
@@ -357,7 +359,7 @@ export type NodeCounts = Pick<
   readonly circuits: readonly CircuitStatus[];
   /** Tasks delegated through this node: the open ones, and totals for the finished ones. */
   readonly tasks: ToldTasks;
-  /** The operations that this node coordinates; absent up to version 0.9.0. */
+  /** The operations that this node coordinates. */
   readonly operations?: readonly OpenOperation[];
 };
 

@@ -16,11 +16,14 @@ export interface OpenOperation {
   readonly aheadMs?: number;
   /** "waiting" until its acts begin. */
   readonly state: "waiting" | "running";
+  /** For a call of `mesh.all`, 0 until it has selected its agents, about a minute before T. */
   readonly selected: number;
   readonly ready: number;
   readonly conflict: number;
   readonly skipped: number;
   readonly acted: number;
+  /** With `catchUp`, after the first pass: the agents that have yet to catch up. */
+  readonly missing?: number;
   /** Whether it continues after a restart. That requires a data directory, and a verb that changes something. */
   readonly isStored: boolean;
   /** On several nodes: the name of the node that coordinates it. */

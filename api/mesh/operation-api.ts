@@ -34,7 +34,8 @@ export interface Operation<Payload = unknown> {
    *
    * A call with the id of an operation that waits or runs joins it and gets its result, also after a restart. The `signal` of
    * any caller cancels it. Another payload, verb, date, selection or option is refused with MESH_OPERATION_EXISTS; a delay such
-   * as "in 10m" is not compared. Once the operation has ended, the id is free.
+   * as "in 10m" is not compared. An id is remembered with its date until 24 hours after T: repeating the call then rejects with
+   * MESH_NOBODY_IN_TIME, or after `operations.cancel` with MESH_CANCELLED.
    */
   readonly id?: string;
   readonly payload: Payload;
@@ -99,10 +100,16 @@ export interface Operation<Payload = unknown> {
 
 export interface GatherOptions<Select extends AgentSelection = string> {
   /**
-   * Default: all. With a T that is a date or a delay, the routes and states at each agent's send decide whether it is skipped.
-   * For devices, services and avoided names, the routes at the call decide.
+   * Default: all. With a T that is a date or a delay, the agents are selected shortly before T, and the routes and states at each
+   * agent's send decide whether it is skipped. A selection with devices or services is made at the call.
    */
   readonly select?: Select;
+  /**
+   * A skipped agent acts as soon as it is available, if the window is still open: once, and in the order of T. It requires a T that
+   * is a date or a delay. With an `id`, that date may have passed. The result comes after the first pass, and its `resume` is
+   * refused. Default false.
+   */
+  readonly catchUp?: boolean;
   /**
    * An agent counts if it is READY within this time of T, ms. Default 500. Devices get an extra 1 ms per eight devices
    * to report.
@@ -249,7 +256,8 @@ export interface GatherResult {
   outcomes(): Iterable<AgentOutcome>;
   /**
    * Retries, under the same id, the agents that were neither READY nor in CONFLICT. Agents that are done are not asked
-   * twice. Agents that were READY but had no time to act now act.
+   * twice. Agents that were READY but had no time to act now act. Agents that a later operation has reached are left out, unless
+   * that one only observes.
    *
    * An agent that is still working on an earlier attempt, or has finished it since, is not asked again: its outcome
    * counts, without its answer. Each worker remembers this for its newest 10,000 sector parts, until it dies; it does

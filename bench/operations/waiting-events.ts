@@ -11,7 +11,7 @@ import type { Prepared } from "../workloads/workload.ts";
  * once, with their Ts hours away, and the polls are repeated. The memory is the growth of the process's resident size.
  */
 const LEADS = parameter("waiting-events clusters", { smoke: 10, full: 1_000 });
-const EVENTS = parameter("waiting-events events", { smoke: 3, full: 100 });
+const EVENTS = parameter("waiting-events events", { smoke: 3, full: 672 });
 const POLLS = parameter("waiting-events polls", { smoke: 2, full: 30 });
 const SETTLE_MS = parameter("waiting-events settle ms", { smoke: 100, full: 3_000 });
 const RUNS = 5;
@@ -30,14 +30,17 @@ async function measure(measured: Measured, dataDir: string): Promise<void> {
   const withoutMs = await medianRunMs(polls);
   await sleep(SETTLE_MS);
   const beforeBytes = process.memoryUsage.rss();
+  const issuedMs = nowMs();
   const results = Array.from({ length: EVENTS }, (_, i) =>
     mesh
       .cascade({ id: `event-${i}`, payload: i, at: `in ${60 + i} minutes` })
       .catch(({ code }) => code),
   );
-  await sleep(SETTLE_MS);
+  await sleep(0);
   assert.equal(mesh.operations.list().length, EVENTS, "the events that wait");
-  measured("memory", (process.memoryUsage.rss() - beforeBytes) / EVENTS / 2 ** 20);
+  measured("issue", nowMs() - issuedMs);
+  await sleep(SETTLE_MS);
+  measured("memory", (process.memoryUsage.rss() - beforeBytes) / EVENTS);
   measured("heartbeats", (100 * withoutMs) / (await medianRunMs(polls)));
   const fromMs = nowMs();
   await polls.stop();
@@ -45,13 +48,14 @@ async function measure(measured: Measured, dataDir: string): Promise<void> {
   assert.deepEqual(await Promise.all(results), Array(EVENTS).fill("MESH_STOPPED"));
 }
 
-/** What a day's plan costs while it waits. */
+/** What a week's plan costs while it waits. */
 export const waitingEvents: Bench = {
   name: "waiting-events",
   question:
-    "With 100 cascades that wait for hours: the memory for each, the heartbeats' share of their rate, and the time for a stop?",
+    "With 672 cascades that wait for hours: the time to issue them, the memory for each, the heartbeats' share of their rate, and the time for a stop?",
   metrics: {
-    memory: { unit: "MiB", better: "less" },
+    issue: { unit: "ms", better: "less", goal: 2_000 },
+    memory: { unit: "B", better: "less", goal: 100 * 2 ** 10 },
     heartbeats: { unit: "%", better: "more" },
     stop: { unit: "ms", better: "less", goal: 2_000 },
   },

@@ -14,6 +14,7 @@ import {
   SHARED_STORES,
   type SharedStoreKind,
 } from "../../api/mesh/node-api.ts";
+import type { CascadeSchedule } from "../../api/mesh/schedule-api.ts";
 import type { RestartType, SupervisionOptions } from "../../api/mesh/supervision.ts";
 import type { Tree, TreeChanges } from "../../api/mesh/tree.ts";
 import type { RemoteKindOptions } from "../../api/named/devices.ts";
@@ -59,6 +60,7 @@ export interface Settings {
   readonly growth: number | undefined;
   readonly tree: Tree | undefined;
   readonly treeChanges: TreeChanges | undefined;
+  readonly schedules: Readonly<Record<string, CascadeSchedule>> | undefined;
   readonly workers: number | undefined;
   /** Path or `file:` URL of the agent module, an agent kind, or agents by class. Undefined selects the trace agents. */
   readonly agent: string | AgentKind | AgentsByClass | undefined;
@@ -200,6 +202,11 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     'what has become of the names of the stored tree. As JSON: {"renamed":{"meter":"gauge"},"removed":["line-5"]}',
     "changes",
     optionsObject('renamed and removed names, such as { removed: ["line-5"] }'),
+  ),
+  schedules: setting(
+    'recurring cascades by name. As JSON: {"dim":{"cron":"0 0 * * *","payload":"dim"}}',
+    "schedules",
+    optionsObject('schedules by name, such as { dim: { cron: "0 0 * * *", payload: "dim" } }'),
   ),
   workers: count(1, 254, "number of worker threads (default: one per core, if the memory allows)"),
   agent: {

@@ -271,7 +271,10 @@ function kpiFamilies(mesh: Mesh): Families {
       "Share of the selected agents that a rate leaves out, over the last hour.",
       lastHour.map((kpi) => [{ kpi: kpi.name }, kpi.skippedShare]),
     ],
-    mesh_operations_out: ["Operations in flight; at most eight.", mesh.live.operations().length],
+    mesh_operations_out: [
+      "Operations in flight; at most eight.",
+      mesh.live.operations().filter(({ isWaiting }) => !isWaiting).length,
+    ],
     mesh_operations_ended_total: ["Operations ended.", mesh.live.endedCount],
   };
 }

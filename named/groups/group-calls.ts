@@ -3,6 +3,7 @@
  * requests.
  */
 
+import type { SendAll } from "../../actors/operations/agenda/record-sender.ts";
 import type { OnCounting } from "../../actors/operations/orchestrator/progress-reports.ts";
 import type { ReservationEnd } from "../../actors/operations/tasks/delegations.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
@@ -59,6 +60,8 @@ export interface GroupCall {
   /** Set for a client: the maximum number of agents that the call may select, before permissions are checked. */
   readonly maxSelected?: number | undefined;
   readonly tick?: TickCall;
+  /** Set if the call has waited as a record, which has its T. */
+  readonly send?: SendAll;
   /** Called with a function that reads the current counts. Set only if the call has an `onProgress` option. */
   readonly onCounting?: OnCounting;
   /** Set if a run makes the call: the idempotency key that is sent to each agent. */

@@ -27,9 +27,17 @@ import type { PeerState } from "./gateway/part-faults.ts";
 import type { HandoverPhase } from "./gateway/sector-migration.ts";
 import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
-import type { LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
-import { CONFIG_KEY, keyOf, NODE_PROTOCOL, nodeKey, ORCHESTRATOR } from "./leases/lease-records.ts";
+import type { AgendaSlot, LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
+import {
+  agendaIndexOf,
+  CONFIG_KEY,
+  keyOf,
+  NODE_PROTOCOL,
+  nodeKey,
+  ORCHESTRATOR,
+} from "./leases/lease-records.ts";
 import { SectorLeases } from "./leases/sector-leases.ts";
+import { SharedAgenda } from "./leases/shared-agenda.ts";
 import { beginMesh, type MeshStartPorts, shapeOf } from "./mesh-start.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { NodePeers, type Peer } from "./node-peers.ts";
@@ -139,6 +147,11 @@ export function membership(ports: MembershipPorts): JoinedNode {
     code: ports.kinds && codeView(name, ports.kinds, () => config.current),
   });
   const parts = { ...ports, config, leases, store: endpoint.store, wait, write: writeLease };
+  const agenda = new SharedAgenda({
+    ...parts,
+    writer: () => (leases.holds(sectors) && !stopped ? ownKey() : undefined),
+  });
+  endpoint.agenda = agenda;
   const arrivingStates = new ArrivingStates({ ...parts, drainMs: options.drainMs, isSettled });
   const availability = new Availability({ ...ports, arrivingStates }, leases);
   const sectorStates = new SectorStates({ ...parts, patienceMs: options.patienceMs, report });
@@ -165,6 +178,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     gossipedEpochOf: (sector) => rows.receivedEpochOf(sector),
     canRestore: () => arrivingStates.hasPassed,
   });
+  endpoint.rpc.linkBytes = () => bus.maxBytes;
   endpoint.watches.nodes = peerKeys;
   endpoint.operations.peers = peerStates;
 
@@ -197,7 +211,9 @@ export function membership(ports: MembershipPorts): JoinedNode {
   }
 
   function onForeign(key: string, revision: number): void {
-    if (key === CONFIG_KEY) config.onForeign(revision);
+    const slot = agendaIndexOf(key);
+    if (slot !== undefined) agenda.onForeign(slot, revision);
+    else if (key === CONFIG_KEY) config.onForeign(revision);
     else leases.onForeign(key, revision, clock.nowMs());
   }
 
@@ -520,6 +536,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
           // A signed record belongs to another mesh, since this node does not sign.
           if ("seal" in value) return onForeign(key, revision);
           if (key === CONFIG_KEY) return config.onEntry(value as SharedConfig, revision);
+          const slot = agendaIndexOf(key);
+          if (slot !== undefined) return agenda.onEntry(slot, value as AgendaSlot, revision);
           const record = value as NodeRecord | LeaseRecord;
           if ("state" in record && record.state === "draining") leaving.add(key);
           if ("state" in record && record.state === "alive") leaving.delete(key);
@@ -532,6 +550,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
           buckets++;
           leases.onServerDataLoss(madeMs, clock.nowMs());
           config.onServerDataLoss();
+          agenda.onServerDataLoss();
           if (hasBegun) sectorStates.onServerDataLoss();
         },
         onConnection: (connected) => {

@@ -198,6 +198,9 @@ async function beginAgain(ports: MeshStartPorts): Promise<void> {
 }
 
 /** Resets the shared configuration, but keeps key revocations. */
-function resetConfig({ keyOrders = [] }: SharedConfig, size: MeshShape): Partial<SharedConfig> {
-  return { ...INITIAL_CONFIG, keyOrders, size, backups: {} };
+function resetConfig(
+  { keyOrders = [], number }: SharedConfig,
+  size: MeshShape,
+): Partial<SharedConfig> {
+  return { ...INITIAL_CONFIG, keyOrders, size, backups: {}, agendaGeneration: number + 1 };
 }

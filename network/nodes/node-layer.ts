@@ -236,7 +236,11 @@ export class NodeLayer implements Nodes {
 
   async leave(drainMs: number): Promise<void> {
     if (this.#nodes.member !== undefined)
-      await Promise.all([this.services.publishHandover(), this.services.route.publish()]);
+      await Promise.all([
+        this.services.publishHandover(),
+        this.services.route.publish(),
+        this.services.operations.agenda.flush(),
+      ]);
     await this.#nodes.member?.leave(drainMs);
   }
 
@@ -262,6 +266,7 @@ export class NodeLayer implements Nodes {
    */
   async close(): Promise<void> {
     const node = this.#nodes.member;
+    if (node !== undefined) await this.services.operations.agenda.flush();
     this.#nodes.disconnect();
     try {
       await node?.close();

@@ -14,7 +14,7 @@ export interface DroppedOperation {
 }
 
 /** A mesh snapshot without its operations. Their sectors' parts count as handled. */
-export function withoutOperations(cut: Cut): Cut {
+export function withoutOperations({ agenda: _, ...cut }: Cut): Cut {
   const { counts, operations } = cut;
   const handled = counts.handled + operations.length;
   const inFlight = counts.inFlight - operations.length;

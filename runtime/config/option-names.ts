@@ -77,6 +77,7 @@ const NAMES: TableOf<MeshOptions> = {
   logFile: "string",
   logBodies: true,
   breakers: true,
+  schedules: true,
   operators: { approve: "function", preserve: "function" },
   watch: { windowMs: true },
   seed: true,

@@ -40,6 +40,7 @@ export function haltMain(mainServices: MainServices, isStop: boolean): void {
   if (isStop) mainServices.heldEvents.flush();
   dispatcher.asks.abandon();
   gathers.abandon();
+  mainServices.operations.agenda.abandon();
   mainServices.operations.delegations.abandon();
   mainServices.logLosses();
   mainServices.halted = true;

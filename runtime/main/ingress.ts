@@ -1,6 +1,9 @@
+import type { RunAll } from "../../actors/operations/agenda/record-sender.ts";
+import type { TimedCall } from "../../actors/operations/agenda/timed-call.ts";
 import type { OperationRequest } from "../../actors/operations/orchestrator/operation-attempt.ts";
 import type { OperationResult } from "../../actors/operations/orchestrator/operation-entry.ts";
 import {
+  checkStrategy,
   planOperation,
   type ScatterOptions,
 } from "../../actors/operations/orchestrator/operation-plan.ts";
@@ -41,6 +44,10 @@ export interface Ingress
   extends Pick<Mesh, "cascade" | "broadcast" | "pipeline">,
     Pick<ActorAccess, "ask"> {
   scatterGather(operation: Operation, options?: ScatterOptions): Promise<GatherResult>;
+  /** Keeps a call of `mesh.all` as a record until shortly before its T; undefined if that is too near. */
+  scheduleAll(call: TimedCall): Promise<unknown> | undefined;
+  /** Sets what carries out those calls. */
+  serveAll(run: RunAll): void;
   delegate<V>(task: unknown, options?: TaskOptions): Promise<DelegationResult<V>>;
   /** Queues a task like `delegate`, for a caller that sends it itself, and then calls `release`. */
   reserve(task: unknown, options: TaskOptions): Promise<Reservation>;
@@ -55,7 +62,8 @@ export function openIngress(
     open,
     asks,
     delegations,
-  }: Pick<MainOperations, "selector" | "orchestrator" | "open" | "asks" | "delegations">,
+    agenda,
+  }: Pick<MainOperations, "selector" | "orchestrator" | "open" | "asks" | "delegations" | "agenda">,
   modes: Safeguards["modes"],
   spans: Spans,
   thread: ThreadContext,
@@ -73,6 +81,7 @@ export function openIngress(
       const run = (): Promise<T> =>
         modes.run(request, (ms) => {
           leftMs = ms;
+          agenda.sendMissed();
           return bound();
         });
       return selector.refresh(request.select)?.then(run) ?? run();
@@ -88,6 +97,16 @@ export function openIngress(
     work: (options: Options) => Promise<Result>,
   ): Promise<Result> {
     checkSendOptions(options);
+    if (strategy !== undefined) checkStrategy(strategy);
+    const record = agenda.recordOf({ operation, options: options ?? {}, strategy });
+    if (record !== undefined) {
+      const name = strategy === undefined ? "mesh scatter-gather" : "mesh cascade";
+      return spans.run(
+        { name },
+        () => agenda.call(record, options ?? {}),
+        annotateGather,
+      ) as Promise<Result>;
+    }
     const { payload, verb, aheadMs } = planOperation(operation, 0);
     const request = requestFactsOf(operation, options ?? {}, strategy, selector);
     const kind = strategy === undefined ? "scatter-gather" : "cascade";
@@ -189,6 +208,15 @@ export function openIngress(
           annotateGather,
         ),
       );
+    },
+
+    scheduleAll(call) {
+      const record = agenda.recordOf(call);
+      return record && agenda.call(record, call.options);
+    },
+
+    serveAll(run) {
+      agenda.sender.runAll = run;
     },
 
     broadcast(message, options) {

@@ -74,6 +74,7 @@ export function localServices(
     scores: operations.scores,
     past: operations.past,
     gathers: main.gathers,
+    agenda: operations.agenda,
     unfinished: operations.unfinished,
     sharedCut: main.sharedCut,
     hasSharedStore: () => conflicts.storeStatus().kind === "postgres",

@@ -1,9 +1,12 @@
 import { type MessageTraces, messageTraces } from "../../actors/inspection/message-traces.ts";
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
+import { Agenda } from "../../actors/operations/agenda/agenda.ts";
+import { JournalKeeper } from "../../actors/operations/agenda/journal-keeper.ts";
 import { liveMesh } from "../../actors/operations/history/live.ts";
 import { operationHistory } from "../../actors/operations/history/operation-history.ts";
 import { operationSpans } from "../../actors/operations/history/operation-spans.ts";
 import { PastOperations } from "../../actors/operations/history/past-operations.ts";
+import { waitingRecords } from "../../actors/operations/history/waiting-records.ts";
 import { followWallClock } from "../../actors/operations/orchestrator/dated-operations.ts";
 import { missedQuorumOf } from "../../actors/operations/orchestrator/ended.ts";
 import { Forecasts } from "../../actors/operations/orchestrator/forecasts.ts";
@@ -11,7 +14,11 @@ import { KpiRecorder } from "../../actors/operations/orchestrator/kpi-recorder.t
 import type { MeshRoutes } from "../../actors/operations/orchestrator/mesh-routes.ts";
 import { OpenOperations } from "../../actors/operations/orchestrator/open-operations.ts";
 import { OperationJournal } from "../../actors/operations/orchestrator/operation-journal.ts";
-import { Orchestrator } from "../../actors/operations/orchestrator/orchestrator.ts";
+import {
+  Orchestrator,
+  type OrchestratorPorts,
+} from "../../actors/operations/orchestrator/orchestrator.ts";
+import { ReachedAgents } from "../../actors/operations/orchestrator/reached-agents.ts";
 import { Resends } from "../../actors/operations/orchestrator/resends.ts";
 import type { ScatterGather } from "../../actors/operations/orchestrator/scatter-gather.ts";
 import { Selector } from "../../actors/operations/orchestrator/selection.ts";
@@ -23,9 +30,11 @@ import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import { NO_PEERS } from "../../api/mesh/peers.ts";
 import type { Live } from "../../api/services/live-api.ts";
 import { bitsOf } from "../../coordination/registry/capability.ts";
+import { wallNowMs } from "../../platform/clock.ts";
 import { UnfinishedOperations } from "../../storage/unfinished-operations.ts";
 import type { ConflictFacade } from "../../supervisors/conflicts/conflict-facade.ts";
 import type { Safeguards } from "../../supervisors/safeguards/safeguards.ts";
+import { readSchedules } from "../config/schedule-option.ts";
 import type { ThreadComponents } from "../dispatch/thread-components.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
 
@@ -38,6 +47,8 @@ export interface MainOperationsParts {
   readonly listeners: MeshListeners;
   conflicts(): ConflictFacade;
   guards(): Safeguards;
+  /** Raises an incident of the orchestrator. */
+  raise(text: string): void;
   /** True until the mesh begins to stop. */
   isRunning(): boolean;
   /** Whether an operation may start. Throws while the mesh is frozen. */
@@ -53,6 +64,7 @@ export class MainOperations {
   readonly selector: Selector;
   readonly orchestrator: Orchestrator;
   readonly open: OpenOperations;
+  readonly agenda: Agenda;
   readonly asks: OutsideAsks;
   readonly delegations: Delegations;
   readonly tasks: MeshTasks;
@@ -84,7 +96,8 @@ export class MainOperations {
     this.scores = new KpiRecorder(clock);
     listeners.on("circuit", (event) => this.scores.circuitChanged(clock.nowMs(), event));
     listeners.on("workerBack", ({ afterMs }) => this.scores.recovered(clock.nowMs(), afterMs));
-    this.live = liveMesh(view, gathers, this.scores, clock);
+    const records = waitingRecords(() => this.agenda.line, selector);
+    this.live = liveMesh(view, gathers, this.scores, clock, records);
     const operation = operationHistory(view, gathers, clock);
     // Watches after `live`, because it reads each operation's result from there.
     this.past = new PastOperations(
@@ -94,6 +107,7 @@ export class MainOperations {
       (gather) => gathers.isSuperseded(gather),
     );
     gathers.watch(this.past);
+    records.watch(() => this.past.recordLast());
     gathers.watch(operationSpans(spans, view.topology));
     this.followWallClock = followWallClock(thread, gathers);
     this.traces = messageTraces(view, {
@@ -123,8 +137,9 @@ export class MainOperations {
         outside.named?.selections(),
       );
     this.open = new OpenOperations({ thread, gathers, journal });
-    this.orchestrator = new Orchestrator({
+    const orchestratorPorts: OrchestratorPorts = {
       ...ports,
+      reached: new ReachedAgents(view, gathers),
       open: this.open,
       isAdapter: (agent) => outside.adapters?.[plan.moduleOf?.[agent] ?? 0] === true,
       journal,
@@ -143,14 +158,41 @@ export class MainOperations {
         const missed = missedQuorumOf(kind, attempts);
         if (missed !== undefined) listeners.emit("quorumMissed", missed);
       },
+    };
+    const orchestrator = new Orchestrator(orchestratorPorts);
+    this.orchestrator = orchestrator;
+    const schedules = readSchedules(outside.schedules, wallNowMs(clock));
+    const agenda = new Agenda({
+      ...orchestratorPorts,
+      orchestrator,
+      peers,
+      schedules,
+      isHeld: () => !main.isRunning() || main.isPaused() || main.guards().modes.limits.halted,
+      onEnded: (event) => listeners.emit("operationEnded", event),
+      onNeverSent: records.ended,
+      raise: main.raise,
     });
-    const { orchestrator } = this;
-    const storesRoutes = journal !== undefined && plan.hasNodes !== true;
+    this.agenda = agenda;
+    for (const event of ["state", "mode", "thawed"] as const)
+      listeners.on(event, () => agenda.wake());
+    main.route.listeners.add(() => agenda.wake());
+    // Several nodes keep their routes and records in the shared store.
+    const own = plan.hasNodes === true ? undefined : journal;
     const nextNumber = (): number => gathers.nextOperation();
-    const routes = storesRoutes
-      ? new StoredRoutes({ routes: main.route, journal, log: thread.ports.log, nextNumber })
-      : undefined;
-    this.unfinished = new UnfinishedOperations({ thread, orchestrator, journal, routes, peers });
+    const routes =
+      own &&
+      new StoredRoutes({ routes: main.route, journal: own, log: thread.ports.log, nextNumber });
+    const keeper = own && new JournalKeeper(own, nextNumber, plan.maxPayloadBytes);
+    agenda.store.keeper = keeper;
+    this.unfinished = new UnfinishedOperations({
+      thread,
+      orchestrator,
+      journal,
+      routes,
+      keeper,
+      agenda,
+      peers,
+    });
 
     const { delegations } = this;
     this.tasks = meshTasks({ ...ports, peers, delegations, capabilities, requests });

@@ -50,6 +50,8 @@ export interface MainServicesPorts {
   readonly store?: StorePlan | undefined;
   /** Circuit breaker thresholds; omitted ones take their defaults. */
   readonly breakers?: Partial<BreakerSettings>;
+  /** The option `schedules`, not checked yet. */
+  readonly schedules?: unknown;
   readonly operators?: OperatorOptions | undefined;
   /** Opens the conflict log. By default it is in the data directory, or in memory without one. */
   readonly openConflictLog?: (() => Promise<ConflictLog>) | undefined;

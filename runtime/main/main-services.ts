@@ -175,6 +175,7 @@ export class MainServices {
       listeners,
       conflicts: () => this.conflicts,
       guards: () => this.guards,
+      raise: (text) => this.incidents.raise(clock.nowMs(), "orchestrator", "escalate", text),
       isRunning,
       mayOperate: () => this.mayOperate(),
       isPaused: () => this.isRunning && this.freezer.isPaused,
@@ -256,19 +257,25 @@ export class MainServices {
   // They use `this` only in callbacks.
 
   #createFreezer(outside: MainServicesPorts, common: CommonParts): Freezer {
+    const outsideActs = new OutsideActs({
+      ...common,
+      gathers: this.gathers,
+      isAvoided: (name) => this.route.names?.covers(name) === true,
+      deviceActs: () => outside.named?.deviceActs?.(),
+    });
+    this.route.listeners.add(() => outsideActs.followParts());
     return new Freezer({
       ...common,
       named: outside.named,
-      outsideActs: new OutsideActs({
-        ...common,
-        gathers: this.gathers,
-        deviceActs: () => outside.named?.deviceActs?.(),
-      }),
+      outsideActs,
       checkName: (name) => this.route.names?.checkAgent("scope", name),
       assertCanThaw: () => this.guards.threats.operators.assertCanThaw(),
       mainState: () => ({
         routes: this.route.list(),
         gathers: this.gathers.snapshot(),
+        agenda: this.operations.agenda
+          .snapshot()
+          .map((bytes) => Buffer.from(bytes).toString("base64")),
         guards: this.guards.snapshot(),
         deadLetters: this.deadLetterStore.records(),
       }),
@@ -327,7 +334,10 @@ export class MainServices {
       routes,
       onIncident: (incident) => this.incidents.add(incident),
       breakers: outside.breakers ?? {},
-      cancelScheduled: (reason) => this.gathers.cancelScheduled(reason),
+      cancelScheduled: (reason) => {
+        this.operations.agenda.keeping.recall();
+        this.gathers.cancelScheduled(reason);
+      },
       freeze: () => meshFreezer().freeze(),
       isPaused: () => meshFreezer().isFrozen,
       replace: (thread, reason) => outside.workers.kill(thread, reason),
@@ -462,6 +472,7 @@ export class MainServices {
   /** Periodic housekeeping; called about once a second. */
   tick(): void {
     this.operations.followWallClock();
+    this.operations.agenda.tick();
     this.deadLetterStore.tick();
     const unheard = this.listeners.checkUnheard();
     if (unheard !== undefined) this.thread.ports.log.warn({ actor: unheard.agent }, NO_LISTENER);

@@ -177,6 +177,7 @@ const EVENTS = Object.keys({
   restart: true,
   aborted: true,
   quorumMissed: true,
+  operationEnded: true,
   mode: true,
   reload: true,
   threat: true,

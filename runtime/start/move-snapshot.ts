@@ -1,5 +1,6 @@
 /** The steps of a change of the tree that need no files, and that a test mesh takes too. */
 
+import { type AgendaItem, encodeItem } from "../../actors/operations/agenda/agenda-record.ts";
 import {
   hasLapsed,
   storedRecordIn,
@@ -41,5 +42,8 @@ export function snapshotToMove(
   if (!records.every((record) => hasLapsed(record, dateMs)))
     throw refusedMove(from, to, UNFINISHED);
   const routes = records.flatMap((record) => record.routes ?? []);
-  return { ...cutOfJournal(recovered, predictor, dateMs), routes };
+  const agenda = records
+    .flatMap((record) => (record.agenda as AgendaItem | undefined) ?? [])
+    .map((item) => Buffer.from(encodeItem(item)).toString("base64"));
+  return { ...cutOfJournal(recovered, predictor, dateMs), routes, agenda };
 }

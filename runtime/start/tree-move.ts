@@ -21,6 +21,7 @@ import { StoppedJournal } from "../../storage/journal/stopped-journal.ts";
 import { moveEntries } from "../../storage/tree-move/move-entries.ts";
 import { describeChanges, type MovedCut, refusedMove } from "../../storage/tree-move/moved-cut.ts";
 import { writeBackup } from "../backups/backup-files.ts";
+import { withoutOperations } from "../backups/dropped-operations.ts";
 import type { Settings } from "../config/options.ts";
 import { isOfNodes, openLocalStore } from "../data/agent-store.ts";
 import { moveSnapshot, snapshotToMove } from "./move-snapshot.ts";
@@ -85,7 +86,7 @@ async function backUp(dataDir: string, cut: Cut, store: AgentStore | undefined):
   );
   const stored = await store?.dump();
   const whole = {
-    ...cut,
+    ...withoutOperations(cut),
     ...defined({ stored }),
     registry: { ...cut.registry, columns: { state } },
   };

@@ -75,7 +75,7 @@ const PASSING: ReadonlySet<string> = new Set([
 ]);
 
 /** The part of a cut that exists only in main's heap. */
-export interface MainState extends Pick<Cut, "routes" | "gathers" | "deadLetters"> {
+export interface MainState extends Pick<Cut, "routes" | "gathers" | "agenda" | "deadLetters"> {
   readonly guards: CutGuards;
 }
 
@@ -86,7 +86,7 @@ export interface MainState extends Pick<Cut, "routes" | "gathers" | "deadLetters
 export function takeCut(
   plan: MeshPlan,
   view: ThreadView,
-  { routes, gathers, guards, deadLetters = [] }: MainState,
+  { routes, gathers, guards, agenda = [], deadLetters = [] }: MainState,
   takenMs: number,
 ): Cut {
   const into: Collected = {
@@ -124,6 +124,7 @@ export function takeCut(
     belongings,
     operations,
     gathers,
+    ...(agenda.length > 0 && { agenda }),
     registry: readRegistry(view.registry, view.topology.spawnBase + spawnCapacity),
     arrivals: { kind: plan.predictor, shares: readArrivals(plan, view) },
     routes,

@@ -3,13 +3,16 @@ import type { Gather } from "../../actors/operations/orchestrator/gather.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MARK_READY, MARK_SENT, markIn } from "../../coordination/registry/operation-mark.ts";
 import { FLAG_ACTS } from "../../coordination/registry/registry.ts";
-import { FROZEN_MARKS } from "../../coordination/routing/routes.ts";
+import { FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 
 /** Time that devices get to confirm a withdrawal, and the time between two checks, ms. */
 const [CONFIRM_MS, CHECK_MS] = [2000, 10];
+
+/** The marks that `route.avoid` sets. */
+const ROUTE_MARKS = RouteMark.AGENT | RouteMark.CLUSTER | RouteMark.SECTOR;
 
 /** The planned acts of this node's devices and services. */
 export interface DeviceActs {
@@ -24,10 +27,11 @@ export interface OutsideActsPorts {
   readonly thread: Pick<ThreadContext, "view" | "ports">;
   readonly later: Scheduler;
   readonly gathers: { readonly all: readonly Gather[] };
+  readonly isAvoided: (name: string) => boolean;
   readonly deviceActs: () => DeviceActs | undefined;
 }
 
-/** Withdraws the acts of frozen devices. The adapters' protocols have no way to do that, so their agents are only counted. */
+/** Withdraws the acts of frozen and avoided devices. The adapters' protocols have no way to do that, so their agents are only counted. */
 export class OutsideActs {
   readonly #ports: OutsideActsPorts;
   #isAllFrozen = false;
@@ -42,13 +46,16 @@ export class OutsideActs {
     this.followParts();
   }
 
-  /** Call it after a part has been frozen or thawed. */
+  /** Call it after a part has been frozen or thawed, and after a route has changed. */
   followParts(): void {
-    const { thread, deviceActs } = this.#ports;
+    const { thread, deviceActs, isAvoided } = this.#ports;
     const { names, routes } = thread.view;
-    const isFrozen = (name: string): boolean =>
-      this.#isAllFrozen || (!routes.isClear && this.#isFrozen(names?.rowOf(name) ?? -1));
-    deviceActs()?.follow(isFrozen);
+    const isSetAside = (name: string): boolean => {
+      if (this.#isAllFrozen || isAvoided(name)) return true;
+      const row = routes.isClear ? -1 : (names?.rowOf(name) ?? -1);
+      return row >= 0 && (this.#isFrozen(row) || routes.isAvoided(row, ~ROUTE_MARKS));
+    };
+    deviceActs()?.follow(isSetAside);
   }
 
   /** Waits for the devices to confirm, and counts the frozen outside agents that may act all the same. */

@@ -14,7 +14,10 @@ export function moveEntries({ live }: RecoveredJournal, moved: Cut): Uint8Array[
   const entries = Array.from(live.states.keys(), endedEntry);
   // Their windows have passed, and their maps of agents would not fit the new tree.
   for (const operation of live.operations.keys()) entries.push(closedEntry(operation));
-  const records = moved.routes.map((route) => recordOfRoutes([route]));
+  const records = [
+    ...moved.routes.map((route) => recordOfRoutes([route])),
+    ...(moved.agenda ?? []).map((text) => Buffer.from(text, "base64")),
+  ];
   // The lowest numbers are those of the first process, so no later one uses them.
   for (const [i, record] of records.entries()) entries.push(openedEntry(i + 1, record));
   for (const [origin, messages] of [...live.messages, ...live.letters])

@@ -32,6 +32,7 @@ import type { SentResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { countsOfHeld } from "../freeze/cut-counts.ts";
 import { withChildRows } from "../freeze/cut-rows.ts";
+import { movedAgenda } from "./moved-agenda.ts";
 import { movedGuards } from "./moved-guards.ts";
 
 /** A snapshot in a changed tree. */
@@ -69,7 +70,7 @@ export function describeChanges(from: Topology, to: Topology): string {
 }
 
 /**
- * Keeps what a restart keeps: states, waiting messages, dead letters and refs. Routes follow too. Throws
+ * Keeps what a restart keeps: states, waiting messages, dead letters and refs. Routes and waiting operations follow too. Throws
  * MESH_JOURNAL_MISMATCH if data would have no agent, or if an operation is unfinished.
  */
 export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut {
@@ -106,8 +107,10 @@ export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut
     .filter(({ target }) => !isGone(target))
     .map(readdress);
   const { lifted, ...guards } = movedGuards(cut, move);
+  const { agenda, dropped } = movedAgenda(cut, move, changes?.renamed);
   const moved = withChildRows({
     ...cut,
+    agenda,
     ...guards,
     topology: { ...topologySize(to), refs: refsAfter(move, [...senders.keys()], withoutData) },
     snapshots,
@@ -121,7 +124,7 @@ export function moveCut(cut: Cut, { to, changes, nameOf }: MoveTarget): MovedCut
     arrivals: { kind: cut.arrivals.kind, shares: [] },
     counts: countsOfHeld(messages.length),
   });
-  return { cut: moved, move, dropped: [...droppedOf(cut, from, isGone), ...lifted] };
+  return { cut: moved, move, dropped: [...droppedOf(cut, from, isGone), ...dropped, ...lifted] };
 }
 
 /** The rows that have a state, a message or a dead letter. */

@@ -8,6 +8,8 @@ const NEVER = PUMPS.map(() => []);
 async function plantOf(count: number) {
   const plant = new PumpNodes(1, count);
   const nodes = await plant.open();
+  /** The orchestrator's node, which begins the operations that have an id and a date, and then the others. */
+  const byRole = nodes.toSorted((a, b) => Number(b.member.isLeader) - Number(a.member.isLeader));
   const at = Math.round(plant.dateMs + 8_000);
   const dose = (node, more = {}, options = {}) =>
     plant.on(node, (mesh) =>
@@ -23,7 +25,7 @@ async function plantOf(count: number) {
     await plant.pass(10_000, () => next.isReady);
     return next;
   };
-  return { plant, nodes, at, dose, cancel, passTo, restart };
+  return { plant, nodes, byRole, at, dose, cancel, passTo, restart };
 }
 
 describe("the lease", () => {
@@ -152,15 +154,44 @@ describe("a lost node", () => {
   });
 });
 
+test("no agent acts twice after all nodes have stopped gracefully", async () => {
+  const { plant, nodes, dose, passTo, restart } = await plantOf(2);
+  // It stays open from its acts until T.
+  dose(nodes[0], { aheadMs: 5_000 }, { windowMs: 60_000 });
+  await passTo(-4_500);
+  for (const node of nodes.toReversed()) {
+    node.mesh.inside(() => void node.stop());
+    await plant.pass(5_000, () => !node.isAlive);
+  }
+  await Promise.all(nodes.map((node) => restart(node)));
+  await passTo(20_000);
+  expect(await plant.states()).toEqual(PUMPS.map(() => [1]));
+});
+
+describe("a record", () => {
+  test("and a schedule outlast the loss of the orchestrator's node", async () => {
+    const plant = new PumpNodes(1, 3);
+    const at = Math.round(plant.dateMs + 75_000);
+    const next = (after) => (after < at + 1_000 ? new Date(at + 1_000) : null);
+    plant.schedules = { rinse: { at: next, payload: { key: 2 } } };
+    const leader = (await plant.open()).find(({ member }) => member.isLeader);
+    plant.on(leader, (mesh) => mesh.cascade({ payload: { key: 1 }, at }));
+    await plant.pass(500);
+    plant.kill(leader);
+    await plant.pass(at + 3_000 - plant.dateMs);
+    expect(await plant.states()).toEqual(PUMPS.map(() => [1, 2]));
+  });
+});
+
 describe("an id", () => {
   test("is joined by the calls of all nodes, which follow it through a takeover", async () => {
-    const { plant, nodes, dose, passTo } = await plantOf(3);
+    const { plant, byRole: nodes, dose, passTo } = await plantOf(3);
     const calls = nodes.map((node) => dose(node, { id: "dose" }));
     await plant.pass(1_500);
     const lists = nodes.map(({ operations }) =>
       operations.list().map(({ id, node }) => [id, node]),
     );
-    expect(lists).toEqual(nodes.map(() => [["dose", "n0"]]));
+    expect(lists).toEqual(nodes.map(() => [["dose", nodes[0].name]]));
     plant.kill(nodes[0]);
     await plant.pass(100);
     calls.push(dose(nodes[1], { id: "dose" }));
@@ -171,9 +202,9 @@ describe("an id", () => {
   });
 
   test.each([0, 1])(
-    "acts once when all nodes restart, n%i first, and issue it again",
+    "acts once when all nodes restart, node %i first, and issue it again",
     async (first) => {
-      const { plant, nodes, dose, passTo } = await plantOf(2);
+      const { plant, byRole: nodes, dose, passTo } = await plantOf(2);
       dose(nodes[0], { id: "dose" });
       await plant.pass(200);
       plant.kill(nodes[0]);
@@ -191,7 +222,7 @@ describe("an id", () => {
   test.each([0, 1, 2])(
     "is free at node %i after a takeover has finished its operation",
     async (i) => {
-      const { plant, nodes, dose, passTo, restart } = await plantOf(3);
+      const { plant, byRole: nodes, dose, passTo, restart } = await plantOf(3);
       for (const node of nodes) dose(node, { id: "dose" }, { windowMs: 30_000 });
       await passTo(-100);
       plant.kill(nodes[0]);
@@ -207,7 +238,7 @@ describe("an id", () => {
   );
 
   test("is refused on a cut-off node when its timeout ends", async () => {
-    const { plant, nodes, dose } = await plantOf(2);
+    const { plant, byRole: nodes, dose } = await plantOf(2);
     nodes[1].line.cut();
     const call = dose(nodes[1], { id: "dose", at: "now" }, { timeoutMs: 1_000 });
     await plant.pass(1_100);
@@ -217,7 +248,7 @@ describe("an id", () => {
 
 describe("a cancellation", () => {
   test("is final although the journal of a node that was down has the operation", async () => {
-    const { plant, nodes, dose, cancel, passTo } = await plantOf(2);
+    const { plant, byRole: nodes, dose, cancel, passTo } = await plantOf(2);
     dose(nodes[0], { id: "dose" });
     await plant.pass(200);
     plant.kill(nodes[0]);
@@ -231,7 +262,7 @@ describe("a cancellation", () => {
   });
 
   test("frees the id, and the next operation survives a restart of all nodes", async () => {
-    const { plant, nodes, dose, cancel, passTo } = await plantOf(2);
+    const { plant, byRole: nodes, dose, cancel, passTo } = await plantOf(2);
     dose(nodes[0], { id: "dose", payload: { key: 2 } });
     await plant.pass(200);
     cancel(nodes[1]);
@@ -245,7 +276,7 @@ describe("a cancellation", () => {
   });
 
   test("counts the acts of all nodes, without waiting for a timeout", async () => {
-    const { plant, nodes, dose, cancel, passTo } = await plantOf(3);
+    const { plant, byRole: nodes, dose, cancel, passTo } = await plantOf(3);
     dose(nodes[0], { id: "dose", aheadMs: 2_000 });
     await passTo(-1_000);
     const cancelled = cancel(nodes[2]);
@@ -254,7 +285,7 @@ describe("a cancellation", () => {
   });
 
   test("by the signal of a joined call rejects the first call", async () => {
-    const { plant, nodes, dose, passTo } = await plantOf(2);
+    const { plant, byRole: nodes, dose, passTo } = await plantOf(2);
     const controller = new AbortController();
     const first = dose(nodes[0], { id: "dose" });
     await plant.pass(200);
@@ -268,18 +299,18 @@ describe("a cancellation", () => {
   });
 
   test("is not confirmed without the shared store", async () => {
-    const { plant, nodes, dose, cancel } = await plantOf(2);
+    const { plant, byRole: nodes, dose, cancel } = await plantOf(2);
     dose(nodes[0], { id: "dose" });
     await plant.pass(200);
     nodes[0].line.cut();
     const cancelled = cancel(nodes[0]);
     await plant.pass(5_000);
     expect(cancelled.error).toMatchObject({ code: "MESH_NODES_APART" });
-    expect(nodes[1].operations.list()).toMatchObject([{ id: "dose", node: "n1" }]);
+    expect(nodes[1].operations.list()).toMatchObject([{ id: "dose", node: nodes[1].name }]);
   });
 
   test("of an unknown id is an error", async () => {
-    const { plant, nodes, cancel } = await plantOf(2);
+    const { plant, byRole: nodes, cancel } = await plantOf(2);
     const cancelled = cancel(nodes[1]);
     await plant.pass(200);
     expect(cancelled.error).toMatchObject({ code: "MESH_UNKNOWN_OPERATION" });

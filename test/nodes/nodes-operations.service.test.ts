@@ -89,6 +89,45 @@ test("a directory's states are not lost to a change between one mesh and several
   await (await start("node", { nodes })).stop();
 });
 
+test("with a small max_payload, a large result and a backup pass between nodes, and records outlast all nodes", async () => {
+  const root = temporaryDirectory();
+  writeFileSync(join(root, "nats.conf"), "max_payload: 262144");
+  const nats = await NatsServer.start(["-c", join(root, "nats.conf")]);
+  onTestFinished(() => nats.stop());
+  writeFileSync(join(root, "plant.mjs"), PLANT);
+  async function start(name: string) {
+    const mesh = await createMesh({
+      agent: join(root, "plant.mjs"),
+      tree: { line: { clusters: 20, agents: { pump: 300 } } },
+      schedules: { rinse: { cron: "0 0 29 2 *", payload: "rinse" } },
+      dataDir: join(root, name),
+      log: "silent",
+      workers: 1,
+      watchdogMs: 60_000,
+      nodes: { name, join: nats.url, secret: "s".repeat(32), expected: 2, leaseMs: 10_000 },
+    });
+    onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
+    return mesh;
+  }
+  const nodes = await Promise.all(["one", "two"].map(start));
+  const near = { id: "near", payload: "dose", at: Date.now() + 10_000 };
+  const results = await Promise.all(nodes.map((mesh) => mesh.cascade(near, DOSE)));
+  expect(results.map((result) => [...result.outcomes()].length)).toEqual([6000, 6000]);
+  await nodes[0].backup({ to: join(root, "backup") });
+
+  nodes[1].cascade({ id: "distant", payload: "dose", at: "in 10h" }).catch(() => {});
+  const idsAt = (mesh) =>
+    mesh.operations
+      .list()
+      .map(({ id }) => id.split("@")[0])
+      .sort();
+  for (const mesh of nodes)
+    await expect.poll(() => idsAt(mesh), POLL).toEqual(["distant", "rinse"]);
+  for (const mesh of nodes) await mesh.stop();
+  const [next] = await Promise.all(["one", "two"].map(start));
+  await expect.poll(() => idsAt(next), POLL).toEqual(["distant", "rinse"]);
+}, 300_000);
+
 test("a stop does not wait for the distant T of an operation that its node has taken over", async () => {
   const { one, two } = await twoNodes({ hasNats: false });
   one.mesh.cascade({ payload: "dose", at: "in 10h" }, DOSE).catch(() => {});
@@ -105,9 +144,10 @@ test("any node lists, joins and cancels", async () => {
   const cancelled = expect(one.mesh.cascade(distant, DOSE)).rejects.toMatchObject({
     code: "MESH_CANCELLED",
   });
-  await expect
-    .poll(() => two.mesh.operations.list(), POLL)
-    .toMatchObject([{ id: "distant", node: "one", state: "waiting", selected: PUMPS.length }]);
+  for (const { mesh } of [one, two])
+    await expect
+      .poll(() => mesh.operations.list(), POLL)
+      .toMatchObject([{ id: "distant", state: "waiting", selected: PUMPS.length }]);
   await expect(two.mesh.cascade({ ...distant, payload: "other" }, DOSE)).rejects.toMatchObject({
     code: "MESH_OPERATION_EXISTS",
   });
@@ -128,8 +168,8 @@ test("any node lists, joins and cancels", async () => {
   }));
   expect(first.outcomes).toHaveLength(PUMPS.length);
   expect(second).toEqual(first);
-  const resumes = results.map((result) => result.resume().catch(({ code }) => code));
-  expect((await Promise.all(resumes)).sort()).toEqual(["MESH_NOTHING_LEFT", "MESH_UNSUPPORTED"]);
+  for (const result of results)
+    await expect(result.resume()).rejects.toMatchObject({ code: "MESH_NOTHING_LEFT" });
   expect(await doses()).toEqual(PUMPS.map(() => 1));
 }, 300_000);
 

@@ -42,7 +42,9 @@ describe("cascades", () => {
     // Longer than the limit of a cold mesh on the busiest machine.
     mesh.tell("sector-4/cluster-1/agent-1", { do: "block", ms: 5000 });
     await pause(50);
-    const result = await mesh.cascade({ payload: { do: "work", ms: 0 }, at: "in 6s" });
+    // A wave whose T is further away waits, and then needs no confirmation.
+    const operation = { payload: { do: "work", ms: 0 }, at: "in 1900ms" } as const;
+    const result = await mesh.cascade(operation, { windowMs: 4500 });
     expect(result).toMatchObject({ status: "FAILED_AT_SECTOR", ready: 0 });
     expect(result.sectors).toMatchObject({ expected: 4, reached: 2 });
     await settled(mesh);

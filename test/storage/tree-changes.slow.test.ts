@@ -191,10 +191,10 @@ test("a snapshot's routes follow their agent, and its quarantines and breakers p
 test("an unfinished operation refuses the change", async () => {
   const { start } = newPlant();
   const { cut } = await using(start(first), async (mesh) => {
-    mesh
-      .cascade({ payload: { add: 1 }, at: Date.now() + 600_000 }, { timeoutMs: 900_000 })
-      .catch(() => {});
-    await until("the operation", () => mesh.live.operations().length === 1);
+    // One that may ask people begins at its call.
+    const options = { strategy: "priority-first", peopleTimeoutMs: 1000, timeoutMs: 900_000 };
+    mesh.cascade({ payload: { add: 1 }, at: Date.now() + 600_000 }, options).catch(() => {});
+    await until("the operation", () => mesh.live.operations()[0]?.sectors.expected > 0);
     const taken = await mesh.liveCut();
     await mesh.stop({ deadlineMs: 0 });
     return taken;

@@ -378,12 +378,12 @@ describe("EMERGENCY", () => {
     expect((await mesh.inspect(ONE)).state).toHaveProperty("value");
   });
 
-  test("scheduled work is cancelled, because it has no consent", async () => {
+  test("scheduled work does not begin, because it has no consent", async () => {
     await using mesh = await startMesh("commanded");
-    const planned = ended(mesh.scatterGather({ ...ECHO, at: "in 3s" }));
+    const planned = ended(mesh.scatterGather({ ...ECHO, at: "in 6s" }));
     await vi.waitUntil(() => mesh.live.operations().length === 1, { timeout: 30_000 });
     await mesh.mode.set("EMERGENCY");
-    expect(await planned).toBe("MESH_MODE");
+    expect(await planned).toBe("MESH_NOBODY_IN_TIME");
     expect(mesh.live.operations()).toEqual([]);
   });
 

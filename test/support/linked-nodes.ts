@@ -20,6 +20,7 @@ export class LinkedNodes {
     alive.add(name);
     const client = new NodeClient({
       handlers,
+      maxBytes: 400 * 1024,
       ask: async (node, call, args) => {
         const answer = await this.#handlers.get(node)?.[call](...args);
         this.#onAnswer(answer);

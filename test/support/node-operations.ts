@@ -26,6 +26,10 @@ const SKEW_MS = 4;
 const RECOVERY_MS = 2_500;
 /** Time in which operations are called and faults begin, ms. */
 const STORM_MS = 8_000;
+/** The window of the operations that catch up, ms. It outlasts the storm. */
+const LONG_WINDOW_MS = 30_000;
+/** The ledger's key of the schedule's first occurrence. */
+const FIRST_OCCURRENCE = 100;
 
 /** Pumps on nodes with journals. Each `act` appends what `onAct` returns to its pump's state. */
 export class PumpNodes {
@@ -33,6 +37,8 @@ export class PumpNodes {
   readonly world;
   readonly server: NodeServer;
   readonly acts = [];
+  /** Those of the nodes that start from now on. */
+  schedules = {};
   onAct = (act) => act.key;
   onEffect = (effect) => effect.key;
   readonly #expected: number;
@@ -73,6 +79,7 @@ export class PumpNodes {
       expected: this.#expected,
       disk: this.#disks.get(name),
       behavior: this.#pump(() => node),
+      schedules: this.schedules,
     });
     this.nodes.push(node);
     void node.join().then(() => node.mesh.inside(() => onReady(node)));
@@ -141,6 +148,21 @@ export class PumpNodes {
 
 /** `store`: one node loses the database, and still reaches the others. `database`: all lose it. `overload`: a worker stalls. */
 const FAULTS = ["kill", "cut", "pause", "main", "store", "database", "overload", "stop", "join"];
+/** What keeps agents from acting on all nodes alike. Each returns what ends it. */
+const OBSTACLES = {
+  route({ route }) {
+    route.avoid("sector-2");
+    return () => route.allow("sector-2");
+  },
+  breaker({ guards: { circuits } }) {
+    void circuits.trip("sector-2");
+    return () => circuits.reset("sector-2");
+  },
+  mode({ guards: { modes } }) {
+    void modes.set("EMERGENCY");
+    return () => modes.auto();
+  },
+};
 
 /** Runs one seed, and resolves with the broken rules and the counts of what happened. `sabotage` gets each node. */
 export async function operationStorm(seed: number, sabotage = (_node: SimulatedNode) => {}) {
@@ -171,6 +193,44 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
     return key < 0 ? key : ledger.act(key, `${pump}`, redelivered, undefined);
   };
   plant.onEffect = ({ key, from }) => ledger.arrived(key, `${from}`, "durable tell");
+
+  // The nodes are up before the first occurrence.
+  const firstMs = Math.round(plant.dateMs + 6_000);
+  const dates = chance.happens(0.5) ? [0, 2_500, 5_000].map((ms) => firstMs + ms) : [];
+  plant.schedules = {
+    dose: {
+      at: (after) => dates.map((ms) => new Date(ms)).find((date) => date > after) ?? null,
+      payload: (at) => ({ key: FIRST_OCCURRENCE + dates.indexOf(at.getTime()), tells: true }),
+      windowMs: LONG_WINDOW_MS,
+    },
+  };
+  for (const [i, at] of dates.entries()) {
+    const key = FIRST_OCCURRENCE + i;
+    expect(key, at, { windowMs: dates[i + 1] - at || LONG_WINDOW_MS, catchUp: true });
+    if (chance.happens(0.2))
+      time.later(at - plant.dateMs - 1_000, () =>
+        cancel(`dose@${new Date(at).toISOString()}`, key),
+      );
+  }
+
+  /** Notes an operation, so that the run lasts until its end. */
+  function expect(key: number, at: number, { windowMs, aheadMs = 0, catchUp }): void {
+    lastMs = Math.max(lastMs, time.currentMs + at - plant.dateMs + windowMs + 2_500);
+    if (key < 0) resumable.add(key);
+    else
+      ledger.called({
+        key,
+        arrivalMs: at - SKEW_MS,
+        windowMs: windowMs + 2 * SKEW_MS,
+        aheadMs,
+        phases: 1,
+        agents: PUMPS.map(String),
+        isAmple: faults === 0,
+        isAsync: false,
+        catchesUp: catchUp,
+        effects: ["durable tell"],
+      });
+  }
 
   function observe(node: SimulatedNode): void {
     sabotage(node);
@@ -241,8 +301,11 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
     const use = chance.pick(["plain", "shared", "cancelled", "resumed"]);
     const key = (use === "resumed" ? -1 : 1) * ++counts.operations;
     const aheadMs = key > 0 && chance.happens(0.3) ? 1_500 : 0;
-    const leadMs = aheadMs + chance.between(300, chance.pick([1_500, 7_000]));
-    const windowMs = chance.pick([200, 1_000, 4_000]);
+    // With a minute more, it waits as a record through a part of the storm.
+    const waitMs = key > 0 && chance.happens(0.03) ? 61_000 : 0;
+    const leadMs = waitMs + aheadMs + chance.between(300, chance.pick([1_500, 7_000]));
+    const catchUp = key > 0 && chance.happens(0.15);
+    const windowMs = catchUp ? LONG_WINDOW_MS : chance.pick([200, 1_000, 4_000]);
     const at = Math.round(plant.dateMs + leadMs);
     const id = use === "shared" || use === "cancelled" ? `plan-${key}` : undefined;
     const operation = {
@@ -251,23 +314,9 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
       id,
       aheadMs: aheadMs || undefined,
     };
-    const options = { strategy: chance.pick(["wave", "parallel"]), windowMs };
+    const options = { strategy: chance.pick(["wave", "parallel"]), windowMs, catchUp };
     const asked = { operation, options, isShared: use === "shared" };
-    lastMs = Math.max(lastMs, time.currentMs + leadMs + windowMs + 2_500);
-    if (key < 0) resumable.add(key);
-    else {
-      ledger.called({
-        key,
-        arrivalMs: at - SKEW_MS,
-        windowMs: windowMs + 2 * SKEW_MS,
-        aheadMs,
-        phases: 1,
-        agents: PUMPS.map(String),
-        isAmple: faults === 0,
-        isAsync: false,
-        effects: ["durable tell"],
-      });
-    }
+    expect(key, at, { windowMs, aheadMs, catchUp });
     if (asked.isShared) dayPlan.push(asked);
     for (const node of asked.isShared ? nodes : [chance.pick(nodes)]) issue(node, asked);
     if (use === "cancelled") time.later(chance.between(50, leadMs + 20), () => cancel(id, key));
@@ -324,11 +373,25 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
     }
   }
 
+  /** Simulated nodes share no routes, breakers and modes, so each gets the same command. */
+  function obstruct(): void {
+    const obstacle = chance.pick([...Object.keys(OBSTACLES), "clock"]);
+    const forMs = chance.between(100, 3_500);
+    note(`${obstacle} for ${Math.round(forMs)}`);
+    const end = ledger.fault(obstacle, obstacle === "route" ? ["2", "3"] : undefined);
+    if (obstacle === "clock") time.stepWallClock(Math.round(forMs));
+    else
+      for (const { mesh } of plant.alive)
+        mesh.inside(() => mesh.later(forMs, OBSTACLES[obstacle](mesh.mainServices)));
+    time.later(forMs + RECOVERY_MS, end);
+  }
+
   for (const node of await plant.open()) observe(node);
+  if (chance.happens(0.5)) time.later(chance.between(0, STORM_MS), obstruct);
   for (let i = 0; i < 8; i++) time.later(chance.between(0, STORM_MS / 2), call);
   for (let i = 0; i < 2; i++) time.later(chance.between(0, STORM_MS), fail);
   await plant.pass(STORM_MS);
-  await plant.pass(60_000, () => faults === 0 && time.currentMs > lastMs);
+  await plant.pass(120_000, () => faults === 0 && time.currentMs > lastMs);
   const states = await plant.states();
   if (faults > 0 || states.includes(undefined)) accuse("settles", "the nodes have not recovered");
   else {

@@ -12,6 +12,20 @@ const LEAD_MS = 10_000;
 const TRANSIT_MS = 2000;
 /** The longest time from the end of a priority-first phase to the T of the next, ms. */
 const PHASE_MS = 10_000;
+/** An agent that is available for this long has caught up, ms. */
+const CATCH_UP_MS = 10_000;
+
+const ANY_FAULT = [
+  "worker",
+  "crash",
+  "stop",
+  "freeze",
+  "quarantine",
+  "breaker",
+  "route",
+  "mode",
+  "clock",
+] as const;
 
 /** An operation as it was asked for. Its payload carries the `key`, which no other operation has. */
 export interface Plan {
@@ -22,12 +36,16 @@ export interface Plan {
   readonly aheadMs: number;
   /** The number of classes of a priority-first cascade; otherwise 1. */
   readonly phases: number;
-  /** The selected agents. */
-  readonly agents: readonly string[];
+  /** The selected agents. The driver updates them if the tree changes while the operation waits. */
+  agents: readonly string[];
   /** Those that answer CONFLICT. */
   readonly declining?: readonly string[];
   /** Whether T leaves every agent enough time, so that each must act unless a fault is near. */
   readonly isAmple: boolean;
+  /** Whether a skipped agent acts later. */
+  readonly catchesUp?: boolean;
+  /** The schedule of which it is an occurrence. A restore does not end that. */
+  readonly schedule?: string;
   /** Whether its acts await between their effects and their end. */
   readonly isAsync: boolean;
   /** What each act sends. */
@@ -38,9 +56,10 @@ export type Effect = "tell" | "durable tell" | "event";
 
 /**
  * `worker`: workers die or stall. `crash`: a process is killed, and is down. `stop`: it stops gracefully, and is down.
- * `freeze` and `quarantine` make agents unavailable. `route`: agents are avoided.
+ * `freeze`, `quarantine` and `breaker` make agents unavailable. `route`: agents are avoided. `mode`: no operation begins.
+ * `clock`: the wall clock has skipped these dates, or the mesh has yet to notice that.
  */
-export type Fault = "worker" | "crash" | "stop" | "freeze" | "quarantine" | "route";
+export type Fault = (typeof ANY_FAULT)[number];
 
 /** The counts of a `GatherResult`. */
 export type Counts = Readonly<
@@ -92,8 +111,6 @@ interface Period {
   toMs: number;
 }
 
-const ANY_FAULT: readonly Fault[] = ["worker", "crash", "stop", "freeze", "quarantine", "route"];
-
 export class OperationLedger {
   readonly violations: Violation[] = [];
   readonly #nowMs: () => number;
@@ -104,6 +121,8 @@ export class OperationLedger {
   /** By agent: the acts in its state at the latest audit, in their order. */
   readonly #states = new Map<string, readonly Act[]>();
   #startMs = 0;
+  /** The latest date from which the clock was set back. */
+  #setBackFromMs = 0;
 
   readonly #leadMs: number;
 
@@ -125,19 +144,25 @@ export class OperationLedger {
    */
   act(key: number, agent: string, redelivered: boolean, arrivalMs: number | undefined): number {
     const entry = this.#entries.get(key);
+    if (entry === undefined) {
+      this.violations.push({ rule: "unknown", detail: `operation ${key} is in no plan` });
+      return -1;
+    }
     const { plan, acts } = entry;
     const atMs = this.#nowMs();
     // The T of a later phase, or one that the driver has not heard of yet, is known only from the envelope.
     const ownMs = plan.phases > 1 || plan.arrivalMs === undefined ? arrivalMs : plan.arrivalMs;
     const firstMs = Math.max(plan.arrivalMs ?? 0, ownMs ?? 0);
     const accuse = (rule: string, text: string) => this.#accuse(rule, entry, `${agent} ${text}`);
-    if (atMs < firstMs - plan.aheadMs - TOLERANCE_MS)
+    if (this.#latestMs < firstMs - plan.aheadMs - TOLERANCE_MS)
       accuse("early", `acted ${firstMs - atMs} ms before T`);
     const lastMs = Math.min(this.#endMs(entry), (ownMs ?? Infinity) + windowOf(plan));
-    if (atMs > lastMs + TOLERANCE_MS) accuse("late", `acted ${atMs - lastMs} ms after the window`);
+    // The window of an operation that runs is a duration.
+    if (atMs > lastMs + TOLERANCE_MS && !this.#had(["clock"], agent, lastMs, lastMs))
+      accuse("late", `acted ${atMs - lastMs} ms after the window`);
     if (entry.cancelled) accuse("cancelled", "acted after the cancellation was confirmed");
     if (entry.isDropped) accuse("restored", "acted after a backup was restored");
-    if (entry.results.length > 0) accuse("counts", "acted after the result");
+    if (entry.results.length > 0 && !plan.catchesUp) accuse("counts", "acted after the result");
     if (!plan.agents.includes(agent)) accuse("selection", "acted without being selected");
     if (plan.declining?.includes(agent)) accuse("selection", "acted after its CONFLICT");
     if (!redelivered && acts.some((act) => act.agent === agent))
@@ -158,7 +183,7 @@ export class OperationLedger {
   arrived(key: number, agent: string, effect: Effect): number {
     const entry = this.#entries.get(key);
     const acts = entry.acts.filter((act) => act.agent === agent);
-    const earlyMs = Math.min(...acts.map((act) => act.arrivalMs)) - this.#nowMs();
+    const earlyMs = Math.min(...acts.map((act) => act.arrivalMs)) - this.#latestMs;
     if (earlyMs > TOLERANCE_MS)
       this.#accuse("early effect", entry, `the ${effect} of ${agent} came ${earlyMs} ms before T`);
     return this.#arrivals.push({ entry, agent, effect }) - 1;
@@ -199,6 +224,15 @@ export class OperationLedger {
     };
   }
 
+  /** Call it before the wall clock is set back. The dates until now have then been reached once. */
+  settingBack(): void {
+    this.#setBackFromMs = this.#latestMs;
+  }
+
+  get #latestMs(): number {
+    return Math.max(this.#nowMs(), this.#setBackFromMs);
+  }
+
   /** The mesh starts again at `atMs`. The operations whose T has passed by then are overdue. */
   starting(atMs: number = this.#nowMs()): void {
     this.#startMs = atMs;
@@ -206,7 +240,11 @@ export class OperationLedger {
 
   /** The mesh starts from a backup, which has no operations and earlier states. Audit the states before that. */
   restoring(): void {
-    for (const entry of this.#entries.values()) entry.isDropped = true;
+    for (const entry of this.#entries.values()) {
+      const { schedule, arrivalMs } = entry.plan;
+      if (schedule === undefined || arrivalMs <= this.#nowMs()) entry.isDropped = true;
+      else this.called(entry.plan);
+    }
   }
 
   /**
@@ -217,7 +255,7 @@ export class OperationLedger {
     const events = this.#arrivals.filter(({ effect }) => effect === "event");
     const arrivals = [...events, ...tells.map((number) => this.#arrivals[number])];
     for (const [agent, numbers] of states) {
-      const acts = numbers.map((number) => this.#acts[number]);
+      const acts = numbers.flatMap((number) => this.#acts[number] ?? []);
       this.#states.set(agent, acts);
       this.#checkState(agent, acts);
     }
@@ -239,7 +277,8 @@ export class OperationLedger {
         if (act.agent !== agent) this.#accuse("once", entry, `${agent} has ${act.agent}'s state`);
         if (before.entry === entry) this.#accuse("once", entry, `${agent} changed its state twice`);
         const isSwapped = before.entry.plan.arrivalMs > entry.plan.arrivalMs + TOLERANCE_MS;
-        if (isSwapped && isOverdue(before) && isOverdue(act))
+        const isLate = entry.plan.catchesUp && act.atMs > entry.plan.arrivalMs + CATCH_UP_MS;
+        if (isSwapped && (isLate || (isOverdue(before) && isOverdue(act))))
           this.#accuse("order", entry, `${agent} acted after operation ${before.entry.plan.key}`);
       }
   }
@@ -258,7 +297,7 @@ export class OperationLedger {
     const unknown = this.#isNear(["worker", "freeze"], entry) ? transit : 0;
     const isTrue =
       Math.round(coverage * selected) <= kept.length &&
-      kept.length <= ready + unknown &&
+      (kept.length <= ready + unknown || entry.plan.catchesUp) &&
       ready <= begun &&
       result.conflict <= (entry.plan.declining?.length ?? 0);
     if (!isTrue) this.#accuse("counts", entry, `${JSON.stringify(result)}, but ${facts}`);
@@ -274,6 +313,8 @@ export class OperationLedger {
       this.#had(["crash"], undefined, atMs, dueMs) ||
       (isFrozen && this.#had(["crash", "stop"], undefined, atMs, Infinity));
     const acts = entry.acts.filter((act) => act.agent === agent);
+    // A tell to an agent behind a breaker is a dead letter.
+    const mayBeRefused = this.#had(["breaker"], undefined, atMs, isDelayed ? Infinity : dueMs);
     const crashes = acts.filter((act, i) => {
       return i > 0 && this.#had(["crash"], agent, acts[i - 1].atMs, act.atMs);
     }).length;
@@ -283,7 +324,7 @@ export class OperationLedger {
       ).length;
       const text = `the ${effect} of ${agent} arrived ${count} times`;
       const isDurable = effect === "durable tell";
-      if (count === 0 && isDue && (isDurable || !mayBeLost))
+      if (count === 0 && isDue && !mayBeRefused && (isDurable || !mayBeLost))
         this.#accuse("lost effect", entry, text);
       // A crash repeats acts with their effects. An act that awaits may have sent its tells before any other interruption.
       const repeats = effect === "tell" && entry.plan.isAsync ? acts.length - 1 : crashes;
@@ -297,8 +338,26 @@ export class OperationLedger {
     if (!plan.isAmple || mayBeEnded) return;
     if (this.#had(["crash"], undefined, calledMs, calledMs + TRANSIT_MS)) return;
     for (const agent of plan.agents.filter((each) => !plan.declining?.includes(each)))
-      if (!kept.some((act) => act.agent === agent) && !this.#isNear(ANY_FAULT, entry, agent))
+      if (!kept.some((act) => act.agent === agent) && this.#hadTime(entry, agent))
         this.#accuse("missed", entry, `${agent} never acted`);
+  }
+
+  #hadTime(entry: Entry, agent: string): boolean {
+    if (!this.#isNear(ANY_FAULT, entry, agent)) return true;
+    const { plan, calledMs } = entry;
+    if (!plan.catchesUp) return false;
+    // A later operation that does not wait for the agent to catch up must not be undone.
+    const later = this.#acts.find(
+      (act) => act.agent === agent && !act.entry.plan.catchesUp && act.arrivalMs >= plan.arrivalMs,
+    );
+    const endMs = Math.min(this.#endMs(entry), later?.atMs ?? Infinity);
+    const firstMs = Math.max(plan.arrivalMs, calledMs);
+    return [firstMs, ...this.#periods.map(({ toMs }) => toMs + TOLERANCE_MS)].some(
+      (fromMs) =>
+        fromMs >= firstMs &&
+        fromMs + CATCH_UP_MS <= endMs &&
+        !this.#had(ANY_FAULT, agent, fromMs, fromMs + CATCH_UP_MS),
+    );
   }
 
   /** The latest time at which an act may begin. A later phase waits for a thaw. */

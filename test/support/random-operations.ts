@@ -6,6 +6,7 @@ import { readTestOptions } from "../../dist/testing/options.js";
 import { SeededRandom } from "../../dist/testing/simulator/random.js";
 import { TestRun } from "../../dist/testing/test-run.js";
 import { type Effect, OperationLedger, type Plan, type Violation } from "./operation-ledger.ts";
+import { drawSchedules, keyOfOccurrence, type Occurrence } from "./random-schedules.ts";
 
 const STEPS = 30;
 const MINUTE = 60_000;
@@ -13,6 +14,7 @@ const MINUTE = 60_000;
 const ACTIONS = Object.entries({
   ...{ call: 8, wait: 10, join: 3, cancel: 2, abort: 1, route: 2, quarantine: 1, freeze: 1 },
   ...{ crashWorker: 2, crash: 3, stop: 1, backUp: 1, restore: 1, changeTree: 1 },
+  ...{ mode: 1, breaker: 1, stepClock: 2, cancelOccurrence: 1 },
 }).flatMap(([name, weight]) => Array(weight).fill(name));
 /** Errors that say that a call has no result. Any other is a violation. */
 const REFUSALS = ["MESH_STOPPED", "MESH_NOBODY", "MESH_NOBODY_IN_TIME", "MESH_NOTHING_LEFT"];
@@ -25,6 +27,8 @@ interface Call {
   readonly plan: Plan;
   readonly operation: { readonly id?: string; readonly at?: number };
   readonly options: { readonly strategy?: string };
+  /** What its selection's agents have in their names. */
+  readonly words: readonly string[];
   id: string | undefined;
   /** Those of its callers in this process. */
   controllers: AbortController[];
@@ -60,6 +64,8 @@ class OperationDriver {
   readonly #mesh;
   readonly #behaviors;
   readonly #calls: Call[] = [];
+  /** The occurrences that the ledger expects, with their plans. */
+  readonly #occurrences: (Occurrence & { readonly plan: Plan })[];
   /** By agent: the state of its latest incarnation. */
   readonly #states = new Map<string, number[]>();
   readonly #inboxes = new Map<string, number[]>();
@@ -70,6 +76,9 @@ class OperationDriver {
   #shape = { clusters: 2, chargers: 2, pumps: 3, pumpRole: "pump" };
   #backup: Cut | undefined;
   #openCallers = 0;
+  /** The keys of the operations that have had an act, and the mesh clock's time of the latest act. */
+  readonly #acted = new Set<number>();
+  #actedMs = 0;
   /** The latest change of the routes. A crash may lose one that has not reached the disk. */
   #routedMs = 0;
 
@@ -78,13 +87,39 @@ class OperationDriver {
     this.#chance = chance;
     this.#behaviors = { gateway: this.#gateway(), actor: this.#actor(chance.happens(0.3)) };
     const faults = chance.happens(0.2) ? "crashes" : "none";
-    const options = { seed, faults, workers: 1 + chance.below(2), log: "silent" };
+    const { startMs, schedules, occurrences } = drawSchedules(chance, (key) => ({
+      key,
+      effects: EFFECTS,
+      prepareMs: 30,
+      actMs: 0,
+      declining: [],
+    }));
+    const options = { seed, faults, workers: 1 + chance.below(2), log: "silent", startMs };
     const small = { topology: { spawnCapacity: 0 }, maxPayloadBytes: 16_384 };
-    this.#run = new TestRun(readTestOptions({ ...options, ...small, ...this.#code(this.#shape) }));
+    this.#run = new TestRun(
+      readTestOptions({ ...options, ...small, schedules, ...this.#code(this.#shape) }),
+    );
     this.#mesh = this.#run.mesh;
-    const startMs = this.#mesh.wallMs;
     this.#log = (...words) => log((this.#mesh.wallMs - startMs).toFixed(1), ...words);
-    this.#log(options);
+    this.#log(options, schedules);
+    this.#occurrences = occurrences.map((occurrence) => {
+      const { schedule, arrivalMs, windowMs, word } = occurrence;
+      const plan = {
+        key: keyOfOccurrence(schedule, arrivalMs),
+        schedule,
+        arrivalMs,
+        windowMs,
+        aheadMs: 0,
+        phases: 1,
+        agents: this.#agents(word),
+        effects: EFFECTS,
+        catchesUp: true,
+        isAmple: true,
+        isAsync: false,
+      };
+      this.ledger.called(plan);
+      return { ...occurrence, plan };
+    });
     if (faults !== "none") this.ledger.fault("worker");
   }
 
@@ -140,7 +175,11 @@ class OperationDriver {
     const agent = ledgerName(ctx.name);
     const { redelivered, operation } = ctx.envelope;
     this.#log("act", key, agent, redelivered);
-    const number = this.ledger.act(key, agent, redelivered, operation.arrivalMs);
+    const { wallMs, nowMs } = this.#mesh;
+    this.#acted.add(key);
+    this.#actedMs = nowMs;
+    const dateMs = operation.arrivalMs && operation.arrivalMs + wallMs - nowMs;
+    const number = this.ledger.act(key, agent, redelivered, dateMs);
     const send = (): void => {
       for (const effect of effects) {
         const gateway = `feeder-${1 + (key % 2)}/gateway`;
@@ -172,7 +211,7 @@ class OperationDriver {
     );
     await this.#mesh.advance(lastMs + 30 * MINUTE);
     this.#audit();
-    const open = this.#mesh.operations.list().length;
+    const open = this.#mesh.operations.list().filter(({ id }) => !id.includes("@")).length;
     if (open + this.#openCallers > 0)
       this.#accuse(`${open} operations and ${this.#openCallers} callers never end`);
     // What the results have counted is on disk.
@@ -216,6 +255,7 @@ class OperationDriver {
     const strategy = chance.pick([undefined, "wave", "parallel", "priority-first"]);
     const windowMs = chance.pick([50, 500, 500, 5000, 10 * MINUTE, 10 * MINUTE]);
     const aheadMs = chance.pick([0, 0, 0, 100, 500, 5000]);
+    const catchUp = leadMs !== undefined && chance.happens(0.4);
     const payload = {
       key,
       effects: EFFECTS.filter(() => chance.happens(0.5)),
@@ -230,6 +270,7 @@ class OperationDriver {
       phases: strategy === "priority-first" ? words.length : 1,
       isAmple: leadMs >= 15_000 && windowMs >= 5000 && strategy !== "priority-first",
       isAsync: payload.actMs > 0,
+      catchesUp: catchUp,
     };
     // The id of an operation that has ended is free.
     const freed = this.#calls.find(({ isOver, id }) => isOver && id?.startsWith("plan"));
@@ -237,15 +278,18 @@ class OperationDriver {
     if (freed !== undefined && id === freed.id) freed.id = undefined;
     const priority = chance.below(4);
     const operation = { id, payload, at: arrivalMs, priority, ...(aheadMs > 0 && { aheadMs }) };
-    const options = { select: words.map((word) => this.#meshName(word)), windowMs, strategy };
-    const call = { plan, operation, options, id, controllers: [] };
+    const select = words.map((word) => this.#meshName(word));
+    const options = { select, windowMs, strategy, catchUp };
+    const call = { plan, operation, options, words, id, controllers: [] };
     this.#calls.push(call);
     this.#log("call", key, { leadMs, ...operation }, options);
     this.ledger.called(plan);
     const before = new Set(this.#mesh.operations.list().map((each) => each.id));
     this.#issue(call);
     await this.#mesh.advance(0);
-    const listed = this.#mesh.operations.list().find((each) => !before.has(each.id));
+    const listed = this.#mesh.operations
+      .list()
+      .find(({ id }) => !before.has(id) && !id.includes("@"));
     call.id ??= listed?.id;
     plan.arrivalMs ??= listed?.arrivalMs;
   }
@@ -272,7 +316,10 @@ class OperationDriver {
       if (error.code === "MESH_CANCELLED" || error === "aborted") {
         call.isOver = true;
         this.ledger.cancelled(plan.key);
-      } else if (error.code === "MESH_FROZEN" || /^select: expected at least/.test(error.message))
+      } else if (
+        ["MESH_FROZEN", "MESH_MODE"].includes(error.code) ||
+        /^select: expected at least/.test(error.message)
+      )
         this.ledger.mayHaveEnded(plan.key);
       else if (!REFUSALS.includes(error.code)) this.#accuse(`operation ${plan.key}: ${error}`);
     };
@@ -304,7 +351,17 @@ class OperationDriver {
 
   cancel(): void {
     const call = this.#pickOpen(({ id }) => id !== undefined);
-    if (call === undefined) return;
+    if (call !== undefined) this.#cancel(call);
+  }
+
+  /** Cancels the next occurrence of a schedule, or one on which agents still catch up. */
+  cancelOccurrence(): void {
+    const listed = this.#mesh.operations.list().map(({ id }) => id);
+    const open = this.#occurrences.filter(({ id }) => listed.includes(id));
+    if (open.length > 0) this.#cancel(this.#chance.pick(open));
+  }
+
+  #cancel(call: Pick<Call, "plan" | "id" | "isCancelled" | "isOver">): void {
     const { key } = call.plan;
     this.#log("cancel", key);
     call.isCancelled = true;
@@ -333,7 +390,9 @@ class OperationDriver {
   #drawWaitMs(): number {
     const chance = this.#chance;
     const { wallMs } = this.#mesh;
-    const { plan } = this.#pickOpen(({ plan }) => plan.arrivalMs > wallMs) ?? {};
+    const isAhead = ({ plan }): boolean => plan.arrivalMs > wallMs;
+    const occurrence = chance.happens(0.3) ? this.#occurrences.find(isAhead) : undefined;
+    const { plan } = occurrence ?? this.#pickOpen(isAhead) ?? {};
     if (plan === undefined || chance.happens(0.3)) return chance.pick([0, 1, 10, 100, 3000]);
     const markMs =
       plan.arrivalMs + chance.pick([-plan.aheadMs, -plan.aheadMs, 0, 0, plan.windowMs]);
@@ -396,6 +455,48 @@ class OperationDriver {
     await this.#mesh.thaw();
     this.#endFreeze();
     this.#endFreeze = undefined;
+  }
+
+  async mode(): Promise<void> {
+    if (this.#endFreeze !== undefined) return;
+    const mode = this.#chance.pick(["DEGRADED_MODERATE", "DEGRADED_SEVERE", "EMERGENCY"]);
+    this.#log("mode", mode);
+    const end = this.ledger.fault("mode");
+    await this.#mesh.mode.set(mode);
+    await this.wait();
+    this.#log("mode auto");
+    await this.#mesh.mode.auto();
+    end();
+  }
+
+  async breaker(): Promise<void> {
+    const target = this.#chance.pick(["feeder-1", "feeder-2"]);
+    this.#log("trip", target);
+    const end = this.ledger.fault("breaker", this.#agents(target));
+    await this.#mesh.circuits.trip(target);
+    await this.wait();
+    this.#log("reset", target);
+    await this.#mesh.circuits.reset(target);
+    end();
+  }
+
+  /** After a step back, time passes until the clock is where it was, so that the ledger's periods stay in order. */
+  async stepClock(): Promise<void> {
+    const chance = this.#chance;
+    // A T that the mesh has chosen is no date, so the ledger could not follow it.
+    const listed = this.#mesh.operations.list().map(({ id }) => id);
+    const hasChosenT = ({ operation, plan }: Call) => !operation.at || plan.phases > 1;
+    if (this.#calls.some((call) => hasChosenT(call) && listed.includes(call.id))) return;
+    const ms = chance.happens(0.6) ? this.#drawWaitMs() : -chance.pick([100, 3000, 5 * MINUTE]);
+    // Effects that wait for T keep their moment, and a crash would hide that T had been reached.
+    if (ms < 0 && this.#mesh.nowMs < this.#actedMs + 6000) return;
+    this.#log("step clock", ms);
+    if (ms < 0) this.ledger.settingBack();
+    const end = this.ledger.fault("clock");
+    this.#mesh.stepWallClock(ms);
+    if (ms < 0 && chance.happens(0.5)) await this.#restart("crash", () => this.#mesh.crash());
+    await this.#mesh.advance(Math.max(0, -ms) + 1100);
+    end();
   }
 
   async crashWorker(): Promise<void> {
@@ -507,8 +608,19 @@ class OperationDriver {
       if (JSON.stringify(shape) === JSON.stringify(old)) return;
       this.#shape = shape;
       this.#backup = undefined;
-      // Their selections would now be others.
-      for (const call of this.#calls) call.isCancelled = true;
+      // An operation that has not begun selects the agents of the new tree.
+      const open = this.#mesh.operations.list();
+      const hasBegun = ({ id, plan }): boolean =>
+        this.#acted.has(plan.key) || open.some((each) => each.id === id && each.missing > 0);
+      for (const each of this.#occurrences)
+        if (!hasBegun(each) && each.plan.arrivalMs + each.windowMs > this.#mesh.wallMs)
+          each.plan.agents = this.#agents(each.word);
+      for (const call of this.#calls) {
+        const { plan, words, options } = call;
+        options.select = words.map((word) => this.#meshName(word));
+        if (!call.isOver && !hasBegun(call))
+          plan.agents = words.flatMap((word) => this.#agents(word));
+      }
     });
   }
 }

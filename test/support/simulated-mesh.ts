@@ -55,6 +55,8 @@ export interface SimulatedMeshOptions {
   readonly isCopied?: boolean;
   /** What it needs from other nodes. */
   readonly peers?: Peers;
+  /** As for `createMesh`. */
+  readonly schedules?: object;
 }
 
 /** A simulated mesh (main and workers, without load or faults) in a virtual time that it may share with others. */
@@ -82,6 +84,7 @@ export class SimulatedMesh extends SimulatedHost {
       capabilities: createCapabilityTable([]),
       openEndpoint: hasNodes ? (ports) => new NodeEndpoint(ports) : undefined,
       journal,
+      schedules: options.schedules,
       peers: options.peers ?? NO_PEERS,
       ...(journal?.cut !== undefined && { from: journal.cut }),
     });

@@ -120,10 +120,13 @@ describe("redeploy with a tree", () => {
     expect(await read()).toEqual([]);
   });
 
-  test("is refused while an operation waits", async () => {
-    const { mesh, plan } = await plant();
+  test("is refused while an operation that has begun waits", async () => {
+    const { mesh } = await plant();
     const tree = treeOf({ meter: 3 });
-    plan("in 1h");
+    // One that may ask people begins at its call.
+    const options = { strategy: "priority-first", peopleTimeoutMs: MINUTE };
+    mesh.cascade({ id: "shed", payload: "shed", at: "in 1h" }, options).catch(() => {});
+    await mesh.advance(1000);
     await expect(mesh.redeploy({ tree })).rejects.toThrow("an operation is unfinished");
     await mesh.redeploy();
     await mesh.operations.cancel("shed");

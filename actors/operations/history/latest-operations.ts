@@ -1,7 +1,7 @@
 import type { LatestOperation } from "../../../api/services/live-api.ts";
 import { operationIdOf } from "../../sending/shared-payloads.ts";
 import type { Gather } from "../orchestrator/gather.ts";
-import { targetMsOf } from "./waiting.ts";
+import { targetMsOf } from "../orchestrator/waiting.ts";
 
 interface Entry extends LatestOperation {
   /** Ms of the mesh clock. */

@@ -37,9 +37,10 @@ import {
 } from "../orchestrator/gather.ts";
 import type { KpiRecorder } from "../orchestrator/kpi-recorder.ts";
 import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
+import { answersOf, isWaiting, nearestFirst, targetMsOf } from "../orchestrator/waiting.ts";
 import { LatestOperations } from "./latest-operations.ts";
 import { momentsOf } from "./operation-timings.ts";
-import { answersOf, isWaiting, nearestFirst, targetMsOf } from "./waiting.ts";
+import type { WaitingRecords } from "./waiting-records.ts";
 
 /** Running operations that are listed at once. */
 const MAX_LIVE = 8;
@@ -65,6 +66,7 @@ export function liveMesh(
   gathers: ScatterGather,
   scores: KpiRecorder,
   clock: Clock,
+  records: WaitingRecords,
 ): Live {
   const { registry, topology } = view;
   const recent: EndedOperation[] = [];
@@ -74,19 +76,23 @@ export function liveMesh(
 
   gathers.watch({
     ended(gather: Gather, end: GatherEnd): void {
-      endedCount++;
-      if (!waits(gather)) lastRun = markedBy(gather);
-      if (end !== "gate-failed" && hasBegun(gather)) latest.add(gather, endedCount, clock.nowMs());
-      if (recent.length === MAX_ENDED) recent.shift();
-      recent.push({
+      addEnded({
         ...describe(gather, true),
-        endedMs: wallNowMs(clock),
         end,
         moments: momentsOf(gather),
         ...(gather.plan.isPart === true && { isPart: true }),
       });
+      if (!waits(gather)) lastRun = markedBy(gather);
+      if (end !== "gate-failed" && hasBegun(gather)) latest.add(gather, endedCount, clock.nowMs());
     },
   });
+  records.watch(addEnded);
+
+  function addEnded(operation: Omit<EndedOperation, "endedMs">): void {
+    endedCount++;
+    if (recent.length === MAX_ENDED) recent.shift();
+    recent.push({ ...operation, endedMs: wallNowMs(clock) });
+  }
 
   function waits(gather: Gather): boolean {
     return isWaiting(gather, clock.nowMs());
@@ -223,7 +229,10 @@ export function liveMesh(
 
     operations(): readonly LiveOperation[] {
       const nearest = openGathers().slice(0, MAX_LIVE);
-      return nearest.map((gather) => describe(gather));
+      return [
+        ...nearest.map((gather) => describe(gather)),
+        ...records.first(MAX_LIVE - nearest.length),
+      ];
     },
 
     latestOperationsOf(agents, withinMs = 0) {
@@ -231,7 +240,9 @@ export function liveMesh(
       const open = gathers.all.filter(
         (gather) => hasBegun(gather) || targetMsOf(gather) <= untilMs,
       );
-      return latest.read(rowsOf(agents), open);
+      const rows = rowsOf(agents);
+      const waiting = records.latestBy(wallNowMs(clock) + withinMs);
+      return latest.read(rows, open).map((found, i) => waiting.get(rows[i]) ?? found);
     },
 
     sinceCascadeMs(agents: readonly ActorRef[]): number | undefined {
@@ -247,7 +258,8 @@ export function liveMesh(
         });
       const found = openGathers().filter(takesPart);
       const newest = found.slice(0, MAX_LIVE).map((gather) => describe(gather));
-      return { count: found.length, newest };
+      const waiting = records.selecting(rowsOf(agents), MAX_LIVE - newest.length);
+      return { count: found.length + waiting.count, newest: [...newest, ...waiting.newest] };
     },
 
     endedOperations: () => [...recent],

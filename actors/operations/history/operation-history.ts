@@ -15,8 +15,8 @@ import {
 } from "../orchestrator/gather.ts";
 import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { selectRange } from "../orchestrator/selection.ts";
+import { isWaiting } from "../orchestrator/waiting.ts";
 import { type ShareRecord, slowestPaths, type TierRecord, tiersOf } from "./operation-tiers.ts";
-import { isWaiting } from "./waiting.ts";
 
 /** Ended operations that are kept. */
 const MAX_ENDED = 60;

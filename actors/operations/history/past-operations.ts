@@ -45,7 +45,12 @@ export class PastOperations implements GatherWatcher {
 
   ended(gather: Gather): void {
     // Only the node that coordinates an operation to its end records it, once and in full.
-    if (!this.#isShared || gather.plan.isPart === true || this.#isSuperseded(gather)) return;
+    if (gather.plan.isPart !== true && !this.#isSuperseded(gather)) this.recordLast();
+  }
+
+  /** Adds the operation that has just ended to the shared store, if there is one. */
+  recordLast(): void {
+    if (!this.#isShared) return;
     const store = this.#store();
     const last = this.#live.endedOperations().at(-1);
     if (last === undefined || store.storeStatus().waiting >= MAX_WAITING) return;

@@ -53,8 +53,14 @@ export class AttemptPlanner {
     };
     const { closeMs, deadlineMs } = timesAt(arrivalMs, limits);
     const isDate = plan.at.kind === "time" && plan.at.wallOffsetMs !== undefined;
+    const recordedId =
+      settings.entry?.gathers.length === 0 && attempt.kind === settings.entry.asked.kind
+        ? settings.recorded?.messageId
+        : undefined;
     const messageId =
-      attempt.root?.messageId ?? `${Math.floor(nowMs).toString(36)}-${this.#tag}-${operation}`;
+      attempt.root?.messageId ??
+      recordedId ??
+      `${Math.floor(nowMs).toString(36)}-${this.#tag}-${operation}`;
     const ttlMs = deadlineMs - nowMs;
     const strategy = attempt.kind === "scatter-gather" ? attempt.kind : "broadcast";
     const context = this.#ports.spans.telemetry?.activeBytes();
@@ -83,16 +89,16 @@ export class AttemptPlanner {
       requiresLow,
       requiresHigh,
       ...(settings.call && { call: settings.call }),
-      ...defined({ earlier: attempt.earlier }),
+      ...defined({ earlier: attempt.earlier, firstDueMs: attempt.firstDueMs }),
       ...(leftOut.length > 0 && { leftOut: countSkips(leftOut) }),
     };
   }
 
   /** Acts do not wait for the operation's record, so a crash may have lost a call of the same plan whose acts were due. */
-  #mayRepeat({ mayRepeat, plan }: Attempt, arrivalMs: number): boolean {
+  #mayRepeat({ mayRepeat, plan, dueMs = 0 }: Attempt, arrivalMs: number): boolean {
     const { request, aheadMs = 0 } = plan;
     const isPlan = request?.id !== undefined && request.dateMs !== undefined;
-    return mayRepeat === true || (isPlan && arrivalMs - aheadMs <= this.#startedMs);
+    return mayRepeat === true || (isPlan && (arrivalMs || dueMs) - aheadMs <= this.#startedMs);
   }
 
   #arrivalMs(attempt: Attempt, nowMs: number, offsetMs: number): number {
@@ -115,7 +121,8 @@ export class AttemptPlanner {
   }
 
   /** The time from a call to the earliest T, if no timeout or time to live limited it, ms. */
-  neededMs({ plan, settings, agents }: Attempt): number {
+  neededMs({ plan, settings, agents: routable, shut }: Attempt): number {
+    const agents = routable.length > 0 ? routable : shut;
     const { forecasts, thread } = this.#ports;
     const nowMs = thread.ports.clock.nowMs();
     const unlimited = { ttlMs: Number.POSITIVE_INFINITY, timeoutMs: undefined };
@@ -124,7 +131,7 @@ export class AttemptPlanner {
   }
 
   /** Whether the sectors apply the routes. A T that the mesh chooses is so near that those at the call stay valid. */
-  isRoutedAtSend({ plan, earlier }: Attempt): boolean {
-    return plan.at.kind === "time" || earlier !== undefined;
+  isRoutedAtSend({ plan, earlier, isOverdue }: Attempt): boolean {
+    return plan.at.kind === "time" || earlier !== undefined || isOverdue === true;
   }
 }

@@ -146,12 +146,9 @@ function tiersOf(ended: Ended): Pick<CascadeResult, "sectors" | "clusters"> {
   // Without a gate, a sector's report counts as its confirmation.
   const confirmed =
     end === "gate-failed" ? sectors.confirmed : Math.max(sectors.confirmed, reporting);
+  const confirmedMs = end === "gate-failed" ? sectors.openedMs : sectors.openedMs || plannedMs;
   return {
-    sectors: {
-      expected: shares.length,
-      reached: confirmed,
-      elapsedMs: elapsedMs(sectors.openedMs),
-    },
+    sectors: { expected: shares.length, reached: confirmed, elapsedMs: elapsedMs(confirmedMs) },
     clusters: { expected, reached, elapsedMs: elapsedMs(plannedMs) },
   };
 }

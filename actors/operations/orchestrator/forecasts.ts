@@ -107,6 +107,13 @@ export class Forecasts {
     return this.#earliest(question, this.#leads(question));
   }
 
+  /** The time from now that the slowest agent and the workers need, ms. */
+  longestMs(question: Question): number {
+    const leads = this.#leads(question);
+    const quorumMs = this.#earliest(question, leads) - question.nowMs - (question.aheadMs ?? 0);
+    return leads.reduce((most, leadMs) => Math.max(most, leadMs), quorumMs);
+  }
+
   /**
    * Predicts the outcome with T at `arrivalMs`, listing at most `limit` skipped agents. `shut` are selected agents that
    * the routes exclude.

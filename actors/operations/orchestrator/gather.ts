@@ -58,6 +58,8 @@ export interface GatherPlan extends OperationTimes {
   /** For a retry: the number of the first attempt. */
   readonly root: number | undefined;
   readonly createdMs: number;
+  /** For a retry: the `dueMs` of the attempt before it. */
+  readonly firstDueMs?: number;
   /** Set if T follows the wall clock. */
   readonly dated?: DatedTime;
   /** The end of the caller's own timeout, if there is one. */
@@ -293,6 +295,8 @@ export class Gather {
   /** Sectors whose final report is in. */
   finals = 0;
   timer = 0;
+  /** Its place in the order of operations: its T, or without one its start, ms since the epoch. */
+  dueMs = 0;
   /** The reason, if the caller or the mesh has aborted the operation. */
   cancelled: unknown;
   /** What was called, and the selected agents that are in no share. Undefined for a part of another node's operation. */
@@ -335,6 +339,12 @@ export class Gather {
   /** Agents that it was sent to. */
   get addressed(): number {
     return this.selected - this.counts.skipped;
+  }
+
+  /** The agents of its shares. */
+  *rows(): Iterable<number> {
+    for (const share of this.shares.values())
+      for (const bit of share.bits()) yield share.sector * share.agents + bit;
   }
 
   /** Whether the agent's answer is still awaited. Valid only if answers are gathered. */

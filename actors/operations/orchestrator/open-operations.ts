@@ -3,10 +3,12 @@ import type {
   CancelResult,
   GatherOptions,
   OpenOperation,
+  OperationProgress,
   Operations,
 } from "../../../api/mesh/operation-api.ts";
 import { wallNowMs, wallOffsetMs } from "../../../platform/clock.ts";
 import type { ThreadContext } from "../../thread/context.ts";
+import type { Gather } from "./gather.ts";
 import { OperationEntry, type OperationResult } from "./operation-entry.ts";
 import type { OperationJournal } from "./operation-journal.ts";
 import {
@@ -17,6 +19,7 @@ import {
   unknownOperation,
 } from "./operation-request.ts";
 import type { ScatterGather } from "./scatter-gather.ts";
+import type { Skip } from "./skips.ts";
 
 /** Dependencies of {@link OpenOperations}. */
 export interface OpenOperationsPorts {
@@ -29,7 +32,27 @@ export interface OpenOperationsPorts {
 type Work<Result> = (entry: OperationEntry) => Promise<Result>;
 
 /** The options of a call that matter before it starts or joins an operation. */
-export type CallOptions = Pick<GatherOptions, "signal" | "timeoutMs" | "onProgress">;
+export interface CallOptions extends Pick<GatherOptions, "signal" | "timeoutMs" | "onProgress"> {
+  /** How long ago the call was first made, ms. It gets the result of an operation that has ended since. */
+  readonly ageMs?: number;
+  /** Throws if the call must not start an operation. Default: if its date has passed. */
+  readonly checkNew?: () => void;
+}
+
+/** How an operation has ended. */
+export type Outcome = { readonly result: OperationResult } | { readonly error: Error };
+
+/** Follows all operations from their first attempt to their end. */
+export interface OperationObserver {
+  onSent(entry: OperationEntry, gather: Gather): void;
+  /** An attempt has ended, and the journal still has it. */
+  onGathered(entry: OperationEntry, skips: readonly Skip[]): void;
+  /** All attempts have ended, and the entry is still listed. */
+  onEnding(entry: OperationEntry, outcome: Outcome): void;
+  /** Resolves when what it has noted so far is stored. */
+  written(): Promise<void> | undefined;
+  onEnded(entry: OperationEntry): void;
+}
 
 /** What {@link OpenOperations} needs from the other nodes. */
 export interface OtherNodes {
@@ -44,6 +67,7 @@ export interface OtherNodes {
 export class OpenOperations implements Operations {
   /** Undefined on a mesh of one node. */
   otherNodes: OtherNodes | undefined;
+  observer: OperationObserver | undefined;
   readonly #ports: OpenOperationsPorts;
   /** Each with a promise that settles when it has ended, and its end is on disk if it was cancelled. */
   readonly #entries = new Map<OperationEntry, Promise<void>>();
@@ -56,29 +80,36 @@ export class OpenOperations implements Operations {
     const { clock } = this.#ports.thread.ports;
     const nowMs = clock.nowMs();
     const offsetMs = wallOffsetMs(clock);
-    return this.#coordinated
-      .flatMap(([entry]) => entry.describe(nowMs, offsetMs) ?? [])
+    return this.entries
+      .flatMap((entry) => entry.describe(nowMs, offsetMs) ?? [])
       .sort((a, b) => (a.arrivalMs ?? 0) - (b.arrivalMs ?? 0));
   }
 
   /** The entries, except those that another node has taken over. */
-  get #coordinated(): [OperationEntry, Promise<void>][] {
-    const { gathers } = this.#ports;
-    return [...this.#entries].filter(
-      ([entry]) => !entry.gathers.some((each) => gathers.isSuperseded(each)),
+  get entries(): OperationEntry[] {
+    return [...this.#entries.keys()].filter((entry) => this.#isCoordinated(entry));
+  }
+
+  #isCoordinated(entry: OperationEntry): boolean {
+    return !entry.gathers.some((each) => this.#ports.gathers.isSuperseded(each));
+  }
+
+  /** The operations with this id, oldest first. Retries of one result can run side by side, and earlier events can be catching up. */
+  entriesOf(id: string): OperationEntry[] {
+    return [...this.#entries.keys()].filter(
+      (entry) => entry.id === id && this.#isCoordinated(entry),
     );
   }
 
-  /** The latest operation with this id. */
+  /** The operation that a call with this id joins. */
   entryOf(id: string): OperationEntry | undefined {
-    return this.#coordinated.findLast(([entry]) => entry.id === id)?.[0];
+    return this.entriesOf(id).findLast(({ phase }) => phase !== "catching-up");
   }
 
   async cancel(id: string): Promise<CancelResult> {
     checkId(id);
     const { gathers } = this.#ports;
-    // Retries of one result can run side by side.
-    const all = this.#coordinated.filter(([entry]) => entry.id === id);
+    const all = this.entriesOf(id).map((entry) => [entry, this.#endOf(entry)] as const);
     // A signal ends an operation without finding out which agents have acted.
     const found = all.filter(([entry]) => entry.isWithdrawn || !entry.controller.signal.aborted);
     if (found.length === 0) {
@@ -113,7 +144,8 @@ export class OpenOperations implements Operations {
       signal?.throwIfAborted();
       const entry = this.entryOf(id);
       if (entry === undefined) {
-        checkDateIsAhead(id, copy, wallNowMs(this.#ports.thread.ports.clock));
+        if (options.checkNew !== undefined) options.checkNew();
+        else checkDateIsAhead(copy, wallNowMs(this.#ports.thread.ports.clock));
         return this.run(new OperationEntry(id, copy), signal, work);
       }
       if (!entry.controller.signal.aborted)
@@ -135,14 +167,7 @@ export class OpenOperations implements Operations {
     checkJoin(entry.id as string, first, dateMs, second);
     // An error of this caller's function concerns no other caller.
     const faults: unknown[] = [];
-    if (onProgress !== undefined)
-      entry.followers.add((progress) => {
-        try {
-          onProgress(progress);
-        } catch (error) {
-          if (faults.length === 0) faults.push(error);
-        }
-      });
+    if (onProgress !== undefined) entry.followers.add(collectingFaults(onProgress, faults));
     const result = await this.#await(entry, this.#endOf(entry), signal);
     if (faults.length > 0) throw faults[0];
     return result;
@@ -166,33 +191,38 @@ export class OpenOperations implements Operations {
     ended.catch(() => {});
     this.#entries.set(entry, ended);
     entry.result = entry.track((async () => work(entry))());
-    const onEnd = (): void => end(this.#end(entry));
-    entry.result.then(onEnd, onEnd);
+    entry.result.then(
+      (result) => end(this.#end(entry, { result })),
+      (error) => end(this.#end(entry, { error })),
+    );
     return this.#await(entry, ended, signal) as Promise<Result>;
   }
 
-  async #end(entry: OperationEntry): Promise<void> {
+  async #end(entry: OperationEntry, outcome: Outcome): Promise<void> {
     const { journal, thread } = this.#ports;
     const { signal } = entry.controller;
     try {
       while (entry.running.size > 0) await Promise.allSettled(entry.running);
+      this.observer?.onEnding(entry, outcome);
       if (!signal.aborted) return;
       if (entry.isStored) {
         // The journal has kept it for the next start.
         await entry.result.catch((error) => {
           if (error instanceof MeshStoppedError && error !== signal.reason) throw error;
         });
-        await journal?.written();
+        await Promise.all([journal?.written(), this.observer?.written()]);
       }
       // A signal does not take back messages that were sent at once, so there is nothing to confirm.
       if (entry.arrivalMs > 0 || entry.isWithdrawn)
         await this.otherNodes?.confirmCancellation(entry);
       const acted = entry.isWithdrawn ? entry.ready : entry.sum(({ counts }) => counts.acted);
       const fields = { operation: entry.id, reason: signal.reason?.message, acted };
-      if (entry.arrivalMs > 0) thread.ports.log.info(fields, "operation cancelled");
+      if (entry.arrivalMs > 0 || entry.isRecorded)
+        thread.ports.log.info(fields, "operation cancelled");
     } finally {
       this.#entries.delete(entry);
       this.otherNodes?.onEnded(entry);
+      this.observer?.onEnded(entry);
     }
   }
 
@@ -224,4 +254,18 @@ export class OpenOperations implements Operations {
     const { codec } = this.#ports.thread;
     return { ...asked, payload: codec.decodeOwn(codec.encodeKeyed(asked.payload, "payload")) };
   }
+}
+
+/** A caller's `onProgress` that puts its first error into `faults`, so that the operation goes on. */
+export function collectingFaults(
+  onProgress: (progress: OperationProgress) => void,
+  faults: unknown[],
+): (progress: OperationProgress) => void {
+  return (progress) => {
+    try {
+      onProgress(progress);
+    } catch (error) {
+      if (faults.length === 0) faults.push(error);
+    }
+  };
 }

@@ -31,7 +31,9 @@ export interface Attempt extends Routed {
   readonly before?: EarlierOutcomes;
   /** For a resumed attempt or a later phase: the operation's first T, or else its start, ms of the mesh clock. */
   readonly dueMs?: number;
-  /** It resumes an operation whose T has passed. */
+  /** For a retry: the `dueMs` of the gather before it. */
+  readonly firstDueMs?: number;
+  /** It is sent at once, because its T has passed. */
   readonly isOverdue?: boolean;
   /** An earlier process may have run acts of it that the journal does not have. */
   readonly mayRepeat?: boolean;
@@ -90,9 +92,20 @@ export function attemptOf(
  */
 export function withShutAgents(attempt: Attempt, topology: Topology): Attempt {
   if (attempt.shut.length === 0) return attempt;
-  const fixed = pickAgents(attempt.shut, (agent) => !isNamedRow(topology, agent));
-  const shut = pickAgents(attempt.shut, (agent) => isNamedRow(topology, agent));
+  const { isBehind } = attempt.settings.recorded ?? {};
+  const staysShut = (agent: number): boolean =>
+    isNamedRow(topology, agent) || isBehind?.(agent) === true;
+  const fixed = pickAgents(attempt.shut, (agent) => !staysShut(agent));
+  const shut = pickAgents(attempt.shut, staysShut);
   return { ...attempt, agents: withRows(attempt.agents, fixed), shut };
+}
+
+/** Leaves out the agents that have yet to catch up on an earlier operation, so that they get both in order. */
+export function withoutAgentsBehind(attempt: Attempt): Attempt {
+  const { isBehind } = attempt.settings.recorded ?? {};
+  if (isBehind === undefined) return attempt;
+  const agents = pickAgents(attempt.agents, (agent) => !isBehind(agent));
+  return { ...attempt, agents, shut: withRows(attempt.shut, pickAgents(attempt.agents, isBehind)) };
 }
 
 /** The journal record of an attempt; `operation` is the number of the first attempt. */
@@ -174,35 +187,48 @@ export function unfinishedAgents({ shut }: Attempt, gather: Gather): Int32Array 
   return Int32Array.from([...undone, ...shut]);
 }
 
+/** What {@link attemptAfter} needs to know of the mesh. Times are in ms. */
+export interface RetryFacts {
+  readonly selector: Pick<Selector, "route">;
+  readonly nowMs: number;
+  readonly wallOffsetMs: number;
+  /** The time that the workers need for agents. */
+  workMs(agents: Int32Array): number;
+  /** Whether a later operation has reached an agent, or is about to. */
+  isOvertaken(agent: number): boolean;
+}
+
 /**
  * The retry for agents that were neither READY nor in CONFLICT, under the id of the first attempt. Agents that were
- * READY and missed T only act. MeshError (MESH_NOTHING_LEFT) if no such agent is routable. `workMs` gives the time
- * that the workers need for agents.
+ * READY and missed T only act. MeshError (MESH_NOTHING_LEFT) if no such agent is routable, or all have been overtaken.
  */
 export function attemptAfter(
   attempt: Attempt,
   gather: Gather,
   options: ResumeOptions,
-  selector: Pick<Selector, "route">,
-  nowMs: number,
-  wallOffsetMs: number,
-  workMs: (agents: Int32Array) => number,
+  { selector, nowMs, wallOffsetMs, workMs, isOvertaken }: RetryFacts,
 ): Attempt {
   const { settings, plan } = attempt;
   // Use the current routes: a breaker may have opened or closed meanwhile.
   const route = (all: Int32Array): Routed =>
-    selector.route(all, settings.select, plan.requiresCapabilities);
+    selector.route(
+      pickAgents(all, (agent) => !isOvertaken(agent)),
+      settings.select,
+      plan.requiresCapabilities,
+    );
   const late = [...gather.shares.values()].flatMap((share) =>
     share.late.map((bit) => share.sector * share.agents + bit),
   );
-  const { agents, shut } = route(unfinishedAgents(attempt, gather));
-  if (agents.length === 0) {
-    const why =
-      shut.length === 0
-        ? "every agent was READY or in CONFLICT"
-        : `traffic is blocked to all ${shut.length} remaining agents`;
-    throw new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
-  }
+  const unfinished = unfinishedAgents(attempt, gather);
+  const { agents, shut } = route(unfinished);
+  const nothingLeft = (why: string): Error => new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
+  if (unfinished.length === 0) throw nothingLeft("every agent was READY or in CONFLICT");
+  if (agents.length + shut.length === 0)
+    throw nothingLeft(
+      `a later operation has reached all ${unfinished.length} remaining agents, and this one would undo it`,
+    );
+  if (agents.length === 0)
+    throw nothingLeft(`traffic is blocked to all ${shut.length} remaining agents`);
   const { kind, wasWave, mayRepeat } = attempt;
   const asked = { payload: plan.payload, at: options.at ?? "now" };
   const root = attempt.root ?? {
@@ -226,6 +252,7 @@ export function attemptAfter(
     shut,
     ready: [...route(Int32Array.from(late)).agents],
     isWave: false,
+    firstDueMs: gather.dueMs,
     ...([...gather.shares.values()].some(({ mayRepeat }) => mayRepeat) && { mayRepeat: true }),
     root,
   };

@@ -14,24 +14,43 @@ import type { Asked } from "./operation-request.ts";
 /** What the callers of an operation get. */
 export type OperationResult = GatherResult | CascadeResult;
 
-/** What a restart knows of an operation before its first attempt. T is in ms of the mesh clock; 0 for none. */
-export interface Recovered {
+/**
+ * - `called`: the operating mode has yet to admit it.
+ * - `waiting`: it is only a record.
+ * - `recovering`: the journal has it, and it is about to be sent again.
+ * - `running`: its sectors have it.
+ * - `catching-up`: its callers have their result, and some agents have yet to get it.
+ */
+export type OperationPhase = "called" | "waiting" | "recovering" | "running" | "catching-up";
+
+/** What is known of an operation apart from its attempts in this process. Times are ms of the mesh clock. */
+export interface KnownFacts {
+  /** T; 0 if it has none, or if that follows the wall clock. */
   readonly arrivalMs: number;
+  /** For a resumed operation: its first T, or without one its start. */
+  readonly dueMs?: number;
   readonly selected: number;
   readonly acted: number;
+  readonly call?: OpenOperation["call"] | undefined;
 }
 
-/** One operation from its call to its end, through all its phases. */
+/** One operation from its call to its end. */
 export class OperationEntry {
   /** Undefined until the first attempt, if the caller chose none. */
   id: string | undefined;
-  readonly asked: Asked;
-  /** Whether the journal has, or had, a record of it. */
-  isStored: boolean;
+  asked: Asked;
+  phase: OperationPhase;
+  known: KnownFacts = { arrivalMs: 0, selected: 0, acted: 0 };
+  /** While it is catching up: the agents that have yet to do so. */
+  missing: { readonly size: number } | undefined;
+  /** Whether it outlasts the process. */
+  isStored = false;
+  /** Whether the agenda's record with its id and date, if there is one, is its own. */
+  isRecorded = false;
   /** It was cancelled by its id. */
   isWithdrawn = false;
-  /** Whether another process began it. */
-  isResumed: boolean;
+  /** Whether it is not the work of a call to this process. */
+  isResumed = false;
   /** What its callers get. */
   result!: Promise<OperationResult>;
   /** Its attempts so far, oldest first. */
@@ -41,14 +60,24 @@ export class OperationEntry {
   readonly controller: AbortController = new AbortController();
   /** The `onProgress` of the calls that have joined it. */
   readonly followers: Set<(progress: OperationProgress) => void> = new Set();
-  readonly #recovered: Recovered | undefined;
 
-  constructor(id: string | undefined, asked: Asked, recovered?: Recovered) {
+  constructor(id: string | undefined, asked: Asked, phase: OperationPhase = "called") {
     this.id = id;
     this.asked = asked;
-    this.isStored = recovered !== undefined;
-    this.isResumed = recovered !== undefined;
-    this.#recovered = recovered;
+    this.phase = phase;
+  }
+
+  /** The entry of an operation that another process has begun. */
+  static resumed(id: string, asked: Asked, phase: OperationPhase): OperationEntry {
+    return Object.assign(new OperationEntry(id, asked, phase), {
+      isResumed: true,
+      isRecorded: true,
+    });
+  }
+
+  /** Whether the agents that it skips get it later. */
+  get catchesUp(): boolean {
+    return this.isRecorded && this.asked.request?.options?.catchUp === true;
   }
 
   /** Keeps the entry until `attempt` has ended. */
@@ -62,6 +91,7 @@ export class OperationEntry {
   /** Called when an attempt is sent. */
   add(gather: Gather): void {
     this.gathers.push(gather);
+    if (this.phase !== "catching-up") this.phase = "running";
     this.id ??= operationIdOf(gather.plan.facts);
     this.isStored ||= (gather.plan.flags & OperationFlag.JOURNALED) !== 0;
   }
@@ -74,21 +104,33 @@ export class OperationEntry {
   /** Its first T, ms of the mesh clock; 0 for none. */
   get arrivalMs(): number {
     const timed = this.gathers.find(({ plan }) => plan.arrivalMs > 0);
-    return timed?.plan.arrivalMs ?? this.#recovered?.arrivalMs ?? 0;
+    return timed?.plan.arrivalMs ?? this.known.arrivalMs;
   }
 
   /** Its T, ms since the epoch; undefined for none. */
   dateMs(wallOffsetMs: number): number | undefined {
     const { arrivalMs } = this;
-    if (arrivalMs === 0) return undefined;
+    const askedMs = this.isRecorded ? this.asked.request?.dateMs : undefined;
+    if (arrivalMs === 0) return askedMs && Math.round(askedMs);
     const [dated] = this.gathers.flatMap(({ plan }) => plan.dated ?? []);
     return Math.round(arrivalMs + (dated?.wallOffsetMs ?? wallOffsetMs));
   }
 
   /** The agents that are READY. Once its attempts are withdrawn, those are the ones that have begun to act. */
   get ready(): number {
-    if (this.gathers.length === 0) return this.#recovered?.acted ?? 0;
-    return this.sum(({ counts }) => counts.ready);
+    return this.#earlierActs + this.sum(({ counts }) => counts.ready);
+  }
+
+  /** A resumed attempt counts the earlier acts itself. */
+  get #earlierActs(): number {
+    return this.phase === "running" ? 0 : this.known.acted;
+  }
+
+  /** Keeps only the number of acts of its attempts, which have all ended, and returns that. */
+  foldAttempts(): number {
+    this.known = { ...this.known, acted: this.ready };
+    this.gathers.length = 0;
+    return this.known.acted;
   }
 
   /** The sum of `count` over its attempts. */
@@ -98,23 +140,27 @@ export class OperationEntry {
 
   /** Its row in the list; undefined while the operating mode keeps it from starting. */
   describe(nowMs: number, wallOffsetMs: number): OpenOperation | undefined {
-    const { id, asked, gathers, isStored } = this;
-    if (id === undefined || (gathers.length === 0 && this.#recovered === undefined))
-      return undefined;
-    const selected = this.sum((gather) => gather.selected + gather.leftOut);
+    const { id, asked, phase, gathers, known, isStored } = this;
+    if (id === undefined || phase === "called") return undefined;
+    const missing = this.missing?.size;
+    const hasActsAhead = nowMs < this.arrivalMs - (asked.aheadMs ?? 0);
     return {
       id,
       kind: asked.kind,
       verb: asked.verb,
-      ...defined({ call: gathers[0]?.plan.call }),
+      ...defined({ call: gathers[0]?.plan.call ?? known.call }),
       arrivalMs: this.dateMs(wallOffsetMs),
       ...defined({ aheadMs: asked.aheadMs }),
-      state: nowMs < this.arrivalMs - (asked.aheadMs ?? 0) ? "waiting" : "running",
-      selected: gathers.length === 0 ? (this.#recovered?.selected ?? 0) : selected,
+      state: phase === "waiting" || hasActsAhead ? "waiting" : "running",
+      selected:
+        phase === "running"
+          ? this.sum((gather) => gather.selected + gather.leftOut)
+          : known.selected,
       ready: this.ready,
       conflict: this.sum(({ counts }) => counts.conflict),
-      skipped: this.sum(({ counts, leftOut }) => counts.skipped + leftOut),
-      acted: this.sum(({ counts }) => counts.acted),
+      skipped: missing ?? this.sum(({ counts, leftOut }) => counts.skipped + leftOut),
+      acted: this.#earlierActs + this.sum(({ counts }) => counts.acted),
+      ...defined({ missing }),
       isStored,
     };
   }

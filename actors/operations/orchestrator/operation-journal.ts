@@ -1,5 +1,6 @@
 import { PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
+import { bytesOfRows, rowsOfBytes } from "../../../coordination/primitives/bitmap.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { HELD, SKIPPED } from "../../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
@@ -11,6 +12,7 @@ import {
   dueMsOf,
   hasLapsed,
   type JournaledOperation,
+  type RecoveredAttempt,
   recordOfPart,
   type StoredRecord,
   shifted,
@@ -40,6 +42,10 @@ export interface Unfinished {
   readonly operations: readonly UnfinishedOperation[];
   /** By the number of their record. */
   readonly routes: ReadonlyMap<number, readonly AvoidedRoute[]>;
+  /** The encoded items of the agenda, by the number of their record. */
+  readonly agenda: ReadonlyMap<number, Uint8Array>;
+  /** Oldest first. It also has those that have nothing left to resume. */
+  readonly attempts: readonly RecoveredAttempt[];
 }
 
 /** What {@link OperationJournal} needs from the mesh's journal. */
@@ -108,8 +114,7 @@ export class OperationJournal {
     // It must not overtake the routes and records that it depends on.
     if (this.#queued.size > 0) return false;
     const { agents, ...rest } = shifted(operation, wallOffsetMs(this.#thread.ports.clock));
-    const map = new Uint8Array(Math.ceil(this.#thread.view.topology.agents / 8));
-    for (const agent of agents) map[agent >>> 3] |= 1 << (agent & 7);
+    const map = bytesOfRows(agents, this.#thread.view.topology.agents);
     // Store the payload as its agents get it.
     const { codec } = this.#thread;
     const payload = codec.decodeOwn(codec.encodeKeyed(rest.plan.payload, "payload"));
@@ -208,12 +213,28 @@ export class OperationJournal {
   takeUnfinished(nowMs: number): Unfinished {
     const operations: UnfinishedOperation[] = [];
     const routes = new Map<number, readonly AvoidedRoute[]>();
+    const agenda = new Map<number, Uint8Array>();
+    const attempts: RecoveredAttempt[] = [];
     const { operations: records, states } = this.#mesh.takeUnfinished();
     for (const [number, { opened, outcomes }] of records) {
       const stored = this.#codec.decodeBytes(opened.value as Uint8Array) as StoredRecord;
       if (stored.routes !== undefined) {
         routes.set(number, stored.routes);
         continue;
+      }
+      if (stored.agenda !== undefined) {
+        agenda.set(number, Uint8Array.from(opened.value as Uint8Array));
+        continue;
+      }
+      const request = stored.plan?.request;
+      if (request !== undefined) {
+        const isSkipped = (agent: number): boolean => outcomes.get(agent) === SKIPPED;
+        const agents = rowsOfBytes(stored.map);
+        attempts.push({
+          request,
+          sent: agents.filter((agent) => !isSkipped(agent)),
+          skipped: agents.filter(isSkipped),
+        });
       }
       const operation = this.#restOf(stored, outcomes, states, nowMs);
       // If all have acted ahead, it keeps its id until T, so that a call of it does not make them act again.
@@ -222,7 +243,8 @@ export class OperationJournal {
       else this.forget(number);
     }
     this.#mesh.resumed(operations.length);
-    return { operations: operations.sort((a, b) => dueMsOf(a) - dueMsOf(b)), routes };
+    operations.sort((a, b) => dueMsOf(a) - dueMsOf(b));
+    return { operations, routes, agenda, attempts };
   }
 
   /** The operation with the rows that its devices have in this process. */
@@ -255,8 +277,7 @@ export class OperationJournal {
     const earlier = { ready: 0, conflict: 0, failed: 0, skipped: 0, transit: 0, ...rest.earlier };
     let addressed = 0;
     let acted = 0;
-    for (let agent = 0; agent < map.length * 8; agent++) {
-      if ((map[agent >>> 3] & (1 << (agent & 7))) === 0) continue;
+    for (const agent of rowsOfBytes(map)) {
       addressed++;
       const outcome = outcomes.get(agent);
       const isHeld = outcome === HELD && this.#mesh.acts(agent);

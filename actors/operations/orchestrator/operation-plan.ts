@@ -41,6 +41,23 @@ export interface OperationPlan
   readonly request?: OperationRequestFacts;
 }
 
+/** The longest window of an attempt, ms. */
+export const MAX_WINDOW_MS = 86_400_000;
+
+/** How the operation of a record begins. */
+export interface RecordedStart {
+  /** That of its first attempt. */
+  readonly messageId?: string;
+  /** Whether the sectors must confirm, if it is a wave. */
+  readonly hasGate: boolean;
+  /** An earlier process may have run acts of it. */
+  readonly mayRepeat: boolean;
+  /** Set if it is sent at once because its T has passed: that T, ms of the mesh clock. */
+  readonly overdueMs?: number;
+  /** Whether an agent is skipped because it has yet to catch up on an earlier operation. */
+  readonly isBehind?: (agent: number) => boolean;
+}
+
 /** The options of a scatter-gather that the runtime starts itself. */
 export interface ScatterOptions extends Omit<GatherOptions, "select"> {
   readonly select?: Selection;
@@ -49,13 +66,17 @@ export interface ScatterOptions extends Omit<GatherOptions, "select"> {
   readonly call?: Gather["plan"]["call"];
   /** The entry of `mesh.operations` that its attempts belong to. */
   readonly entry?: OperationEntry;
+  readonly recorded?: RecordedStart;
   /** Called before the result is returned, with what it is built from. */
   readonly onGathered?: (gather: Gather, skips: readonly Skip[]) => void;
 }
 
 /** How an operation is gathered, with every default filled in. */
 export interface GatherSettings
-  extends Pick<ScatterOptions, "onProgress" | "onScatter" | "onGathered" | "call" | "entry"> {
+  extends Pick<
+    ScatterOptions,
+    "onProgress" | "onScatter" | "onGathered" | "call" | "entry" | "recorded"
+  > {
   readonly select: Selection;
   readonly windowMs: number;
   /** The caller set the window, so it is not extended for the reports of devices. */
@@ -124,6 +145,12 @@ export function defaultQuorum(strategy?: CascadeStrategy): number {
   return strategy === "parallel" ? 0.9 : 0.95;
 }
 
+/** Throws InvalidOptionError unless `strategy` is that of a cascade. */
+export function checkStrategy(strategy: string): void {
+  if (strategy !== "wave" && strategy !== "parallel" && strategy !== "priority-first")
+    throw new InvalidOptionError("strategy", strategy, "wave, parallel or priority-first");
+}
+
 /** Default timeout, ms. */
 const USUAL_MS = 5_000;
 /** The longest timeout, ms. A T may be further away. */
@@ -136,12 +163,20 @@ export function planGather(
   usualMs: number = USUAL_MS,
 ): GatherSettings {
   checkSendOptions(options as { readonly timeoutMs?: number });
-  const { quorumOf = "expected", onProgress, onScatter, onGathered, call, entry } = options;
+  const {
+    quorumOf = "expected",
+    onProgress,
+    onScatter,
+    onGathered,
+    call,
+    entry,
+    recorded,
+  } = options;
   if (!QUORUM_BASES.includes(quorumOf))
     throw new InvalidOptionError("quorumOf", quorumOf, '"expected", "addressed" or "selected"');
   return {
     select: options.select,
-    windowMs: within("windowMs", options.windowMs ?? 500, 0, 86_400_000),
+    windowMs: within("windowMs", options.windowMs ?? 500, 0, MAX_WINDOW_MS),
     isWindowChosen: options.windowMs !== undefined,
     timeoutMs: within("timeoutMs", options.timeoutMs ?? Math.min(usualMs, YEAR_MS), 0, YEAR_MS),
     isTimeoutChosen: options.timeoutMs !== undefined,
@@ -155,12 +190,12 @@ export function planGather(
     signal: options.signal,
     answers: (options.answers ?? false) || options.oneTruth === true,
     oneTruth: options.oneTruth ?? false,
-    ...defined({ onProgress, onScatter, onGathered, call, entry }),
+    ...defined({ onProgress, onScatter, onGathered, call, entry, recorded }),
   };
 }
 
 /** Whether the operation has side effects, which must be saved and happen once. */
-export function changes(plan: OperationPlan): boolean {
+export function changes(plan: Pick<OperationPlan, "verb">): boolean {
   return !LOOKING.has(plan.verb);
 }
 

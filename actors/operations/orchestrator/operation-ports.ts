@@ -7,6 +7,10 @@ import type { Forecasts } from "./forecasts.ts";
 import type { ScoreAnswers } from "./kpi-recorder.ts";
 import type { Selector } from "./selection.ts";
 
+/** What a stop says to the callers of an operation that the next start continues. */
+export const STOPPED_BUT_STORED =
+  "the mesh has stopped; the operation is stored, and continues at the next start unless its window has ended, so a repeat without its id may act twice";
+
 /** What operations and delegations both need of main. */
 export interface OperationPorts {
   readonly thread: ThreadContext;

@@ -3,6 +3,7 @@
 import type { CutGather } from "../../../api/mesh/cut.ts";
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import type { OperationRequestFacts } from "../../sending/shared-payloads.ts";
 import type { EarlierOutcomes } from "./gather.ts";
 import type { OperationPlan } from "./operation-plan.ts";
 import { laterClasses } from "./operation-times.ts";
@@ -41,12 +42,21 @@ export interface UnfinishedOperation extends JournaledOperation {
   readonly outside?: OutsideRecord;
 }
 
+/** The agents that an attempt of the previous process was sent to, and those that it skipped. */
+export interface RecoveredAttempt {
+  readonly request: OperationRequestFacts;
+  readonly sent: readonly number[];
+  readonly skipped: readonly number[];
+}
+
 /** The stored form, with the agents as a bitmap. Its times are dates, because the next process has another mesh clock. */
 export type StoredRecord = Omit<JournaledOperation, "agents"> & {
   readonly map: Uint8Array;
   readonly outside?: OutsideRecord;
   /** Only in the record of {@link recordOfRoutes}. */
   readonly routes?: readonly AvoidedRoute[];
+  /** Only in the record of an item of the agenda. */
+  readonly agenda?: object;
 };
 
 /** The record under which a node journals its agents' outcomes in another node's operation. A restart resumes nothing from it. */
@@ -64,8 +74,10 @@ export function storedRecordIn(bytes: Uint8Array): StoredRecord {
   return PayloadCodec.forwarding().decodeBytes(bytes) as StoredRecord;
 }
 
-/** It reads as an operation without agents, whose deadline has passed. */
-function emptyRecord(fields: Pick<StoredRecord, "messageId" | "routes">): Uint8Array {
+/** A record that reads as an operation without agents, whose deadline has passed. */
+export function emptyRecord(
+  fields: Pick<StoredRecord, "messageId" | "routes" | "agenda">,
+): Uint8Array {
   const record = { ...fields, arrivalMs: 0, deadlineMs: 0, map: new Uint8Array(0) };
   return PayloadCodec.forwarding().encodeBytes(record);
 }

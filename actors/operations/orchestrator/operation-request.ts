@@ -17,7 +17,7 @@ import {
   readAt,
   type ScatterOptions,
 } from "./operation-plan.ts";
-import { isList, type Selector } from "./selection.ts";
+import { isList, type Selection, type Selector } from "./selection.ts";
 
 /** Maximum characters of an operation's id. */
 export const MAX_ID_LENGTH = 128;
@@ -57,19 +57,24 @@ export function requestFactsOf(
 ): OperationRequestFacts {
   const { id, at, requiresCapabilities = [] } = operation;
   const { select } = options;
-  const entries = isList(select) ? select : [String(select ?? "all")];
-  const asSet = (list: readonly string[]): string[] => [...new Set(list)].sort();
-  const text = JSON.stringify([asSet(entries), asSet(requiresCapabilities)]);
   const arrival = readAt(at ?? "earliest-quorum", 0, 0);
   const isDate = arrival.kind === "time" && arrival.wallOffsetMs !== undefined;
   const capabilities = selector.capabilitiesIn(select);
   return {
-    selection: hexOf(digestOf(new TextEncoder().encode(text))).slice(0, SELECTION_DIGITS),
+    selection: selectionHashOf(select, requiresCapabilities),
     options: chosenOptions(operation, options, strategy),
     ...defined({ id, strategy }),
     ...(capabilities.length > 0 && { capabilities }),
     ...(isDate && { dateMs: arrival.atMs }),
   };
+}
+
+/** What is the same for two selections with the same entries and capabilities, in any order. */
+export function selectionHashOf(select: Selection, capabilities: readonly string[]): string {
+  const entries = isList(select) ? select : [String(select ?? "all")];
+  const asSet = (list: readonly string[]): string[] => [...new Set(list)].sort();
+  const text = JSON.stringify([asSet(entries), asSet(capabilities)]);
+  return hexOf(digestOf(new TextEncoder().encode(text))).slice(0, SELECTION_DIGITS);
 }
 
 /** The options that change what an operation does or how it is judged, without those that have their default. */
@@ -86,10 +91,10 @@ function chosenOptions(
       defaultQuorum(strategy),
     );
     const { requiredReadyRate, ...rates } = thresholds;
-    const { timeoutMs, peopleTimeoutMs } = settings;
+    const { timeoutMs, peopleTimeoutMs, catchUp = false } = settings;
     // Each class of a priority-first cascade has its own default.
     const quorum = strategy === "priority-first" ? settings.quorum : requiredReadyRate;
-    const ofGather = { windowMs, quorum, answers, oneTruth, timeoutMs, peopleTimeoutMs };
+    const ofGather = { windowMs, quorum, answers, oneTruth, timeoutMs, peopleTimeoutMs, catchUp };
     return { ...ofPlan, payloadWeight: weight, ...rates, ...ofGather };
   };
   const { payload, at, verb } = operation;
@@ -120,16 +125,21 @@ export function checkJoin(
  * Throws MESH_NOBODY_IN_TIME if the date of a new operation with an id has passed. A plan that is issued at every start has
  * such events, and they must not show up in the history as failures. `nowMs` is ms since the epoch.
  */
-export function checkDateIsAhead(id: string, { request }: Asked, nowMs: number): void {
-  const dateMs = request?.dateMs ?? Number.POSITIVE_INFINITY;
-  if (dateMs > nowMs || dateMs < MIN_DATE_MS) return;
+export function checkDateIsAhead({ request }: Asked, nowMs: number): void {
+  const { id, dateMs = Number.POSITIVE_INFINITY } = request ?? {};
+  if (id === undefined || dateMs > nowMs || dateMs < MIN_DATE_MS) return;
   throw new MeshError(
     "MESH_NOBODY_IN_TIME",
     `at: ${new Date(dateMs).toISOString()} has passed, and no operation ${id} waits or runs; it may have run already, so issue only events that lie ahead`,
   );
 }
 
-function differenceOf(first: Asked, dateMs: number | undefined, second: Asked): string | undefined {
+/** How `second` differs from `first`, whose T is the date `dateMs`; undefined if it does not. */
+export function differenceOf(
+  first: Asked,
+  dateMs: number | undefined,
+  second: Asked,
+): string | undefined {
   if (first.kind !== second.kind) return `is a ${first.kind}`;
   if (first.verb !== second.verb) return `has the verb ${first.verb}, not ${second.verb}`;
   if (!isDeepStrictEqual(first.payload, second.payload)) return "has another payload";

@@ -49,12 +49,14 @@ import {
   noAgentInTime,
   type OperationRequest,
   unfinishedAgents,
+  withoutAgentsBehind,
   withShutAgents,
 } from "./operation-attempt.ts";
 import { OperationEntry, type OperationResult } from "./operation-entry.ts";
 import { type OperationJournal, RETRY_MS } from "./operation-journal.ts";
 import {
   changes,
+  checkStrategy,
   defaultQuorum,
   type GatherSettings,
   isInVain,
@@ -62,13 +64,14 @@ import {
   planOperation,
   type ScatterOptions,
 } from "./operation-plan.ts";
-import { nowOf } from "./operation-ports.ts";
-import type { UnfinishedOperation } from "./operation-record.ts";
+import { nowOf, STOPPED_BUT_STORED } from "./operation-ports.ts";
+import { dueMsOf, type UnfinishedOperation } from "./operation-record.ts";
 import type { Asked } from "./operation-request.ts";
 import { laterClasses } from "./operation-times.ts";
 import { afterOthers, askPeople, peopleOf, wholeAfter } from "./priority-cascade.ts";
 import { runPhases } from "./priority-phases.ts";
 import { type OnCounting, withProgressReports } from "./progress-reports.ts";
+import type { ReachedAgents } from "./reached-agents.ts";
 import { readCarried } from "./resumed-operation.ts";
 import type { GatherAbout } from "./scatter-gather.ts";
 import { limitSectorTier, sectorTierMs } from "./sector-tier.ts";
@@ -77,14 +80,17 @@ import { withShortfall } from "./shortfall.ts";
 import { skipStreakLog } from "./skip-streaks.ts";
 import { countSkips, type Skip, skippedBySectors, unroutable } from "./skips.ts";
 
-const STOPPED_BUT_JOURNALED =
-  "the mesh has stopped; the operation is stored, and continues at the next start unless its window has ended, so a repeat without its id may act twice";
+const CATCHES_UP =
+  "resume: with catchUp, the skipped agents act when they are available, and a resume would repeat that";
+/** A retry leaves out an agent at which a later operation acts within this time, ms. */
+const SOON_MS = 100;
 /** Number of the operating mode that restricts nothing. */
 const FULL = 0;
 
 /** Dependencies of {@link Orchestrator}. */
 export interface OrchestratorPorts extends PlannerPorts, Pick<ActsAheadPorts, "isAdapter"> {
   readonly open: OpenOperations;
+  readonly reached: ReachedAgents;
   /** Whether the whole mesh has been frozen at any time since `sinceMs` of the mesh clock. */
   readonly wasFrozenSince: (sinceMs: number) => boolean;
   /** Called with everything gathered when an operation has ended. */
@@ -218,14 +224,11 @@ export class Orchestrator {
   /** `usualMs` is the default timeout of each phase without a T. */
   async cascade(
     operation: Operation,
-    options: CascadeOptions<AgentSelection> = {},
+    options: ScatterOptions & Pick<CascadeOptions, "strategy" | "peopleTimeoutMs"> = {},
     usualMs?: number,
   ): Promise<CascadeResult> {
     const { strategy = "wave" } = options;
-    if (strategy !== "wave" && strategy !== "parallel" && strategy !== "priority-first") {
-      const problem = `expected wave, parallel or priority-first, got ${strategy}`;
-      throw new MeshError("MESH_INVALID_OPTION", `strategy: ${problem}`);
-    }
+    checkStrategy(strategy);
     const settings = planGather(options, defaultQuorum(strategy), usualMs);
     const { attempt, devices } = this.#attempt(operation, settings, "cascade", strategy === "wave");
     const result =
@@ -279,9 +282,25 @@ export class Orchestrator {
     settings.signal?.throwIfAborted();
     // First, because its warning explains a selection that turns out to be empty.
     const devices = selector.leftOut(settings.select, plan.requiresCapabilities);
-    const { agents, shut } = selector.split(settings.select, plan.requiresCapabilities);
-    checkActsAhead(this.#ports, plan, { agents, shut });
-    return { attempt: { plan, settings, agents, shut, kind, isWave }, devices };
+    const { select, recorded } = settings;
+    const needs = plan.requiresCapabilities;
+    // The routes may change until an agent's send, and with `catchUp` until the end of the window.
+    const routed = recorded
+      ? selector.route(selector.selected(select, needs), select, needs)
+      : selector.split(select, needs);
+    checkActsAhead(this.#ports, plan, routed);
+    const { hasGate = true, mayRepeat, overdueMs } = recorded ?? {};
+    const attempt: Attempt = {
+      plan,
+      settings,
+      ...routed,
+      kind,
+      isWave: isWave && hasGate,
+      ...(isWave && !hasGate && { wasWave: true }),
+      ...(overdueMs !== undefined && { isOverdue: true, dueMs: overdueMs }),
+      ...defined({ mayRepeat }),
+    };
+    return { attempt, devices };
   }
 
   /**
@@ -295,31 +314,27 @@ export class Orchestrator {
     const { open, journal } = this.#ports;
     const { plan, messageId, kind, arrivalMs, agents, earlier } = journaled;
     const id = operationIdOf({ ...plan, messageId });
-    const recovered = {
+    const recovering = OperationEntry.resumed(id, { ...plan, kind }, "recovering");
+    recovering.isStored = true;
+    recovering.known = {
       arrivalMs,
+      dueMs: dueMsOf(journaled),
       selected: agents.length + countEarlier(earlier),
       acted: earlier?.ready ?? 0,
     };
-    return open.run(
-      new OperationEntry(id, { ...plan, kind }, recovered),
-      undefined,
-      async (entry) => {
-        const { signal } = entry.controller;
-        const found = await Promise.race([prepared, once(signal, "abort").then(() => undefined)]);
-        if (found === undefined || signal.aborted) journal?.forget(journaled.operation);
-        signal.throwIfAborted();
-        if (found === undefined)
-          throw new MeshError("MESH_NOTHING_LEFT", `another node has resumed the operation ${id}`);
-        const attempt = withEntry(
-          attemptOf(found, nowOf(this.#ports), this.#wallOffsetMs()),
-          entry,
-        );
-        // Also without agents, because its result counts those that had finished.
-        const ended = await this.#run(attempt);
-        this.#warnIfIncomplete(ended.outcome);
-        return this.#runRemainingPhases(attempt, attempt.next, found.operation, [ended]);
-      },
-    );
+    return open.run(recovering, undefined, async (entry) => {
+      const { signal } = entry.controller;
+      const found = await Promise.race([prepared, once(signal, "abort").then(() => undefined)]);
+      if (found === undefined || signal.aborted) journal?.forget(journaled.operation);
+      signal.throwIfAborted();
+      if (found === undefined)
+        throw new MeshError("MESH_NOTHING_LEFT", `another node has resumed the operation ${id}`);
+      const attempt = withEntry(attemptOf(found, nowOf(this.#ports), this.#wallOffsetMs()), entry);
+      // Also without agents, because its result counts those that had finished.
+      const ended = await this.#run(attempt);
+      this.#warnIfIncomplete(ended.outcome);
+      return this.#runRemainingPhases(attempt, attempt.next, found.operation, [ended]);
+    });
   }
 
   #warnIfIncomplete({ operationId: operation, selected, transit, skipped }: GatherResult): void {
@@ -341,8 +356,11 @@ export class Orchestrator {
     const { plan } = read;
     const { operation, kind } = carried;
     const root = plan.root ?? operation;
-    const entry = new OperationEntry(operationIdOf(plan.facts), askedOf(read.attempt));
-    entry.isResumed = true;
+    const entry = OperationEntry.resumed(
+      operationIdOf(plan.facts),
+      askedOf(read.attempt),
+      "called",
+    );
     const attempt = withEntry(read.attempt, entry);
     return open.run(entry, undefined, async () => {
       // If the journal has no space right now, the operation runs without surviving another crash.
@@ -357,7 +375,7 @@ export class Orchestrator {
   }
 
   #run(attempt: Attempt): Promise<Ended> {
-    const ended = this.#send(attempt);
+    const ended = this.#send(withoutAgentsBehind(attempt));
     return attempt.settings.entry?.track(ended) ?? ended;
   }
 
@@ -372,7 +390,7 @@ export class Orchestrator {
     const shares = gathers.sharesOf(attempt.agents, attempt.ready);
     const nowMs = nowOf(this.#ports);
     // The reasons are read once: routes may change while the attempt waits for the journal.
-    const leftOut = unroutable(thread.view, attempt.shut);
+    const leftOut = unroutable(thread.view, attempt.shut, attempt.settings.recorded?.isBehind);
     // A wave does not depend on the sectors whose agents are all excluded now.
     const sectors = attempt === asked ? shares.size : gathers.sharesOf(asked.agents).size;
     const plan = this.#planner.plan(asked, operation, nowMs, sectors, leftOut);
@@ -410,7 +428,7 @@ export class Orchestrator {
     try {
       ended = await gather(OperationFlag.JOURNALED);
     } catch (error) {
-      if (error instanceof MeshStoppedError) throw new MeshStoppedError(STOPPED_BUT_JOURNALED);
+      if (error instanceof MeshStoppedError) throw new MeshStoppedError(STOPPED_BUT_STORED);
       journal.forget(root);
       throw error;
     }
@@ -485,6 +503,7 @@ export class Orchestrator {
         const allSkips = [...leftOut, ...skips];
         this.#logStreaks(ended, allSkips);
         settings.onGathered?.(ended, allSkips);
+        if (settings.entry) this.#ports.open.observer?.onGathered(settings.entry, allSkips);
         const facts: OutcomeFacts = {
           topology: view.topology,
           names: view.names,
@@ -501,9 +520,10 @@ export class Orchestrator {
           resume: async (options) => conclude([await resume(options, false)])[0].outcome,
         };
         const outcome = this.#outcomeOf(attempt, ended, facts);
-        const nobody = isNobody
-          ? this.#noRecipientsError(attempt, ended, facts.skippedBy)
-          : undefined;
+        const nobody =
+          isNobody && !settings.entry?.catchesUp
+            ? this.#noRecipientsError(attempt, ended, facts.skippedBy)
+            : undefined;
         const score: Ended["score"] = (attempts, others) =>
           this.#ports.score(attempt.kind, attempts, others);
         const unreachable = (): Skip[] => unroutable(view, unfinishedAgents(attempt, ended));
@@ -518,6 +538,7 @@ export class Orchestrator {
       });
       gather.request = { kind: attempt.kind, shut: attempt.shut };
       settings.entry?.add(gather);
+      if (settings.entry) this.#ports.open.observer?.onSent(settings.entry, gather);
       settings.onScatter?.(
         (agent) => gather.isPending(agent, view.topology.agentsPerSector),
         gather,
@@ -598,12 +619,24 @@ export class Orchestrator {
     options: ResumeOptions = {},
     isLater = false,
   ): Promise<Ended> {
-    const { spans, selector, admit, thread } = this.#ports;
+    const { spans, selector, admit, thread, reached } = this.#ports;
+    if (attempt.settings.entry?.catchesUp) throw new MeshError("MESH_UNSUPPORTED", CATCHES_UP);
     const workMs = (agents: Int32Array): number => workerTimeMs(thread.plan, thread.view, agents);
     const rest = (): Attempt => {
       if (changes(attempt.plan)) this.#ports.gathers.assertCoordinated(gather);
       const nowMs = nowOf(this.#ports);
-      return attemptAfter(attempt, gather, options, selector, nowMs, this.#wallOffsetMs(), workMs);
+      const nextActMs = reached.nextActsAfter(gather.dueMs);
+      const isOvertaken = (agent: number): boolean =>
+        changes(attempt.plan) &&
+        (reached.isAfter(agent, gather.dueMs) || nextActMs(agent) <= nowMs + SOON_MS);
+      const wallOffsetMs = this.#wallOffsetMs();
+      return attemptAfter(attempt, gather, options, {
+        selector,
+        nowMs,
+        wallOffsetMs,
+        workMs,
+        isOvertaken,
+      });
     };
     const entry = new OperationEntry(operationIdOf(gather.plan.facts), askedOf(attempt));
     const again = (): Promise<Ended> =>

@@ -23,6 +23,7 @@ import {
   ReportFlag,
 } from "../../../mailbox/operation-frame.ts";
 import { type FrameMemory, FULL } from "../../../mailbox/ring.ts";
+import { wallOffsetMs } from "../../../platform/clock.ts";
 import type { CellTable } from "../../cell/cell-table.ts";
 import type { Outbox } from "../../sending/outbox.ts";
 import { digestOf, markPayloadEnded, operationIdOf } from "../../sending/shared-payloads.ts";
@@ -42,6 +43,7 @@ import {
   SectorShare,
 } from "./gather.ts";
 import { carriedGather } from "./resumed-operation.ts";
+import { isWaiting } from "./waiting.ts";
 
 /** Time after the deadline for the sectors' reports to arrive, ms. */
 const REPORT_GRACE_MS = 250;
@@ -56,6 +58,9 @@ const WITHDRAW_MS = 1000;
 const EFFECTS_MS = 50;
 /** A stop gives the receivers of those effects at least this long, ms. */
 const LAST_EFFECTS_MS = 1000;
+
+/** The least difference that a date can have, with some room, ms. */
+const START_STEP_MS = 0.001;
 
 /** Delay before retrying frames whose lane was full, ms. */
 const RETRY_MS = 1;
@@ -143,6 +148,7 @@ export class ScatterGather {
   readonly #watchers: GatherWatcher[] = [];
   readonly #heldActs: PendingActs;
   #heldUntilMs = 0;
+  #lastStartMs = 0;
 
   constructor(
     thread: ThreadContext,
@@ -161,9 +167,11 @@ export class ScatterGather {
     this.#watchers.push(watcher);
   }
 
-  /** When the oldest running operation began, ms of the mesh clock; Infinity if none is running. */
+  /** When the oldest operation began that does not only wait, ms of the mesh clock; Infinity if there is none. */
   get oldestMs(): number {
-    return Math.min(...this.all.map(({ plan }) => plan.createdMs));
+    const nowMs = this.#thread.ports.clock.nowMs();
+    const running = this.all.filter((gather) => !isWaiting(gather, nowMs));
+    return Math.min(...running.map(({ plan }) => plan.createdMs));
   }
 
   get size(): number {
@@ -239,6 +247,7 @@ export class ScatterGather {
     const wantsValues = (plan.flags & OperationFlag.ANSWERS) !== 0;
     const values = wantsValues ? new AgentValues(view.topology.agentsPerSector) : undefined;
     const gather = new Gather(operation, plan, shares, held, gate, values);
+    gather.dueMs = plan.firstDueMs ?? plan.facts.request?.dateMs ?? this.#dueMsOf(plan);
     this.#gathers.set(operation, { gather, listener });
     this.#keepHiddenClasses(gather, held);
     this.#setTimeout(gather, 0);
@@ -252,6 +261,14 @@ export class ScatterGather {
     if (gather.complete)
       wheel.schedule(this.#thread.nowMs, { onTimer: () => this.#finishAfterEffects(gather) }, 0);
     return gather;
+  }
+
+  #dueMsOf({ arrivalMs, createdMs }: GatherPlan): number {
+    const offsetMs = wallOffsetMs(this.#thread.ports.clock);
+    if (arrivalMs > 0) return arrivalMs + offsetMs;
+    // Of two operations that start at one reading of the clock, the second is the later one.
+    this.#lastStartMs = Math.max(createdMs, this.#lastStartMs + START_STEP_MS);
+    return this.#lastStartMs + offsetMs;
   }
 
   /** Keeps a blank of the gather, because the real one has the payload and will have the answers. */
@@ -696,6 +713,8 @@ export class ScatterGather {
       // A part of another node's operation ends when that operation does.
       const { arrivalMs, flags, isPart } = gather.plan;
       if (arrivalMs - aheadMsOf(flags) <= nowMs || isPart === true) continue;
+      // It is being withdrawn already.
+      if (gather.cancelled !== undefined) continue;
       gather.cancelled = reason;
       this.end(gather, "aborted");
     }

@@ -225,8 +225,33 @@ export class Selector {
   split(selection: Selection, names: readonly string[]): Routed {
     const { agents, shut } = this.route(this.withCapabilities(selection, names), selection, names);
     if (agents.length > 0) return { agents, shut };
+    throw this.#noAgentError(selection, names, shut);
+  }
+
+  /** Like {@link withCapabilities}, but throws MESH_NOBODY if there are none. */
+  selected(selection: Selection, names: readonly string[]): Int32Array {
+    const agents = this.withCapabilities(selection, names);
+    if (agents.length > 0) return agents;
+    throw this.#noAgentError(selection, names, NOBODY);
+  }
+
+  /** Throws InvalidOptionError if a selection or a capability is unknown. It works before the named agents are there. */
+  checkSpelling(selection: Selection, names: readonly string[]): void {
+    const kinds = this.#view.names?.outline.map(({ name }) => `${name}:`) ?? [];
+    this.#bitsOf(names);
+    for (const entry of entriesOf(selection) as (string | undefined)[])
+      if (!kinds.some((prefix) => String(entry).startsWith(prefix)))
+        selectAgents(this.#view, this.#capabilities, entry);
+  }
+
+  /** The rows of `kind:*`. Other nodes' agents are as of the last `refresh`, or with `isLocal` left out. */
+  activeOfKind(selection: string, isLocal: boolean): Int32Array {
+    return this.#namedRows(selection, isLocal) ?? NOBODY;
+  }
+
+  #noAgentError(selection: Selection, names: readonly string[], shut: Int32Array): MeshError {
     const what = names.length === 0 ? "" : ` that can ${names.join(", ")}`;
-    throw new MeshError(
+    return new MeshError(
       "MESH_NOBODY",
       `select: expected at least one agent${what}, ${selection ?? "the mesh"} has none${this.#describeUnroutable(shut)}`,
     );

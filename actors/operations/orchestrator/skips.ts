@@ -61,9 +61,23 @@ function routedReason(view: View, bits: readonly number[], agent: number): SkipR
   return markedReason(view, agent) ?? (isRoutable ? undefined : "avoided");
 }
 
-/** Agents that the routes exclude, each with the reason as of now. One without a mark is avoided by its class. */
-export function unroutable(view: View, agents: Iterable<number>): Skip[] {
-  return Array.from(agents, (agent) => ({ agent, reason: markedReason(view, agent) ?? "avoided" }));
+/**
+ * Agents that the routes exclude, each with the reason as of now. One without a mark is avoided by its class, unless it `isBehind`:
+ * it has yet to catch up on an earlier operation.
+ */
+export function unroutable(
+  view: View,
+  agents: Iterable<number>,
+  isBehind?: (agent: number) => boolean,
+): Skip[] {
+  const unmarkedReason = (agent: number): SkipReason =>
+    isBehind?.(agent) && view.routes.isRoutable(agent)
+      ? (endedReason(view, agent) ?? "unavailable")
+      : "avoided";
+  return Array.from(agents, (agent) => ({
+    agent,
+    reason: markedReason(view, agent) ?? unmarkedReason(agent),
+  }));
 }
 
 /**

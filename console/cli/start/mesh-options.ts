@@ -45,6 +45,7 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
     ...defined({
       remoteKinds: settings.remoteKinds,
       treeChanges: settings.treeChanges,
+      schedules: settings.schedules,
       llm: settings.llm,
       maxActive: settings.maxActive,
       from: boot.from,

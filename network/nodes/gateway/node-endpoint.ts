@@ -18,6 +18,7 @@ import type {
   UnfinishedMessage,
 } from "../../../storage/journal/orphaned-journal.ts";
 import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
+import type { SharedAgenda } from "../leases/shared-agenda.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
 import { type CompareDiverged, divergences } from "./divergences.ts";
@@ -81,6 +82,8 @@ export class NodeEndpoint {
   /** Number of sectors that this node has lost, but whose agents still run here. */
   losing = 0;
   readonly rpc: NodeRpc;
+  /** The waiting operations in the shared store. Set by the lease layer. */
+  agenda: SharedAgenda | undefined;
   readonly barriers: MoveBarriers;
   /** See {@link remoteTiers}. */
   readonly sendRaisedTiers: () => void;

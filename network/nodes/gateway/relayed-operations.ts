@@ -39,6 +39,7 @@ import { frameAt, InboundOperations, type PartCommits } from "./inbound-operatio
 import type { NodeGateway } from "./node-gateway.ts";
 import { bytesOf, outcomesOf, wordsOf } from "./operation-records.ts";
 import { type FaultEvidence, faultOf, type PeerState } from "./part-faults.ts";
+import { RemoteOutcomes } from "./remote-outcomes.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 /** Interval for polling an operation's gate, which opens when enough sectors have confirmed, ms. */
@@ -133,6 +134,7 @@ export class RelayedOperations implements GatherRelay {
   /** The other live nodes, by key. Set by the lease layer. */
   peers: () => ReadonlyMap<string, PeerState> = () => new Map();
   readonly #commits: PartCommits;
+  readonly #outcomes: RemoteOutcomes;
   /** Operations with a lower number began before this node was last declared dead. */
   #firstOfIncarnation = 0;
   /** Messages from this node to itself. */
@@ -148,6 +150,7 @@ export class RelayedOperations implements GatherRelay {
   ) {
     this.#rpc = rpc;
     this.#commits = commits;
+    this.#outcomes = new RemoteOutcomes(thread, gathers, commits.journal);
     this.lease = new ActLease(thread);
     this.#thread = thread;
     this.#gathers = gathers;
@@ -165,6 +168,8 @@ export class RelayedOperations implements GatherRelay {
     this.#adopted.delete(gather.operation);
     sent.adopted = adopted;
     sent.isAdopted = true;
+    for (const sector of gather.shares.keys()) this.#outcomes.note(gather, sector);
+    this.#outcomes.store();
     for (const [sector, node] of adopted.hosts) sent.nodeOf.set(sector, node);
     for (const node of adopted.keepers) sent.keepers.add(node);
     // The node that counted the confirmations is gone. No agent has received the operation, and none will.
@@ -220,6 +225,7 @@ export class RelayedOperations implements GatherRelay {
     this.taken.records.recall(facts.messageId, past, (flags & OperationFlag.HOLD) !== 0, !carried);
     if (past.maps.every((word) => word === 0)) return true;
     gather.mergeProgress(sector, past.maps, false);
+    this.#outcomes.note(gather, sector);
     share.carried = true;
     return true;
   }
@@ -526,6 +532,7 @@ export class RelayedOperations implements GatherRelay {
   /** Resends the unfinished parts of a moved sector to its new host, with their reported progress. */
   moved(sector: number): void {
     const host = this.#map.isHere(sector) ? HERE : this.#map.hostOf(sector).node;
+    this.#outcomes.store();
     // An operation whose last keeper has gone needs another.
     for (const sent of this.#sent.values()) this.#flushSoon(sent);
     for (const gather of this.#gathers.all) {
@@ -560,7 +567,7 @@ export class RelayedOperations implements GatherRelay {
         this.#confirmed(node, message[1], message[2]);
         return true;
       case NodeKind.PROGRESS:
-        if (this.#sent.get(message[1])?.nodeOf.get(message[2]) === node)
+        if (this.#expects(node, message[1], message[2]))
           this.#gathers.onRemoteProgress(message[1], message[2], wordsOf(message[3]), message[4]);
         return true;
       case NodeKind.UNTAKEN:
@@ -595,6 +602,14 @@ export class RelayedOperations implements GatherRelay {
     }
   }
 
+  /** Notes that a node reports on a sector. False if that node no longer has the sector, so that its report is ignored. */
+  #expects(node: string, operation: number, sector: number): boolean {
+    const sent = this.#sent.get(operation);
+    if (sent?.nodeOf.get(sector) !== node) return false;
+    this.#outcomes.note(sent.gather, sector);
+    return true;
+  }
+
   #report(
     node: string,
     operation: number,
@@ -602,8 +617,7 @@ export class RelayedOperations implements GatherRelay {
     frame: Uint8Array,
     offsetMs: number,
   ): void {
-    // Ignore reports from a node that no longer has the sector.
-    if (this.#sent.get(operation)?.nodeOf.get(sector) !== node) return;
+    if (!this.#expects(node, operation, sector)) return;
     const memory = memoryOf(frame);
     const { doubles } = memory;
     Frame.setOperation(doubles, 0, operation);

@@ -5,6 +5,7 @@
  * - `node.NAME`: `{ incarnation, beat, state, leaseMs }`. Renewed by that node; others write it to declare it dead.
  * - `sector.N`: `{ node, incarnation, epoch, states }`. The sector's holder; the epoch rises with each new holder.
  * - `orchestrator`: `{ node, incarnation, epoch }`. The holder of the orchestrator role.
+ * - `agenda.N`: `{ number, by, generation, key, item }`. An operation that waits (`shared-agenda.ts`).
  * - `config`: `{ number, mode, … }`. The shared configuration (`shared-config-store.ts`).
  */
 import type { MessagingKind, SharedConfig } from "../../../api/mesh/node-api.ts";
@@ -56,8 +57,20 @@ export interface LeaseRecord {
   readonly needs?: string;
 }
 
+/** A place for one item of the agenda. It is free without a `key`, and if its generation is not that of the configuration. */
+export interface AgendaSlot {
+  /** Incremented by each write. */
+  readonly number: number;
+  /** The key of the node that wrote it. */
+  readonly by: string;
+  readonly generation: number;
+  readonly key?: string;
+  /** The encoded item, in base64. */
+  readonly item?: string;
+}
+
 /** Any record in the bucket. */
-export type BucketRecord = NodeRecord | LeaseRecord | SharedConfig;
+export type BucketRecord = NodeRecord | LeaseRecord | SharedConfig | AgendaSlot;
 
 /**
  * `RENEWALS` is how often a node renews its lease within one lease duration. Other nodes wait `MARGIN` times that
@@ -104,6 +117,17 @@ export const CONFIG_KEY = "orders";
 
 const NODE = "node.";
 const SECTOR = "sector.";
+const AGENDA = "agenda.";
+
+/** The key of a slot of the agenda. */
+export function agendaKey(index: number): string {
+  return AGENDA + index;
+}
+
+/** The index of the slot with this key; undefined for any other key. */
+export function agendaIndexOf(key: string): number | undefined {
+  return /^agenda\.\d{1,6}$/.test(key) ? Number(key.slice(AGENDA.length)) : undefined;
+}
 
 export function nodeKey(name: string): string {
   return NODE + name;

@@ -44,7 +44,13 @@ export async function beginFromCut(start: CutStart, ports: StartPorts): Promise<
     );
   }
   const none = { frozen: null, passing: null, paused: [], seats: [], changes: [], journals: {} };
-  await config.begin(() => ({ ...none, ...start.config, cut: start.name, size }));
+  await config.begin(({ number }) => ({
+    ...none,
+    ...start.config,
+    cut: start.name,
+    size,
+    agendaGeneration: number + 1,
+  }));
 }
 
 /**

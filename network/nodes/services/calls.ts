@@ -11,6 +11,7 @@ import type { ReceiptStatus } from "../../../api/actor/receipt.ts";
 import type { RefusalReason } from "../../../api/actor/refusal.ts";
 import type { Answer } from "../../../api/actor/result.ts";
 import type { AgentListFilter, ListedAgent, Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { OperationProgress, ResumeOptions } from "../../../api/mesh/operation-api.ts";
 import type { CircuitFailure } from "../../../api/services/circuit-failure.ts";
 import type { Decision, InboxItem } from "../../../api/services/conflict-api.ts";
 import type { FreezeResult, Frozen, ThawResult } from "../../../api/services/freeze-api.ts";
@@ -26,6 +27,7 @@ import type { Hop, RecordedOperation, Trace } from "../../../api/services/trace-
 import type { Posted } from "../../../named/events/notices.ts";
 import type { KnownOperation, OperationEnd } from "../gateway/operation-records.ts";
 import type { FromDevice, SessionFacts, ToDevice } from "../transport/device-relay.ts";
+import type { PassedCall } from "./agenda.ts";
 import type { OfferedResult } from "./joined-results.ts";
 import type { IdState } from "./operation-ids.ts";
 
@@ -64,6 +66,11 @@ export interface Calls {
   inspect(address: string): ReturnType<Mesh["inspect"]>;
   why: Mesh["why"];
   heal(target: string, dryRun: boolean): HealResult;
+
+  /** Answers when the operation has ended. */
+  "agenda.call"(call: PassedCall): OfferedResult;
+  "agenda.abort"(token: string): void;
+  "agenda.progress"(token: string, progress: OperationProgress): void;
 
   "agents.list"(filter: AgentListFilter): readonly ListedAgent[];
 
@@ -113,7 +120,7 @@ export interface Calls {
   "freeze.settled"(): void;
   /** Encodes the node's cut, which `freeze.piece` then returns in chunks. */
   "freeze.cut"(): { readonly bytes: number; readonly sectors: readonly number[] };
-  "freeze.piece"(index: number): Uint8Array;
+  "freeze.piece"(from: number): Uint8Array;
   "freeze.may-thaw"(): void;
   "freeze.part": Mesh["freeze"];
   "freeze.thaw-part": Mesh["thaw"];
@@ -143,6 +150,8 @@ export interface Calls {
   "operations.join"(asked: Asked): OfferedResult;
   /** The piece of an offered result that begins at the byte `from`. */
   "operations.result"(number: number, from: number): Uint8Array;
+  /** Resumes an offered result, or one of its phases. */
+  "operations.resume"(number: number, phase: number | null, options: ResumeOptions): OfferedResult;
   "operations.cancel": Mesh["operations"]["cancel"];
   /** Null if the node knows of no end. */
   "operations.end-of"(messageId: string, operation: number): OperationEnd | null;

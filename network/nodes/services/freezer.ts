@@ -33,8 +33,6 @@ const POLL_MS = 5;
  * a mesh snapshot for which a running mesh pauses briefly.
  */
 const [CUT_ATTEMPTS, CUT_RETRY_MS] = [5, 500];
-/** Chunk size for sending a node's cut to the node that writes the file, bytes. */
-const PIECE_BYTES = 256 * 1024;
 
 type JoinedCut = Omit<LiveCut, "stoodMs">;
 
@@ -77,7 +75,7 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
     "freeze.stands": (number) => untilPaused(number),
     "freeze.settled": () => untilSettled(),
     "freeze.cut": () => encodeLocalCut(),
-    "freeze.piece": (piece) => encodedCut.subarray(piece * PIECE_BYTES, (piece + 1) * PIECE_BYTES),
+    "freeze.piece": (from) => encodedCut.subarray(from, from + nodes.pieceBytes),
     "freeze.may-thaw": () => freezer.assertCanThaw(),
     // Route again, because the sector may have moved to another node.
     "freeze.part": (scope, options) => freeze(scope, options),
@@ -438,8 +436,13 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
   async function fetchCut(node: string): Promise<CutPart> {
     const { bytes, sectors } = await nodes.ask(node, "freeze.cut", []);
     const pieces: Uint8Array[] = [];
-    for (let piece = 0; piece * PIECE_BYTES < bytes; piece++)
-      pieces.push(await nodes.ask(node, "freeze.piece", [piece]));
+    for (let from = 0; from < bytes; ) {
+      const piece = await nodes.ask(node, "freeze.piece", [from]);
+      if (piece.length === 0)
+        throw new MeshError("MESH_NODE_SILENT", `${node} no longer has its snapshot`);
+      pieces.push(piece);
+      from += piece.length;
+    }
     return { cut: decodeCut(Buffer.concat(pieces)), sectors };
   }
 

@@ -1,15 +1,20 @@
-/** The result of an operation for a call that has joined it on another node. */
+/** The result of an operation for a call on another node. */
 
 import type { OperationResult } from "../../../actors/operations/orchestrator/operation-entry.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
+import type { GatherResult, ResumeOptions } from "../../../api/mesh/operation-api.ts";
+import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { NodeClient } from "./node-client.ts";
 
-/** Size of the pieces in which a result is sent, bytes. */
-const PIECE_BYTES = 256 * 1024;
 /** How long an encoded result can be fetched, ms. */
 const KEPT_MS = 30_000;
+/** Maximum results that other nodes can resume. */
+const MAX_RESUMABLE = 32;
+/** The timeout of a request that lasts as long as an operation: the longest delay that a timer accepts, ms. */
+export const LONGEST_ASK_MS: number = 2 ** 31 - 1;
 
 /** A result that its node has encoded. */
 export interface OfferedResult {
@@ -18,7 +23,9 @@ export interface OfferedResult {
 }
 
 type PlainResult = Record<string, unknown> & {
-  readonly plan: readonly unknown[];
+  readonly operationId: string;
+  /** Absent in the result of `mesh.all`, which is plain data. */
+  readonly plan?: readonly unknown[];
   readonly outcomes: readonly unknown[];
   readonly phases?: readonly { readonly result: PlainResult }[];
 };
@@ -31,12 +38,16 @@ export class JoinedResults {
     number,
     { readonly bytes: Uint8Array; readonly cancel: () => void }
   >();
+  readonly #resumable = new Map<number, OperationResult>();
   #count = 0;
 
   constructor(nodes: NodeClient, later: Scheduler) {
     this.#nodes = nodes;
     this.#later = later;
-    nodes.handle({ "operations.result": (number, from) => this.#piece(number, from) });
+    nodes.handle({
+      "operations.result": (number, from) => this.#piece(number, from),
+      "operations.resume": (number, phase, options) => this.#resumeHere(number, phase, options),
+    });
   }
 
   /** Encodes a result for one {@link fetch}. */
@@ -45,6 +56,7 @@ export class JoinedResults {
     const number = ++this.#count;
     const cancel = this.#later(KEPT_MS, () => this.#offered.delete(number));
     this.#offered.set(number, { bytes, cancel });
+    if ("resume" in result) setNewest(this.#resumable, number, result, MAX_RESUMABLE);
     return { number, bytes: bytes.length };
   }
 
@@ -52,23 +64,68 @@ export class JoinedResults {
     const offered = this.#offered.get(number);
     if (offered === undefined)
       throw new MeshError("MESH_NODE_SILENT", `${this.#nodes.name} no longer has the result`);
-    if (from + PIECE_BYTES >= offered.bytes.length) {
+    const to = from + this.#nodes.pieceBytes;
+    if (to >= offered.bytes.length) {
       offered.cancel();
       this.#offered.delete(number);
     }
-    return offered.bytes.slice(from, from + PIECE_BYTES);
+    return offered.bytes.slice(from, to);
+  }
+
+  async #resumeHere(
+    number: number,
+    phase: number | null,
+    options: ResumeOptions,
+  ): Promise<OfferedResult> {
+    const whole = this.#resumable.get(number);
+    const result =
+      phase !== null && whole && "phases" in whole ? whole.phases[phase].result : whole;
+    if (result !== undefined) return this.offer(await result.resume(options));
+    const text = `resume: ${this.#nodes.name} has run this operation, and keeps only its last ${MAX_RESUMABLE} results for other nodes`;
+    throw new MeshError("MESH_NOTHING_LEFT", text);
   }
 
   /** Rejects with MESH_NODE_SILENT. */
   async fetch(node: string, { number, bytes }: OfferedResult): Promise<OperationResult> {
+    const key = this.#nodes.joined.others.get(node);
     const all = new Uint8Array(bytes);
-    for (let from = 0; from < bytes; from += PIECE_BYTES)
-      all.set(await this.#nodes.ask(node, "operations.result", [number, from]), from);
-    return fromPlain(new PayloadCodec().decodeBytes(all) as PlainResult, node);
+    for (let from = 0; from < bytes; ) {
+      const piece = await this.#nodes.ask(node, "operations.result", [number, from]);
+      all.set(piece, from);
+      from += piece.length;
+    }
+    const plain = new PayloadCodec().decodeBytes(all) as PlainResult;
+    return fromPlain(plain, null, async (phase, { signal, at, timeoutMs } = {}) => {
+      signal?.throwIfAborted();
+      // The node's next process numbers its results anew.
+      if (this.#nodes.joined.others.get(node) !== key)
+        throw new MeshError(
+          "MESH_NODES_APART",
+          `resume: ${node} has run this operation, and is gone`,
+        );
+      // A failed cancellation leaves the result, which then reports what has happened.
+      const cancel = (): unknown =>
+        this.#nodes.ask(node, "operations.cancel", [plain.operationId]).catch(() => {});
+      signal?.addEventListener("abort", cancel, { once: true });
+      try {
+        const args = [number, phase, defined({ at, timeoutMs })] as const;
+        return (await this.fetch(
+          node,
+          await this.#nodes.ask(node, "operations.resume", [...args], LONGEST_ASK_MS),
+        )) as GatherResult;
+      } catch (error) {
+        throw signal?.aborted && (error as MeshError).code === "MESH_CANCELLED"
+          ? signal.reason
+          : error;
+      } finally {
+        signal?.removeEventListener("abort", cancel);
+      }
+    });
   }
 }
 
 function toPlain(result: OperationResult): PlainResult {
+  if (!("resume" in result)) return { ...(result as PlainResult) };
   const { resume: _, people: __, ...members } = result as OperationResult & { people?: unknown };
   return {
     ...members,
@@ -80,15 +137,21 @@ function toPlain(result: OperationResult): PlainResult {
   } as PlainResult;
 }
 
-function fromPlain(plain: PlainResult, node: string): OperationResult {
-  const text = `resume: the node ${node} has run this operation, and this call only joined it; resume it there`;
+/** `phase` is the index of the result among the phases of a cascade; null for the whole. */
+function fromPlain(
+  plain: PlainResult,
+  phase: number | null,
+  resume: (phase: number | null, options?: ResumeOptions) => Promise<GatherResult>,
+): OperationResult {
+  const { plan, outcomes, phases } = plain;
+  if (plan === undefined) return plain as unknown as OperationResult;
   return {
     ...plain,
-    plan: () => plain.plan.values(),
-    outcomes: () => plain.outcomes.values(),
-    resume: () => Promise.reject(new MeshError("MESH_UNSUPPORTED", text)),
-    ...(plain.phases && {
-      phases: plain.phases.map((phase) => ({ ...phase, result: fromPlain(phase.result, node) })),
+    plan: () => plan.values(),
+    outcomes: () => outcomes.values(),
+    resume: (options?: ResumeOptions) => resume(phase, options),
+    ...(phases && {
+      phases: phases.map((each, i) => ({ ...each, result: fromPlain(each.result, i, resume) })),
     }),
   } as unknown as OperationResult;
 }

@@ -1,6 +1,7 @@
 import type { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../../../actors/inspection/incidents.ts";
 import type { MessageTraces } from "../../../actors/inspection/message-traces.ts";
+import type { Agenda } from "../../../actors/operations/agenda/agenda.ts";
 import type { PastOperations } from "../../../actors/operations/history/past-operations.ts";
 import type { KpiRecorder } from "../../../actors/operations/orchestrator/kpi-recorder.ts";
 import type { MeshRoutes } from "../../../actors/operations/orchestrator/mesh-routes.ts";
@@ -69,6 +70,7 @@ export interface LocalServices extends MeshServices {
   readonly past: PastOperations;
   readonly gathers: ScatterGather;
   readonly operations: OpenOperations;
+  readonly agenda: Agenda;
   readonly unfinished: UnfinishedOperations;
   /** The cut that this node starts from together with the other nodes. */
   readonly sharedCut: Cut | undefined;

@@ -3,6 +3,10 @@ import type { JoinedNode } from "../../../api/mesh/node-api.ts";
 import type { NodeRpc } from "../transport/node-rpc.ts";
 import type { Args, Call, Handlers, Result } from "./calls.ts";
 
+/** Maximum size of a piece of a large value, and the space for its encoding, bytes. */
+const MAX_PIECE_BYTES = 256 * 1024;
+const PIECE_ROOM_BYTES = 64;
+
 /** One node's answer. */
 export interface Answered<T> {
   readonly node: string;
@@ -20,13 +24,13 @@ export type Reply<T> =
  * {@link askOwner}, {@link askAll} and {@link askHolder}.
  */
 export class NodeClient {
-  readonly #rpc: Pick<NodeRpc, "ask" | "handlers">;
+  readonly #rpc: Pick<NodeRpc, "ask" | "handlers" | "maxBytes">;
   /** This node's membership; undefined before it has connected and after it has closed. */
   member: JoinedNode | undefined;
   /** This node's name. */
   name = "";
 
-  constructor(rpc: Pick<NodeRpc, "ask" | "handlers">) {
+  constructor(rpc: Pick<NodeRpc, "ask" | "handlers" | "maxBytes">) {
     this.#rpc = rpc;
   }
 
@@ -48,6 +52,11 @@ export class NodeClient {
       "MESH_NOT_JOINED",
       "nodes: expected a running mesh that has joined the other nodes",
     );
+  }
+
+  /** The size of the pieces in which a large value fits into answers, bytes. */
+  get pieceBytes(): number {
+    return Math.min(MAX_PIECE_BYTES, this.#rpc.maxBytes - PIECE_ROOM_BYTES);
   }
 
   /** Names of the other live nodes. */

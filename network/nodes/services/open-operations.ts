@@ -19,33 +19,31 @@ import { wallNowMs, wallOffsetMs } from "../../../platform/clock.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { NodeParts } from "../node-parts.ts";
+import { DistributedAgenda } from "./agenda.ts";
 import { EndedOperations } from "./ended-operations.ts";
-import { JoinedResults, type OfferedResult } from "./joined-results.ts";
+import { JoinedResults, LONGEST_ASK_MS, type OfferedResult } from "./joined-results.ts";
 import type { LocalServices } from "./local-services.ts";
 import type { NodeClient } from "./node-client.ts";
-import { AGREE_MS, OperationIds } from "./operation-ids.ts";
+import { AGREE_MS, hasMoved, OperationIds } from "./operation-ids.ts";
 
 /** How long, and for how many operations, a result is kept for the calls that follow it from another node, ms. */
 const RECENT_MS = AGREE_MS;
 const MAX_RECENT = 256;
 /** A cancellation is stored for this long after its operation's deadline. It covers clock skew and later phases, ms. */
 const CANCELLED_MS = 3_600_000;
-/** The longest delay that a timer accepts, ms. */
-const MAX_TIMER_MS = 2 ** 31 - 1;
 /** Delay before a lost coordinator's operation is looked up again, ms. */
 const AGAIN_MS = 50;
-/** The errors after which another node may have the operation. */
-const MOVED: readonly unknown[] = ["MESH_NODE_SILENT", "MESH_STOPPED", "MESH_NOT_JOINED"];
 
 /** Dependencies of {@link DistributedOpenOperations}. */
 export interface OpenOperationPorts extends NodeParts<"endpoint" | "clock" | "later" | "log"> {
-  readonly local: Pick<LocalServices, "gathers" | "operations" | "state">;
+  readonly local: Pick<LocalServices, "agenda" | "gathers" | "operations" | "state">;
   readonly nodes: NodeClient;
 }
 
 /** Lists, joins and cancels the operations of all nodes. The coordinating node does the work, and the others ask it. */
 export class DistributedOpenOperations implements Operations, OtherNodes {
   readonly ended: EndedOperations;
+  readonly agenda: DistributedAgenda;
   readonly #ports: OpenOperationPorts;
   readonly #ids: OperationIds;
   readonly #results: JoinedResults;
@@ -55,8 +53,11 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
     const { nodes, local, clock, later } = ports;
     this.#ports = ports;
     this.ended = new EndedOperations(nodes, () => wallNowMs(clock));
-    this.#ids = new OperationIds({ ...ports, recent: this.#recent });
     this.#results = new JoinedResults(nodes, later);
+    this.agenda = new DistributedAgenda({ ...ports, results: this.#results, operations: this });
+    const isWaiting = (id: string): boolean =>
+      this.agenda.recordsOf(id).some(({ phase }) => phase === "waiting");
+    this.#ids = new OperationIds({ ...ports, recent: this.#recent, isWaiting });
     nodes.handle({
       "operations.join": (asked) => this.#offer(asked),
       "operations.cancel": (id) => this.#cancelHere(id),
@@ -78,7 +79,7 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
     const { nodes } = this.#ports;
     const cancelAt = (node: string): Promise<CancelResult> =>
       nodes.askOwner(node, "operations.cancel", [id], AGREE_MS).catch((error) => {
-        throw MOVED.includes(error?.code) ? unconfirmed(id, error.message) : error;
+        throw hasMoved(error) ? unconfirmed(id, error.message) : error;
       });
     return this.#ids.find({ id, purpose: "cancel" }, cancelAt, () =>
       Promise.reject(unknownOperation(id)),
@@ -95,12 +96,12 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
 
   call<Result>(
     asked: Asked,
-    { signal, timeoutMs }: CallOptions,
+    { signal, timeoutMs, ageMs = 0 }: CallOptions,
     here: () => Promise<Result>,
   ): Promise<Result> {
     const id = asked.request?.id as string;
     const { nodes, local, clock } = this.#ports;
-    const calledMs = clock.nowMs();
+    const calledMs = clock.nowMs() - ageMs;
     const join = (node: string): Promise<Result> =>
       node === nodes.name && local.operations.entryOf(id) !== undefined
         ? here()
@@ -141,10 +142,10 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
     for (let node = first; ; ) {
       try {
         if (node === nodes.name) return await this.#resultOf(asked);
-        const offered = await nodes.ask(node, "operations.join", [asked], MAX_TIMER_MS);
+        const offered = await nodes.ask(node, "operations.join", [asked], LONGEST_ASK_MS);
         return await this.#results.fetch(node, offered);
       } catch (error) {
-        if (node === nodes.name || !MOVED.includes((error as MeshError).code)) throw error;
+        if (node === nodes.name || !hasMoved(error)) throw error;
       }
       await pauseOn(later, AGAIN_MS);
       node = await this.#ids.find(
@@ -184,7 +185,8 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
   async confirmCancellation(entry: OperationEntry): Promise<void> {
     const { nodes, local } = this.#ports;
     const id = entry.id as string;
-    if (entry.gathers.length === 0 && !entry.isStored) return;
+    // No other node has anything of an operation that was only a record.
+    if (entry.gathers.length === 0 && entry.phase !== "recovering") return;
     try {
       await this.#storeEnd(entry, CANCELLED_MS);
     } catch (error) {
@@ -208,6 +210,7 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
     this.#ids.onEnded(entry);
     if (id === undefined || gathers.length === 0 || local.state() === "stopping") return;
     if (gathers.some((gather) => local.gathers.isSuperseded(gather))) return;
+    if (entry.phase === "catching-up") return;
     const hasId = asked.request?.id !== undefined;
     if (hasId) setNewest(this.#recent, id, { entry, endMs: clock.nowMs() }, MAX_RECENT);
     // A node that is down may have the same operation in its journal.
@@ -231,6 +234,7 @@ export class DistributedOpenOperations implements Operations, OtherNodes {
 
   /** Called about once a second. */
   tick(): void {
+    this.agenda.tick();
     const oldestMs = this.#ports.clock.nowMs() - RECENT_MS;
     for (const [id, { endMs }] of this.#recent) if (endMs < oldestMs) this.#recent.delete(id);
   }

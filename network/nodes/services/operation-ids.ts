@@ -15,13 +15,30 @@ const ROUND_MS = 5_000;
 /** How long a new operation waits for a starting node, whose journal may have its id, ms. */
 const STARTING_MS = 10_000;
 
+/** The errors after which another node may have the operation. */
+const MOVED: readonly unknown[] = ["MESH_NODE_SILENT", "MESH_STOPPED", "MESH_NOT_JOINED"];
+
+/** Whether an error says that the asked node is gone, so that another may have the operation now. */
+export function hasMoved(error: unknown): boolean {
+  return MOVED.includes((error as MeshError | undefined)?.code);
+}
+
 /** What a node has to do with an id. */
 export interface IdState {
   /**
    * `coordinates`: it runs the operation. `cancels`: it is cancelling it. `claims`: it is about to start or resume it.
    * `keeps`: it has the record of another node's operation. `recovers`: its journal has the operation, or may have it.
+   * `stores`: the shared store has a waiting record, which the orchestrator's node is about to take. `catches-up`: its agents do.
    */
-  readonly role: "coordinates" | "cancels" | "claims" | "keeps" | "recovers" | "none";
+  readonly role:
+    | "coordinates"
+    | "cancels"
+    | "claims"
+    | "keeps"
+    | "recovers"
+    | "stores"
+    | "catches-up"
+    | "none";
   /** Set if the node has the result of a recent operation with the id. */
   readonly ended?: { readonly agoMs: number; readonly isCancelled: boolean };
   /** The revision of the shared record that the node has seen. */
@@ -43,6 +60,8 @@ export interface IdSearch {
 export interface OperationIdPorts extends NodeParts<"endpoint" | "clock" | "later"> {
   readonly local: Pick<LocalServices, "operations" | "state">;
   readonly nodes: NodeClient;
+  /** Whether the agenda has a record with this id that waits. */
+  isWaiting(id: string): boolean;
   /** The operations that have just ended here, by id, with their ends in ms of the mesh clock. */
   readonly recent: ReadonlyMap<string, { readonly entry: OperationEntry; readonly endMs: number }>;
 }
@@ -75,11 +94,13 @@ export class OperationIds {
     const { local, endpoint } = this.#ports;
     const entry = local.operations.entryOf(id);
     if (entry?.controller.signal.aborted) return "cancels";
-    const isJournaled = entry?.isStored === true && entry.gathers.length === 0;
+    const isJournaled = entry?.phase === "recovering";
     if (entry !== undefined && (!isJournaled || this.#resuming.has(id))) return "coordinates";
     if (this.#claims.has(id)) return "claims";
     if (endpoint.operations.taken.records.hasId(id)) return "keeps";
-    return isJournaled || local.state() === "starting" ? "recovers" : "none";
+    if (isJournaled || local.state() === "starting") return "recovers";
+    if (this.#ports.isWaiting(id)) return "stores";
+    return local.operations.entriesOf(id).length > 0 ? "catches-up" : "none";
   }
 
   /** Call it when an operation has ended on this node. */
@@ -181,6 +202,7 @@ function hasOperation(
   ageMs: number,
 ): boolean {
   if (role === "coordinates") return true;
+  if (role === "catches-up" && purpose === "cancel") return true;
   // A new call replaces a cancelled operation.
   if (role === "cancels") return purpose !== "call";
   return ended !== undefined && ended.agoMs < ageMs && !(ended.isCancelled && purpose === "call");
@@ -188,6 +210,7 @@ function hasOperation(
 
 /** Whether a search that has taken `waitedMs` must wait for a node. */
 function isBusy({ role }: IdState, purpose: IdSearch["purpose"], waitedMs: number): boolean {
-  if (role !== "recovers") return role !== "none";
+  if (role === "stores") return purpose !== "resume";
+  if (role !== "recovers") return role !== "none" && role !== "catches-up";
   return purpose === "cancel" || (purpose === "call" && waitedMs < STARTING_MS);
 }

@@ -6,6 +6,8 @@ import { MAX_MESSAGE_BYTES, NodeKind, type NodeMessage, nameOf } from "./node-me
 
 /** Default request timeout, ms. */
 const ANSWER_MS = 5_000;
+/** Space in a packet for its headers and its signature, bytes. */
+const PACKET_ROOM_BYTES = 4096;
 
 /** Dependencies of {@link NodeRpc}. */
 export interface NodeRpcPorts {
@@ -21,8 +23,16 @@ export class NodeRpc {
   /** This node's handlers. */
   readonly handlers: Record<string, (...args: never[]) => unknown> = {};
 
+  /** Maximum size of a packet between nodes, bytes. Set by the lease layer. */
+  linkBytes: () => number = () => Number.POSITIVE_INFINITY;
+
   constructor(ports: NodeRpcPorts) {
     this.#ports = ports;
+  }
+
+  /** Maximum size of a request or an answer, bytes. It leaves half of a packet to the messages before it. */
+  get maxBytes(): number {
+    return Math.min(MAX_MESSAGE_BYTES, Math.floor(this.linkBytes() / 2) - PACKET_ROOM_BYTES);
   }
 
   /** Rejects with MESH_NODE_SILENT if the node is gone or times out, or with the remote handler's error. */
@@ -44,10 +54,10 @@ export class NodeRpc {
 
   #encode(call: string, value: unknown): Uint8Array {
     const length = this.#codec.encode(value);
-    if (length <= MAX_MESSAGE_BYTES) return this.#codec.bytes.slice(0, length);
+    if (length <= this.maxBytes) return this.#codec.bytes.slice(0, length);
     throw new MeshError(
       "MESH_TOO_MUCH",
-      `${call}: expected at most ${MAX_MESSAGE_BYTES} bytes between nodes, got ${length}: ask for less at once`,
+      `${call}: expected at most ${this.maxBytes} bytes between nodes, got ${length}: ask for less at once`,
     );
   }
 

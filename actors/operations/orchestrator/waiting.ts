@@ -1,11 +1,11 @@
-import type { Gather } from "../orchestrator/gather.ts";
+import type { Gather } from "./gather.ts";
 
 /** A T that is further away is distant, ms. The sectors have planned any nearer one, so the registry has its marks. */
 const DISTANT_MS = 10_000;
 
 /**
- * Whether an operation only waits: its T is distant, and no agent has answered yet or all have, as devices do at once. Do not
- * read its marks, because they have only a few bits of an operation's number, and so may be those of another operation.
+ * Whether an operation that has begun only waits, as one with devices does: its T is distant, and no agent has answered yet or all
+ * have. Do not read its marks, because they have only a few bits of an operation's number, and so may be those of another operation.
  */
 export function isWaiting(gather: Gather, nowMs: number): boolean {
   const answers = answersOf(gather);
