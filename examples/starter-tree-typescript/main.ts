@@ -6,11 +6,12 @@ import { parse } from "yaml";
 import type * as plant from "./plant.js";
 
 const { MESH_DATA = ".mesh-30k", DATABASE_URL } = process.env;
-const { agent, tree, treeChanges } = parse(readFileSync("mesh.yaml", "utf8"));
+const { agent, tree, treeChanges, schedules } = parse(readFileSync("mesh.yaml", "utf8"));
 const mesh = await createMesh<typeof plant>({
   agent,
   tree,
   treeChanges,
+  schedules,
   dataDir: MESH_DATA,
   log: "warn",
   // With a PostgreSQL database, this process is one of several nodes that share the plant.

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { testMesh } from "mesh-30k/testing";
+import { parse } from "yaml";
 import * as plant from "./plant.js";
 
 // A test mesh runs in virtual time: `advance` takes none.
@@ -30,5 +32,15 @@ test("a pump keeps its speed when its supervisor restarts it", async () => {
   const answer = await mesh.ask("line/pump-1", { type: "status" });
   assert.ok(answer.state === 1);
   assert.equal(answer.value?.speed, 5);
+  await mesh.stop();
+});
+
+test("the pumps slow down every night of a week", async () => {
+  const { tree, schedules } = parse(readFileSync("mesh.yaml", "utf8"));
+  const mesh = await testMesh({ agent: plant, tree, schedules });
+  const nights: (number | undefined)[] = [];
+  mesh.on("operationEnded", ({ result }) => nights.push(result?.coverage));
+  await mesh.advance(7 * 24 * 3_600_000);
+  assert.deepEqual(nights, [1, 1, 1, 1, 1, 1, 1]);
   await mesh.stop();
 });

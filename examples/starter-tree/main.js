@@ -5,11 +5,12 @@ import { createMesh } from "mesh-30k";
 import { parse } from "yaml";
 
 const { MESH_DATA = ".mesh-30k", DATABASE_URL } = process.env;
-const { agent, tree, treeChanges } = parse(readFileSync("mesh.yaml", "utf8"));
+const { agent, tree, treeChanges, schedules } = parse(readFileSync("mesh.yaml", "utf8"));
 const mesh = await createMesh({
   agent,
   tree,
   treeChanges,
+  schedules,
   dataDir: MESH_DATA,
   log: "warn",
   // With a PostgreSQL database, this process is one of several nodes that share the plant.

@@ -9,3 +9,10 @@ tree:
     agents:
       gateway: 1
       pump: 3
+# Cascades that repeat. A pump that has missed one catches up until the next.
+schedules:
+  night:
+    cron: "0 22 * * *"
+    timeZone: UTC
+    select: pump
+    payload: { type: set-speed, speed: 1 }
