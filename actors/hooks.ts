@@ -86,6 +86,8 @@ export interface DeadLetterSink {
    * that the journal has the message, or the turn that will send it again.
    */
   deadLetterUnsent(header: Header, length: number, code: number, isJournaled?: boolean): void;
+  /** At shutdown: whether a message stays where it is, because the next start handles it. */
+  isLeftToNextStart(entry: number): boolean;
   /** At shutdown: dead-letters a message in the overflow. */
   abandon(ref: number): void;
   /** Sends those to main while the lane has space. */
@@ -139,7 +141,7 @@ export interface TurnHooks {
   spend(cell: AgentCell, reason: string, thrown?: unknown): void;
   /**
    * Cuts off an open turn as its worker's death would. An ordinary message returns to the front of the mailbox for the
-   * agent's next host, and an operation stays open. At shutdown, only durable or journaled turns are cut off.
+   * agent's next host, and an operation stays open. At shutdown, only the turns that the next start repeats are cut off.
    */
   cutOff(cell: AgentCell, isMeshEnd: boolean): void;
 }
@@ -293,6 +295,36 @@ export interface FreezeGate {
   whenRunning(continuation: () => void): void;
 }
 
+/** Hands the journal a worker's marked tells and events, together with its states. Implemented by `WorkerFlush`. */
+export interface FlushHooks {
+  /** True while the last flush waits for space in the journal's ring. Stored agents take no turns meanwhile. */
+  readonly isIncomplete: boolean;
+  /** Makes the open cycle end with a flush. */
+  request(): void;
+  /** Notes that an agent may know something that is not on disk before the next flush is. */
+  mark(agent: number): void;
+  /** Whether an answer or event of the agent could show a change that a crash would undo. */
+  isAheadOfDisk(agent: number): boolean;
+  /** Has the next flush journal the marked tell in `slot`, unless it is handled before. */
+  addIfWaiting(slot: number): void;
+  /** Whether `slot` has a marked tell that the journal lacks. */
+  lacks(slot: number): boolean;
+  /** Journals such a tell with the open cycle, because it leaves custody unhandled. Does nothing for any other message. */
+  addSlot(slot: number): void;
+  /** Journals the marked frame at `word` with the open cycle, and gives the frame its origin. */
+  addFrame(memory: FrameMemory, word: number): void;
+  /** The same for a header, whose `length` bytes of payload are at word `at` of `from`. */
+  addPrepared(header: Header, from: Int32Array, at: number, length: number): void;
+}
+
+/** Notes the turns of recovered messages, so that one which ends the process is found. Implemented by `Attempts`. */
+export interface AttemptHooks {
+  /** Call before the handler of the message in `slot`. */
+  begin(agent: number, slot: number): void;
+  /** Call when the agent's turn has ended, or has stored some progress. */
+  end(agent: number): void;
+}
+
 /** This thread's side of the journal. Implemented by `ThreadJournal`. */
 export interface JournalHooks {
   /** The value of `operation` in this thread's durable messages. */
@@ -312,6 +344,12 @@ export interface JournalHooks {
   /** Ends a journaled message on this node only, because another node is responsible for it. */
   handOver(name: MessageName): void;
   readonly origins: OriginWaits;
+  /** Only a worker has one. */
+  readonly flush: FlushHooks | undefined;
+  /** Only after a crash. */
+  readonly attempts: AttemptHooks | undefined;
+  /** On main: ends a marked event, whose listeners have run. */
+  heard(origin: number, sequence: number): void;
   /** Makes `onDisk` in the open cycle wait for the other threads too. False if there is no space. */
   includeOtherThreads(): boolean;
   /** Requeues an agent once the ring has space. */
@@ -358,9 +396,7 @@ export interface JournalHooks {
    * checkpoint, or with `now` in this cycle if it fits.
    */
   saved(agent: number, slot: number, isChanged: boolean, now: boolean): void;
-  /** True while saved states wait for a checkpoint. */
-  readonly hasChangedStates: boolean;
-  /** At shutdown: writes all changed states, and waits for pending callbacks. */
+  /** At shutdown: flushes, and waits for pending callbacks. */
   flushAll(): Promise<void>;
   /** Sends this thread's states and outcomes to the disk after the open cycle, instead of with the next checkpoint. */
   writeNow(): void;

@@ -105,6 +105,11 @@ export class Custody {
     while (this.#spareCount > 0) this.#slabs.free(this.#spares[--this.#spareCount]);
   }
 
+  /** See {@link Slabs.isSlot}. */
+  isSlot(word: number): boolean {
+    return this.#slabs.isSlot(word);
+  }
+
   /** Size of a slot in words. */
   wordsOf(slot: number): number {
     return this.#slabs.wordsOf(slot);

@@ -90,6 +90,8 @@ export const FrameFlag = {
   REFUSED: 32,
   /** An ASK that is a delegated task, which its agent may hand back. It shares the bit of REFUSED, which no ASK has. */
   TASK: 32,
+  /** A TELL or EVENT that a stored state may record as sent: see `worker-flush.ts`. Neither is ever REFUSED. */
+  MARKED: 32,
   /** Delivered before, to a thread that died. */
   REDELIVERED: 64,
   /** An ASK that is a liveness probe. The runtime answers it in the agent's turn without calling the handler. */
@@ -104,7 +106,10 @@ export const FrameFlag = {
   KEYED: 4096,
   /** The last 24 bytes of the frame, after the payload, are its origin id (`origin-id.ts`). Never with TRACED. */
   NAMED: 8192,
-  /** The message is journaled, or about to be: `operation` is its journal origin (`journal-entry.ts`). */
+  /**
+   * The message is journaled, or about to be: `operation` is its journal origin (`journal-entry.ts`). An ANSWER with this flag
+   * may show changes that are not on disk yet.
+   */
   DURABLE: 128,
   /**
    * A durable message that will be sent again if this node loses its lease before the server has the journal entry:
@@ -115,6 +120,17 @@ export const FrameFlag = {
   /** A TELL from an agent's own timer, whose key is `operation`. It is void once the timer has ended: see `cell-timers.ts`. */
   TIMER: 32768,
 } as const;
+
+/** The flags of a TELL that the journal has, or gets if it still waits at the next flush. */
+export const JOURNALED: number = FrameFlag.DURABLE | FrameFlag.MARKED;
+
+const KIND_AND_MARKED = 0xff | (FrameFlag.MARKED << 16);
+const MARKED_TELL = FrameKind.TELL | (FrameFlag.MARKED << 16);
+
+/** Whether a header's type word is that of a marked tell. */
+export function isMarkedTell(type: number): boolean {
+  return (type & KIND_AND_MARKED) === MARKED_TELL;
+}
 
 /** The `source` of a frame that comes from outside the mesh. */
 export const NOBODY = -1;

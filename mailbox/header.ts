@@ -42,6 +42,17 @@ export function isMessage(kind: number): boolean {
   return kind === FrameKind.TELL || kind === FrameKind.ASK || kind === FrameKind.SIGNAL;
 }
 
+/** Marks a message, if it is a tell that is neither durable nor volatile. */
+export function markTell(header: Header): void {
+  const hasMode = (header.flags & (FrameFlag.DURABLE | FrameFlag.VOLATILE)) !== 0;
+  if (header.kind === FrameKind.TELL && !hasMode) header.flags |= FrameFlag.MARKED;
+}
+
+/** Whether the header is that of a marked tell. */
+export function isMarked({ kind, flags }: Header): boolean {
+  return kind === FrameKind.TELL && (flags & FrameFlag.MARKED) !== 0;
+}
+
 /** Writes a header at `word`; `length` includes the payload. */
 export function writeHeader(
   words: Int32Array,

@@ -23,9 +23,8 @@ export const JOURNAL_BATCH_BYTES = 32;
 export const SEGMENT_BYTES = 64;
 const BATCH_MAGIC = 0x424a334d;
 const SEGMENT_MAGIC = 0x534a334d;
-const VERSION = 1;
-/** The same layout, in a mesh with a table of refs. Releases that would ignore the table do not read it. */
-const VERSION_WITH_REFS = 2;
+/** All versions have the same layout. Version 2 may have a table of refs, and version 3 also events and operations' records. */
+const VERSION = 3;
 
 const MAGIC = 0;
 const LENGTH = 1;
@@ -81,10 +80,10 @@ export function sealBatch(
 }
 
 /** Encodes a segment header. */
-export function segmentHeader(header: SegmentHeader, hasRefs = false): Uint8Array {
+export function segmentHeader(header: SegmentHeader): Uint8Array {
   const { words, doubles, bytes } = entryMemory(new ArrayBuffer(SEGMENT_BYTES));
   words[MAGIC] = SEGMENT_MAGIC;
-  words[LENGTH] = hasRefs ? VERSION_WITH_REFS : VERSION;
+  words[LENGTH] = VERSION;
   doubles[RUN_F64] = header.run;
   doubles[NUMBER_F64] = header.number;
   doubles[FIRST_SEQUENCE_F64] = header.sequence;
@@ -98,8 +97,8 @@ export function readSegmentHeader({ words, doubles, bytes }: EntryMemory): Segme
   if (bytes.length < SEGMENT_BYTES) return `${bytes.length} bytes, less than a header`;
   if (words[MAGIC] !== SEGMENT_MAGIC) return "it does not start with a journal segment header";
   if (words[SUM] !== sumOf(bytes, 0, SEGMENT_BYTES)) return "its header checksum is wrong";
-  if (words[LENGTH] !== VERSION && words[LENGTH] !== VERSION_WITH_REFS)
-    return `version ${words[LENGTH]}, this one reads ${VERSION} and ${VERSION_WITH_REFS}`;
+  if (words[LENGTH] < 1 || words[LENGTH] > VERSION)
+    return `version ${words[LENGTH]}, this one reads 1 to ${VERSION}`;
   return {
     run: doubles[RUN_F64],
     number: doubles[NUMBER_F64],

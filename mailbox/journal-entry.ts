@@ -2,7 +2,8 @@
  * A journal entry. It has the same bytes in the producing thread's ring and on disk: little-endian, padded to a
  * multiple of 8 bytes. Words 0 and 1 are the length and the kind, as in a frame.
  *
- *   ACCEPT   a durable message, whole: its frame (`frame.ts`), with its origin in `operation`
+ *   ACCEPT   a durable or marked message, whole: its frame (`frame.ts`), with its origin in `operation`
+ *   EVENT    a marked event, in the same way
  *
  *   word 0        1      2       3       4
  *        ├ length ┼ kind ┼ agent ┼ bytes ┼ snapshot …                STATE
@@ -14,13 +15,16 @@
  *        ├ length ┼ kind ┼ 0 ────┼ 0 ────┼ f64 operation ┤           CLOSED
  *        ├ length ┼ kind ┼ place ┼ 0 ────┼ f64 origin ┼ f64 sequence ┼ f64 digest ┤    SENT
  *        ├ length ┼ kind ┼ code ─┼ 0 ────┼ f64 origin ┼ f64 sequence ┼ f64 time ┤      DEAD
+ *        ├ length ┼ kind ┼ 0 or 1┼ 0 ────┼ f64 cycle ┤               FLUSH
  *        ├ length ┼ kind ┼ bytes ┼ 0 ────┼ JSON …                    SHAPES, RUN, STORED
  *
  * **Origin** identifies the run of the mesh and the thread that a message comes from: run · 256 + thread. Together with
  * the thread's sequence number it is the message's permanent id.
  */
 
+import { copyBytes, type WordMemory } from "./copy.ts";
 import { FRAME_BYTES, FRAME_LENGTH, FRAME_PAYLOAD, FRAME_TYPE } from "./frame.ts";
+import { SLOT_AUX, SLOT_FRAME } from "./layout.ts";
 import type { FrameMemory } from "./ring.ts";
 
 export const ENTRY_BYTES = 16;
@@ -34,6 +38,8 @@ export const ENTRY_ITEM_BYTES = 16;
 export const HANDED_OVER = 1;
 /** A DONE entry's `where`: a dead letter that the preceding ACCEPT entry replays. */
 export const REPLAYED = 2;
+/** A DONE entry's `where`: marked tells and events, whose ends wait for the checkpoint. */
+export const OF_MARKED = 3;
 /** Outcome of an agent that was READY and has not yet acted. */
 export const HELD = 2;
 /** Outcome of an agent that was unavailable at its send. The other outcomes are trinary states. */
@@ -46,10 +52,15 @@ export const SENT_BYTES: number = ENTRY_BYTES + 24;
 /** Bytes in a DEAD entry. */
 export const DEAD_BYTES: number = ENTRY_BYTES + 24;
 
-/** Entry kinds. The numbers differ from frame kinds, except ACCEPT, which is a frame. */
+/** Bytes in a FLUSH entry. */
+export const FLUSH_BYTES: number = ENTRY_BYTES + 8;
+
+/** Entry kinds. The numbers differ from frame kinds, except those of ACCEPT and EVENT, which are frames. */
 export const EntryKind = {
   /** `FrameKind.TELL` */
   ACCEPT: 5,
+  /** `FrameKind.EVENT`. It is kept until its listeners have run, and a DONE names it. */
+  EVENT: 17,
   /** The newest snapshot of an agent. */
   STATE: 32,
   /** An agent has lost its state: restarted, stopped, quarantined. */
@@ -79,6 +90,8 @@ export const EntryKind = {
   DEAD: 43,
   /** The count of commits that the SQLite store had on disk before the following entries. */
   STORED: 44,
+  /** Only in a worker's ring: its flush is complete (1), or continues later (0). */
+  FLUSH: 45,
 } as const;
 
 /** The text of a STOPPED entry if no earlier entry is live, so that damage to those loses nothing. */
@@ -154,6 +167,30 @@ export function writeEntry(
   words[word + FRAME_TYPE] = kind;
   words[word + ENTRY_SUBJECT] = subject;
   words[word + ENTRY_DETAIL] = detail;
+}
+
+/** Writes a STATE entry at `word`, with the snapshot in a `slot` of `custody`. */
+export function writeState(
+  to: WordMemory,
+  word: number,
+  agent: number,
+  custody: WordMemory,
+  slot: number,
+): void {
+  const bytes = custody.words[slot + SLOT_AUX];
+  writeEntry(to.words, word, ENTRY_BYTES + bytes, EntryKind.STATE, agent, bytes);
+  copyBytes(custody, slot + SLOT_FRAME, to, word + ENTRY_DATA, bytes);
+}
+
+/** Writes a FLUSH entry at `word`, for the worker's `cycle`. */
+export function writeFlush(
+  { words, doubles }: EntryMemory,
+  word: number,
+  isComplete: boolean,
+  cycle: number,
+): void {
+  writeEntry(words, word, FLUSH_BYTES, EntryKind.FLUSH, Number(isComplete), 0);
+  doubles[(word + ENTRY_DATA) >>> 1] = cycle;
 }
 
 /** An ENDED entry in a dedicated buffer. */
@@ -239,7 +276,8 @@ export function entryFault(words: Int32Array, word: number, room: number): strin
   const needed = (bytes: number): string | undefined =>
     bytes <= length ? undefined : `an entry of kind ${kind} and ${length} bytes, not ${bytes}`;
   switch (kind) {
-    case EntryKind.ACCEPT: {
+    case EntryKind.ACCEPT:
+    case EntryKind.EVENT: {
       const payload = length < FRAME_BYTES ? 0 : words[word + FRAME_PAYLOAD];
       if (payload < 0) return `a payload of ${payload} bytes`;
       return needed(FRAME_BYTES + payload);

@@ -119,6 +119,11 @@ export class OutLane {
     return word;
   }
 
+  /** Whether the open batch has a frame. */
+  get hasFrames(): boolean {
+    return this.#count > 0;
+  }
+
   /** Cancels the last claim. */
   abort(): void {
     this.ring.abort();
@@ -246,6 +251,13 @@ export class Lanes {
   /** Shows every batch published from now on to `observer`. */
   observe(observer: BatchObserver): void {
     for (const lane of this.#out) lane.observer = observer;
+  }
+
+  /** Whether the open cycle has a frame for a worker. */
+  get hasFramesForWorkers(): boolean {
+    for (let i = 0; i < this.#out.length; i++)
+      if (this.#outThread[i] !== 0 && this.#out[i].hasFrames) return true;
+    return false;
   }
 
   /** Prepares each lane's open batch for publication; true if any has frames. */

@@ -23,8 +23,9 @@ export function inCells(length: number): number {
  *        ├─ producer ────┼─ consumer ─┼─ consumer ──┼─ cells … ─┤
  *         TAIL            HEAD         ACCEPTED
  *         NEXT_TAIL       SEEN_… f64
- *         NEXT_CYCLE f64
- *         WANTS_ROOM
+ *         NEXT_CYCLE f64  SYNCED
+ *         WANTS_ROOM      SYNCED_CYCLE f64
+ *         COMMITTED
  *
  * TAIL, HEAD, ACCEPTED and NEXT_TAIL count cells since the ring was created, modulo 2^32. Compare them by difference;
  * the value modulo the capacity is the position. ACCEPTED is written for every frame and read only by a successor, so
@@ -38,12 +39,18 @@ export const RING_NEXT_TAIL = 1;
 export const RING_NEXT_CYCLE_F64 = 1;
 /** 1 while the producer waits for capacity. The consumer clears it and rings when half of the ring is free. */
 export const RING_WANTS_ROOM = 4;
+/** Two words, by a cycle's parity: the end of the claims that it has committed, published or not. */
+export const RING_COMMITTED = 6;
 /** Cells released by the consumer: everything below may be overwritten. */
 export const RING_HEAD = 32;
 /** Float64 index: epoch of the last signed batch consumed, for the consumer's successor; 0 for none. */
 export const RING_SEEN_EPOCH_F64 = 17;
 /** Float64 index: sequence of that batch. */
 export const RING_SEEN_SEQUENCE_F64 = 18;
+/** In a journal's ring: cells whose entries are on disk, or no longer need to be. */
+export const RING_SYNCED = 40;
+/** Float64 index, in a journal's ring: the producer's last cycle whose flush is on disk. */
+export const RING_SYNCED_CYCLE_F64 = 21;
 /** Cells that the consumer has moved into its custody; runs ahead of HEAD within one drain. */
 export const RING_ACCEPTED = 64;
 export const RING_CELLS = 96;
@@ -207,7 +214,7 @@ export const SLOT_LANE = 4;
 export const SLOT_POSITION = 5;
 /** Index of a checkpoint's agent, or of a message's target. */
 export const SLOT_OWNER = 6;
-/** For a payload: its reference count. For an operation: word offset of its bitmaps. For a checkpoint: its bytes. */
+/** For a payload: its reference count. For an operation: word offset of its bitmaps. For a checkpoint: its bytes. For a marked tell: the cycle that has journaled it. */
 export const SLOT_AUX = 7;
 /** Float64 index in the slot: rank in the order of acceptance. */
 export const SLOT_ORDER_F64 = 4;
@@ -239,13 +246,15 @@ export const SlotState = {
  *        ├ PARKED … ┼ STATE  ERRNO  BATCHES … ──────┼ ring of thread 0 ┼ ring of thread 1 ┼ …
  *         anyone      the writer only, but COPIED
  *
- * PARKED has the same offset as in a control block, so the doorbell functions work on it. A ring's HEAD marks how far
- * its entries are on disk: the writer releases nothing earlier.
+ * PARKED has the same offset as in a control block, so the doorbell functions work on it. A ring's SYNCED marks how far
+ * its entries are on disk. The writer releases a worker's entries as soon as it has copied them, and main's only then.
  */
 /** What main asks of the writer: a {@link Command}. */
 export const JOURNAL_COMMAND = 1;
 /** 1 if a thread has asked for a write since the writer began its last batch. */
 export const JOURNAL_REQUESTED = 2;
+/** 1 if a worker has asked for its ring to be emptied, which needs no write. */
+export const JOURNAL_DRAIN_REQUESTED = 3;
 /** When a turn last had to wait for space in a ring, ms of the mesh clock. */
 export const JOURNAL_HELD_F64 = 2;
 /** A {@link JournalState}. */

@@ -49,6 +49,9 @@ const GROWTH = 8192;
 /** The reference of record 0. References count down from here, clear of slots, EMPTY and FULL. */
 const FIRST_REF = -2;
 
+/** The owner of an outgoing frame whose payload is an entry for the journal: see `entry-queue.ts`. */
+export const FOR_JOURNAL = -1;
+
 /** Where a waiting message is: a custody slot, which is positive, or a reference into the overflow, which is negative. */
 export type MessageEntry = number;
 

@@ -4,9 +4,12 @@ import {
   CELL_WORDS,
   RING_ACCEPTED,
   RING_CELLS,
+  RING_COMMITTED,
   RING_HEAD,
   RING_NEXT_CYCLE_F64,
   RING_NEXT_TAIL,
+  RING_SYNCED,
+  RING_SYNCED_CYCLE_F64,
   RING_TAIL,
   RING_WANTS_ROOM,
 } from "./layout.ts";
@@ -142,6 +145,22 @@ export class Ring {
   /** True if there are claimed frames that are not yet published. */
   get dirty(): boolean {
     return this.#claimed !== this.#published;
+  }
+
+  /** Cells that are claimed and not yet published. */
+  get unpublishedCells(): number {
+    return (this.#claimed - this.#published) | 0;
+  }
+
+  /** Makes the claims part of the cycle about to be committed, also if a later cycle publishes them. */
+  keepClaims(cycle: number): void {
+    this.words[RING_COMMITTED + (cycle & 1)] = this.#claimed;
+  }
+
+  /** After {@link recoverProducer}: takes over the claims that {@link keepClaims} has kept. */
+  recoverClaims(committedCycle: number): void {
+    const end = this.words[RING_COMMITTED + (committedCycle & 1)];
+    if (committedCycle > 0 && ((end - this.#claimed) | 0) > 0) this.#claimed = end;
   }
 
   /** Copies the claimed frames into the ring from the same offsets of the producer's private draft memory. */
@@ -299,6 +318,22 @@ export class Ring {
     this.#head = position;
     this.words[RING_ACCEPTED] = position;
     Atomics.store(this.words, RING_HEAD, position);
+  }
+
+  /** End of the range that is on disk, in cells. Any thread may read it. */
+  get synced(): number {
+    return Atomics.load(this.words, RING_SYNCED);
+  }
+
+  /** The producer's last cycle that is wholly on disk. */
+  get syncedCycle(): number {
+    return this.doubles[RING_SYNCED_CYCLE_F64];
+  }
+
+  /** Reports that everything below `position` is on disk, and with it the producer's `cycle`. Consumer only. */
+  markSynced(position: number, cycle: number): void {
+    this.doubles[RING_SYNCED_CYCLE_F64] = cycle;
+    Atomics.store(this.words, RING_SYNCED, position);
   }
 
   /** Returns and clears the producer's request to be woken ({@link wantRoom}). Consumer only. */

@@ -128,6 +128,11 @@ export class Slabs {
     return this.#listOf(this.#chunkOf(slot)) === 0;
   }
 
+  /** Whether a slot begins at this word. Its chunk may since have been divided into slots of another size. */
+  isSlot(word: number): boolean {
+    return this.#listOf(this.#chunkOf(word)) >= 0 && (word & (this.wordsOf(word) - 1)) === 0;
+  }
+
   isInReserve(slot: number): boolean {
     return this.#listOf(this.#chunkOf(slot)) >= CLASSES;
   }

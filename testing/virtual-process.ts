@@ -30,6 +30,7 @@ import { behaviorOf, catalogOf, type MainModule } from "../runtime/modules/behav
 import { checkStarted } from "../runtime/start/start-check.ts";
 import { AdapterServices } from "../runtime/workers/adapter-services.ts";
 import { journalRingBytes } from "../storage/journal/journal.ts";
+import { journalStoppedWorkers } from "../storage/journal/stopped-workers.ts";
 import { checkRestored, unrestoredStatus } from "../storage/restore-check.ts";
 import type { ThreatStore } from "../supervisors/safeguards/threats-file.ts";
 import { mainModules } from "./modules.ts";
@@ -410,6 +411,11 @@ export class VirtualProcess
     this.#devices?.hub.close();
     this.main.dispatcher.outbox.unsent.abandon();
     await this.threads.stop();
+    await journalStoppedWorkers(this.main.thread, {
+      cutOff: [],
+      isFrozen: this.main.freezer.isPaused,
+      pause: () => this.#journal.writeAll(),
+    });
     this.#transition = undefined;
   }
 
@@ -420,6 +426,7 @@ export class VirtualProcess
     this.threads.halt();
     this.main.setState("stopped");
     haltMain(this.main, isStop);
+    if (isStop) this.#journal.writeAll();
     this.main.dispatcher.journal?.abandon();
     return this.#adapterServices.close();
   }

@@ -1,6 +1,6 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { errorText } from "../../coordination/primitives/values.ts";
+import { attempt, errorText } from "../../coordination/primitives/values.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { equalBytes } from "../../mailbox/copy.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
@@ -30,6 +30,8 @@ export class Checkpoints {
   /** Where an agent's newest snapshot is, by row; 0 without one. */
   readonly #slots: Int32Array;
   #words = 0;
+  /** See {@link takeWithCycle}. */
+  readonly #due = new Set<AgentCell>();
 
   constructor(thread: ThreadContext, hooks: Pick<Hooks, "inbox" | "journal">) {
     this.#thread = thread;
@@ -70,6 +72,26 @@ export class Checkpoints {
   /** Saves the agent's snapshot: {@link prepare} and {@link commitSnapshot} in one. */
   take(cell: AgentCell, durably = false): void {
     this.commitSnapshot(cell.self, this.prepare(cell), durably);
+  }
+
+  /** Saves the agent's snapshot with the open cycle, because code outside a turn has sent what the state may record. */
+  takeWithCycle(cell: AgentCell): void {
+    this.#due.add(cell);
+  }
+
+  /** Before the commit: takes those snapshots. That of an agent with an open turn comes at the turn's end. */
+  takeDue(): void {
+    if (this.#due.size === 0) return;
+    // A snapshot that fails here fails again when its `later` settles, which reports it.
+    for (const cell of this.#due)
+      if (cell.alive && !cell.busy && cell.slot === 0) attempt(() => this.take(cell));
+    this.#due.clear();
+  }
+
+  /** Marks the cell's open turn if its `prepared` snapshot changes a state that the journal stores. */
+  noteChange(cell: AgentCell, prepared: number): void {
+    const isChanged = prepared !== 0 && prepared !== this.#slots[cell.self];
+    if (isChanged && cell.parent < 0 && this.#hooks.journal !== undefined) cell.isMarked = true;
   }
 
   /**

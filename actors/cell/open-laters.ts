@@ -7,17 +7,9 @@ import { CONTROL_OPEN_LATERS } from "../../mailbox/layout.ts";
 import type { OriginId } from "../../mailbox/origin-id.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ThreadView } from "../thread/memory.ts";
-import type { AgentCell } from "./cell.ts";
+import type { AgentCell, TurnEnvelope } from "./cell.ts";
 
 const LOST = "their results are lost, and their messages are not redelivered";
-
-/** The async scope of a turn that has begun while a `later` was open. See `callers.ts`. */
-export interface TurnScope {
-  /** What the turn has returned, until that has settled. */
-  later: OpenLater | undefined;
-  /** Continuations may have changed the state since its last snapshot, without this turn's knowledge. */
-  mayHoldChanges: boolean;
-}
 
 /** Reports the promises that were collected. It must not keep a `later` alive, whose agent's state may refer to the promise. */
 const collected = new FinalizationRegistry<WeakRef<OpenLater>>((later) =>
@@ -27,12 +19,11 @@ const collected = new FinalizationRegistry<WeakRef<OpenLater>>((later) =>
 /** A message whose turn has returned `later`, with what its continuations get from `ctx`. */
 export class OpenLater {
   readonly cell: AgentCell;
-  readonly envelope: AgentCell["envelope"];
+  readonly envelope: TurnEnvelope;
   /** In ms of the mesh clock; Infinity without one. */
   readonly deadlineMs: number;
   /** For an ask: its sender, sequence number and creation time, by which an abort names it. */
   readonly ask: OriginId | undefined;
-  readonly scope: TurnScope | undefined;
   /** Its promise is that of an ask, so it runs none of the agent's code. */
   readonly isRelay: boolean;
   /** Called if the promise is collected after {@link release}, so that it can never settle. */
@@ -50,10 +41,10 @@ export class OpenLater {
   /** Call while its turn is still open. */
   constructor(cell: AgentCell, promise: Promise<unknown>, ask: OriginId | undefined) {
     this.cell = cell;
-    this.envelope = cell.detachEnvelope();
+    this.envelope = cell.envelope;
+    this.envelope.detach();
     this.deadlineMs = cell.deadlineMs;
     this.ask = ask;
-    this.scope = cell.more.scope;
     this.isRelay = cell.more.lastAsk === promise;
     this.#promise = promise;
     this.#controller = cell.more.controller;
@@ -90,34 +81,28 @@ export class OpenLater {
 /** The open laters of one incarnation. It has this object only while there are any. */
 export class OpenLaters {
   readonly all: Set<OpenLater> = new Set();
-  /** The one whose turn had no scope. */
-  unscoped: OpenLater | undefined = undefined;
   /** The number of them whose asker waits. */
   owed = 0;
   /** What continues when the agent's suspended turn has ended. */
   afterTurn: (() => void)[] = [];
 }
 
-/** Attributes continuations to a `later` and counts it, until {@link closeLater} or the end of its incarnation. */
+/** Gives a `later` to the `ctx` of its turn and counts it, until {@link closeLater} or the end of its incarnation. */
 export function openLater(later: OpenLater): OpenLaters {
-  const { cell, scope } = later;
+  const { cell } = later;
   const { more } = cell;
   more.laters ??= new OpenLaters();
   more.laters.all.add(later);
-  if (more.laters.all.size > 1) more.hasHadTwoLaters = true;
-  if (scope === undefined) more.laters.unscoped = later;
-  else scope.later = later;
+  if (cell.turnContext !== undefined) cell.turnContext.later = later;
   count(cell, 1);
   return more.laters;
 }
 
 /** Call when a `later` has settled and its changes are saved, or when it can never settle. */
 export function closeLater(later: OpenLater): void {
-  const { cell, scope } = later;
+  const { cell } = later;
   const { laters } = cell.more;
   if (laters?.all.delete(later) !== true) return;
-  if (scope === undefined) laters.unscoped = undefined;
-  else scope.later = undefined;
   if (laters.all.size === 0) cell.more.laters = undefined;
   count(cell, -1);
 }

@@ -1,4 +1,4 @@
-/** What an open turn has sent durably. */
+/** What an open turn has sent durably, or has deferred. */
 export interface TurnSends {
   readonly agent: number;
   readonly sequence: number;
@@ -15,6 +15,4 @@ export interface TurnSends {
   isOver: boolean;
   /** It ended unfinished, and will be repeated. */
   isCutOff: boolean;
-  /** Its handler has returned or thrown, so its deferred sends wait for the end of the turn. */
-  isSettled: boolean;
 }

@@ -8,7 +8,7 @@ import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
 import { childStampAt } from "../messaging/child-stamp.ts";
-import { ABANDONED_LETTER, STORED_LETTER } from "../sending/dead-letter-code.ts";
+import { ABANDONED_LETTER, DEAD_LETTER_CODES, STORED_LETTER } from "../sending/dead-letter-code.ts";
 import type { ConfirmReplay } from "../sending/write-ahead.ts";
 import {
   type AddressView,
@@ -95,8 +95,8 @@ export class DeadLetterStore implements DeadLetters {
 
   /** Handles a DEAD_LETTER frame; see `Outbox` for its fields. */
   receive(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void {
-    const code = Frame.operation(doubles, word) % 16;
-    const unlisted = Math.floor(Frame.operation(doubles, word) / 16);
+    const code = Frame.operation(doubles, word) % DEAD_LETTER_CODES;
+    const unlisted = Math.floor(Frame.operation(doubles, word) / DEAD_LETTER_CODES);
     const facts = {
       atMs: Frame.deadlineMs(doubles, word),
       reason: DEAD_LETTER_REASONS[code] ?? "undecodable",

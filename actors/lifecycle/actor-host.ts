@@ -7,16 +7,16 @@ import type {
 } from "../../api/actor/context.ts";
 import type { DelegationResult } from "../../api/actor/delegation.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import { ACCEPTED, type Receipt } from "../../api/actor/receipt.ts";
+import type { Receipt } from "../../api/actor/receipt.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
 import { tagOf } from "../../coordination/registry/child-ref.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { toUserRef } from "../../coordination/topology/tree-refs.ts";
 import { NO_HOLD } from "../../mailbox/hold.ts";
-import { runningLater } from "../cell/callers.ts";
 import type { AgentCell, CellHost, TurnEnvelope } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
+import type { Checkpoints } from "../cell/checkpoints.ts";
 import { watchOldState } from "../cell/lost-changes.ts";
 import { fromUser, resolve, resolveRef } from "../cell/resolve.ts";
 import { warnOncePerWorker } from "../cell/warn-once.ts";
@@ -26,7 +26,6 @@ import type { AskSender } from "../messaging/ask-sender.ts";
 import { bytesOfToken, type CapabilityGuard, isEnclosing } from "../messaging/capability-guard.ts";
 import { SlotEnvelope } from "../messaging/envelope.ts";
 import type { ReplyRouter } from "../messaging/reply-router.ts";
-import { keepEvent, postEvent } from "../sending/agent-events.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { Outbox } from "../sending/outbox.ts";
 import { optionsOf } from "../thread/call-options.ts";
@@ -34,19 +33,16 @@ import type { ThreadContext } from "../thread/context.ts";
 import type { ActorLifecycle } from "./actor-lifecycle.ts";
 import type { DeathWatch } from "./death-watch.ts";
 
-const DURABLE_IN_LATER =
-  "a durable message from a continuation of later() is not stored together with the state, so a crash, a rollback or a " +
-  "reload can keep one without the other. Let the continuation tell its own agent, and do both in that turn";
-
 const LAST_TELL =
-  "a message from stopped() was not delivered, because the mesh is stopping. Send it with { durable: true } to have " +
+  "a message from stopped() was not delivered, because the mesh is stopping. Give the mesh a dataDir to have " +
   "it handled at the next start, or send it before mesh.stop()";
 const NO_KEYS = "tokens are passed on by the keys of the mesh, which this thread cannot ask for";
 
 /** The collaborators of {@link ActorHost}. */
 export interface ActorHostParts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "journal" | "operations">;
+  readonly hooks: Pick<Hooks, "cycle" | "journal" | "operations">;
+  readonly checkpoints: Checkpoints;
   readonly cells: CellTable;
   readonly outbox: Outbox;
   readonly replyRouter: ReplyRouter;
@@ -104,13 +100,50 @@ export class ActorHost implements CellHost {
     options: TellOptions | undefined,
   ): Receipt {
     const index = resolve(this.thread, this.#targetOf(cell, target));
-    if (options?.durable === true && cell.behavior.durable === true && runningLater(cell))
-      warnOncePerWorker(cell, DURABLE_IN_LATER);
-    const { staged } = this.#outbox;
-    if (staged.isOpen) {
-      if (options === undefined && staged.stage(cell, index, message)) return ACCEPTED;
-      staged.flush(cell);
+    if (!cell.defersTells) {
+      if (cell.slot === 0 && this.#marksOutsideTurn(cell))
+        return this.#tellMarked(cell, target, index, message, options);
+    } else if (options === undefined) {
+      const receipt = this.#outbox.stage(cell, index, message);
+      if (receipt !== undefined) return receipt;
     }
+    return this.#send(cell, target, index, message, options);
+  }
+
+  /** Whether a snapshot is about to record what code outside a turn sends: that of a `later`, a suspended turn or `stopped`. */
+  #marksOutsideTurn({ behavior, extras, isLoading }: AgentCell): boolean {
+    if (behavior.snapshot === undefined || extras === undefined || isLoading) return false;
+    return extras.laters !== undefined || extras.isBesideTurn || extras.isInStoppedHook;
+  }
+
+  #tellMarked(
+    cell: AgentCell,
+    target: number | string,
+    index: number,
+    message: unknown,
+    options: TellOptions | undefined,
+  ): Receipt {
+    const { checkpoints, hooks } = this.#parts;
+    checkpoints.takeWithCycle(cell);
+    cell.isMarked = hooks.journal !== undefined;
+    try {
+      return hooks.cycle.withoutCommit(() => this.#send(cell, target, index, message, options));
+    } finally {
+      cell.isMarked = false;
+    }
+  }
+
+  sendDeferredTo(cell: AgentCell, target: number | string): void {
+    this.#outbox.unsent.sendDeferredTo(cell, resolve(this.thread, this.#targetOf(cell, target)));
+  }
+
+  #send(
+    cell: AgentCell,
+    target: number | string,
+    index: number,
+    message: unknown,
+    options: TellOptions | undefined,
+  ): Receipt {
     if (options !== undefined || !this.thread.isClockShared) this.thread.readClock();
     const tag = tagOf(this.thread.view.topology, target);
     const receipt = isEnclosing(options)
@@ -120,15 +153,15 @@ export class ActorHost implements CellHost {
     return receipt;
   }
 
-  /** While the mesh stops, no agent takes another turn, so only a durable message is ever handled. */
+  /** While the mesh stops, no agent takes another turn, so only a message that the journal keeps is ever handled. */
   tellLast(
     cell: AgentCell,
     target: number | string,
     message: unknown,
     options: TellOptions | undefined,
   ): Receipt {
-    if (!this.#isMeshStopping || options?.durable === true)
-      return this.tell(cell, target, message, options);
+    const isKept = this.#parts.hooks.journal !== undefined && options?.volatile !== true;
+    if (!this.#isMeshStopping || isKept) return this.tell(cell, target, message, options);
     return this.#dropAtStop(cell, target, message);
   }
 
@@ -155,7 +188,6 @@ export class ActorHost implements CellHost {
       this.#dropAtStop(cell, target, message);
       return Promise.reject(new MeshStoppedError());
     }
-    this.#outbox.staged.flush(cell);
     this.thread.readClock();
     const index = resolve(this.thread, this.#targetOf(cell, target));
     const tag = tagOf(this.thread.view.topology, target);
@@ -202,24 +234,18 @@ export class ActorHost implements CellHost {
     if (typeof name !== "string" || name === "")
       throw new InvalidOptionError("name", name, "the name of an event, before its value");
     const event: EmittedEvent = { agent: cell.label, name, value };
-    const { staged, posts } = this.#outbox;
-    if (staged.stageEvent(cell, event)) return;
-    if (cell.slot === 0) {
-      postEvent(this.thread, posts, cell, event, NO_HOLD);
-      this.thread.nudge();
+    const { staged, events } = this.#outbox;
+    const length = events.encode(event, staged.eventBytes);
+    if (cell.slot !== 0) {
+      staged.addEvent(cell, length, this.#outbox.holdOf(cell));
       return;
     }
-    staged.flush(cell);
-    const copy = this.#parts.replyRouter.copyOf(event, "event") as EmittedEvent;
-    keepEvent(this.thread, cell, copy, this.#outbox.holdOf(cell));
-  }
-
-  sendEvents(cell: AgentCell, events: readonly EmittedEvent[], hold: number): void {
-    for (const event of events) postEvent(this.thread, this.#outbox.posts, cell, event, hold);
-  }
-
-  dropStagedEvents(cell: AgentCell): void {
-    this.#outbox.staged.dropEvents(cell);
+    if (this.#marksOutsideTurn(cell)) {
+      this.#parts.checkpoints.takeWithCycle(cell);
+      this.#parts.hooks.journal?.flush?.mark(cell.self);
+    }
+    events.post(cell, this.thread.codec, 0, length, NO_HOLD);
+    this.thread.nudge();
   }
 
   stopSoon(cell: AgentCell): void {

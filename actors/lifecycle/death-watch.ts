@@ -336,7 +336,7 @@ export class DeathWatch {
 
   #request(verb: DeathWatchRequest["verb"], cell: AgentCell, { watched, id }: Watch): void {
     const { view } = this.#thread;
-    const request = { verb, watcher: cell.context.self, watched, watchId: id };
+    const request = { verb, watcher: cell.ownRef, watched, watchId: id };
     const row = this.#rowOf(watched);
     if (view.placement[row] === view.thread) {
       this.onRequest(request, cell.self);

@@ -29,8 +29,6 @@ export interface StateSaver {
  * hook may empty the state only to free its resources, which must not delete what is stored.
  */
 export class StoppedStates {
-  /** How many snapshots it has saved. */
-  count = 0;
   readonly #parts: StoppedStatesParts;
 
   constructor(parts: StoppedStatesParts) {
@@ -70,7 +68,6 @@ export class StoppedStates {
     }
     try {
       checkpoints.take(cell, true);
-      this.count++;
       thread.nudge();
     } catch (error) {
       const exception = describeError(error);

@@ -3,7 +3,6 @@ import { AskCycleError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { NO_EDGE } from "../../coordination/deadlocks/wait-edges.ts";
 import { STARTING } from "../../coordination/registry/agent-state.ts";
-import { mayBeOfLater } from "../cell/callers.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import { isAtMessage } from "../cell/current-message.ts";
 import { DEFAULT_PRIORITY } from "../sending/fast-sender.ts";
@@ -93,14 +92,13 @@ export class AskSender {
     const mayWait =
       cell !== undefined &&
       options?.detached !== true &&
-      (cell.slot !== 0 || view.registry.state[asker] === STARTING) &&
-      !mayBeOfLater(cell);
+      (cell.slot !== 0 || view.registry.state[asker] === STARTING);
     if (mayWait && !hasEnded) {
       edge = view.waits.add(asker, target);
       cycle = view.waits.findCycle(asker, target);
       if (cycle !== undefined && edge === NO_EDGE)
         return Promise.reject(cycleError(view, [...cycle, asker]));
-      cell.more.hasWaitsOrEvents = true;
+      cell.more.hasWaits = true;
       view.registry.waitsOn[asker] = target;
     }
     const { nowMs } = this.#thread;

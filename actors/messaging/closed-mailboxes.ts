@@ -1,5 +1,5 @@
 import { Fifo } from "../../mailbox/fifo.ts";
-import { FRAME_BYTES, FrameFlag, framePriority } from "../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameFlag, framePriority, isMarkedTell } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { bytesOfFirstName, firstNameAt } from "../../mailbox/origin-id.ts";
@@ -24,7 +24,7 @@ const MESSAGES_A_STEP = 1024;
 /** The collaborators of {@link ClosedMailboxes}. */
 export interface ClosedMailboxesParts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "cycle" | "inbox" | "named">;
+  readonly hooks: Pick<Hooks, "cycle" | "inbox" | "journal" | "named">;
   readonly deduplicator: SendDeduplicator;
   readonly deadLetterRouter: DeadLetterRouter;
   readonly overflow: MailboxOverflow;
@@ -73,6 +73,7 @@ export class ClosedMailboxes implements TimerTarget {
   deadLetter(entry: MessageEntry, code: number): void {
     if (!isOverflowed(entry)) this.#parts.deadLetterRouter.deadLetter(entry, code);
     else if (code === DeadLetterCode.MESH_STOPPING) {
+      if (this.#parts.deadLetterRouter.isLeftToNextStart(entry)) return;
       this.#parts.deadLetterRouter.abandon(entry);
       this.#thread.counters.counts[Count.IN_FLIGHT]--;
     } else {
@@ -133,6 +134,7 @@ export class ClosedMailboxes implements TimerTarget {
     const length = own + (trail?.length ?? 0);
     const word = lane?.tryClaim(length) ?? FULL;
     if (lane === undefined || word === FULL) return false;
+    hooks.journal?.flush?.addSlot(slot);
     const { draft } = lane;
     draft.bytes.set(bytes.subarray(at * 4, at * 4 + own), word * 4);
     if (trail !== undefined) {
@@ -144,7 +146,8 @@ export class ClosedMailboxes implements TimerTarget {
     counters.counts[Count.SENT]++;
     counters.counts[Count.HANDLED]++;
     // The next holder acknowledges the message and finishes it in the journal.
-    Frame.clearFlags(words, at, FrameFlag.RECEIPT | FrameFlag.DURABLE);
+    const mark = isMarkedTell(type) ? FrameFlag.MARKED : 0;
+    Frame.clearFlags(words, at, FrameFlag.RECEIPT | FrameFlag.DURABLE | mark);
     hooks.cycle.finish(slot, true);
     return true;
   }

@@ -1,10 +1,14 @@
 import type { Envelope, OperationEnvelope, Priority } from "../../api/actor/context.ts";
-import { rowOfRef, senderRefOf } from "../../coordination/registry/child-ref.ts";
+import {
+  rowOfRef,
+  senderRefOf,
+  unreachableChildRef,
+} from "../../coordination/registry/child-ref.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { entryMemory, entryRoom } from "../../mailbox/journal-entry.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
-import { firstNameAt } from "../../mailbox/origin-id.ts";
+import { broughtNameAt, firstNameAt, type OriginId } from "../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { AgentCell, TurnEnvelope } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
@@ -26,7 +30,13 @@ export function originIdIn(
   memory: FrameMemory,
   word: number,
 ): string {
-  const [source, sequence, createdMs] = firstNameAt(memory, word);
+  return originIdOf(topology, firstNameAt(memory, word));
+}
+
+function originIdOf(
+  topology: ThreadView["topology"],
+  [source, sequence, createdMs]: OriginId,
+): string {
   return `${senderNameOf(topology, source)}#${sequence} ${createdMs}`;
 }
 
@@ -51,6 +61,9 @@ export class SlotEnvelope implements TurnEnvelope {
   #memory: FrameMemory;
   #word: number;
   readonly #agent: number;
+  readonly #source: number;
+  /** Undefined for a message of this node. */
+  readonly #firstName: OriginId | undefined;
   /** Not the cell itself, whose state a kept envelope must not hold. */
   readonly #cells: CellTable;
   readonly #origins: OriginWaits | undefined;
@@ -71,7 +84,14 @@ export class SlotEnvelope implements TurnEnvelope {
     const operation = isOperation ? hooks.operations.envelopeOf(slot, self) : undefined;
     const sequence = Frame.sequence(custody.doubles, word);
     const isInside = !isOutside(topology, source);
-    this.sender = isInside ? senderRefOf(topology, registry, source, sequence) : undefined;
+    const firstName = broughtNameAt(custody, word);
+    // The frame of a child on another node has that child's ancestor as its source. A reply must not reach the ancestor.
+    const isOfRemoteChild =
+      firstName !== undefined && firstName[0] >= topology.spawnBase && firstName[0] !== source;
+    if (isOfRemoteChild) this.sender = unreachableChildRef(topology);
+    else this.sender = isInside ? senderRefOf(topology, registry, source, sequence) : undefined;
+    this.#firstName = firstName;
+    this.#source = source;
     this.sequence = sequence;
     this.priority = framePriority(type) as Priority;
     this.createdMs = Frame.createdMs(custody.doubles, word);
@@ -111,7 +131,9 @@ export class SlotEnvelope implements TurnEnvelope {
     const cell = this.#cells.cellOf(this.#agent);
     if (cell !== undefined) this.#origins?.noteRead(cell.extras?.code ?? cell.behavior.receive);
     if (this.operation !== undefined) return this.messageId;
-    return originIdIn(this.#thread.view.topology, this.#memory, this.#word);
+    // Not from the frame, whose slot another message may have by now.
+    const name = this.#firstName ?? [this.#source, this.sequence, this.createdMs];
+    return originIdOf(this.#thread.view.topology, name);
   }
 
   get granted(): readonly string[] {

@@ -36,7 +36,10 @@ const MAX_UNSAMPLED = 12;
 
 /** The collaborators of {@link Inbox}. */
 export interface InboxParts extends ClosedMailboxesParts {
-  readonly hooks: Pick<Hooks, "cycle" | "gateway" | "inbox" | "lifecycle" | "named" | "operations">;
+  readonly hooks: Pick<
+    Hooks,
+    "cycle" | "gateway" | "inbox" | "journal" | "lifecycle" | "named" | "operations"
+  >;
   readonly cells: CellTable;
   readonly aborts: Aborts;
 }

@@ -1,6 +1,7 @@
 import { PayloadTooLargeError, UndeliverableError } from "../../api/actor/errors.ts";
 import { dataOf, RefusalError, type RefusalReason } from "../../api/actor/refusal.ts";
 import type { Answer, ConflictDetail, Result } from "../../api/actor/result.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { answerPriority, FrameFlag, frameFlags, frameTrinary } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -81,15 +82,38 @@ export class ReplyRouter implements AskEnd {
     const value = result.state === 1 ? result.value : result.conflict;
     const { journal } = this.#hooks;
     const isHeld = this.#outbox.posts.answerHolds?.has(this.#thread.view.custody.targetOf(slot));
-    if (!(durably || isHeld) || journal === undefined) this.relay(slot, result.state, 0, value);
+    if (!(durably || isHeld || this.#showsUnstored(slot)) || journal === undefined)
+      this.relay(slot, result.state, 0, value);
     else this.#answerLater(slot, result.state, 0, value, journal);
   }
 
   /** Answers the ASK in `slot` with its handler's refusal: a FAILED answer whose payload is the reason, not text. */
   answerRefusal(slot: number, reason: RefusalReason, durably: boolean): void {
     const { journal } = this.#hooks;
-    if (!durably || journal === undefined) this.relay(slot, 0, FrameFlag.FAILED, reason);
+    if (!(durably || this.#showsUnstored(slot)) || journal === undefined)
+      this.relay(slot, 0, FrameFlag.FAILED, reason);
     else this.#answerLater(slot, 0, FrameFlag.FAILED, reason, journal);
+  }
+
+  /** Whether the answer to the ASK in `slot` would leave the mesh, or this node, with something that a crash would undo. */
+  #showsUnstored(slot: number): boolean {
+    const { words, doubles } = this.#thread.view.custody;
+    const at = slot + SLOT_FRAME;
+    const asker = this.#receiverOf(at, Frame.operation(doubles, at));
+    return !Frame.has(words, at, FrameFlag.PROBE) && this.needsDisk(Frame.target(words, at), asker);
+  }
+
+  /** Whether an answer of `agent` has to wait for the disk. An asker on a worker of this process shares its fate. */
+  needsDisk(agent: number, asker: number): boolean {
+    return (
+      asker >= 0 && this.#isAheadOfDisk(agent) && threadOfAsker(this.#thread.view, asker) === 0
+    );
+  }
+
+  /** Named agents decide that for each action. */
+  #isAheadOfDisk(agent: number): boolean {
+    const flush = this.#hooks.journal?.flush;
+    return flush?.isAheadOfDisk(agent) === true && !isNamedRow(this.#thread.view.topology, agent);
   }
 
   #answerLater(
@@ -202,13 +226,16 @@ export class ReplyRouter implements AskEnd {
     if (asker < 0) return;
     // Remove the wait edge now, so that cycle detection does not find it while the answer is in transit.
     if (asker !== view.topology.orchestrator) view.waits.settle(asker, agent, edge);
+    const isUnstored = this.#isAheadOfDisk(agent);
     if (threadOfAsker(view, asker) === view.thread) {
+      if (isUnstored) this.#hooks.journal?.flush?.mark(asker);
       if (flag !== 0) this.asks.reject(id, this.#refusal(agent, flag, value));
       else this.#settle(id, trinary, this.copyOf(value));
       return;
     }
     const priority = answerPriority(urgency, trinary);
-    this.#outbox.posts.sendAnswer(agent, asker, id, value, priority, flag, beganMs);
+    const flags = isUnstored ? flag | FrameFlag.DURABLE : flag;
+    this.#outbox.posts.sendAnswer(agent, asker, id, value, priority, flags, beganMs);
   }
 
   /**
@@ -243,7 +270,9 @@ export class ReplyRouter implements AskEnd {
       return;
     }
     const agent = Frame.source(ring.words, word);
-    const { freezeGate } = this.#hooks;
+    const { freezeGate, journal } = this.#hooks;
+    if ((frameFlags(type) & FrameFlag.DURABLE) !== 0)
+      journal?.flush?.mark(Frame.target(ring.words, word));
     if (freezeGate.isFrozen) freezeGate.whenRunning(() => this.#arrived(agent, id, type, value));
     else this.#arrived(agent, id, type, value);
   }

@@ -1,43 +1,72 @@
-/** The events of `ctx.emit`. They are posted to main in the cycle that ends their turn, and so commit with it. */
-
+import { PayloadTooLargeError, TurnLimitError } from "../../api/actor/errors.ts";
 import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
+import type { WordMemory } from "../../mailbox/copy.ts";
+import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
+import { endOfHold, NO_HOLD } from "../../mailbox/hold.ts";
 import type { AgentCell } from "../cell/cell.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { Posts } from "./posts.ts";
 
-/** Events that one turn may hold back until its end. */
-const MAX_EVENTS_A_TURN = 100_000;
+/** Maximum encoded bytes of a worker's events that wait: for their turn's end, the disk, the main thread or T. */
+export const MAX_WAITING_EVENT_BYTES: number = 32 * 1024 * 1024;
 
-const TOO_MANY = `events of ctx.emit were dropped, because one turn may emit at most ${MAX_EVENTS_A_TURN}`;
-const BEHIND =
-  "events of ctx.emit were dropped, because the main thread does not keep up with them";
+/** The delay of an agent's next turn after an event, when the limit is reached, ms. */
+const MAX_DELAY_MS = 1000;
 
-/** Keeps the runtime's own copy of an event until the cell's turn ends. For `hold`, see `mailbox/hold.ts`. */
-export function keepEvent(
-  { drops }: ThreadContext,
-  cell: AgentCell,
-  event: EmittedEvent,
-  hold: number,
-): void {
-  const { more } = cell;
-  more.hasWaitsOrEvents = true;
-  more.events ??= [];
-  if (more.events.length === MAX_EVENTS_A_TURN) {
-    drops.note(TOO_MANY, cell.label);
-    return;
+/**
+ * The events of `ctx.emit`. They are posted to main in the cycle that ends their turn, and so commit with it. None is dropped:
+ * as more of them wait, the agents that emit are slowed, and at the limit `emit` throws.
+ */
+export class AgentEvents {
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "journal" | "operations">;
+  readonly #posts: Posts;
+  /** The encoded bytes of the events that wait on main for their T, and the latest such T, ms of the mesh clock. */
+  #heldBytes = 0;
+  #heldUntilMs = 0;
+
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "journal" | "operations">, posts: Posts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#posts = posts;
   }
-  more.events.push(event);
-  more.eventsHold ||= hold;
-  if (cell.busy) more.awaitedEvents++;
-}
 
-/** Sends main an event. Throws if it cannot be encoded or is too long. */
-export function postEvent(
-  { drops }: ThreadContext,
-  posts: Posts,
-  cell: AgentCell,
-  event: unknown,
-  hold: number,
-): void {
-  if (!posts.event(cell.self, event, hold)) drops.note(BEHIND, cell.label);
+  /**
+   * Encodes an event into the codec's scratch buffer and returns its length, bytes. `stagedBytes` are those of the events of open
+   * turns. Throws what encoding throws, PayloadTooLargeError or TurnLimitError.
+   */
+  encode(event: EmittedEvent, stagedBytes: number): number {
+    const { codec, plan, nowMs } = this.#thread;
+    const length = codec.encode(event, "event");
+    if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
+    if (this.#heldUntilMs < nowMs) this.#heldBytes = 0;
+    const waitingBytes = stagedBytes + this.#heldBytes + this.#posts.waitingEventBytes;
+    if (waitingBytes + length <= MAX_WAITING_EVENT_BYTES) return length;
+    throw new TurnLimitError(
+      `the event ${JSON.stringify(event.name)} of ${event.agent} was refused, because ${MAX_WAITING_EVENT_BYTES} bytes of its worker's ` +
+        "events wait for their listeners; emit less at once, or make the listeners faster",
+    );
+  }
+
+  /** Sends main an event, whose `length` encoded bytes are at word `at` of `from`. For `hold`, see `mailbox/hold.ts`. */
+  post(cell: AgentCell, from: WordMemory, at: number, length: number, hold: number): void {
+    const { view, nowMs } = this.#thread;
+    const { journal, operations } = this.#hooks;
+    const { self, slot } = cell;
+    const isMarked = cell.isMarked || journal?.flush?.isAheadOfDisk(self) === true;
+    const isAct = slot !== 0 && operations.has(slot) && operations.isActing(slot, self);
+    // Only an act's events can leave before their turn is stored, and so repeat with it.
+    const repeat = isAct ? frameFlags(view.custody.typeOf(slot)) & FrameFlag.REDELIVERED : 0;
+    const flags = isMarked ? FrameFlag.MARKED | repeat : 0;
+    this.#posts.event(self, from, at, length, hold, flags, isMarked && !isAct);
+    if (hold !== NO_HOLD) {
+      this.#heldBytes += length;
+      this.#heldUntilMs = Math.max(this.#heldUntilMs, endOfHold(hold, nowMs));
+    }
+    const fill = this.#posts.waitingEventBytes / MAX_WAITING_EVENT_BYTES;
+    const delayMs = fill * fill * MAX_DELAY_MS;
+    const { delayedUntilMs } = view.gauge;
+    if (delayMs > 1) delayedUntilMs[self] = Math.max(delayedUntilMs[self], nowMs + delayMs);
+  }
 }

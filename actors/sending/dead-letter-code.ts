@@ -1,4 +1,4 @@
-/** Positions in `DEAD_LETTER_REASONS`. A DEAD_LETTER frame has room for 16. */
+/** Positions in `DEAD_LETTER_REASONS`. */
 export const DeadLetterCode = {
   MAILBOX_FULL: 0,
   DROPPED_OLDEST: 1,
@@ -16,7 +16,11 @@ export const DeadLetterCode = {
   REVOKED: 13,
   REFUSED: 14,
   UNCERTAIN: 15,
+  FAILED: 16,
 } as const;
+
+/** The `operation` of a DEAD_LETTER frame is its code, plus this many times the number of letters that were not listed. */
+export const DEAD_LETTER_CODES = 32;
 
 /** In `hash` of a DEAD_LETTER frame: the journal stores the letter, and `createdMs` holds its origin. */
 export const STORED_LETTER = 1;

@@ -1,4 +1,5 @@
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
+import type { AgentCell } from "../cell/cell.ts";
 import type { TurnSends } from "../cell/turn-sends.ts";
 import { MAX_WAITING, MAX_WAITING_BYTES, type WaitingSend } from "./send-backlog.ts";
 
@@ -9,7 +10,7 @@ export interface DeferredLoad {
 }
 
 /**
- * Durable sends of turns that may still be rolled back, and later sends of those turns to the same targets, which must
+ * The tells of open turns that are not plain enough for `staged-effects.ts`, and those turns' asks to the same targets, which must
  * not overtake them. They are in this heap alone: no mailbox, lane, count or journal knows of them.
  */
 export class DeferredSends {
@@ -22,9 +23,9 @@ export class DeferredSends {
     return this.#length;
   }
 
-  /** The turns that have deferred sends, oldest first. */
-  get turns(): TurnSends[] {
-    return [...this.#turns.keys()];
+  /** The agents whose turns have deferred sends, oldest first. */
+  get senders(): AgentCell[] {
+    return Array.from(this.#turns.values(), ({ sends }) => sends[0].sender as AgentCell);
   }
 
   /** True when one more message with a payload of `bytes` would be too many. */

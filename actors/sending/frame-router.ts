@@ -4,7 +4,7 @@ import type { WordMemory } from "../../mailbox/copy.ts";
 import { copyWords } from "../../mailbox/copy.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind, MAX_FRAME_KIND } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
-import { type Header, isMessage, writeHeader } from "../../mailbox/header.ts";
+import { type Header, isMarked, isMessage, writeHeader } from "../../mailbox/header.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { bytesOfFirstName, type OriginId } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
@@ -13,6 +13,7 @@ import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
 import type { Hooks } from "../hooks.ts";
 import { GONE, threadOfAsker } from "../thread/answer-route.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { takesCalls } from "./call-targets.ts";
 
 /** By kind of frame: what errors and warnings call its value. */
 const ROOTS: string[] = new Array(MAX_FRAME_KIND + 1).fill("message");
@@ -34,9 +35,9 @@ export interface FrameBody {
 /** Writes frames where they will be read: into this thread's custody, or into the lane to the target's thread. */
 export class FrameRouter {
   readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "inbox">;
+  readonly #hooks: Pick<Hooks, "inbox" | "journal">;
 
-  constructor(thread: ThreadContext, hooks: Pick<Hooks, "inbox">) {
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "inbox" | "journal">) {
     this.#thread = thread;
     this.#hooks = hooks;
   }
@@ -127,6 +128,7 @@ export class FrameRouter {
     const { kind, target } = header;
     const thread = kind === FrameKind.ANSWER ? threadOfAsker(view, target) : view.placement[target];
     if (thread === GONE) return true;
+    const flush = isMarked(header) ? this.#hooks.journal?.flush : undefined;
     if (thread === view.thread) {
       const slot = this.#hooks.inbox.allocate(FRAME_BYTES + length, header.priority === 3);
       if (slot === FULL) return false;
@@ -135,6 +137,9 @@ export class FrameRouter {
       if (length > 0) body.copyTo(view.custody, Frame.data(slot + SLOT_FRAME), length);
       view.custody.describe(slot, header.target, -1, 0);
       counters.counts[Count.SENT]++;
+      // A call gets its agent's row, which would mean nothing to the next start.
+      if (takesCalls(view.topology, target)) flush?.addSlot(slot);
+      else flush?.addIfWaiting(slot);
       this.#hooks.inbox.acceptLocal(slot);
       return true;
     }
@@ -148,6 +153,7 @@ export class FrameRouter {
     const { words, doubles } = lane.draft;
     writeHeader(words, doubles, word, FRAME_BYTES + length, header);
     if (length > 0) body.copyTo(lane.draft, Frame.data(word), length);
+    flush?.addFrame(lane.draft, word);
     if (isMessage(header.kind)) counters.counts[Count.SENT]++;
     this.#thread.dirty = true;
     return true;

@@ -6,6 +6,7 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { MessageEntry, OverflowStore } from "../../mailbox/overflow-store.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import type { Checkpoints } from "../cell/checkpoints.ts";
+import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
 import { backlogOf, chargeProducer } from "./producer-pacing.ts";
@@ -42,6 +43,7 @@ const Timer = { RESUME: 0, TRIM: 1 } as const;
  */
 export class MailboxOverflow implements TimerTarget {
   readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "journal">;
   readonly #checkpoints: Checkpoints;
   readonly #deduplicator: SendDeduplicator;
   readonly #custody: Custody;
@@ -54,7 +56,13 @@ export class MailboxOverflow implements TimerTarget {
   #failedMs = Number.NEGATIVE_INFINITY;
   #loggedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(thread: ThreadContext, checkpoints: Checkpoints, deduplicator: SendDeduplicator) {
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "journal">,
+    checkpoints: Checkpoints,
+    deduplicator: SendDeduplicator,
+  ) {
+    this.#hooks = hooks;
     this.#thread = thread;
     this.#checkpoints = checkpoints;
     this.#deduplicator = deduplicator;
@@ -123,9 +131,20 @@ export class MailboxOverflow implements TimerTarget {
   /** Moves a message to the overflow and returns its reference, or the slot if that fails. */
   put(slot: number): MessageEntry {
     if (!this.isWritable) return slot;
+    // The overflow has only those marked tells that the journal has too, also if the open cycle does not commit.
+    if (this.#custody.isSentIn(slot, this.#thread.counters.cycle))
+      this.#hooks.journal?.flush?.addSlot(slot);
+    else if (this.#waitsForFlush(slot)) return slot;
     const entry = this.#store.put(slot);
     this.checkStore();
     return entry;
+  }
+
+  #waitsForFlush(slot: number): boolean {
+    const flush = this.#hooks.journal?.flush;
+    if (flush?.lacks(slot) !== true) return false;
+    flush.request();
+    return true;
   }
 
   /** Brings a message back for a turn of `agent`. If that gives FULL, the agent is queued again when there is space. */
@@ -241,6 +260,8 @@ export class MailboxOverflow implements TimerTarget {
     const agent = Frame.target(words, slot + SLOT_FRAME);
     // Agents share an operation's slot, and recovery looks for the message of an open turn in custody.
     if (frameKind(type) === FrameKind.OPERATION) return slot;
+    // An eviction must add nothing to the journal's ring, whose last entry a durable send may have to take back.
+    if (this.#waitsForFlush(slot)) return slot;
     if (this.#deduplicator.mayBeOpen(type) && this.#deduplicator.isOpen(agent, slot)) return slot;
     this.#noteCallDepth(agent, slot);
     return this.put(slot);

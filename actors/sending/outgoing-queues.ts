@@ -1,7 +1,7 @@
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
 import { FRAME_BYTES, framePriority } from "../../mailbox/frame.ts";
-import { type Header, urgency } from "../../mailbox/header.ts";
+import { type Header, isMarked, urgency } from "../../mailbox/header.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { FULL } from "../../mailbox/ring.ts";
@@ -21,7 +21,7 @@ const PAUSE_A_TARGET_MS = 0.0002;
 /** The collaborators of {@link OutgoingQueues}. */
 export interface OutgoingQueuesParts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "deadLetters" | "inbox">;
+  readonly hooks: Pick<Hooks, "deadLetters" | "inbox" | "journal">;
   readonly frames: FrameRouter;
   readonly room: CapacityCache;
   readonly overflow: MailboxOverflow;
@@ -59,9 +59,12 @@ export class OutgoingQueues {
       this.has(row, priority) || this.#isFarBehind(row, priority, FRAME_BYTES + length);
     if (!mustWait && frames.place(header, length)) return true;
     if (!overflow.isWritable) return false;
+    const journal = isMarked(header) ? this.#parts.hooks.journal : undefined;
+    if (journal !== undefined) header.operation = journal.origin;
     const ref = view.overflow.putOutgoing(header, codec.bytes, length, row, counters.cycle);
     overflow.checkStore();
     if (ref === EMPTY) return false;
+    journal?.flush?.addPrepared(header, codec.words, 0, length);
     counters.counts[Count.SENT]++;
     this.adopt(ref);
     const queued = (this.#queues.get(keyOf(row, priority)) as Fifo<number>).length;
@@ -105,11 +108,15 @@ export class OutgoingQueues {
     this.#nextPassMs = nowMs + blocked * PAUSE_A_TARGET_MS;
   }
 
-  /** At shutdown: turns the queued messages into dead letters. The journal keeps the durable ones. */
+  /** At shutdown: turns the queued messages into dead letters, apart from those that the next start handles. */
   abandon(): void {
+    const { deadLetters } = this.#parts.hooks;
     for (const queue of this.#queues.values())
-      for (const ref of queue.toArray()) this.#parts.hooks.deadLetters.abandon(ref);
-    this.#thread.counters.counts[Count.ACCEPTED] += this.length;
+      for (const ref of queue.toArray()) {
+        if (deadLetters.isLeftToNextStart(ref)) continue;
+        deadLetters.abandon(ref);
+        this.#thread.counters.counts[Count.ACCEPTED]++;
+      }
     this.#queues.clear();
     this.length = 0;
   }

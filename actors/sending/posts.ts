@@ -1,3 +1,4 @@
+import type { WordMemory } from "../../mailbox/copy.ts";
 import { answerPriority, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { copyHeader, emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
 import type { Hooks } from "../hooks.ts";
@@ -37,6 +38,10 @@ export interface AnswerHolds {
 export class Posts {
   /** Set only on the workers of a mesh with named agents and several nodes. */
   answerHolds: AnswerHolds | undefined;
+  /** The encoded bytes of the events that wait for the disk or their lane. */
+  waitingEventBytes = 0;
+  /** By agent: how many of its events wait for the disk. Its later ones stay behind them. */
+  readonly #eventsForDisk = new Map<number, number>();
   readonly #thread: ThreadContext;
   readonly #hooks: Pick<Hooks, "journal">;
   readonly #frames: FrameRouter;
@@ -73,9 +78,14 @@ export class Posts {
     this.#backlog.retry((entry) => {
       this.#restorePrepared(entry);
       if (!this.#frames.place(this.#header, entry.length)) return "waiting";
-      this.#staged.release(entry);
+      this.#release(entry);
       return "done";
     });
+  }
+
+  #release(entry: WaitingSend): void {
+    if (entry.header.kind === FrameKind.EVENT) this.waitingEventBytes -= entry.length;
+    this.#staged.release(entry);
   }
 
   /** On a replacement worker: requeues a reply that a completed turn had staged. */
@@ -85,8 +95,11 @@ export class Posts {
     this.#thread.codec.adopt(bytes, bytes.length);
     const entry = this.#entryOf(bytes.length);
     entry.slot = slot;
-    // An answer may have been waiting for the disk.
-    if (header.kind === FrameKind.ANSWER && this.#hooks.journal !== undefined)
+    if (header.kind === FrameKind.EVENT) this.waitingEventBytes += entry.length;
+    // An answer or event may have been waiting for the disk.
+    if (header.kind === FrameKind.EVENT && this.#hooks.journal !== undefined)
+      this.#postEventOnDisk(entry);
+    else if (header.kind === FrameKind.ANSWER && this.#hooks.journal !== undefined)
       this.#hooks.journal.onDisk(() =>
         this.#postStaged(entry, this.answerHolds?.takeInherited(header.source)),
       );
@@ -149,7 +162,7 @@ export class Posts {
     }
     this.#restorePrepared(entry);
     if (this.#tryPost(entry.length)) {
-      this.#staged.release(entry);
+      this.#release(entry);
       return;
     }
     this.#backlog.push(entry);
@@ -218,24 +231,52 @@ export class Posts {
     return this.#postUnlessBehind(this.#prepare(FrameKind.CONFLICT, agent, main, report, 1, 0, 0));
   }
 
-  /** Sends main an agent's event, with its hold (`mailbox/hold.ts`). False if the backlog is full; throws as {@link respond} does. */
-  event(agent: number, event: unknown, hold: number): boolean {
-    const main = this.#thread.view.topology.orchestrator;
-    const length = this.#prepare(FrameKind.EVENT, agent, main, event, 1, 0, 0);
-    this.#header.hash = hold;
-    return this.#postUnlessBehind(length);
-  }
-
-  /** Like {@link event}, for `length` encoded bytes at word `at` of `from`. False, with nothing sent, if its lane is behind. */
-  encodedEvent(agent: number, from: Int32Array, at: number, length: number, hold: number): boolean {
+  /**
+   * Sends main an agent's event, whose `length` encoded bytes are at word `at` of `from`. With the flag MARKED, the journal keeps
+   * it until its listeners have run. For `hold`, see `mailbox/hold.ts`. `onDisk`: it leaves only once the open cycle is on disk.
+   */
+  event(
+    agent: number,
+    from: WordMemory,
+    at: number,
+    length: number,
+    hold: number,
+    flags: number,
+    onDisk: boolean,
+  ): void {
     const header = this.#header;
-    const main = this.#thread.view.topology.orchestrator;
-    this.#frames.address(header, FrameKind.EVENT, agent, main, 1, 0, 0);
-    header.flags = 0;
+    const { codec, view } = this.#thread;
+    this.#frames.address(header, FrameKind.EVENT, agent, view.topology.orchestrator, 1, 0, 0);
+    header.flags = flags;
     header.release = 0;
     header.payload = length;
     header.hash = hold;
-    return !this.#backlog.holdsBack(this.#queue) && this.#frames.placeWords(header, from, at);
+    if ((flags & FrameFlag.MARKED) !== 0)
+      this.#hooks.journal?.flush?.addPrepared(header, from.words, at, length);
+    const waitsForDisk = onDisk || (this.#eventsForDisk.size > 0 && this.#eventsForDisk.has(agent));
+    const mayLeave = !waitsForDisk && !this.#backlog.holdsBack(this.#queue);
+    if (mayLeave && this.#frames.placeWords(header, from.words, at)) return;
+    if (from !== codec) codec.adopt(from.bytes.subarray(4 * at, 4 * at + length), length);
+    this.waitingEventBytes += length;
+    if (!waitsForDisk) {
+      this.#postLater(length);
+      return;
+    }
+    const entry = this.#entryOf(length);
+    this.#staged.keep(entry);
+    this.#postEventOnDisk(entry);
+  }
+
+  #postEventOnDisk(entry: WaitingSend): void {
+    const waiting = this.#eventsForDisk;
+    const agent = entry.header.source;
+    waiting.set(agent, (waiting.get(agent) ?? 0) + 1);
+    this.#hooks.journal?.onDisk(() => {
+      const left = (waiting.get(agent) as number) - 1;
+      if (left === 0) waiting.delete(agent);
+      else waiting.set(agent, left);
+      this.#postStaged(entry, undefined);
+    });
   }
 
   /** Sends main a task for the ask `id`. False if the backlog is full; throws as {@link respond} does. */

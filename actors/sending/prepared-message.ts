@@ -88,6 +88,13 @@ export class PreparedMessage {
     return length;
   }
 
+  /** Gives the prepared message a payload that is encoded already. */
+  adopt(payload: Uint8Array): void {
+    this.#thread.codec.adopt(payload, payload.length);
+    this.header.flags &= ~FrameFlag.NOTHING;
+    this.header.payload = payload.length;
+  }
+
   /** Makes the prepared tell wait at its receiver, unless `hold` is NO_HOLD. Its time to live then counts from T. */
   hold(hold: number): void {
     if (hold === NO_HOLD) return;
@@ -162,11 +169,24 @@ export class PreparedMessage {
   /** Makes the receipt of the prepared message wait while its target or its lane is behind. */
   paced(receipt: Receipt, cell: AgentCell | undefined): Receipt {
     if (!this.isTargetFull && this.#outgoing.length === 0) return receipt;
-    const { kind, source, target, priority, payload } = this.header;
+    const { kind, target, priority, payload } = this.header;
+    if (cell === undefined || kind !== FrameKind.TELL) return receipt;
+    return this.pace(receipt, cell, target, priority, payload, this.nameHash, this.isTargetFull);
+  }
+
+  /** Like {@link paced}, for any tell with `payload` bytes. `isTargetFull`: it has found its target's mailbox full. */
+  pace(
+    receipt: Receipt,
+    cell: AgentCell,
+    target: number,
+    priority: number,
+    payload: number,
+    nameHash: number,
+    isTargetFull: boolean,
+  ): Receipt {
     // An agent's own mailbox can drain only once its turn ends.
-    if (cell === undefined || kind !== FrameKind.TELL || target === source) return receipt;
+    if (target === cell.self) return receipt;
     const thread = this.#thread;
-    const [nameHash, isTargetFull] = [this.nameHash, this.isTargetFull];
     const queueRow = queueRowOf(thread.view.topology, target, nameHash);
     if (!isTargetFull && !this.#outgoing.has(queueRow, priority)) return receipt;
     const rowIfBehind = (): number => {
@@ -175,7 +195,10 @@ export class PreparedMessage {
         isTargetFull && !this.#capacityCache.has(row, FRAME_BYTES + payload, thread.nowMs | 0);
       return isFull || this.#outgoing.has(queueRow, priority) ? row : -1;
     };
-    return this.#receipts.pace(receipt, cell, { key: this.queue, rowIfBehind });
+    return this.#receipts.pace(receipt, cell, {
+      key: queueOf(target, priority, nameHash),
+      rowIfBehind,
+    });
   }
 }
 

@@ -227,7 +227,6 @@ export class SendDeduplicator {
       place: notes.reduce((next, { note }) => Math.max(next, note.place + 1), brought.length),
       isOver: false,
       isCutOff: false,
-      isSettled: false,
     };
   }
 

@@ -1,191 +1,219 @@
-import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
+import { TurnLimitError } from "../../api/actor/errors.ts";
+import { type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
 import { copyWords } from "../../mailbox/copy.ts";
-import { NO_HOLD } from "../../mailbox/hold.ts";
 import type { AgentCell } from "../cell/cell.ts";
+import { StagedBlock } from "../cell/staged-block.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { keepEvent, postEvent } from "./agent-events.ts";
-import type { Posts } from "./posts.ts";
 
-/** Limit on one batch's staged effects, in words: 4 MiB. Further ones take the general path. */
-const MAX_WORDS = 2 ** 20;
+/** The size of the block that all turns share, words: 4 MiB. */
+const BLOCK_WORDS = 2 ** 20;
+
+/** Maximum size of what one turn has staged, bytes. Each tell or event counts 16 more than its encoded size. */
+export const MAX_STAGED_BYTES: number = 128 * 1024 * 1024;
+
+/** From this size of its list on, a turn's receipts wait for its tells to leave, words. */
+const LONG_LIST_WORDS = 2 ** 21;
+
+/** The tells in a list up to this size do not count against their mailboxes, words. */
+const SHORT_LIST_WORDS = 512;
 
 /*
  * A record, in words:   ┌ next ┬ target ┬ length ┬ hold ┬ payload … ┐
- * `next` is the offset of the next record in its list, or 0. `length` is that of the payload, in bytes. For `hold`, see
- * `mailbox/hold.ts`. An agent has one list of tells and one of events.
+ * `next` is the offset of the next record of its turn, or 0. `length` is that of the payload, in bytes. For `hold`, see
+ * `mailbox/hold.ts`.
  */
 const NEXT = 0;
 const TARGET = 1;
 const LENGTH = 2;
 const HOLD = 3;
 const PAYLOAD = 4;
-/** The offset of the first record. 0 stands for none. */
-const START = 1;
 
-const TELLS = 0;
-const EVENTS = 1;
+/** The `target` of an event, and of a tell that has been sent or dropped. */
+const EVENT = -1;
+const GONE = -2;
 
-/** What {@link StagedEffects} needs from the outbox. */
+/** Sends what was staged. Its `length` encoded bytes are at word `at` of `from`. */
 export interface StagedEffectsPorts {
-  /** Whether a tell with `length` encoded bytes is accepted now, and cannot be refused later. */
-  accepts(sender: AgentCell, target: number, length: number): boolean;
-  /** Sends a tell that was accepted. Its `length` encoded bytes are at word `at` of `from`. */
   tell(
     sender: AgentCell,
     target: number,
-    from: Int32Array,
+    from: StagedBlock,
     at: number,
     length: number,
     hold: number,
   ): void;
-  readonly posts: Posts;
+  emit(sender: AgentCell, from: StagedBlock, at: number, length: number, hold: number): void;
 }
 
 /**
- * The plain tells and the events of a batch's acts. Each is encoded at the call and sent when its turn ends, so that the next
- * agent acts sooner. Until then no commit knows of it, so an act that a worker's death repeats has sent nothing.
+ * The events of open turns, and the plain tells of those that defer them. Each is encoded at the call, and is in this heap
+ * alone until it leaves, so a rollback or a worker's death takes it back. An open turn has one list, in one block.
  */
 export class StagedEffects {
-  /** True from the first act of a batch until {@link close}. */
-  isOpen = false;
-  /** The agent whose act is running, and may stage its effects; and their hold. */
-  #acting: AgentCell | undefined = undefined;
-  #hold: number = NO_HOLD;
+  /** The encoded bytes of all staged events. */
+  eventBytes = 0;
   readonly #thread: ThreadContext;
   readonly #ports: StagedEffectsPorts;
-  /** By agent and list: the offset of its first record. Both arrays are allocated by the first batch. */
-  #first = new Int32Array(0);
-  #words = new Int32Array(0);
-  #bytes = new Uint8Array(0);
-  /** By list: the offset of the running act's last record. */
-  readonly #last = new Int32Array(2);
-  /** The offset of the free space. */
-  #end = START;
+  /** Replaced when it is full, so that no turn that waits keeps it from being reused. */
+  #shared = new StagedBlock(0);
+  /** By target: its tells in long lists. */
+  readonly #loads = new Map<number, { tells: number }>();
+  /** The receipts that settle when a turn's tells leave. */
+  readonly #receipts = new Map<AgentCell, WaitingReceipt>();
 
   constructor(thread: ThreadContext, ports: StagedEffectsPorts) {
     this.#thread = thread;
     this.#ports = ports;
   }
 
-  /** Call before an act, with the hold of its effects. */
-  beginAct(cell: AgentCell, hold: number): void {
-    if (this.#words.length === 0) this.#allocate();
-    this.isOpen = true;
-    this.#acting = cell;
-    this.#hold = hold;
+  /**
+   * Stages a tell whose `length` bytes the codec has just encoded. Returns about how many tells are now staged for its target;
+   * Infinity if the turn should let its tells leave in any case. Throws TurnLimitError.
+   */
+  addTell(cell: AgentCell, target: number, length: number, hold: number): number {
+    this.#append(cell, target, length, hold);
+    if (cell.stagedWords <= SHORT_LIST_WORDS) return 0;
+    if (cell.stagedWords > LONG_LIST_WORDS) return Number.POSITIVE_INFINITY;
+    const load = this.#loads.get(target) ?? { tells: 0 };
+    if (load.tells === 0) this.#loads.set(target, load);
+    return ++load.tells;
   }
 
-  #allocate(): void {
-    this.#first = new Int32Array(2 * this.#thread.view.topology.rows);
-    this.#words = new Int32Array(MAX_WORDS);
-    this.#bytes = new Uint8Array(this.#words.buffer);
+  /** Like {@link addTell}, for an event. */
+  addEvent(cell: AgentCell, length: number, hold: number): void {
+    this.#append(cell, EVENT, length, hold);
+    this.eventBytes += length;
   }
 
-  /** Call when the act has returned or thrown. */
-  endAct(): void {
-    this.#acting = undefined;
+  /** A receipt that waits until the turn's tells have left, or were dropped. */
+  receiptOf(cell: AgentCell): Receipt {
+    const receipt = this.#receipts.get(cell) ?? new WaitingReceipt();
+    this.#receipts.set(cell, receipt);
+    return receipt;
   }
 
-  /** Stages a tell without options; false if it has to take the general path. Throws what encoding the message throws. */
-  stage(cell: AgentCell, target: number, message: unknown): boolean {
-    if (cell !== this.#acting) return false;
-    const length = this.#thread.codec.encode(message, "message");
-    return this.#ports.accepts(cell, target, length) && this.#append(cell, TELLS, target, length);
-  }
-
-  /** Like {@link stage}, for an event. */
-  stageEvent(cell: AgentCell, event: EmittedEvent): boolean {
-    if (cell !== this.#acting) return false;
-    const { codec, plan } = this.#thread;
-    const length = codec.encode(event, "event");
-    return length <= plan.maxPayloadBytes && this.#append(cell, EVENTS, 0, length);
-  }
-
-  /** Adds a record of what the codec has just encoded; false if there is no space. */
-  #append({ self }: AgentCell, list: number, target: number, length: number): boolean {
+  #append(cell: AgentCell, target: number, length: number, hold: number): void {
     const payloadWords = (length + 3) >> 2;
-    const at = this.#end;
-    const end = at + PAYLOAD + payloadWords;
-    if (end > MAX_WORDS) return false;
-    const words = this.#words;
-    words[at + NEXT] = 0;
+    let block = cell.stagedIn ?? this.#shared;
+    if (!block.fits(PAYLOAD + payloadWords)) block = this.#grow(cell, PAYLOAD + payloadWords);
+    const at = link(cell, block, PAYLOAD + payloadWords);
+    const { words } = block;
     words[at + TARGET] = target;
     words[at + LENGTH] = length;
-    words[at + HOLD] = this.#hold;
+    words[at + HOLD] = hold;
     copyWords(this.#thread.codec.words, 0, words, at + PAYLOAD, payloadWords);
-    if (this.#first[2 * self + list] === 0) this.#first[2 * self + list] = at;
-    else words[this.#last[list] + NEXT] = at;
-    this.#last[list] = at;
-    this.#end = end;
-    return true;
   }
 
-  /** Removes an agent's list, and returns the offset of its first record. */
-  #take({ self }: AgentCell, list: number): number {
-    const at = this.#first[2 * self + list];
-    this.#first[2 * self + list] = 0;
-    return at;
-  }
-
-  /** Decodes the `length` bytes at word `at` of the records. */
-  decode(at: number, length: number): unknown {
-    return this.#thread.codec.decode(this.#words, this.#bytes, at, length);
-  }
-
-  /**
-   * Hands an agent's effects to the general path, in order: before any that is not staged, and when its turn does not end with
-   * the batch. Its tells are sent, and its turn keeps its events.
-   */
-  flush(cell: AgentCell): void {
-    if (!this.isOpen) return;
-    if (cell === this.#acting) this.#acting = undefined;
-    this.sendTells(cell);
-    const words = this.#words;
-    for (let at = this.#take(cell, EVENTS); at !== 0; at = words[at + NEXT]) {
-      const event = this.decode(at + PAYLOAD, words[at + LENGTH]) as EmittedEvent;
-      keepEvent(this.#thread, cell, event, words[at + HOLD]);
-    }
-  }
-
-  /** Sends an agent's staged tells, in order. */
-  sendTells(cell: AgentCell): void {
-    if (!this.isOpen) return;
-    const words = this.#words;
-    let at = this.#take(cell, TELLS);
-    if (at === 0) return;
-    for (; at !== 0; at = words[at + NEXT])
-      this.#ports.tell(
-        cell,
-        words[at + TARGET],
-        words,
-        at + PAYLOAD,
-        words[at + LENGTH],
-        words[at + HOLD],
+  /** Moves the turn's list to a block that has `more` words left after it. */
+  #grow(cell: AgentCell, more: number): StagedBlock {
+    const needed = cell.stagedWords + more;
+    if (4 * needed > MAX_STAGED_BYTES)
+      throw new TurnLimitError(
+        `${cell.label} has told and emitted over ${MAX_STAGED_BYTES} bytes in one turn; await each receipt whose status is "waiting"`,
       );
-    this.#thread.ports.failpoint?.("staged-tells-sent");
+    if (2 * needed <= BLOCK_WORDS && !this.#shared.fits(needed))
+      this.#shared = new StagedBlock(BLOCK_WORDS);
+    const block = this.#shared.fits(needed)
+      ? this.#shared
+      : new StagedBlock(Math.min(2 * needed, MAX_STAGED_BYTES / 4));
+    move(cell, block);
+    return block;
   }
 
-  /** Sends the staged events of a turn that has just ended. */
-  sendEvents(cell: AgentCell): void {
-    if (!this.isOpen) return;
-    const { posts } = this.#ports;
-    const words = this.#words;
-    for (let at = this.#take(cell, EVENTS); at !== 0; at = words[at + NEXT]) {
-      const length = words[at + LENGTH];
-      const hold = words[at + HOLD];
-      if (!posts.encodedEvent(cell.self, words, at + PAYLOAD, length, hold))
-        postEvent(this.#thread, posts, cell, this.decode(at + PAYLOAD, length), hold);
+  /** Whether the turn has a staged tell for `target`, which no other message may overtake. */
+  hasTellFor({ stagedIn, firstStaged }: AgentCell, target: number): boolean {
+    if (stagedIn === undefined) return false;
+    const { words } = stagedIn;
+    for (let at = firstStaged; at !== 0; at = words[at + NEXT])
+      if (words[at + TARGET] === target) return true;
+    return false;
+  }
+
+  /** Sends a turn's tells, in order. Its events stay. */
+  sendTells(cell: AgentCell): void {
+    const block = cell.stagedIn;
+    if (block === undefined) return;
+    const { words } = block;
+    let hasEvents = false;
+    for (let at = cell.firstStaged; at !== 0; at = words[at + NEXT]) {
+      const target = words[at + TARGET];
+      hasEvents ||= target === EVENT;
+      if (target < 0) continue;
+      words[at + TARGET] = GONE;
+      this.#ports.tell(cell, target, block, at + PAYLOAD, words[at + LENGTH], words[at + HOLD]);
     }
+    this.#endTells(cell, "accepted");
+    if (!hasEvents) unlink(cell);
   }
 
-  /** Forgets the staged events of a turn that does not commit. */
-  dropEvents(cell: AgentCell): void {
-    if (this.isOpen) this.#take(cell, EVENTS);
+  #endTells(cell: AgentCell, status: "accepted" | "dropped"): void {
+    if (cell.stagedWords > SHORT_LIST_WORDS) this.#loads.clear();
+    if (this.#receipts.size === 0) return;
+    this.#receipts.get(cell)?.settle(status);
+    this.#receipts.delete(cell);
   }
 
-  /** Call when every agent of the batch has been flushed. */
-  close(): void {
-    this.isOpen = false;
-    this.#end = START;
+  /** Sends the tells of a turn that has to wait. Its events move out of the shared block, because that wait may be long. */
+  sendBeforeWait(cell: AgentCell): void {
+    this.sendTells(cell);
+    if (cell.stagedIn?.capacity === BLOCK_WORDS) move(cell, new StagedBlock(cell.stagedWords));
+  }
+
+  /** Sends all that is left of a turn that ends. */
+  sendAll(cell: AgentCell): void {
+    this.sendTells(cell);
+    this.#takeEvents(cell, true);
+  }
+
+  /** Forgets the events of a turn that does not commit, and unless they have been sent also its tells. */
+  drop(cell: AgentCell): void {
+    this.#endTells(cell, "dropped");
+    this.#takeEvents(cell, false);
+  }
+
+  #takeEvents(cell: AgentCell, areSent: boolean): void {
+    const block = cell.stagedIn;
+    if (block === undefined) return;
+    const { words } = block;
+    for (let at = cell.firstStaged; at !== 0; at = words[at + NEXT]) {
+      if (words[at + TARGET] !== EVENT) continue;
+      this.eventBytes -= words[at + LENGTH];
+      if (areSent)
+        this.#ports.emit(cell, block, at + PAYLOAD, words[at + LENGTH], words[at + HOLD]);
+    }
+    unlink(cell);
+  }
+}
+
+/** Adds a record of `size` words to the end of the cell's list, which is in `block` or empty. Returns its offset. */
+function link(cell: AgentCell, block: StagedBlock, size: number): number {
+  const at = block.claim(size);
+  block.words[at + NEXT] = 0;
+  if (cell.stagedIn === undefined) {
+    block.addList();
+    cell.stagedIn = block;
+    cell.firstStaged = at;
+  } else block.words[cell.lastStaged + NEXT] = at;
+  cell.lastStaged = at;
+  cell.stagedWords += size;
+  return at;
+}
+
+function unlink(cell: AgentCell): void {
+  cell.stagedIn?.removeList();
+  cell.stagedIn = undefined;
+  cell.stagedWords = 0;
+}
+
+/** Copies what is left of the cell's list to another block. */
+function move(cell: AgentCell, to: StagedBlock): void {
+  const { stagedIn: from, firstStaged } = cell;
+  if (from === undefined) return;
+  const { words } = from;
+  unlink(cell);
+  for (let at = firstStaged; at !== 0; at = words[at + NEXT]) {
+    if (words[at + TARGET] === GONE) continue;
+    const size = PAYLOAD + ((words[at + LENGTH] + 3) >> 2);
+    copyWords(words, at + TARGET, to.words, link(cell, to, size) + TARGET, size - TARGET);
   }
 }

@@ -10,11 +10,12 @@ import type { WaitingSend } from "./send-backlog.ts";
 const MAX_OF_CUSTODY = 1 / 8;
 
 /**
- * Whether frames of this kind report a turn's outcome: answers, conflicts and receipts. The turn ends with the commit,
+ * Whether frames of this kind report a turn's outcome: answers, events, conflicts and receipts. The turn ends with the commit,
  * so they could not be produced again if they were lost.
  */
 export function isLastWord(kind: number): boolean {
-  return kind === FrameKind.ANSWER || kind === FrameKind.CONFLICT || kind === FrameKind.RECEIPTS;
+  const { ANSWER, EVENT, CONFLICT, RECEIPTS } = FrameKind;
+  return kind === ANSWER || kind === EVENT || kind === CONFLICT || kind === RECEIPTS;
 }
 
 /**
@@ -71,7 +72,7 @@ export class StagedReplies {
     const end = at * 4 + Frame.length(words, at);
     this.#bytes += FRAME_BYTES + end - from;
     const header = readHeader(words, doubles, at);
-    header.hash = 0;
+    if (header.kind !== FrameKind.EVENT) header.hash = 0;
     return { header, bytes: bytes.slice(from, end) };
   }
 }

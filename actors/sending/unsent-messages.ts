@@ -1,9 +1,15 @@
-import { UndeliverableError } from "../../api/actor/errors.ts";
-import { DROPPED, REJECTED, type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
+import { TurnLimitError, UndeliverableError } from "../../api/actor/errors.ts";
+import {
+  ACCEPTED,
+  DROPPED,
+  REJECTED,
+  type Receipt,
+  WaitingReceipt,
+} from "../../api/actor/receipt.ts";
 import { FrameKind, ttlPausesWhenFrozen } from "../../mailbox/frame.ts";
+import { markTell } from "../../mailbox/header.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
-import { logUndone } from "../cell/callers.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { TurnSends } from "../cell/turn-sends.ts";
 import type { Hooks } from "../hooks.ts";
@@ -21,13 +27,18 @@ import { pollDelayMs } from "./poll-delay.ts";
 import type { Posts } from "./posts.ts";
 import type { PreparedMessage } from "./prepared-message.ts";
 import type { RetryOutcome, SendBacklog, WaitingSend } from "./send-backlog.ts";
+import { MAX_WAITING } from "./send-backlog.ts";
 import { traceSend } from "./send-trace.ts";
+import type { StagedEffects } from "./staged-effects.ts";
 import type { WriteAhead } from "./write-ahead.ts";
 
 /** A backlog of up to this many queues is retried in every cycle. */
 const RETRY_EACH_CYCLE = 64;
 
-type WaitingHooks = Pick<Hooks, "asks" | "deadLetters" | "journal" | "turns">;
+/** With more deferred sends than this, their receipts wait, so that a producer lets them leave. */
+const MANY_DEFERRED = 4096;
+
+type WaitingHooks = Pick<Hooks, "asks" | "cycle" | "deadLetters" | "journal" | "turns">;
 
 /** The collaborators of {@link UnsentMessages}. */
 export interface UnsentMessagesParts {
@@ -40,6 +51,7 @@ export interface UnsentMessagesParts {
   readonly posts: Posts;
   readonly fast: FastSender;
   readonly shedder: LoadShedder;
+  readonly staged: StagedEffects;
 }
 
 /** The receipt of a message in the backlog. */
@@ -60,6 +72,9 @@ export class UnsentMessages implements TimerTarget {
   readonly #fast: FastSender;
   readonly #shedder: LoadShedder;
   readonly #deferred = new DeferredSends();
+  readonly #staged: StagedEffects;
+  /** Suspended turns with staged effects, since the last flush. */
+  readonly #suspended: AgentCell[] = [];
   #isFlushScheduled = false;
   /** Agents whose last waiting send has gone out in this retry, so that their turns can end. */
   readonly #unblocked: AgentCell[] = [];
@@ -81,6 +96,7 @@ export class UnsentMessages implements TimerTarget {
     this.#posts = parts.posts;
     this.#fast = parts.fast;
     this.#shedder = parts.shedder;
+    this.#staged = parts.staged;
   }
 
   /** Whether the prepared message must wait, whatever its target's capacity. */
@@ -92,13 +108,21 @@ export class UnsentMessages implements TimerTarget {
   get waiting(): number {
     const { deadLetters } = this.#hooks;
     const messages = this.#backlog.length + this.#deferred.length + this.#outgoing.length;
-    return messages + this.#posts.waiting + deadLetters.waiting;
+    return messages + this.#suspended.length + this.#posts.waiting + deadLetters.waiting;
   }
 
   /** Whether the prepared message has to wait for the outcome of its turn: see {@link DeferredSends}. */
-  defers(cell: AgentCell, turn: TurnSends): boolean {
-    if (isDurable(this.#prepared.header)) return cell.behavior.snapshot !== undefined;
-    return this.#deferred.holdsBack(turn, this.#prepared.header.target);
+  defers(cell: AgentCell): boolean {
+    const { kind, target } = this.#prepared.header;
+    if (kind === FrameKind.TELL && cell.defersTells) return true;
+    const turn = cell.extras?.sends;
+    const isBehindDeferred = turn !== undefined && this.#deferred.holdsBack(turn, target);
+    return isBehindDeferred || this.#staged.hasTellFor(cell, target);
+  }
+
+  /** Whether `turn` has deferred a send to `target` that is not staged. Staged tells leave first. */
+  holdsBackFor(turn: TurnSends, target: number): boolean {
+    return this.#deferred.holdsBack(turn, target);
   }
 
   /**
@@ -116,23 +140,43 @@ export class UnsentMessages implements TimerTarget {
     const isFull =
       this.#deferred.isFull(length) ||
       (waits && this.#backlog.isFull(this.#prepared.queue, length));
-    if (
-      overflow === "rejected" ||
-      (isFull && !this.#prepared.isOfAction(header.kind, header.source))
-    )
-      return REJECTED;
+    if (overflow === "rejected") return REJECTED;
+    // The rest of the turn must not commit without this message.
+    if (isFull)
+      throw new TurnLimitError(
+        `${cell.label} cannot send more, because ${MAX_WAITING} messages or 64 MiB wait for their turns on its worker; await each receipt whose status is "waiting"`,
+      );
     const code = bar >= 0 ? bar : DeadLetterCode.MAILBOX_FULL;
-    if (overflow === "dropped" && !isDurable(header)) return this.drop(length, code, cell);
-    const receipt = overflow === "dropped" ? undefined : new WaitingReceipt();
+    const isSure =
+      overflow === undefined &&
+      !isDurable(header) &&
+      !this.#prepared.isTargetFull &&
+      this.#deferred.length < MANY_DEFERRED;
+    const receipt = overflow === "dropped" || isSure ? undefined : new WaitingReceipt();
     const entry = this.#entryOf(length, this.#prepared.queue, receipt, cell);
     entry.isAdmitted = overflow === undefined;
     this.#deliveryMode.waits(entry);
+    if (header.kind === FrameKind.TELL) entry.turn = turn;
     if (overflow === "dropped") entry.barred = code;
     if (header.kind === FrameKind.ASK) this.#waitingAsks.set(header.sequence, entry);
     this.#deferred.add(turn, entry);
     this.#fast.isOpen = false;
     this.#scheduleFlush();
-    return receipt === undefined ? DROPPED : this.#prepared.paced(receipt, cell);
+    return overflow === "dropped" ? DROPPED : this.#prepared.paced(receipt ?? ACCEPTED, cell);
+  }
+
+  /** Has the staged tells of a suspended turn leave once it really waits. */
+  sendWhenWaiting(cell: AgentCell): void {
+    if (this.#suspended.at(-1) === cell) return;
+    this.#suspended.push(cell);
+    this.#scheduleFlush();
+  }
+
+  /** Sends all that a suspended turn has deferred, if some of it is for `target`. */
+  sendDeferredTo(cell: AgentCell, target: number): void {
+    const turn = cell.extras?.sends;
+    const isAhead = turn !== undefined && this.#deferred.holdsBack(turn, target);
+    if (isAhead || this.#staged.hasTellFor(cell, target)) this.#sendBeforeWait(cell);
   }
 
   /**
@@ -146,19 +190,35 @@ export class UnsentMessages implements TimerTarget {
     this.#isFlushScheduled = true;
     afterMicrotasks(() => {
       this.#isFlushScheduled = false;
-      if (this.#deferred.length === 0) return;
+      if (this.#deferred.length + this.#suspended.length === 0) return;
       this.#flushSuspended();
       this.#thread.nudge();
     });
   }
 
   #flushSuspended(): void {
-    for (const turn of this.#deferred.turns) if (!turn.isSettled) this.flush(turn);
+    for (const cell of this.#suspended.splice(0))
+      if (cell.stagedIn !== undefined && !isSettled(cell)) this.#sendBeforeWait(cell);
+    for (const cell of this.#deferred.senders) if (!isSettled(cell)) this.#sendBeforeWait(cell);
   }
 
-  /** Sends what a turn has deferred. Messages that do not fit wait like any other send. */
-  flush(turn: TurnSends): void {
-    if (this.#deferred.length > 0) for (const entry of this.#deferred.take(turn)) this.#send(entry);
+  /** The turn may yet change the state, which would then record these tells as sent. */
+  #sendBeforeWait(cell: AgentCell): void {
+    const isStored = cell.behavior.snapshot !== undefined && cell.parent < 0;
+    cell.isMarked ||= isStored && this.#hooks.journal !== undefined;
+    this.#staged.sendBeforeWait(cell);
+    this.sendDeferred(cell);
+  }
+
+  /** Sends the tells and asks that a turn has deferred. Messages that do not fit wait like any other send. */
+  sendDeferred(cell: AgentCell): void {
+    this.#staged.sendTells(cell);
+    const turn = cell.extras?.sends;
+    if (turn === undefined || this.#deferred.length === 0) return;
+    for (const entry of this.#deferred.take(turn)) {
+      if (cell.isMarked) markTell(entry.header);
+      this.#send(entry);
+    }
   }
 
   #send(entry: WaitingSend): void {
@@ -173,26 +233,21 @@ export class UnsentMessages implements TimerTarget {
     this.retrySoon();
   }
 
-  /** Drops the durable sends of the agent's open turn that have not left: the turn is rolled back. */
-  dropDurable(cell: AgentCell): void {
+  /** Drops the events of the agent's open turn, and its tells that have not left: the turn is rolled back. */
+  dropEffects(cell: AgentCell): void {
+    this.#staged.drop(cell);
     const turn = cell.extras?.sends;
     if (turn === undefined) return;
     const isDropped = (entry: WaitingSend): boolean => entry.turn === turn;
-    let dropped = 0;
-    const drop = ({ receipt }: WaitingSend): void => {
-      dropped++;
-      receipt?.settle("dropped");
-    };
     for (const entry of cell.sendsWaiting > 0 ? this.#backlog.entries.filter(isDropped) : []) {
       this.#backlog.remove(entry);
       this.#release(entry);
-      drop(entry);
+      entry.receipt?.settle("dropped");
     }
     for (const entry of this.#deferred.take(turn)) {
-      if (isDropped(entry)) drop(entry);
+      if (isDropped(entry)) entry.receipt?.settle("dropped");
       else this.#send(entry);
     }
-    logUndone(cell, "durable messages", Math.min(dropped, cell.more.awaitedSends));
   }
 
   /** Dead-letters the prepared message. A durable one may first have to wait for space in the journal. */
@@ -463,4 +518,9 @@ export class UnsentMessages implements TimerTarget {
     }
     if (entries.length > 0) this.retrySoon();
   }
+}
+
+/** Whether the handler of a suspended turn has returned or thrown, so that its sends wait for the end of the turn. */
+function isSettled({ extras }: AgentCell): boolean {
+  return extras?.isSettled === true;
 }

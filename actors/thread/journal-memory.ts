@@ -1,5 +1,9 @@
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
-import { JOURNAL_CONTROL_WORDS, JOURNAL_REQUESTED } from "../../mailbox/layout.ts";
+import {
+  JOURNAL_CONTROL_WORDS,
+  JOURNAL_DRAIN_REQUESTED,
+  JOURNAL_REQUESTED,
+} from "../../mailbox/layout.ts";
 import { Ring, ringBytes } from "../../mailbox/ring.ts";
 import type { JournalPlan } from "./memory.ts";
 
@@ -21,6 +25,12 @@ export function journalDoubles(control: Int32Array): Float64Array {
 /** Has the writer write and sync everything that the threads have published so far. */
 export function requestWrite(control: Int32Array): void {
   Atomics.store(control, JOURNAL_REQUESTED, 1);
+  ringDoorbell(control);
+}
+
+/** Has the writer empty the workers' rings into its own memory. */
+export function requestDrain(control: Int32Array): void {
+  Atomics.store(control, JOURNAL_DRAIN_REQUESTED, 1);
   ringDoorbell(control);
 }
 

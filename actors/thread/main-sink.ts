@@ -7,8 +7,8 @@ export interface MainSink {
   onIncidents(incidents: readonly unknown[]): void;
   onDeadLetter(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void;
   onConflict(agent: number, report: unknown): void;
-  /** An agent has called `ctx.emit`. For `hold`, see `mailbox/hold.ts`. */
-  onEvent?(event: unknown, frameBytes: number, hold: number): void;
+  /** An agent has called `ctx.emit`. */
+  onEvent?(ring: FrameMemory, word: number): void;
   /** An agent has called `ctx.delegate`, and waits with the ask `id`. Without a request, it has given up. */
   onDelegation?(agent: number, id: number, request: unknown): void;
   /** An ask from main timed out after `waitedMs`. */

@@ -80,6 +80,8 @@ export interface JournalPlan {
   readonly restored: boolean;
   /** Interval at which changed states that nothing waits for are passed to the writer, ms. */
   readonly checkpointMs: number;
+  /** The descriptor of `attempt-file.ts`; only after a crash. */
+  readonly attemptFile?: number | undefined;
   /** By worker: the descriptor of its overflow file. A simulated journal has none. */
   readonly overflowFiles?: readonly number[];
   readonly memory: SharedArrayBuffer;

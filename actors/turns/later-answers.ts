@@ -28,6 +28,8 @@ interface Recipient {
   /** Takes the outcome, and returns what delivers it. */
   prepare(outcome: LaterOutcome): () => void;
   fail(error: unknown): void;
+  /** Whether the answer would show something that a crash would undo. */
+  needsDisk(): boolean;
   /** Called at the message's deadline. */
   expire(): void;
 }
@@ -89,11 +91,10 @@ export class LaterAnswers {
         close();
       });
     const settle = (deliver: () => void): void => {
-      if (!isDurable) deliver();
       saveChanges(this.#parts, later, isDurable, (error) => {
-        if (error === undefined && isDurable) this.#whenOnDisk(deliver);
-        else if (error !== undefined && isDurable && isAsk) recipient.fail(error);
-        else if (error !== undefined) warn(cell, error, "the changes of later() were not saved");
+        if (error !== undefined) recipient.fail(error);
+        else if (isDurable || recipient.needsDisk()) this.#whenOnDisk(deliver);
+        else deliver();
         close();
       });
     };
@@ -116,7 +117,7 @@ export class LaterAnswers {
 
   /** The sender of the open turn's ask. */
   #asker(cell: AgentCell, laters: { owed: number }): Recipient {
-    const { thread, replyRouter } = this.#parts;
+    const { thread, hooks, replyRouter } = this.#parts;
     const asker = replyRouter.askerOf(cell.slot);
     let isOwed = true;
     laters.owed++;
@@ -133,8 +134,8 @@ export class LaterAnswers {
       prepare: (outcome) => {
         try {
           // A held answer may refer to the state, which other turns change meanwhile.
-          const isHeld =
-            cell.behavior.durable === true && !isRefusal(outcome) && outcome?.state === 1;
+          const mayWait = cell.behavior.snapshot !== undefined || hooks.journal !== undefined;
+          const isHeld = mayWait && !isRefusal(outcome) && outcome?.state === 1;
           const kept = isHeld ? { ...outcome, value: replyRouter.copyOf(outcome.value) } : outcome;
           return () => once(() => this.#answer(asker, kept));
         } catch (error) {
@@ -142,6 +143,7 @@ export class LaterAnswers {
         }
       },
       fail,
+      needsDisk: () => replyRouter.needsDisk(asker.agent, asker.row),
       // The asker's timeout may be later than the message's TTL.
       expire: () => once(() => replyRouter.answerAsker(asker, 0, 0, undefined)),
     };
@@ -156,6 +158,7 @@ export class LaterAnswers {
         else this.#noteConflict(cell.self, source, "tell", outcome);
       },
       fail,
+      needsDisk: () => false,
       expire() {},
     };
   }

@@ -74,14 +74,13 @@ function takeSnapshot(
   done();
 }
 
-/** Call before a turn that begins while promises are open, so that its rollback keeps their changes. False if that fails. */
-export function saveBeforeTurn(checkpoints: Checkpoints, cell: AgentCell): boolean {
-  if (cell.behavior.snapshot === undefined) return true;
+/** Call before a turn that begins while promises are open, so that its rollback keeps their changes. */
+export function saveBeforeTurn(checkpoints: Checkpoints, cell: AgentCell): void {
+  if (cell.behavior.snapshot === undefined) return;
   try {
     checkpoints.take(cell);
-    return true;
   } catch {
     // The turn's own snapshot meets the same error, and reports it.
-    return false;
+    cell.more.mayHoldChanges = true;
   }
 }

@@ -16,7 +16,7 @@ export function mayRun(cell: AgentCell | undefined, marks: Uint16Array): cell is
 /**
  * {@link mayRun} for a message that bypasses the mailbox. Nothing may apply that would make a message from the mailbox
  * wait or be turned away: the agent has not stopped, its keys are valid, and it is not slowed for its sends. With an open
- * `later`, its turn needs a scope.
+ * `later`, the state must be saved before its turn.
  */
 export function mayRunAtOnce(
   cell: AgentCell | undefined,

@@ -4,6 +4,7 @@ import type { AgentCell } from "../cell/cell.ts";
 import { Commit } from "../cell/commit.ts";
 import { DeferredEnd } from "../cell/turn-end.ts";
 import type { Hooks } from "../hooks.ts";
+import type { UnsentMessages } from "../sending/unsent-messages.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { AwaitingTurns } from "./awaiting-turns.ts";
 import type { TurnOutcomes } from "./turn-outcomes.ts";
@@ -17,6 +18,7 @@ export class OpenTurns {
   readonly #hooks: OpenTurnsHooks;
   readonly #times: TurnTimes;
   readonly #outcomes: TurnOutcomes;
+  readonly #unsentMessages: UnsentMessages;
   readonly #suspensions = new AwaitingTurns((cell, slot, value, error, isAtOnce) =>
     this.#resume(cell, slot, value, error, isAtOnce && error === undefined),
   );
@@ -28,7 +30,9 @@ export class OpenTurns {
     hooks: OpenTurnsHooks,
     times: TurnTimes,
     outcomes: TurnOutcomes,
+    unsent: UnsentMessages,
   ) {
+    this.#unsentMessages = unsent;
     this.#thread = thread;
     this.#hooks = hooks;
     this.#times = times;
@@ -84,13 +88,20 @@ export class OpenTurns {
   /** Suspends the turn until the promise settles. */
   suspend(cell: AgentCell, promise: PromiseLike<unknown>): void {
     this.hold(cell);
+    this.#awaitPromise(cell);
     this.#suspensions.begin(cell, cell.slot, promise);
   }
 
   /** Suspends the turn of a plain tell. If its handler has awaited nothing, it is timed like one that is not `async`. */
   suspendPlain(cell: AgentCell, promise: PromiseLike<unknown>): void {
     this.#holdSince(cell, this.#times.suspendedInRun(cell.self));
+    this.#awaitPromise(cell);
     this.#suspensions.beginInCycle(cell, cell.slot, promise);
+  }
+
+  #awaitPromise(cell: AgentCell): void {
+    if (cell.extras !== undefined) cell.extras.isSettled = false;
+    if (cell.stagedIn !== undefined) this.#unsentMessages.sendWhenWaiting(cell);
   }
 
   /** The turns of a cycle are over. */
@@ -106,7 +117,7 @@ export class OpenTurns {
   #holdSince(cell: AgentCell, nowMs: number): void {
     const { registry } = this.#thread.view;
     cell.busy = true;
-    if (cell.extras?.scope !== undefined) cell.extras.scope.mayHoldChanges = true;
+    if (cell.extras?.laters !== undefined) cell.extras.mayHoldChanges = true;
     registry.currentSinceMs[cell.self] = nowMs;
     if (cell.slot !== 0) registry.currentMessage[cell.self] = this.#sequenceOf(cell.slot);
   }
@@ -130,9 +141,8 @@ export class OpenTurns {
     if (!cell.alive || cell.slot !== slot || !cell.busy) return;
     const { view } = this.#thread;
     const { freezeGate } = this.#hooks;
-    const sends = cell.extras?.sends;
-    if (sends !== undefined) sends.isSettled = true;
     if (freezeGate.isFrozen) {
+      cell.more.isSettled = true;
       freezeGate.whenRunning(() => this.#resume(cell, slot, value, error));
       return;
     }
@@ -141,6 +151,8 @@ export class OpenTurns {
     // Continuations run between cycles, and a long run of them is both a backlog and progress.
     this.#thread.stalls?.busy(nowMs);
     view.control[CONTROL_CYCLES]++;
+    // Also before its tells leave, which nothing would keep a repeat of the turn from sending again.
+    if (this.#waitsForRoom(cell, value, error, 0)) return;
     let snapshot = 0;
     try {
       if (error === undefined) snapshot = this.#prepareResumed(cell, value);
@@ -153,12 +165,7 @@ export class OpenTurns {
       this.#whenSent(cell, value);
       return;
     }
-    const { journal } = this.#hooks;
-    if (journal !== undefined && this.#isJournaled(cell, value) && !journal.hasRoom) {
-      this.#outcomes.keepOpen(cell, value, snapshot);
-      journal.whenRoom(() => this.#resume(cell, slot, value, error));
-      return;
-    }
+    if (this.#waitsForRoom(cell, value, error, snapshot)) return;
     if (isAtOnce) this.#times.settled(cell.self, cell.extras?.measured === undefined);
     else this.#measureResumed(cell, error !== undefined, lastMs, nowMs);
     view.registry.currentSinceMs[cell.self] = 0;
@@ -169,6 +176,17 @@ export class OpenTurns {
     if (laters !== undefined) for (const next of laters.afterTurn.splice(0)) next();
     this.#hooks.turns.wake(cell.self);
     this.#thread.nudge();
+  }
+
+  /** True if the turn's end does not fit into the journal's ring, and resumes when it does. */
+  #waitsForRoom(cell: AgentCell, value: unknown, error: unknown, snapshot: number): boolean {
+    const { journal } = this.#hooks;
+    if (journal === undefined || !this.#isJournaled(cell, value) || journal.hasRoom) return false;
+    const { slot, more } = cell;
+    more.isSettled = true;
+    this.#outcomes.keepOpen(cell, value, snapshot);
+    journal.whenRoom(() => this.#resume(cell, slot, value, error));
+    return true;
   }
 
   /** `lastMs` is the reading of the clock before the continuations that have just run. */
@@ -184,9 +202,11 @@ export class OpenTurns {
       this.#hooks.timings.ended(cell.self, cell.slot, sinceMs, wasCutShort);
   }
 
-  /** Between cycles a long run of sends commits on its way, which must not part those of a commit from its snapshot. */
+  /** Between cycles a long run of sends commits on its way, which must not part those of a turn from its snapshot. */
   #prepareResumed(cell: AgentCell, value: unknown): number {
-    return value instanceof Commit && value.sends !== undefined
+    const hasSends =
+      value instanceof Commit ? value.sends !== undefined : cell.stagedIn !== undefined;
+    return hasSends
       ? this.#hooks.cycle.withoutCommit(() => this.#outcomes.prepare(cell, value))
       : this.#outcomes.prepare(cell, value);
   }

@@ -48,6 +48,16 @@ export class PayloadTooLargeError extends MeshError {
 }
 
 /**
+ * `ctx.tell` or `ctx.emit` has reached a limit on what may wait in a worker's memory. A handler may catch it. If it does not, the
+ * message is refused with the code MESH_TURN_LIMIT, and the agent is not restarted.
+ */
+export class TurnLimitError extends MeshError {
+  constructor(message: string) {
+    super("MESH_TURN_LIMIT", message);
+  }
+}
+
+/**
  * `ctx.spawn` found no capacity for another child on its worker. A handler may catch it. If it does not, the message is
  * refused with the code MESH_SPAWN_LIMIT, and the agent is not restarted.
  */

@@ -18,4 +18,5 @@ export const DEAD_LETTER_REASONS: readonly DeadLetterReason[] = [
   "revoked",
   "refused",
   "uncertain",
+  "failed",
 ];

@@ -256,7 +256,9 @@ export type DeadLetterReason =
   /** The receiving agent called `refuse`, and no caller was waiting for an answer. */
   | "refused"
   /** A one-way call was sent to a service, and its answer was lost. It may have run, so a replay may run it twice. */
-  | "uncertain";
+  | "uncertain"
+  /** Its turn threw or was cut short by a restart, a stop or a `kill`. A stored state has none of its changes. */
+  | "failed";
 
 export interface DeadLetter {
   readonly id: number;
@@ -367,6 +369,8 @@ export interface EmittedEvent {
   readonly agent: string;
   readonly name: string;
   readonly value: unknown;
+  /** Set if a listener may have had this event before a crash. */
+  readonly redelivered?: true;
 }
 
 /** A mesh with a `tree`. `Roles` is the type of its `agent` module. */

@@ -61,6 +61,11 @@ export function senderRefOf(
   return sequence > registry.bornAfter[row] ? ref : refWithTag(topology, row, ENDED_TAG);
 }
 
+/** A ref for a child of another node. What is sent to it becomes a dead letter, as for a child that has ended. */
+export function unreachableChildRef(topology: Topology): number {
+  return refWithTag(topology, topology.spawnBase, ENDED_TAG);
+}
+
 /** The row of a ref, as {@link refOf} gives it. For any other number, it need not be a row. */
 export function rowOfRef(topology: Topology, ref: number): number {
   return withoutTag(topology, fromUserRef(topology, ref));

@@ -61,16 +61,14 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   counters.counts[Count.ACCEPTED] += uncommitted.length;
   counters.counts[Count.IN_FLIGHT] = messages.length;
   const traced = Math.abs(Atomics.exchange(view.control, CONTROL_TRACED, 0));
-  const suspects = death.blameless
-    ? new Set<number>()
-    : findSuspects(dispatcher, found.messages, death.current, traced);
+  const suspects = findSuspects(dispatcher, found.messages, death, traced);
   const poison = poisonAmong(dispatcher, suspects);
   dispatcher.deathWatch.holdSignals();
   dispatcher.resourceSnapshots.adopt(found.belongings);
   dispatcher.deduplicator.keep(found.messages);
   resetRows(dispatcher);
   abandonPredecessorLaters(dispatcher.thread);
-  dispatcher.outbox.unsent.adopt(outgoing);
+  dispatcher.outbox.unsent.adopt(journal?.flush?.inherit(found.messages, outgoing) ?? outgoing);
   checkpoints.adopt(statesOfTheLiving(dispatcher, found.checkpoints));
   return {
     redeliver() {
@@ -152,11 +150,15 @@ function takeOverLanes(dispatcher: Dispatcher, uncommitted: readonly MessageEntr
 function findSuspects(
   dispatcher: Dispatcher,
   messages: readonly number[],
-  current: number,
+  { blameless, current }: Death,
   traced: number,
 ): ReadonlySet<number> {
   const { custody, registry, control } = dispatcher.view;
   const { words } = custody;
+  // No turn has run yet, so these were open when the previous process ended.
+  if (dispatcher.thread.counters.committed === 0)
+    return new Set(messages.filter((slot) => words[slot + SLOT_DEATHS] > 0));
+  if (blameless) return new Set();
   const isSuspended = (slot: number): boolean => {
     const agent = custody.targetOf(slot);
     const sequence = custody.sequenceOf(slot) % 2 ** 32;
@@ -227,7 +229,7 @@ function redeliver(
       const address = addressIn(view, agent);
       ports.log.warn(
         { actor: address, deaths },
-        "worker died while this agent had a turn; deaths counts only those during this message",
+        "a worker or the process died while this agent had a turn; deaths counts only those during this message",
       );
       if (poison.has(slot)) {
         if (!isOperation) {

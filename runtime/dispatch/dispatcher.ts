@@ -183,6 +183,7 @@ export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, 
     const { counters } = this.thread;
     const { view, journal, ports } = this;
     ports.failpoint?.("commit-begun");
+    this.checkpoints.takeDue();
     this.deduplicator.write();
     this.ackBatcher.write();
     this.outbox.posts.sendResponses();
@@ -260,6 +261,8 @@ export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, 
         if (this.hooks.gateway !== undefined) return this.inbox.accept(ring, word, end, this.#lane);
         this.#onControl(ring, word);
         this.#lastCommandCycle = this.thread.counters.cycle;
+        // A move to another node reads the journal after the answer.
+        if (this.plan.hasNodes === true) this.journal?.flush?.request();
         return true;
       default:
         if (!tellMain(this, kind, ring, word))

@@ -46,11 +46,7 @@ export function tellMain(
       return true;
     }
     case FrameKind.EVENT:
-      sink?.onEvent?.(
-        payloadReader.decodeAt(words, bytes, word),
-        Frame.length(words, word),
-        Frame.hash(words, word),
-      );
+      sink?.onEvent?.(ring, word);
       return true;
     case FrameKind.DELEGATION: {
       const request = payloadReader.decodeAt(words, bytes, word);

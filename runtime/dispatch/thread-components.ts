@@ -89,7 +89,7 @@ export class ThreadComponents {
     const spans = new Spans(thread, payloads);
     const deduplicator = new SendDeduplicator(thread, hooks);
     const checkpoints = new Checkpoints(thread, hooks);
-    const overflow = new MailboxOverflow(thread, checkpoints, deduplicator);
+    const overflow = new MailboxOverflow(thread, hooks, checkpoints, deduplicator);
     const outbox = new Outbox({ thread, hooks, cells, spans, deduplicator, overflow });
 
     // Receiving and answering.
@@ -229,6 +229,7 @@ export class ThreadComponents {
         thread,
         hooks,
         cells,
+        checkpoints,
         outbox,
         replyRouter,
         capabilityGuard,

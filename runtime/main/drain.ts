@@ -37,12 +37,14 @@ export async function drain(
 export function haltMain(mainServices: MainServices, isStop: boolean): void {
   const { dispatcher, gathers } = mainServices;
   for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
-  if (isStop) mainServices.heldEvents.flush();
+  if (isStop) mainServices.events.flush();
   dispatcher.asks.abandon();
   gathers.abandon();
   mainServices.operations.agenda.abandon();
   mainServices.operations.delegations.abandon();
   mainServices.logLosses();
+  // The journal must learn which events have been heard.
+  if (isStop) dispatcher.commitCycle();
   mainServices.halted = true;
   dispatcher.thread.nudge();
 }

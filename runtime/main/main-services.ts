@@ -19,7 +19,7 @@ import type { Clock } from "../../api/actor/ports.ts";
 import { REJECTED, type Receipt } from "../../api/actor/receipt.ts";
 import type { Target } from "../../api/actor/ref.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
-import type { EmittedEvent, MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
 import { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import type { ActorAccess, MeshFreezer } from "../../api/mesh/mesh-services.ts";
 import { NO_PEERS, type Peers } from "../../api/mesh/peers.ts";
@@ -51,7 +51,7 @@ import { Dispatcher } from "../dispatch/dispatcher.ts";
 import { AgentTasks } from "./agent-tasks.ts";
 import { approvalFrom, preserverIn } from "./approvals.ts";
 import { deadLetterHost } from "./dead-letter-host.ts";
-import { HeldEvents } from "./held-events.ts";
+import { EventDelivery } from "./event-delivery.ts";
 import { type Ingress, openIngress } from "./ingress.ts";
 import { MainOperations } from "./main-operations.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
@@ -61,7 +61,7 @@ import { type StatusMonitor, statusMonitor } from "./status-monitor.ts";
 const UNHEARD =
   'events of ctx.emit were dropped, because the app has no listener: call mesh.on("emit")';
 const NO_LISTENER =
-  'events of ctx.emit have no listener; the first 1,000 are kept until the app calls mesh.on("emit")';
+  'events of ctx.emit have no listener; up to 16 MiB are kept until the app calls mesh.on("emit")';
 
 /** What many of the services take, under the same names. */
 interface CommonParts
@@ -102,7 +102,7 @@ export class MainServices {
   readonly listeners: MeshListeners = new MeshListeners(({ agent }) =>
     this.thread.drops.note(UNHEARD, agent),
   );
-  readonly heldEvents: HeldEvents;
+  readonly events: EventDelivery;
   #droppedAtStop: DroppedMessages | undefined;
   readonly statusReader: StatusReader;
   /** True once main's duty cycle has stopped. */
@@ -146,7 +146,8 @@ export class MainServices {
     const requests = new ControlSender(thread, outbox, asks, () => this.halted);
     const gathers = new ScatterGather(thread, cells, outbox, () => this.nodes?.operations);
     this.dispatcher = dispatcher;
-    this.heldEvents = new HeldEvents(thread, listeners);
+    this.events = new EventDelivery(thread, hooks, listeners);
+    this.events.redeliver(journal?.events.splice(0) ?? []);
     this.requests = requests;
     this.gathers = gathers;
     this.nodes = outside.openEndpoint?.({
@@ -403,7 +404,7 @@ export class MainServices {
         for (const incident of incidents as readonly WorkerIncident[])
           this.incidents.add(this.guards.take(incident));
       },
-      onEvent: (event, bytes, hold) => this.heldEvents.pass(event as EmittedEvent, bytes, hold),
+      onEvent: (ring, word) => this.events.receive(ring, word),
       onDelegation: (agent, id, request) =>
         this.#agentTasks.take(agent, id, request as DelegationRequest | undefined),
       onSilence: (agent, waitedMs) => this.guards.failures.silent(agent, waitedMs),

@@ -248,7 +248,10 @@ export class WarmUpMesh {
     // Mark main as sleeping, as when idle, so that the wake-up path runs too.
     lieDown(this.#main.view.control);
     this.#worker?.cycle();
-    for (const ring of this.#journalRings) ring.release(ring.tail);
+    for (const ring of this.#journalRings) {
+      ring.release(ring.tail);
+      ring.markSynced(ring.tail, this.#worker?.thread.counters.committed ?? 0);
+    }
     for (let turn = 0; turn < SETTLE_TURNS; turn++) await undefined;
   }
 

@@ -51,9 +51,10 @@ export async function stopWorker(dispatcher: Dispatcher): Promise<void> {
   await dispatcher.journal?.flushAll();
   await dispatcher.lifecycle.stopAll();
   dispatcher.supervisionTree.report();
-  // Messages that still arrive, and those waiting for capacity, become dead letters and are counted.
+  // Messages that still arrive or wait for capacity are left to the journal, or become dead letters and are counted.
   dispatcher.outbox.unsent.abandon();
   for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
+  dispatcher.journal?.writeNow();
   dispatcher.commitCycle();
   Atomics.store(control, CONTROL_STATE, ThreadState.STOPPED);
 }

@@ -35,9 +35,17 @@ import {
 import { type ActorResource, resourceIn } from "../../mailbox/actor-resource.ts";
 import type { Custody } from "../../mailbox/custody.ts";
 import { readCounts } from "../../mailbox/cycle-counters.ts";
-import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../../mailbox/frame.ts";
+import {
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+  framePriority,
+  isMarkedTell,
+} from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
+import { originOf } from "../../mailbox/journal-entry.ts";
 import { controlDoublesOf, highestEpoch } from "../../mailbox/lanes.ts";
 import {
   CONTROL_COMMITTED_F64,
@@ -48,7 +56,7 @@ import {
 } from "../../mailbox/layout.ts";
 import { OPERATION_FLAGS, OPERATION_MAP, OperationFlag } from "../../mailbox/operation-frame.ts";
 import { broughtNameAt } from "../../mailbox/origin-id.ts";
-import { isOverflowed } from "../../mailbox/overflow-store.ts";
+import { FOR_JOURNAL, isOverflowed } from "../../mailbox/overflow-store.ts";
 import { broughtNotesAt } from "../../mailbox/sent-digests.ts";
 import { COUNTERS, cutCounts } from "./cut-counts.ts";
 import { withChildRows } from "./cut-rows.ts";
@@ -180,8 +188,10 @@ function readThread(thread: number, into: Collected): void {
     }
     const [memory, slot] = isOverflowed(entry) ? [overflow.read(entry), 0] : [custody, entry];
     const message = readMessage(memory, slot + SLOT_FRAME, topology.orchestrator, takenMs);
+    // The origin that a marked tell gets at its flush.
+    const origin = message.origin === 0 && { origin: originOf(plan.journal?.run ?? 0, thread) };
     into.belongings.push(...broughtNotesAt(memory, slot + SLOT_FRAME));
-    into.messages.push({ ...message, deaths: memory.words[slot + SLOT_DEATHS] });
+    into.messages.push({ ...message, ...origin, deaths: memory.words[slot + SLOT_DEATHS] });
   }
 }
 
@@ -205,7 +215,8 @@ function readOutgoing(thread: number, { plan, view, takenMs, messages }: Collect
   const { overflow } = openMessages(plan, thread, topology);
   // Custody has only replies, and the callers that wait for them are not in the cut.
   for (const ref of overflow.survey(committed, { messages: [], outgoing: [] }).outgoing)
-    messages.push(readMessage(overflow.read(ref), SLOT_FRAME, topology.orchestrator, takenMs));
+    if (overflow.ownerOf(ref) !== FOR_JOURNAL)
+      messages.push(readMessage(overflow.read(ref), SLOT_FRAME, topology.orchestrator, takenMs));
 }
 
 /** Views of a custody or a ring. */
@@ -230,7 +241,9 @@ function readMessage(memory: Memory, at: number, outside: number, takenMs: numbe
     redelivered: (flags & FrameFlag.REDELIVERED) !== 0,
     deaths: 0,
     ...(firstName !== undefined && { firstName }),
-    ...((flags & FrameFlag.DURABLE) !== 0 && { origin: Frame.operation(doubles, at) }),
+    ...(((flags & FrameFlag.DURABLE) !== 0 || isMarkedTell(type)) && {
+      origin: Frame.operation(doubles, at),
+    }),
   };
 }
 

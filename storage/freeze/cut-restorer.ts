@@ -141,7 +141,7 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
     const slot = restoreMessage(plan, custody, message, outside, nowMs, isShared);
     const stays =
       custody.hasShareLeft(RESTORED_SHARE, stateWords[thread]) && !custody.isInReserve(slot);
-    if (stays || open.has(message.sequence)) continue;
+    if (stays || open.has(message.sequence) || message.deaths > 0) continue;
     if (overflow.put(slot) === slot) throw noOverflow(view.gauge.limitBytes, overflow.fault);
   }
   restoreCounts(plan, cut, carriedOperations(cut, view.topology).parts);

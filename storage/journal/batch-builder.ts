@@ -6,7 +6,6 @@ import {
   type DeadMark,
   ENTRY_BYTES,
   ENTRY_DATA,
-  EntryKind,
   type EntryMemory,
   entryMemory,
   entryRoom,
@@ -24,6 +23,11 @@ export class BatchBuilder {
     return this.#count;
   }
 
+  /** Valid until the next entry is added. */
+  get memory(): EntryMemory {
+    return this.#memory;
+  }
+
   /** Bytes of its entries. */
   get length(): number {
     return this.#end - JOURNAL_BATCH_BYTES;
@@ -34,13 +38,14 @@ export class BatchBuilder {
     this.#count = 0;
   }
 
-  /** Copies the entry at `word` of other memory. */
-  add(from: WordMemory, word: number): void {
+  /** Copies the entry at `word` of other memory, and returns its word in {@link memory}. */
+  add(from: WordMemory, word: number): number {
     const length = Frame.length(from.words, word);
     const at = this.#claim(length);
     copyBytes(from, word, this.#memory, at >>> 2, length);
     // The copy is of whole words.
     for (let end = at + length; end % 4 !== 0; end++) this.#memory.bytes[end] = 0;
+    return at >>> 2;
   }
 
   /** Adds a text entry. */
@@ -57,11 +62,11 @@ export class BatchBuilder {
     writeDead(this.#memory, at >>> 2, mark);
   }
 
-  /** Adds finished messages (origin, sequence, …; at least one) of the sector that begins with `agent`. */
-  addFinished(agent: number, names: readonly number[]): void {
+  /** Adds a DONE or BROUGHT entry with these messages (origin, sequence, …; at least one). */
+  addNames(kind: number, detail: number, names: readonly number[]): void {
     const length = ENTRY_BYTES + names.length * 8;
     const word = this.#claim(length) >>> 2;
-    writeEntry(this.#memory.words, word, length, EntryKind.BROUGHT, names.length / 2, agent);
+    writeEntry(this.#memory.words, word, length, kind, names.length / 2, detail);
     this.#memory.doubles.set(names, (word + ENTRY_DATA) >>> 1);
   }
 

@@ -6,13 +6,13 @@ const PHASE = 0.37;
 /** The time that all threads get to write their states before the sync: a share of the period, and at most, ms. */
 const GATHER_SHARE = 0.05;
 const MAX_GATHER_MS = 100;
-/** Delay before the states that did not fit are retried, ms. */
+/** Delay before a checkpoint that has to wait is retried, ms. */
 const RETRY_MS = 5;
 
 /** The two steps of a thread's checkpoint. */
 export interface CheckpointSteps {
-  /** Puts the changed states into the ring; false if some are left. */
-  writeStates(): boolean;
+  /** Has the open cycle flush the thread; false if it is too early for that. */
+  flush(): boolean;
   /** Has the ring written to the disk, unless it is empty. */
   requestWrite(): void;
 }
@@ -43,7 +43,7 @@ export class CheckpointSchedule {
 
   #checkpoint(): void {
     const { wheel, nowMs } = this.#thread;
-    if (this.#steps.writeStates()) {
+    if (this.#steps.flush()) {
       this.#isArmed = false;
       const gatherMs = Math.min(MAX_GATHER_MS, GATHER_SHARE * this.#periodMs);
       wheel.schedule(nowMs + gatherMs, this.#onGathered, 0);

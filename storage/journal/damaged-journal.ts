@@ -181,7 +181,7 @@ export class DamagedJournal {
     };
     try {
       const header = { run: mesh.run, number: 1, sequence, previousBytes: -1 };
-      file.append(segmentHeader(header, mesh.topology.refs !== undefined));
+      file.append(segmentHeader(header));
       for (const { memory, batch } of this.#batches.slice(this.#firstNeeded)) {
         visitEntries(memory, batch, (word) => {
           const isState = Frame.kind(memory.words, word) === EntryKind.STATE;

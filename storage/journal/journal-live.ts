@@ -27,11 +27,11 @@ export interface LiveLetter<Value> {
 /** The maps of {@link LiveEntries}, which are the part that can be cloned to another thread. */
 export type LiveParts<Value> = Pick<
   LiveEntries<Value>,
-  "states" | "messages" | "letters" | "operations" | "sends"
+  "states" | "messages" | "events" | "letters" | "operations" | "sends"
 >;
 
 /**
- * The live entries of a journal: each agent's newest state, unfinished messages, dead letters and unfinished
+ * The live entries of a journal: each agent's newest state, unfinished messages and events, dead letters and unfinished
  * operations. `Value` is what is kept for each entry: its ordinal or its contents.
  */
 export class LiveEntries<Value> {
@@ -39,6 +39,8 @@ export class LiveEntries<Value> {
   readonly states: Map<number, Value> = new Map();
   /** By origin and sequence. */
   readonly messages: Map<number, SequenceMap<Value>> = new Map();
+  /** By origin and sequence. */
+  readonly events: Map<number, Map<number, Value>> = new Map();
   /** By origin and sequence. */
   readonly letters: Map<number, Map<number, LiveLetter<Value>>> = new Map();
   readonly operations: Map<number, LiveOperation<Value>> = new Map();
@@ -60,6 +62,9 @@ export class LiveEntries<Value> {
     switch (Frame.kind(words, word)) {
       case EntryKind.ACCEPT:
         this.#accept(Frame.operation(doubles, word), Frame.sequence(doubles, word), keep());
+        return;
+      case EntryKind.EVENT:
+        this.#event(Frame.operation(doubles, word), Frame.sequence(doubles, word), keep());
         return;
       case EntryKind.STATE:
         this.states.set(subject, keep());
@@ -105,6 +110,8 @@ export class LiveEntries<Value> {
           this.messages.get(Frame.operation(doubles, word))?.get(Frame.sequence(doubles, word)) ??
           this.letterOf(doubles, word)?.message
         );
+      case EntryKind.EVENT:
+        return this.events.get(Frame.operation(doubles, word))?.get(Frame.sequence(doubles, word));
       case EntryKind.STATE:
         return this.states.get(words[word + ENTRY_SUBJECT]);
       case EntryKind.OPENED:
@@ -132,12 +139,13 @@ export class LiveEntries<Value> {
   }
 
   get isEmpty(): boolean {
-    return this.states.size + this.messages.size + this.letters.size + this.operations.size === 0;
+    const { states, messages, events, letters, operations } = this;
+    return states.size + messages.size + events.size + letters.size + operations.size === 0;
   }
 
   /** Whether `test` holds for the value of any entry. */
   some(test: (value: Value) => boolean): boolean {
-    const maps = [this.states, ...this.messages.values()];
+    const maps = [this.states, ...this.messages.values(), ...this.events.values()];
     for (const turns of this.sends.values()) for (const sent of turns.values()) maps.push(sent);
     for (const map of maps) for (const value of map.values()) if (test(value)) return true;
     for (const letters of this.letters.values())
@@ -154,6 +162,8 @@ export class LiveEntries<Value> {
       for (const [sequence, value] of messages) changed.set(sequence, change(value));
       other.messages.set(origin, changed);
     }
+    for (const [origin, events] of this.events)
+      for (const [sequence, value] of events) other.#event(origin, sequence, change(value));
     for (const letters of this.letters.values())
       for (const { message, mark } of letters.values()) other.#keepLetter(change(message), mark);
     for (const [operation, { opened, outcomes }] of this.operations)
@@ -170,6 +180,11 @@ export class LiveEntries<Value> {
     if (messages === undefined)
       this.messages.set(origin, new SequenceMap<Value>().set(sequence, value));
     else messages.set(sequence, value);
+  }
+
+  #event(origin: number, sequence: number, value: Value): void {
+    const events = this.events.get(origin) ?? new Map<number, Value>();
+    this.events.set(origin, events.set(sequence, value));
   }
 
   #outcome(operation: number, agent: number, outcome: number): void {
@@ -213,6 +228,8 @@ export class LiveEntries<Value> {
     this.#dropLetter(origin, sequence);
     this.#dropSendRecords(origin, sequence);
     const messages = this.messages.get(origin);
-    if (messages?.delete(sequence) === true && messages.size === 0) this.messages.delete(origin);
+    if (messages?.take(sequence) !== undefined && messages.size === 0) this.messages.delete(origin);
+    const events = this.events.get(origin);
+    if (events?.delete(sequence) === true && events.size === 0) this.events.delete(origin);
   }
 }

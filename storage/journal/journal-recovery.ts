@@ -15,7 +15,8 @@ import { canMove, hasSameRefs, needsMove } from "../../coordination/topology/tre
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
-import { endOfHold, isHeld } from "../../mailbox/hold.ts";
+import { endOfHold, isHeld, NO_HOLD } from "../../mailbox/hold.ts";
+import type { MessageName } from "../../mailbox/journal-entry.ts";
 import {
   ENTRY_DATA,
   ENTRY_DETAIL,
@@ -55,10 +56,17 @@ export interface JournalMesh extends RunClocks {
   readonly moduleOf: string;
 }
 
+/** An event whose listeners may not have run. */
+export interface StoredEvent extends MessageName {
+  readonly bytes: Uint8Array;
+  /** If an act has emitted it ahead of T: the time that is left until T, ms. Otherwise it is not above 0. */
+  readonly heldMs: number;
+}
+
 /** One live entry. */
 interface Kept {
   readonly ordinal: number;
-  readonly value: CutMessage | Uint8Array | number;
+  readonly value: CutMessage | StoredEvent | Uint8Array | number;
 }
 
 /** The result of reading a journal from disk. */
@@ -103,7 +111,8 @@ export function recoverJournal(files: JournalReader, isForStart = false): Recove
       epoch = mesh.epoch;
     } else if (kind === EntryKind.SHAPES) shapes = JSON.parse(textOf(memory, word)) as Shape[];
     else if (kind === EntryKind.STORED) progress.storeCommits = Number(textOf(memory, word));
-    else if (kind === EntryKind.ACCEPT) noteSequence(Frame.sequence(doubles, word));
+    else if (kind === EntryKind.ACCEPT || kind === EntryKind.EVENT)
+      noteSequence(Frame.sequence(doubles, word));
     else if (kind === EntryKind.DONE) {
       const at = (word + ENTRY_DATA) >>> 1;
       for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++) noteSequence(doubles[at + i * 2 + 1]);
@@ -135,13 +144,38 @@ export function textOf({ words, bytes }: EntryMemory, word: number): string {
   return new TextDecoder().decode(bytes.subarray(from, from + words[word + ENTRY_SUBJECT]));
 }
 
-/** The value kept for a live entry other than a message: the bytes of a state or plan, or the digest of a send. */
+/** The value kept for a live entry other than a message: an event, the bytes of a state or plan, or the digest of a send. */
 function keptOf(memory: EntryMemory, word: number, kind: number): Kept["value"] {
   const { words, doubles, bytes } = memory;
+  if (kind === EntryKind.EVENT) return eventAt(memory, word);
   if (kind === EntryKind.SENT) return doubles[((word + ENTRY_DATA) >>> 1) + 2];
   const from = (word + (kind === EntryKind.OPENED ? OPENED_DATA : ENTRY_DATA)) * 4;
   const length = words[word + (kind === EntryKind.OPENED ? ENTRY_SUBJECT : ENTRY_DETAIL)];
   return bytes.slice(from, from + length);
+}
+
+/** Its `heldMs` is absolute here. */
+function eventAt({ words, doubles, bytes }: EntryMemory, word: number): StoredEvent {
+  const from = Frame.dataByte(word);
+  const hold = Frame.hash(words, word);
+  return {
+    origin: Frame.operation(doubles, word),
+    sequence: Frame.sequence(doubles, word),
+    bytes: bytes.slice(from, from + Frame.payload(words, word)),
+    heldMs:
+      hold === NO_HOLD ? Number.NEGATIVE_INFINITY : endOfHold(hold, Frame.createdMs(doubles, word)),
+  };
+}
+
+/** The events that the journal keeps, in each worker's order, older runs first. `nowMs` is the date. */
+export function eventsOfJournal({ live, mesh }: RecoveredJournal, nowMs: number): StoredEvent[] {
+  return [...live.events.values()]
+    .flatMap((events) => Array.from(events.values(), ({ value }) => value as StoredEvent))
+    .sort((a, b) => a.origin - b.origin || compareSequences(a.sequence, b.sequence))
+    .map((event) => ({
+      ...event,
+      heldMs: event.heldMs + offsetOfOrigin(mesh, event.origin) - nowMs,
+    }));
 }
 
 /** Decodes the ACCEPT entry at `word` into its durable message. */
@@ -175,7 +209,7 @@ export function messageAt(
 
 /**
  * Builds the cut that a mesh resumes from: states, and unfinished messages in each sender's order. Spawned children are
- * not recovered, so their entries are left out. `nowMs` is the date.
+ * not recovered, so their messages become dead letters. `nowMs` is the date.
  */
 export function cutOfJournal(
   { live, mesh, shapes, epoch }: RecoveredJournal,
@@ -186,7 +220,11 @@ export function cutOfJournal(
   const { rows, agents, named, orchestrator } = createTopology(topology);
   // Calls of named agents are addressed to coordinators.
   const targets = named > 0 ? orchestrator : agents;
-  const messages = messagesOf(live)
+  const unfinished = messagesOf(live);
+  const ofChildren = unfinished
+    .filter(({ target }) => target >= targets)
+    .map((message) => letterOf(message, "stopped", nowMs));
+  const messages = unfinished
     .filter(({ target }) => target < targets)
     .map((message) => {
       const sender = message.sender < agents ? message.sender : -1;
@@ -210,7 +248,7 @@ export function cutOfJournal(
       .sort(([a], [b]) => a - b)
       .map(([agent, { value }]) => ({ agent, bytes: value as Uint8Array })),
     messages,
-    deadLetters: deadLettersOf(live),
+    deadLetters: [...deadLettersOf(live), ...ofChildren],
     belongings: sendsOf(live).filter(({ agent }) => agent < agents),
     operations: [],
     gathers: [],
@@ -235,17 +273,22 @@ export function messagesOf(live: LiveEntries<Kept>): CutMessage[] {
 export function deadLettersOf({ letters }: LiveEntries<Kept>): CutDeadLetter[] {
   return [...letters.values()]
     .flatMap((ofOrigin) => [...ofOrigin.values()])
-    .map(({ message, mark: { origin, sequence, code, atMs } }) => {
-      const { target, sender, priority, payload: stored } = message.value as CutMessage;
-      // A letter is kept after the start, when its segment may be gone.
-      const payload =
-        stored !== undefined && "bytes" in stored
-          ? { bytes: new Uint8Array(stored.bytes) }
-          : stored;
-      const reason = DEAD_LETTER_REASONS[code] ?? "undecodable";
-      return { origin, sequence, reason, atMs, target, sender, priority, payload };
-    })
+    .map(({ message, mark: { code, atMs } }) =>
+      letterOf(message.value as CutMessage, DEAD_LETTER_REASONS[code] ?? "undecodable", atMs),
+    )
     .sort((a, b) => a.atMs - b.atMs || a.sequence - b.sequence);
+}
+
+function letterOf(
+  message: CutMessage,
+  reason: CutDeadLetter["reason"],
+  atMs: number,
+): CutDeadLetter {
+  const { origin, sequence, target, sender, priority, payload: stored } = message;
+  // A letter is kept after the start, when its segment may be gone.
+  const payload =
+    stored !== undefined && "bytes" in stored ? { bytes: new Uint8Array(stored.bytes) } : stored;
+  return { origin: origin as number, sequence, reason, atMs, target, sender, priority, payload };
 }
 
 /** The send records of unfinished turns. */

@@ -109,14 +109,14 @@ function serve(task: JournalTask): void {
       compactions = Atomics.load(control, JOURNAL_COMPACTIONS_ASKED);
       writer.compactAll();
     }
-    const hasWritten = writer.isDue && writer.pump();
+    const hasWritten = writer.serve();
     if (!writer.isCompactingAll) Atomics.store(control, JOURNAL_COMPACTIONS_DONE, compactions);
     if (writer.isFailing !== wasFailing)
       tellMain(wasFailing ? { recovered: true } : { failed: Atomics.load(control, JOURNAL_ERRNO) });
     if (hasWritten) continue;
     if (isOver()) break;
     lieDown(control);
-    if (isOver() || isAsked() || (writer.isDue && !writer.isFailing)) {
+    if (isOver() || isAsked() || writer.isDrainDue || (writer.isDue && !writer.isFailing)) {
       standUp(control);
       continue;
     }

@@ -6,14 +6,15 @@ import type { Topology } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SEGMENT_BYTES, segmentHeader } from "../../mailbox/journal-batch.ts";
 import {
-  ENTRY_SUBJECT,
   EntryKind,
+  type EntryMemory,
   entryMemory,
   NOTHING_LIVE,
 } from "../../mailbox/journal-entry.ts";
 import {
   EVERYTHING,
   JOURNAL_BATCHES,
+  JOURNAL_DRAIN_REQUESTED,
   JOURNAL_ERRNO,
   JOURNAL_KIB,
   JOURNAL_REQUESTED,
@@ -25,6 +26,7 @@ import {
 } from "../../mailbox/layout.ts";
 import type { Ring } from "../../mailbox/ring.ts";
 import { BatchBuilder } from "./batch-builder.ts";
+import { DrainedEntries } from "./drained-entries.ts";
 import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalExtent } from "./journal-extent.ts";
 import type { JournalFile, JournalFiles } from "./journal-files.ts";
@@ -45,8 +47,14 @@ const EXTRA_SEGMENTS = 2;
  */
 const RETAINED_SEGMENTS = 32;
 
-/** Passes over the rings per batch; the last covers main's ring only. */
+/** Passes over the entries per batch: see {@link passOf}. */
 const PASSES = 3;
+
+/** Drained entries of this size are written without a request, bytes. */
+const MAX_UNWRITTEN_BYTES = 16 * 1024 * 1024;
+
+/** While the disk fails, the rings are drained up to this size, bytes. They then fill, and stored agents wait. */
+const MAX_FAILING_BYTES = 64 * 1024 * 1024;
 
 /** The state from which the writer continues a journal. */
 export interface JournalStart {
@@ -62,8 +70,6 @@ export interface JournalStart {
   readonly storeCommits?: number;
   /** Initial entries, from the cut that the mesh starts from. */
   readonly inherited?: readonly Uint8Array[];
-  /** The mesh has a table of refs, which its segments' version must show. */
-  readonly hasRefs?: boolean;
 }
 
 /** A byte position in a journal. */
@@ -107,11 +113,13 @@ export interface JournalWriterPorts {
 
 /**
  * The journal's single writer, with group commit. It collects the entries of all threads, writes them as one batch,
- * syncs, and only then releases the rings. Entries that arrive meanwhile form the next batch. So a commit waits for no
- * other thread, many entries share it, and nothing leaves memory before it is on disk.
+ * syncs, and then tells the threads. Entries that arrive meanwhile form the next batch. So a commit waits for no other
+ * thread, and many entries share it. Between two batches it drains the workers' rings into its own memory. Main's entries
+ * stay in their ring, where main can withdraw them.
  *
  * Each batch is a consistent cut. An effect is always submitted after its cause. The rings are polled until none
- * changes between two passes, so every entry before that moment has its causes in this batch or an earlier one.
+ * changes between two passes, so every entry before that moment has its causes in this batch or an earlier one. No batch is
+ * written while a worker's flush is incomplete.
  */
 export class JournalWriter {
   readonly #ports: JournalWriterPorts;
@@ -120,6 +128,7 @@ export class JournalWriter {
   /** Undefined on a single node. */
   readonly #finished: FinishedMessages | undefined;
   readonly #draft = new BatchBuilder();
+  readonly #drained = new DrainedEntries();
   /** Kept until they are on disk. */
   #inherited: readonly Uint8Array[];
   readonly #tails: Int32Array;
@@ -172,7 +181,7 @@ export class JournalWriter {
     this.#storeCommits = start.storeCommits ?? 0;
     this.#sequence = start.sequence;
     this.#ordinal = start.ordinal;
-    this.#tails = new Int32Array(ports.rings.length);
+    this.#tails = Int32Array.from(ports.rings, ({ head }) => head);
     Atomics.store(ports.control, JOURNAL_KIB, Math.ceil(this.#totalBytes() / 1024));
     this.#publishState(JournalState.RUNNING, 0);
   }
@@ -182,7 +191,7 @@ export class JournalWriter {
     if (this.#inherited.length > 0) return true;
     const { rings } = this.#ports;
     for (let i = 0; i < rings.length; i++)
-      if (((rings[i].tail - rings[i].head) | 0) > 0) return true;
+      if (((rings[i].tail - rings[i].synced) | 0) > 0) return true;
     return false;
   }
 
@@ -191,13 +200,32 @@ export class JournalWriter {
    * so does the deletion of a segment without live entries.
    */
   get isDue(): boolean {
+    if (!this.#drained.isConsistent) return false;
     return (
       Atomics.load(this.#ports.control, JOURNAL_REQUESTED) === 1 ||
+      this.#drained.bytes > MAX_UNWRITTEN_BYTES ||
       this.#inherited.length > 0 ||
       this.#hasUnrecorded ||
       this.#isFailing ||
       (this.#compaction !== undefined && (!this.#compaction.isDead || this.isCompactingAll))
     );
+  }
+
+  /** True when {@link drain} is to be called. */
+  get isDrainDue(): boolean {
+    return Atomics.load(this.#ports.control, JOURNAL_DRAIN_REQUESTED) === 1;
+  }
+
+  /** Empties the workers' rings into the writer's memory. Do not call it between {@link write} and {@link release}. */
+  drain(): void {
+    const { rings, control, wake } = this.#ports;
+    const drained = this.#drained;
+    Atomics.store(control, JOURNAL_DRAIN_REQUESTED, 0);
+    if (this.#isFailing && drained.isConsistent && drained.bytes > MAX_FAILING_BYTES) return;
+    this.#findTails();
+    drained.take(rings, this.#tails);
+    for (let i = 1; i < rings.length; i++)
+      if (this.#releaseRing(i) && rings[i].isWaitedFor()) wake(i);
   }
 
   /** True when the store has a commit that the journal has not recorded. */
@@ -213,6 +241,12 @@ export class JournalWriter {
   /** True after a failed write; the caller should retry later. */
   get isFailing(): boolean {
     return this.#isFailing;
+  }
+
+  /** Drains and writes as far as either is due. False unless it has written. */
+  serve(): boolean {
+    if (this.isDrainDue) this.drain();
+    return this.isDue && this.pump();
   }
 
   /** Writes pending entries and wakes the threads that wait. False when there was nothing to do or the write failed. */
@@ -235,6 +269,12 @@ export class JournalWriter {
     const hasUpdates = this.hasUpdates;
     const hasWork = hasUpdates || this.#compaction !== undefined || this.#hasUnrecorded;
     if (!hasWork && !this.#isFailing) return false;
+    if (hasUpdates) this.drain();
+    if (!this.#drained.isConsistent) {
+      // The worker requests a drain when it has completed its flush.
+      Atomics.store(this.#ports.control, JOURNAL_REQUESTED, 1);
+      return false;
+    }
     if (this.#isFailing && !tryRetryLock(this.#ports.control, RetryLock.WRITER)) return false;
     try {
       this.#openSegment();
@@ -249,7 +289,6 @@ export class JournalWriter {
       // Before the new entries, which may end the ones rewritten here.
       const isCompacted = this.#draftCompaction();
       const rewritten = this.#draft.count;
-      if (hasUpdates) this.#findTails();
       // After the tails are fixed, so that the count includes every commit on which those entries depend.
       this.#addStoreCommits();
       // Before the entries that may end them.
@@ -269,7 +308,7 @@ export class JournalWriter {
   /** The second half of {@link pump}; call it after a successful {@link write}. */
   release(): boolean {
     try {
-      if (this.#written.hasUpdates) this.#releaseRingSpace();
+      if (this.#written.hasUpdates) this.#acknowledge();
       if (this.#written.isCompacted) this.#dropCompacted();
       if (this.#bytes >= this.#ports.segmentBytes) this.#closeSegment();
       this.#beginCompaction();
@@ -366,24 +405,17 @@ export class JournalWriter {
       this.#draft.addText(EntryKind.STORED, String(this.#draftedCommits));
   }
 
-  /** Adds the threads' entries to the draft, up to the tails that were found. */
+  /** Adds the drained entries to the draft, and main's up to the tail that was found with them. */
   #collect(): void {
-    const { rings } = this.#ports;
-    const tails = this.#tails;
+    const [main] = this.#ports.rings;
     this.#addShapes();
-    const lastStates = rings.map((ring, i) => lastStatesIn(ring, tails[i]));
     for (let pass = 0; pass < PASSES; pass++) {
-      for (let i = 0; i < rings.length && (i === 0 || pass < PASSES - 1); i++) {
-        const ring = rings[i];
-        ring.visit(tails[i], (word) => {
-          const kind = Frame.kind(ring.words, word);
-          if (passOf(kind, i) !== pass) return;
-          const isReplaced =
-            kind === EntryKind.STATE &&
-            lastStates[i].get(ring.words[word + ENTRY_SUBJECT]) !== word;
-          if (!isReplaced) this.#draft.add(ring, word);
-        });
-      }
+      const add = (memory: EntryMemory, word: number): void => {
+        const kind = Frame.kind(memory.words, word);
+        if (passOf(kind, memory === main) === pass) this.#draft.add(memory, word);
+      };
+      main?.visit(this.#tails[0], (word) => add(main, word));
+      if (pass < PASSES - 1) this.#drained.visit(add);
     }
   }
 
@@ -468,14 +500,25 @@ export class JournalWriter {
     attempt(() => file.close());
   }
 
-  #releaseRingSpace(): void {
+  /** Tells the threads that their entries are on disk. */
+  #acknowledge(): void {
     const { rings, wake } = this.#ports;
-    for (let i = 0; i < rings.length; i++) {
-      // An empty ring may have been rewound meanwhile.
-      if (((this.#tails[i] - rings[i].head) | 0) <= 0) continue;
-      rings[i].release(this.#tails[i]);
-      if (rings[i].isWaitedFor()) wake(i);
+    this.#drained.clear();
+    for (const [thread, ring] of rings.entries()) {
+      if (this.#tails[thread] === ring.synced) continue;
+      this.#releaseRing(thread);
+      ring.markSynced(this.#tails[thread], this.#drained.flushedCycles[thread] ?? 0);
+      if (ring.isWaitedFor()) wake(thread);
     }
+  }
+
+  /** False if there was nothing to release. */
+  #releaseRing(thread: number): boolean {
+    const ring = this.#ports.rings[thread];
+    // An empty ring may have been rewound meanwhile.
+    if (((this.#tails[thread] - ring.head) | 0) <= 0) return false;
+    ring.release(this.#tails[thread]);
+    return true;
   }
 
   #openSegment(): void {
@@ -486,15 +529,12 @@ export class JournalWriter {
     const file = files.create(name);
     try {
       file.append(
-        segmentHeader(
-          {
-            run: this.#start.run,
-            number,
-            sequence: this.#sequence,
-            previousBytes: this.#bytes,
-          },
-          this.#start.hasRefs,
-        ),
+        segmentHeader({
+          run: this.#start.run,
+          number,
+          sequence: this.#sequence,
+          previousBytes: this.#bytes,
+        }),
       );
       this.#sync(file);
       this.#syncDirectory();
@@ -613,25 +653,15 @@ export class JournalWriter {
   }
 }
 
-/** By agent: the first word of its last STATE entry up to `tail`. A batch is atomic, so it needs no earlier one. */
-function lastStatesIn(ring: Ring, tail: number): Map<number, number> {
-  const { words } = ring;
-  const last = new Map<number, number>();
-  ring.visit(tail, (word) => {
-    if (Frame.kind(words, word) === EntryKind.STATE) last.set(words[word + ENTRY_SUBJECT], word);
-  });
-  return last;
-}
-
 /**
  * The pass in which a thread's entry is written. Entries that end messages follow those that begin them, because a
  * thread may have finished a message from a thread whose ring comes later. Main's entries keep their order, because it
  * may get back a message that it handed to another node. BROUGHT, written when a sector arrives, comes last because it
  * supersedes everything before it.
  */
-function passOf(kind: number, thread: number): number {
+function passOf(kind: number, isOfMain: boolean): number {
   if (kind === EntryKind.BROUGHT) return 2;
   const isOfMessage = kind === EntryKind.ACCEPT || kind === EntryKind.SENT;
   const isEnd = kind === EntryKind.DONE || kind === EntryKind.DEAD;
-  return isEnd || (thread === 0 && isOfMessage) ? 1 : 0;
+  return isEnd || (isOfMain && isOfMessage) ? 1 : 0;
 }

@@ -55,6 +55,7 @@ import { onThreadMessage } from "../../platform/thread-messages.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { topologyFrom } from "../freeze/cut-topology.ts";
 import { endLoadingRestore } from "../pending-restore.ts";
+import { openAttemptFile, removeAttemptFile } from "./attempt-file.ts";
 import { JournalAlarm } from "./journal-alarm.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_DIRECTORY, openJournalFiles } from "./journal-files.ts";
@@ -62,10 +63,12 @@ import { LiveEntries } from "./journal-live.ts";
 import {
   checkJournalMesh,
   cutOfJournal,
+  eventsOfJournal,
   type JournalMesh,
   namedSnapshotsOf,
   type RecoveredJournal,
   recoverJournal,
+  type StoredEvent,
 } from "./journal-recovery.ts";
 import { JournalTail } from "./journal-tail.ts";
 import type { JournalTask, JournalWorkerEvent } from "./journal-worker.ts";
@@ -113,7 +116,7 @@ export interface JournalSettings extends Pick<MeshPlan, "predictor" | "maxPayloa
 
 /** What main needs from a running journal; the simulator has its own implementation. */
 export interface RunningJournal
-  extends Pick<MeshJournal, "cut" | "flushed" | "acts" | "takeUnfinished" | "resumed"> {
+  extends Pick<MeshJournal, "cut" | "events" | "flushed" | "acts" | "takeUnfinished" | "resumed"> {
   readonly population?: PopulationFile;
   readonly status?: MeshJournal["status"];
 }
@@ -140,6 +143,8 @@ export class MeshJournal implements Journal {
   readonly tail: JournalTail | undefined;
   /** The recovered state to resume from; undefined when there is none, and once the mesh has started. */
   cut: Cut | undefined;
+  /** The recovered events whose listeners may not have run, until main has taken them. */
+  readonly events: StoredEvent[];
   readonly progress: StoreProgress;
   /** The store's count of commits when the journal was read. */
   readonly #recoveredCommits: number;
@@ -151,6 +156,8 @@ export class MeshJournal implements Journal {
   readonly #directory: string;
   readonly #lock: FolderLock;
   readonly #overflowFiles: number[] = [];
+  /** Undefined unless the last run has crashed with unfinished messages. */
+  #attemptFile: number | undefined;
   readonly #control: Int32Array;
   readonly #mesh: JournalMesh;
   readonly #threads: number;
@@ -210,6 +217,9 @@ export class MeshJournal implements Journal {
       if (!live.isEmpty && options.from !== undefined) throw notEmpty(this.#directory);
       const dateMs = toDateMs(systemClock, nowMs);
       this.cut = live.isEmpty ? undefined : cutOfJournal(recovered, settings.predictor, dateMs);
+      this.events = eventsOfJournal(recovered, dateMs);
+      if (recovered.stopped || live.messageCount === 0) removeAttemptFile(dataDir);
+      else this.#attemptFile = openAttemptFile(dataDir, this.cut?.messages ?? []);
       // Main holds the lock, so no other process can be writing this segment.
       if (read.headerless !== undefined) {
         files.remove(read.headerless);
@@ -241,6 +251,7 @@ export class MeshJournal implements Journal {
       checkpointMs: settings.checkpointMs,
       memory: new SharedArrayBuffer(journalBytes(this.#threads, ringBytes)),
       overflowFiles: [...this.#overflowFiles],
+      attemptFile: this.#attemptFile,
     };
     this.#control = journalControl(this.plan);
     if (options.nodes !== undefined) this.tail = this.#openTail(id);
@@ -317,7 +328,6 @@ export class MeshJournal implements Journal {
         live: live.map(({ ordinal }) => ordinal),
         storeCommits: this.#recoveredCommits,
         inherited,
-        hasRefs: this.refs !== undefined,
       },
     };
     this.#worker = new Worker(codeUrl("storage/journal/journal-worker.ts"), {
@@ -395,7 +405,7 @@ export class MeshJournal implements Journal {
     );
     const tails = rings.map((ring) => ring.tail);
     requestWrite(this.#control);
-    await this.#waitUntil(() => rings.every((ring, i) => ((tails[i] - ring.head) | 0) <= 0));
+    await this.#waitUntil(() => rings.every((ring, i) => ((tails[i] - ring.synced) | 0) <= 0));
   }
 
   /** Rewrites the journal and its copy without the entries that have ended. Rejects as `flushed` does, or with MESH_STORE. */
@@ -455,6 +465,8 @@ export class MeshJournal implements Journal {
 
   #release(): void {
     for (const descriptor of this.#overflowFiles.splice(0)) closeSync(descriptor);
+    if (this.#attemptFile !== undefined) closeSync(this.#attemptFile);
+    this.#attemptFile = undefined;
     this.#lock.release();
   }
 

@@ -60,7 +60,7 @@ export class SegmentCompaction {
   draftFinished(draft: BatchBuilder, finished: FinishedMessages, topology: Topology): void {
     const before = draft.length;
     for (const [agent, names] of finished.recentUpTo(this.lastOrdinal, topology))
-      draft.addFinished(agent, names);
+      draft.addNames(EntryKind.BROUGHT, agent, names);
     this.rewritten += draft.length - before;
   }
 

@@ -10,12 +10,15 @@ test("behaves like a Map, also after it was cloned, and keeps no empty page", ()
     for (const [sets, offset, value] of changes) {
       const sequence = 2 ** 40 + offset;
       if (sets) for (const each of [map, model]) each.set(sequence, value);
-      else expect(map.delete(sequence)).toBe(model.delete(sequence));
+      else {
+        expect(map.take(sequence)).toBe(model.get(sequence));
+        model.delete(sequence);
+      }
       expect([map.get(sequence), map.size]).toEqual([model.get(sequence), model.size]);
     }
     const clone = SequenceMap.of(structuredClone(map));
     expect(new Map(clone)).toEqual(model);
-    for (const sequence of model.keys()) clone.delete(sequence);
+    for (const sequence of model.keys()) clone.take(sequence);
     expect(clone.pages.size).toBe(0);
   };
   fc.assert(fc.property(steps, run));

@@ -35,22 +35,27 @@ export class SequenceMap<Value> {
       page[PAGE] = 0;
       this.pages.set(number, page);
     }
-    if (page[sequence % PAGE] === undefined) {
+    // Not `%`, which calls into the C library for numbers beyond 32 bits.
+    const at = sequence - number * PAGE;
+    if (page[at] === undefined) {
       (page[PAGE] as number)++;
       this.size++;
     }
-    page[sequence % PAGE] = value;
+    page[at] = value;
     return this;
   }
 
-  delete(sequence: number): boolean {
+  /** Removes a value and returns it; undefined if there is none. */
+  take(sequence: number): Value | undefined {
     const number = Math.floor(sequence / PAGE);
     const page = this.pages.get(number);
-    if (page?.[sequence % PAGE] === undefined) return false;
-    page[sequence % PAGE] = undefined;
+    const at = sequence - number * PAGE;
+    const value = page?.[at];
+    if (page === undefined || value === undefined) return undefined;
+    page[at] = undefined;
     this.size--;
     if (--(page[PAGE] as number) === 0) this.pages.delete(number);
-    return true;
+    return value as Value;
   }
 
   /** In no particular order. */

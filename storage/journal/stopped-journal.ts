@@ -130,7 +130,6 @@ export class StoppedJournal {
         live: live.map(({ ordinal }) => ordinal),
         storeCommits: this.#recordedCommits,
         inherited,
-        hasRefs: mesh.topology.refs !== undefined,
       },
     );
     this.#recordedCommits = this.progress.storeCommits;

@@ -57,7 +57,7 @@ async function harness(behavior: Partial<Behavior>, checkpointMs = 1_000_000): P
     { run: 1, segments: [], sequence: 1, ordinal: 1, live: new LiveEntries() },
   );
   const write = (): void => {
-    while (writer.isDue && writer.pump());
+    while (writer.serve());
     threads.settle();
   };
   return {
@@ -154,6 +154,8 @@ describe("a durable tell", () => {
     settle();
     write();
     expect(await third).toBe("accepted");
+    // A handler's first message from an agent waits for the disk.
+    write();
     write();
     expect(stateOf(found(), 1)).toBe(7 + 1);
   });
@@ -291,13 +293,14 @@ describe("a durable agent", () => {
   });
 
   test("whose answer cannot be encoded rejects its ask, like any other agent", async () => {
-    const { main, settle } = await harness({
+    const { main, settle, write } = await harness({
       ...COUNTER,
       durable: true,
       receive: () => ready(Symbol("none")),
     });
     const asked = main.askSender.open(main.view.topology.orchestrator, 1, 5, undefined, undefined);
     settle();
+    write();
     await expect(asked).rejects.toMatchObject({ code: "MESH_UNSUPPORTED_VALUE" });
   });
 });
@@ -330,8 +333,7 @@ describe("states that no caller waits for", () => {
     main.outbox.tell(0, 1, 5, undefined, undefined);
     main.outbox.tell(0, 1, 0, { durable: true }, undefined);
     settle();
-    write();
-    write();
+    for (let i = 0; i < 3; i++) write();
     expect([stateOf(found(), 1), found().live.messageCount]).toEqual([5, 0]);
   });
 

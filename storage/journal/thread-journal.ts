@@ -9,6 +9,7 @@ import {
   journalControl,
   journalDoubles,
   journalRing,
+  requestDrain,
   requestWrite,
 } from "../../actors/thread/journal-memory.ts";
 import type { JournalPlan } from "../../actors/thread/memory.ts";
@@ -21,7 +22,7 @@ import {
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import { type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
 import { copyBytes, type WordMemory } from "../../mailbox/copy.ts";
-import { FRAME_BYTES, FrameFlag } from "../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameFlag, isMarkedTell } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { type Header, writeHeader } from "../../mailbox/header.ts";
 import {
@@ -34,6 +35,7 @@ import {
   entryRoom,
   HANDED_OVER,
   type MessageName,
+  OF_MARKED,
   OPENED_DATA,
   originOf,
   REPLAYED,
@@ -41,6 +43,7 @@ import {
   writeDead,
   writeEntry,
   writeSent,
+  writeState,
 } from "../../mailbox/journal-entry.ts";
 import {
   JOURNAL_ERRNO,
@@ -53,7 +56,9 @@ import {
 } from "../../mailbox/layout.ts";
 import { FULL, type Ring } from "../../mailbox/ring.ts";
 import type { PayloadCodec } from "../../mailbox/values/payload.ts";
+import { Attempts } from "./attempt-file.ts";
 import { CheckpointSchedule } from "./checkpoint-schedule.ts";
+import { WorkerFlush } from "./worker-flush.ts";
 
 /** A callback for when the ring is on disk up to a position. */
 interface Waiting {
@@ -72,10 +77,16 @@ const POLL_MS = 1;
 const ITEMS_AN_ENTRY = 1024;
 /** Cells that a SENT may take, padding included. */
 const SENT_CELLS = 2;
+/** Cells that are kept for the entry which says that a flush is incomplete. */
+const FLUSH_CELLS = 1;
+
 /** The part of a large ring that is used while the writer keeps up, bytes. */
 const USUAL_RING_BYTES = 1024 * 1024;
-/** With less of the ring free, its entries do not wait for the checkpoint. */
+/** With less of main's ring free, its entries do not wait for the checkpoint. */
 const MIN_FREE_SHARE = 2 / 3;
+
+/** With this much in a worker's ring, the writer drains it, cells. */
+const DRAIN_CELLS = 2048;
 
 type ThreadJournalHooks = Pick<Hooks, "cycle" | "gateway">;
 
@@ -85,19 +96,21 @@ type ThreadJournalHooks = Pick<Hooks, "cycle" | "gateway">;
  * so no agent can act on a message that the journal does not have. The writer thread reads the ring; `onDisk` reports
  * when entries are written.
  *
- * States and outcomes wait in the ring for the next checkpoint, at which all threads share one sync. Any other entry is
- * durable work, and requests a write at once.
+ * A worker publishes its ring only with a flush: see `worker-flush.ts`. States, outcomes and marked work wait for the next
+ * checkpoint, at which all threads share one sync. Any other entry is durable work, and requests a write at once.
  */
 export class ThreadJournal implements JournalHooks {
   /** The value of `operation` in this thread's durable messages. */
   readonly origin: number;
   /** Only main has one. */
   readonly writeAhead: WriteAhead | undefined;
+  /** Only a worker has one. */
+  readonly flush: WorkerFlush | undefined;
+  readonly attempts: Attempts | undefined;
   readonly origins: OriginWaits;
   readonly #thread: ThreadContext;
   readonly #hooks: ThreadJournalHooks;
   readonly #deduplicator: SendDeduplicator;
-  readonly #checkpoints: Checkpoints;
   readonly #ring: Ring;
   readonly #otherRings: readonly Ring[];
   readonly #control: Int32Array;
@@ -126,10 +139,16 @@ export class ThreadJournal implements JournalHooks {
   #expected = 0;
   /** By agent: the ring position of its STATE entry in the open cycle. */
   #states = new Map<number, number>();
-  /** Agents whose state has changed since it was last written to the ring. */
-  readonly #changed = new Set<number>();
-  /** Where the states of the latest checkpoint end in the ring. */
-  #checkpointEnd = 0;
+  /** On main: the marked events whose listeners have run. */
+  readonly #heard: number[] = [0.5].slice(1);
+  /** Where the ring's entries ended when the last checkpoint asked for their write. */
+  #checkpointEnd: number;
+  /** The open cycle has a state or outcomes that must not wait for the checkpoint's flush. */
+  #needsFlush = false;
+  /** The cycle that is being committed publishes the ring. */
+  #publishes = false;
+  /** The last cycle has left its flush incomplete, so the writer waits for this thread. */
+  #wasIncomplete = false;
   /** The open cycle requests a write. */
   #isUrgent = false;
   /** Agents whose state was deleted. */
@@ -145,6 +164,7 @@ export class ThreadJournal implements JournalHooks {
   /** Entries must be withdrawn, but the writer held the retry lock at the last poll. */
   #isLockedOut = false;
   #headSeen: number;
+  #syncedSeen: number;
   #stateSeen = JournalState.RUNNING as number;
 
   constructor(
@@ -158,7 +178,6 @@ export class ThreadJournal implements JournalHooks {
     this.#thread = thread;
     this.#hooks = hooks;
     this.#deduplicator = deduplicator;
-    this.#checkpoints = checkpoints;
     this.#ring = journalRing(plan, view.thread);
     this.#otherRings = Array.from({ length: thread.plan.threads }, (_, other) =>
       journalRing(plan, other),
@@ -169,12 +188,30 @@ export class ThreadJournal implements JournalHooks {
     this.writeAhead = view.thread === 0 ? new WriteAhead(thread, this) : undefined;
     this.#controlDoubles = journalDoubles(this.#control);
     this.#schedule = new CheckpointSchedule(thread, plan.checkpointMs, {
-      writeStates: () => this.#flush(),
-      requestWrite: () => this.#requestWrite(),
+      flush: () => this.#checkpoint(),
+      requestWrite: () => {
+        this.#checkpointEnd = this.#ring.tail;
+        this.#requestWrite();
+      },
     });
+    this.flush =
+      view.thread === 0
+        ? undefined
+        : new WorkerFlush({
+            thread,
+            checkpoints,
+            ring: this.#ring,
+            origin: this.origin,
+            fits: (bytes) => this.#freeCells() >= this.#spareCells + 2 * cellsOf(bytes),
+            armCheckpoint: () => this.#schedule.arm(),
+          });
+    if (plan.attemptFile !== undefined)
+      this.attempts = new Attempts(thread, plan.attemptFile, plan.run);
     this.#isRestored = plan.restored;
     this.#spareCells = 2 * cellsOf(ENTRY_BYTES + thread.plan.maxPayloadBytes);
     this.#headSeen = this.#ring.head;
+    this.#syncedSeen = this.#ring.synced;
+    this.#checkpointEnd = this.#syncedSeen;
   }
 
   /** The error while the journal cannot be written; otherwise undefined. */
@@ -186,6 +223,8 @@ export class ThreadJournal implements JournalHooks {
   /** Completes a dead predecessor's publication. Call it before recovering the lanes: see `crash-recovery.ts`. */
   recover(committedCycle: number): void {
     this.#ring.recoverProducer(committedCycle);
+    this.#ring.recoverClaims(committedCycle);
+    requestDrain(this.#control);
     this.#requestWrite();
   }
 
@@ -217,7 +256,7 @@ export class ThreadJournal implements JournalHooks {
   }
 
   #requestWrite(): void {
-    if (this.#ring.tail !== this.#ring.head) requestWrite(this.#control);
+    if (this.#ring.tail !== this.#ring.synced) requestWrite(this.#control);
   }
 
   /** Claims space for an entry of durable work. Returns its first word, or FULL. */
@@ -394,7 +433,7 @@ export class ThreadJournal implements JournalHooks {
    */
   includeOtherThreads(): boolean {
     const ring = this.#ring;
-    if (ring.dirty || this.#otherRings.every(({ tail, head }) => tail === head)) return true;
+    if (ring.dirty || this.#otherRings.every(({ tail, synced }) => tail === synced)) return true;
     const word = this.hasRoomFor([0]) ? this.#claim(ENTRY_BYTES) : FULL;
     if (word === FULL) return false;
     writeEntry(ring.words, word, ENTRY_BYTES, EntryKind.DONE, 0, 0);
@@ -411,11 +450,21 @@ export class ThreadJournal implements JournalHooks {
     }
     const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
+    const origin = Frame.operation(doubles, at);
+    if (isMarkedTell(Frame.type(words, at)) && origin !== 0)
+      this.flush?.addEnd(origin, Frame.sequence(doubles, at));
     if (!Frame.has(words, at, FrameFlag.DURABLE)) return;
     // Main runs no turns, so a message that is handled there was handed over to another node.
     const done = this.#hooks.gateway === undefined ? this.#handled : this.#handedOver;
     const list = handled ? done : this.#deadLettered;
-    list.push(Frame.operation(doubles, at), Frame.sequence(doubles, at));
+    list.push(origin, Frame.sequence(doubles, at));
+  }
+
+  /** On main: ends a marked event, with the next checkpoint. */
+  heard(origin: number, sequence: number): void {
+    this.#heard.push(origin, sequence);
+    this.#schedule.arm();
+    this.#thread.touch();
   }
 
   /** Voids the record of messages finished here for the sector that begins with `agent`; false if there is no space. */
@@ -444,16 +493,23 @@ export class ThreadJournal implements JournalHooks {
    * checkpoint, or with `now` in this cycle if it fits.
    */
   saved(agent: number, slot: number, isChanged: boolean, now: boolean): void {
-    if (agent >= this.#thread.view.topology.agents) return;
-    if (!isChanged && !(now && this.#changed.has(agent))) return;
-    if (!(now && this.#state(agent, slot))) this.#changed.add(agent);
-    this.#schedule.arm();
+    const { flush } = this;
+    if (flush === undefined || agent >= this.#thread.view.topology.agents) return;
+    if (!isChanged && !(now && flush.hasState(agent))) return;
+    if (this.#ended.size > 0) this.#ended.delete(agent);
+    // A run that stores its steps may stay open through any number of crashes.
+    if (isChanged) this.attempts?.end(agent);
+    this.#needsFlush ||= now;
+    if (now && this.#writeState(agent, slot)) {
+      flush.removeState(agent);
+      flush.mark(agent);
+    } else flush.addState(agent);
   }
 
   /** Records that an agent's state was deleted. */
   ended(agent: number): void {
     if (agent >= this.#thread.view.topology.agents) return;
-    this.#changed.delete(agent);
+    this.flush?.removeState(agent);
     this.#ended.add(agent);
     this.#thread.touch();
   }
@@ -484,6 +540,9 @@ export class ThreadJournal implements JournalHooks {
 
   /** Before the commit: writes the cycle's completions, after the messages and states that it produced. */
   prepare(cycle: number): void {
+    const ring = this.#ring;
+    const isUrgent = this.#needsFlush || this.#outcomes.length > 0 || this.#open.length > 0;
+    this.#needsFlush = false;
     this.#expected = 0;
     this.#writeItems(EntryKind.DONE, this.#handled, 2, false);
     this.#writeHandedOver();
@@ -492,7 +551,13 @@ export class ThreadJournal implements JournalHooks {
     this.#writeItems(EntryKind.DONE, this.#deadLettered, 2, true);
     if (this.#dead.length > 0) this.#writeDead();
     if (this.#ended.size > 0) this.#writeEnded();
-    if (this.#ring.dirty) this.#ring.prepare(cycle);
+    this.#writeItems(EntryKind.DONE, this.#heard, 2, true, OF_MARKED);
+    // Another node continues from the journal's copy.
+    this.#isUrgent ||= isUrgent && this.#thread.plan.hasNodes === true;
+    this.#publishes =
+      (this.flush?.prepare(cycle, isUrgent || this.#isUrgent) ?? true) && ring.dirty;
+    if (this.#publishes) ring.prepare(cycle);
+    ring.keepClaims(cycle);
   }
 
   #writeEnded(): void {
@@ -525,13 +590,18 @@ export class ThreadJournal implements JournalHooks {
       this.#ring.wantRoom();
     }
     const ring = this.#ring;
-    if (ring.dirty) {
+    if (this.#publishes) {
       ring.publish();
-      // Another node continues from the journal's copy. A burst must leave space for the time of a write.
-      this.#isUrgent ||=
-        this.#thread.plan.hasNodes === true ||
-        ring.freeCells < MIN_FREE_SHARE * cellsOf(ring.capacityBytes);
+      const isFilling = ring.freeCells < MIN_FREE_SHARE * cellsOf(ring.capacityBytes);
+      if (this.flush === undefined) this.#isUrgent ||= isFilling;
+      else if (this.#wasIncomplete || ((ring.tail - ring.head) | 0) > DRAIN_CELLS)
+        requestDrain(this.#control);
     }
+    this.#wasIncomplete = this.flush?.isIncomplete === true;
+    if (this.#wasIncomplete) {
+      this.#waitForRoom();
+      requestDrain(this.#control);
+    } else if (this.#held.size > 0 && this.#publishes) this.#isFresh = true;
     if (this.#isUrgent) this.#requestWrite();
     this.#isUrgent = false;
   }
@@ -540,22 +610,24 @@ export class ThreadJournal implements JournalHooks {
   poll(): boolean {
     if (this.#isLockedOut && isRetryLockFree(this.#control)) this.#isFresh = true;
     const state = Atomics.load(this.#control, JOURNAL_STATE);
-    const { head } = this.#ring;
-    if (head === this.#headSeen && state === this.#stateSeen && !this.#isFresh) return false;
+    const { head, synced } = this.#ring;
+    const hasMoved = head !== this.#headSeen || synced !== this.#syncedSeen;
+    if (!hasMoved && state === this.#stateSeen && !this.#isFresh) return false;
     this.#isFresh = false;
     this.#ring.rewindAfter(USUAL_RING_BYTES);
     this.#headSeen = head;
+    this.#syncedSeen = synced;
     this.#stateSeen = state;
     const { fault } = this;
     let settled = fault === undefined ? 0 : this.#withdraw(fault);
     if (fault === undefined) this.#isLockedOut = false;
-    if (this.#dead.length + this.#deadLettered.length + this.#outcomes.length > 0)
-      this.#thread.touch();
+    const lists = [this.#dead, this.#deadLettered, this.#outcomes, this.#heard];
+    if (this.#wasIncomplete || lists.some(({ length }) => length > 0)) this.#thread.touch();
     const kept: Waiting[] = [];
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const each of waiting) {
-      if (((each.position - head) | 0) <= 0) each.then();
+      if (((each.position - synced) | 0) <= 0) each.then();
       else if (fault !== undefined && each.fail !== undefined && each.entries === undefined)
         each.fail(fault);
       else {
@@ -577,9 +649,9 @@ export class ThreadJournal implements JournalHooks {
     if (!isWanted || this.#isLockedOut) return 0;
     // The writer may have succeeded since the last poll. It cannot retry while the lock is held.
     const isFailing = this.fault !== undefined;
-    const { head, words } = this.#ring;
+    const { synced, words } = this.#ring;
     const isRefused = ({ entries, position }: Waiting): boolean =>
-      isFailing && entries !== undefined && ((position - head) | 0) > 0;
+      isFailing && entries !== undefined && ((position - synced) | 0) > 0;
     const refused = this.#waiting.filter(isRefused);
     for (const word of refused.flatMap(({ entries }) => entries ?? [])) {
       // An entry that ends no message. It keeps its length, so the journal recovers only when such a message would fit.
@@ -597,8 +669,10 @@ export class ThreadJournal implements JournalHooks {
   #resumeWaiting(): number {
     const count = this.#held.size + this.#ending.length;
     if (count === 0 || !this.hasRoom) return 0;
-    for (const agent of this.#held) this.#thread.runQueue.push(agent);
-    this.#held.clear();
+    for (const agent of this.#wasIncomplete ? [] : this.#held) {
+      this.#thread.runQueue.push(agent);
+      this.#held.delete(agent);
+    }
     for (const then of this.#ending.splice(0)) then();
     return count;
   }
@@ -610,14 +684,10 @@ export class ThreadJournal implements JournalHooks {
       this.#open.length > 0 ||
       this.#dead.length > 0 ||
       this.#outcomes.length > 0 ||
+      this.#wasIncomplete ||
       this.#held.size > 0 ||
       this.#ending.length > 0
     );
-  }
-
-  /** True while saved states wait for a checkpoint. */
-  get hasChangedStates(): boolean {
-    return this.#changed.size > 0;
   }
 
   /** True when {@link poll} would find something. Otherwise the writer wakes this thread once it would. */
@@ -629,6 +699,7 @@ export class ThreadJournal implements JournalHooks {
       this.#isFresh ||
       (this.#isLockedOut && isRetryLockFree(this.#control)) ||
       this.#ring.head !== this.#headSeen ||
+      this.#ring.synced !== this.#syncedSeen ||
       Atomics.load(this.#control, JOURNAL_STATE) !== this.#stateSeen
     );
   }
@@ -640,19 +711,18 @@ export class ThreadJournal implements JournalHooks {
   }
 
   /**
-   * At shutdown: writes all changed states, and waits for pending callbacks. What the disk does not take by then is
+   * At shutdown: flushes, and waits for pending callbacks. What the disk does not take by then is
    * lost, and `mesh.stop()` rejects.
    */
   async flushAll(): Promise<void> {
-    while ((!this.#flush() || this.isWaiting) && this.fault === undefined) {
+    for (;;) {
       this.writeNow();
       this.#hooks.cycle.commitCycle();
+      if (!this.isWaiting || this.fault !== undefined) break;
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
       this.poll();
     }
-    this.writeNow();
-    this.#hooks.cycle.commitCycle();
-    if (this.#changed.size + this.#dead.length > 0)
+    if (this.#wasIncomplete || this.#dead.length > 0)
       Atomics.store(this.#control, JOURNAL_UNSAVED, 1);
   }
 
@@ -666,49 +736,27 @@ export class ThreadJournal implements JournalHooks {
     this.#open = [];
   }
 
-  /**
-   * Writes the changed states; false if some are left. A checkpoint falls behind a slow disk instead of filling the ring,
-   * so it waits for its earlier states, and takes at most half of the ring at a time.
-   */
-  #flush(): boolean {
-    if (this.#changed.size === 0) return true;
-    const ring = this.#ring;
-    const { claimed: from, head } = ring;
-    const unwritten = (this.#checkpointEnd - head) | 0;
-    if (unwritten > 0 && unwritten <= ((from - head) | 0)) return false;
-    const leastFree = this.#freeCells() - cellsOf(ring.capacityBytes / 2);
-    for (const agent of this.#changed) {
-      // Keep space in reserve for entries that a caller waits for.
-      if (this.#freeCells() < Math.max(leastFree, this.#spareCells * 2)) break;
-      const slot = this.#checkpoints.slotOf(agent);
-      if (slot !== 0 && !this.#state(agent, slot)) break;
-      this.#changed.delete(agent);
-    }
-    if (ring.claimed !== from) this.#checkpointEnd = ring.claimed;
-    return this.#changed.size === 0;
+  /** A checkpoint falls behind a slow disk, because stored agents would wait for a flush that the writer cannot take. */
+  #checkpoint(): boolean {
+    const isBehind = ((this.#checkpointEnd - this.#ring.synced) | 0) > 0;
+    if (isBehind && this.flush?.hasChanges === true) return false;
+    this.flush?.request();
+    return true;
   }
 
-  /** Journals a snapshot in the custody of a worker that the stop has cut off; false if there is no space. */
-  acceptState(agent: number, slot: number, custody: WordMemory): boolean {
-    return this.hasRoom && this.#state(agent, slot, custody);
-  }
-
-  #state(agent: number, slot: number, custody: WordMemory = this.#thread.view.custody): boolean {
-    const bytes = custody.words[slot + SLOT_AUX];
-    const length = ENTRY_BYTES + bytes;
+  /** False if there is no space. */
+  #writeState(agent: number, slot: number): boolean {
+    const { custody } = this.#thread.view;
+    const length = ENTRY_BYTES + custody.words[slot + SLOT_AUX];
     const ring = this.#ring;
     let word = this.#states.get(agent) ?? FULL;
     // Overwrite this cycle's earlier entry if it has the same size: only the last state counts.
     if (word === FULL || cellsOf(ring.words[word]) !== cellsOf(length)) {
+      if (this.#freeCells() < 2 * cellsOf(length)) return false;
       word = ring.tryClaim(length);
-      if (word === FULL) return false;
       this.#states.set(agent, word);
     }
-    writeEntry(ring.words, word, length, EntryKind.STATE, agent, bytes);
-    copyBytes(custody, slot + SLOT_FRAME, ring, word + ENTRY_DATA, bytes);
-    this.#changed.delete(agent);
-    this.#ended.delete(agent);
-    this.#thread.touch();
+    writeState(ring, word, agent, custody, slot);
     return true;
   }
 
@@ -716,7 +764,7 @@ export class ThreadJournal implements JournalHooks {
   #freeCells(): number {
     const messages = (this.#handled.length + this.#handedOver.length) / 2;
     const items = messages + this.#outcomes.length / 3;
-    const ends = cellsOf(items * ENTRY_ITEM_BYTES) * 2 + 6;
+    const ends = cellsOf(items * ENTRY_ITEM_BYTES) * 2 + 6 + FLUSH_CELLS;
     return this.#ring.freeCells - ends - this.#expected * SENT_CELLS;
   }
 
@@ -730,7 +778,10 @@ export class ThreadJournal implements JournalHooks {
       const count = Math.min(most, (list.length - next) / stride);
       const length = ENTRY_BYTES + count * ENTRY_ITEM_BYTES;
       if (mayWait && !this.#fits(this.#spareCells + 2 * cellsOf(length))) break;
-      let word = kind === EntryKind.OUTCOMES ? this.#ring.tryClaim(length) : this.#claim(length);
+      const isDurable = kind !== EntryKind.OUTCOMES && list !== this.#heard;
+      // Outcomes take what is left, apart from the cells that end a flush.
+      const isTooLong = !isDurable && this.#ring.freeCells < 2 * cellsOf(length) + FLUSH_CELLS;
+      let word = isTooLong ? FULL : isDurable ? this.#claim(length) : this.#ring.tryClaim(length);
       if (word === FULL) {
         if (mayWait) break;
         if (kind === EntryKind.OUTCOMES) {

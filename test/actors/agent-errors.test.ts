@@ -21,7 +21,8 @@ test("a failure keeps its details, a stray error is an incident, and an abort re
   expect(await asked).toBe("AbortError");
 
   const events = await call(mesh, ONE, { do: "events" });
-  expect(events).toEqual(["open", "failed E_BILL", "open", "begin a", "MESH_ABORTED a"]);
+  // The aborted turn is rolled back, which opens the state again.
+  expect(events).toEqual(["open", "failed E_BILL", "open", "begin a", "MESH_ABORTED a", "open"]);
   await settled(mesh);
   expect(mesh.status().restarts).toEqual({ agents: 1, workers: 0 });
 });

@@ -53,30 +53,26 @@ test.each([true, false])(
   },
 );
 
-test.each([true, false])(
-  "a callback's ask beside an awaiting turn, with detached: %s",
-  async (detached) => {
-    let callback: () => Promise<unknown>;
-    const agent = defineAgent({
-      init: () => ({}),
-      async receive(_, message, ctx) {
-        if (message === "listen") callback = () => ctx.ask(1, "parse", { detached });
-        if (message === "write") await ctx.timers.sleep(2_000);
-        if (message === "parse") return ctx.ask(0, "unit");
-        return ready("celsius");
-      },
-    });
-    const mesh = await testMesh({ agent, ...options });
-    await mesh.ask(0, "listen");
-    mesh.tell(0, "write");
-    await mesh.advance(100);
-    const outcome = callback().catch((error) => error.message);
-    await mesh.advance(3_000);
-    if (detached) expect(await outcome).toEqual({ state: 1, value: "celsius" });
-    else expect(await outcome).toContain("{ detached: true }");
-    expect(mesh.status().restarts.agents).toBe(detached ? 0 : 1);
-  },
-);
+test("a callback's ask beside an awaiting turn closes no cycle", async () => {
+  let callback: () => Promise<unknown>;
+  const agent = defineAgent({
+    init: () => ({}),
+    async receive(_, message, ctx) {
+      if (message === "listen") callback = () => ctx.ask(1, "parse");
+      if (message === "write") await ctx.timers.sleep(2_000);
+      if (message === "parse") return ctx.ask(0, "unit");
+      return ready("celsius");
+    },
+  });
+  const mesh = await testMesh({ agent, ...options });
+  await mesh.ask(0, "listen");
+  mesh.tell(0, "write");
+  await mesh.advance(100);
+  const outcome = callback().catch((error) => error.message);
+  await mesh.advance(3_000);
+  expect(await outcome).toEqual({ state: 1, value: "celsius" });
+  expect(mesh.status().restarts.agents).toBe(0);
+});
 
 test("a child has its behavior's capabilities, even those that no fixed agent has", async () => {
   const receive = () => ready("open");
@@ -118,7 +114,7 @@ test("quarantined children give up their places to new ones, the oldest first", 
 });
 
 test.each([false, true])(
-  "a tell from stopped() while the mesh stops, durable: %s",
+  "a tell from stopped() while the mesh stops arrives after the next start, durable: %s",
   async (durable) => {
     const [receipts, written] = [[], []];
     const agent = defineAgent({
@@ -131,9 +127,7 @@ test.each([false, true])(
     const mesh = await testMesh({ agent, ...options, log: "warn" });
     await mesh.redeploy();
     await mesh.settle();
-    const warnings = mesh.logs().filter(({ message }) => message.includes("from stopped()"));
-    expect(written).toEqual(durable ? [[1, 2, 3]] : []);
-    expect(receipts[0] === "dropped").toBe(!durable);
-    expect(warnings).toHaveLength(durable ? 0 : 1);
+    expect(written).toEqual([[1, 2, 3]]);
+    expect(receipts).not.toContain("dropped");
   },
 );

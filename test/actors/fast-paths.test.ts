@@ -3,7 +3,6 @@
 import { expect, test, vi } from "vitest";
 import { FastSender } from "../../actors/sending/fast-sender.ts";
 import { Outbox } from "../../actors/sending/outbox.ts";
-import { StagedEffects } from "../../actors/sending/staged-effects.ts";
 import { OpenTurns } from "../../actors/turns/open-turns.ts";
 import { TurnRunner } from "../../actors/turns/turn-runner.ts";
 import { RunNextQueue } from "../../mailbox/run-next.ts";
@@ -28,8 +27,6 @@ wrap(TurnRunner, "idleCell", (call) => (fastPaths.areOn ? call() : undefined));
 const PATHS = {
   "a send without options": [FastSender, "send"],
   "a tell that runs next": [RunNextQueue, "push"],
-  "a staged tell": [StagedEffects, "stage"],
-  "a staged event": [StagedEffects, "stageEvent"],
   "an unrecorded call": [Outbox, "tellUnrecorded"],
   "a plain turn that awaits": [OpenTurns, "suspendPlain"],
   "an act in a batch": [TurnRunner, "act"],

@@ -47,12 +47,9 @@ const outcomeOf = (answer) =>
     ({ message }) => message,
   );
 
-describe.each(["the ctx of its turn", "the ctx of init"])("with %s", (which) => {
-  const pick = (state, ctx) => (which === "the ctx of init" ? state.ctx : ctx);
-
+describe("with the ctx of its message", () => {
   test("each continuation, and each turn that awaits, sees its own message", async () => {
-    const same = (state, given) => {
-      const ctx = pick(state, given);
+    const same = (_state, ctx) => {
       const { envelope, signal } = ctx;
       const { originId } = envelope;
       return sleepThen(ctx, 50, () =>
@@ -74,11 +71,11 @@ describe.each(["the ctx of its turn", "the ctx of init"])("with %s", (which) => 
     const work = (ctx, name) => {
       ctx.emit(name);
       ctx.timers.once(500, `timer of ${name}`);
-      ctx.tell(ctx.self, `tell from ${name}`, { durable: true });
+      ctx.tell(ctx.self, `tell from ${name}`);
     };
     const { mesh, got, events } = await meshOf({
-      later: (state, ctx) => later(sleepThen(ctx, 100, () => work(pick(state, ctx), "later"))),
-      turn: (state, ctx) => sleepThen(ctx, 100, () => no(work(pick(state, ctx), "turn"))),
+      later: (_, ctx) => later(sleepThen(ctx, 100, () => work(ctx, "later"))),
+      turn: (_, ctx) => sleepThen(ctx, 100, () => no(work(ctx, "turn"))),
     });
     for (const name of ["later", "later", "turn"]) mesh.tell(A, name);
     await mesh.advance(1000);
@@ -88,6 +85,25 @@ describe.each(["the ctx of its turn", "the ctx of init"])("with %s", (which) => 
       ...Array(2).fill("timer of later"),
     ]);
   });
+});
+
+test("the ctx of init has no envelope, also during a turn", async () => {
+  const { mesh } = await meshOf({ reads: ({ ctx }) => ready(ctx.envelope.originId) });
+  await expect(mesh.ask(A, "reads")).rejects.toMatchObject({ cause: { code: "MESH_NO_MESSAGE" } });
+});
+
+test("jobs that pass through a queue each read their own origin id", async () => {
+  let queue = Promise.resolve();
+  const { mesh } = await meshOf({
+    job(_, ctx) {
+      const { originId } = ctx.envelope;
+      queue = queue.then(() => sleepThen(ctx, 10, () => ready([originId, ctx.envelope.originId])));
+      return later(queue);
+    },
+  });
+  const answers = await Promise.all([1, 2, 3].map(() => mesh.ask(A, "job")));
+  for (const { value } of answers) expect(value[1]).toBe(value[0]);
+  expect(new Set(answers.map(({ value }) => value[1])).size).toBe(3);
 });
 
 test("a continuation that first reads its signal after the deadline gets the same one each time", async () => {
@@ -197,8 +213,8 @@ test("a refusal undoes its own turn's stop, beside an open later", async () => {
   expect(await count()).toBe(0);
 });
 
-describe("a durable agent", () => {
-  const durable = { behavior: { durable: true } };
+describe.each([true, false])("a stored agent with durable: %s", (durable) => {
+  const stored = { behavior: { durable } };
 
   test("passes on a relayed answer, although a rollback has lost another later's change", async () => {
     const { mesh } = await meshOf(
@@ -208,7 +224,7 @@ describe("a durable agent", () => {
         slowDeposit: (state, ctx) => later(sleepThen(ctx, 300, () => ready(++state.count))),
         refuses: (state, ctx) => sleepThen(ctx, 100, () => no(state.count++)),
       },
-      durable,
+      stored,
     );
     const answers = ["relay", "slowDeposit", "refuses"].map((name) => outcomeOf(mesh.ask(A, name)));
     expect(await Promise.all(answers)).toEqual([
@@ -219,7 +235,7 @@ describe("a durable agent", () => {
   });
 
   test("has stored a continuation's change when it answers", async () => {
-    const { mesh, count } = await meshOf({ deposit }, durable);
+    const { mesh, count } = await meshOf({ deposit }, stored);
     expect(await mesh.ask(A, "deposit")).toEqual(ready(1));
     await mesh.crash();
     expect(await count()).toBe(1);
@@ -231,7 +247,7 @@ describe("a durable agent", () => {
       await ctx.timers.sleep(1000);
       state.count -= 100;
     };
-    const { mesh, count } = await meshOf({ deposit, halfway }, durable);
+    const { mesh, count } = await meshOf({ deposit, halfway }, stored);
     const answer = outcomeOf(mesh.ask(A, "deposit"));
     mesh.tell(A, "halfway");
     await mesh.advance(500);
@@ -245,7 +261,7 @@ describe("a durable agent", () => {
         relay: (_, ctx) => later(sleepThen(ctx, 50, () => ready())),
         hangs: () => new Promise(() => {}),
       },
-      durable,
+      stored,
     );
     const answer = mesh.ask(A, "relay");
     mesh.tell(A, "hangs");
@@ -256,7 +272,7 @@ describe("a durable agent", () => {
     ["after", refusesLate],
     ["before", (state) => no(state.count++)],
   ])("gives an error if a rollback replaces the state %s its change", async (_when, refuses) => {
-    const { mesh, count } = await meshOf({ deposit, refuses }, durable);
+    const { mesh, count } = await meshOf({ deposit, refuses }, stored);
     const answer = outcomeOf(mesh.ask(A, "deposit"));
     mesh.tell(A, "refuses");
     await mesh.advance(200);
@@ -274,23 +290,13 @@ describe("a durable agent", () => {
       return ready(count);
     };
     const early = (state, ctx) => later(changeEarly(state, ctx));
-    const { mesh, count } = await meshOf({ early, refuses: (state) => no(state.count++) }, durable);
+    const { mesh, count } = await meshOf({ early, refuses: (state) => no(state.count++) }, stored);
     const answer = outcomeOf(mesh.ask(A, "early"));
     await mesh.advance(50);
     mesh.tell(A, "refuses");
     await mesh.advance(200);
     expect([await answer, await count()]).toEqual([1, 1]);
   });
-});
-
-test("any other agent answers at once, saves when the open turn has ended, and logs a lost change", async () => {
-  const { mesh, count, warnings } = await meshOf({ deposit, refusesLate });
-  expect(await mesh.ask(A, "deposit")).toEqual(ready(1));
-  await mesh.redeploy();
-  const answer = mesh.ask(A, "deposit");
-  mesh.tell(A, "refusesLate");
-  expect([await answer, await count()]).toEqual([ready(2), 1]);
-  expect(warnings()).toContain("the changes of later() were not saved");
 });
 
 test("a conflict after a tell is logged", async () => {
@@ -302,9 +308,9 @@ test("a conflict after a tell is logged", async () => {
   expect(await mesh.conflicts.list()).toHaveLength(1);
 });
 
-test("a refusal keeps a callback's timer, and logs the events that it drops", async () => {
+test("a refusal keeps a callback's timer and event", async () => {
   const kept = [];
-  const { mesh, got, events, warnings } = await meshOf({
+  const { mesh, got, events } = await meshOf({
     refusesLate,
     keep: ({ ctx }) => void kept.push(ctx),
   });
@@ -315,8 +321,7 @@ test("a refusal keeps a callback's timer, and logs the events that it drops", as
     setImmediate(() => resolve([kept[0].timers.once(200, "reconnect"), kept[0].emit("closed")])),
   );
   await mesh.advance(1000);
-  expect([got, events]).toEqual([["reconnect"], []]);
-  expect(warnings()).toContainEqual(expect.stringMatching(/^events were dropped/));
+  expect([got, events]).toEqual([["reconnect"], ["closed"]]);
 });
 
 test("an async snapshot is an error that names the hook", async () => {
@@ -346,9 +351,9 @@ describe("a stop", () => {
 
   test("counts the messages that it drops, but not those that it keeps", async () => {
     const { mesh, warnings } = await meshOf({ slow: (_, ctx) => ctx.timers.sleep(60_000) });
-    for (let i = 0; i < 2000; i++) mesh.tell(A, "slow", { priority: 3 });
-    for (let i = 0; i < 3; i++) mesh.tell("a/other", "slow");
-    for (let i = 0; i < 5; i++) mesh.tell("a/other", "slow", { durable: true });
+    for (let i = 0; i < 2000; i++) mesh.tell(A, "slow", { volatile: true });
+    for (let i = 0; i < 3; i++) mesh.tell("a/other", "slow", { volatile: true });
+    for (let i = 0; i < 5; i++) mesh.tell("a/other", "slow");
     await mesh.advance(1000);
     await mesh.stop({ deadlineMs: 100 });
     expect(mesh.status().droppedAtStop).toMatchObject({
@@ -378,36 +383,6 @@ describe("a stop", () => {
 
 describe("a mistake is logged once", () => {
   const logged = (warnings, text) => warnings().filter((each) => each.includes(text)).length;
-  const credit = (_state, ctx) => void ctx.tell("a/other", "credit", { durable: true });
-
-  test("a durable agent's durable message from a continuation, but not from a turn", async () => {
-    const { mesh, warnings } = await meshOf(
-      {
-        inTurn: credit,
-        inLater: (state, ctx) => later(sleepThen(ctx, 50, () => credit(state, ctx))),
-      },
-      { behavior: { durable: true } },
-    );
-    await mesh.ask(A, "inTurn");
-    expect(logged(warnings, "not stored together")).toBe(0);
-    await Promise.all([mesh.ask(A, "inLater"), mesh.ask(A, "inLater")]);
-    expect(logged(warnings, "not stored together")).toBe(1);
-  });
-
-  test("reading the envelope outside a turn, once two laters have been open", async () => {
-    const { mesh, warnings } = await meshOf({
-      passesOn: (_, { envelope, timers }) =>
-        later(timers.sleep(50).then(() => ready(envelope.originId))),
-      inTurn: (_, ctx) => sleepThen(ctx, 10, () => ready(ctx.envelope.originId)),
-      reads: (_, ctx) => later(sleepThen(ctx, 50, () => ready(ctx.envelope.originId))),
-    });
-    const askAll = (...names) => Promise.all(names.map((name) => mesh.ask(A, name)));
-    await askAll("reads");
-    await askAll("passesOn", "passesOn", "inTurn");
-    expect(logged(warnings, "ctx.envelope")).toBe(0);
-    await askAll("reads", "reads");
-    expect(logged(warnings, "in the handler and pass them on")).toBe(1);
-  });
 
   test("reaching the limit of open answers", async () => {
     const { mesh, warnings } = await meshOf({ deposit }, { mailbox: { maxMessages: 4 } });

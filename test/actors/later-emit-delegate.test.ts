@@ -231,20 +231,25 @@ describe("emit", () => {
     expect(events.map(({ value }) => value)).toEqual([true]);
   });
 
-  test("drops what exceeds the backlog, with a warning, and keeps the order of the rest", async () => {
-    const text = "x".repeat(30_000);
-    const flood = (ctx) => {
-      for (let n = 0; n < 1_000; n++) ctx.emit("part", [n, text]);
-    };
-    const { mesh, events } = await meshOf({ flood }, { log: "warn" });
+  const flood = (count) => (ctx) => {
+    for (let n = 0; n < count; n++) ctx.emit("part", [n, "x".repeat(30_000)]);
+  };
+
+  test("delivers a turn's 30 MB of events in order", async () => {
+    const { mesh, events } = await meshOf({ flood: flood(1_000) });
     await mesh.ask(A, "flood");
     await mesh.advance(1_000);
-    expect(events.length).toBeGreaterThan(500);
-    expect(events.length).toBeLessThan(1_000);
-    expect(events.map(({ value }) => value[0])).toEqual([...events.keys()]);
-    await mesh.stop();
-    const dropped = mesh.logs().reduce((sum, { fields }) => sum + (fields.dropped ?? 0), 0);
-    expect(events.length + dropped).toBe(1_000);
+    expect(events.map(({ value }) => value[0])).toEqual([...Array(1_000).keys()]);
+  });
+
+  test("fails the turn that exceeds the limit of bytes, without a restart", async () => {
+    const { mesh, events } = await meshOf({ flood: flood(1_200), one: flood(1) });
+    await expect(mesh.ask(A, "flood")).rejects.toMatchObject({ code: "MESH_TURN_LIMIT" });
+    await mesh.advance(5_000);
+    events.length = 0;
+    await mesh.ask(A, "one");
+    await mesh.settle();
+    expect([events.length, mesh.status().restarts.agents]).toEqual([1, 0]);
   });
 });
 

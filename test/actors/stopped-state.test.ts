@@ -33,7 +33,7 @@ async function meshWith(stopped, group = {}) {
 const read = async (mesh, agent) => (await mesh.ask(agent, "read")).value;
 
 function flush(state, ctx) {
-  for (const item of state.batch.splice(0)) ctx.tell(SINK, item, { durable: true });
+  for (const item of state.batch.splice(0)) ctx.tell(SINK, item);
 }
 
 test.each([
@@ -78,12 +78,16 @@ test("a change after a send and an await is saved, also when the agent stops its
 });
 
 test.each([
-  ["its message was dropped", (state, ctx) => ctx.tell(SINK, state.batch.splice(0)), "read"],
+  [
+    "its message was dropped",
+    (state, ctx) => ctx.tell(SINK, state.batch.splice(0), { volatile: true }),
+    "read",
+  ],
   ["the stop cut a turn short", (state, ctx) => ctx.emit("last", state.batch.shift()), "slow"],
   ["the agent had failed", (state, ctx) => ctx.emit("last", state.batch.shift()), "fail"],
 ])("the earlier state is kept, with a warning, if %s", async (reason, hook, last) => {
   const mesh = await meshWith(hook, { restart: "temporary" });
-  mesh.tell(BATCHER, last);
+  mesh.tell(BATCHER, last, { volatile: true });
   await mesh.advance(10);
   await mesh.redeploy();
   expect(await read(mesh, BATCHER)).toEqual([1]);

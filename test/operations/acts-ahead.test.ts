@@ -134,15 +134,17 @@ test("a plan whose acts were due before the start may be a repeat, also without 
   }
 });
 
-test("a crash that loses effects is logged", async () => {
-  const { mesh, open, effects } = await plant(ACTS["an event"], { log: "warn" });
-  open({ aheadMs: 1500 });
-  await mesh.advance(1000);
-  await mesh.crash();
-  await mesh.advance(3000);
-  expect(effects).toEqual([]);
-  expect(JSON.stringify(mesh.logs())).toContain("may be lost");
-});
+test.each(["a tell", "an event", "an urgent tell"])(
+  "%s arrives at T despite a crash",
+  async (name) => {
+    const { mesh, open, T, effects } = await plant(ACTS[name]);
+    open({ aheadMs: 1500 });
+    await mesh.advance(1000);
+    await mesh.crash();
+    await mesh.advance(3000);
+    expectAt(T, effects, VALVES);
+  },
+);
 
 test("an act's effects keep their order across T, and an ask is early", async () => {
   const { open, T, effects } = await plant(async (ctx, gateway) => {
@@ -162,15 +164,15 @@ test("an act's effects keep their order across T, and an ask is early", async ()
   expect(effects).toHaveLength(4 * VALVES);
 });
 
-test("the events of an act that throws are dropped, and its tells arrive at T", async () => {
-  const { mesh, open, T, effects } = await plant((ctx, gateway) => {
+test("the events and tells of a stored act that throws are dropped", async () => {
+  const { mesh, open, acts, effects } = await plant((ctx, gateway) => {
     ctx.emit("opened");
     ctx.tell(gateway, "opened");
     throw new Error("stuck");
   });
   await open();
   await mesh.advance(2000);
-  expectAt(T, effects, VALVES);
+  expect([acts.length, effects]).toEqual([VALVES, []]);
 });
 
 test("held tells count against their receiver's limit, and why shows them", async () => {

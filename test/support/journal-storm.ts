@@ -192,7 +192,7 @@ class JournalStorm {
 
   /** Like the writer's thread, it writes only what a thread has requested. */
   #pump(): boolean {
-    return this.#writer.isDue && this.#writer.pump();
+    return this.#writer.serve();
   }
 
   #wake(): boolean {

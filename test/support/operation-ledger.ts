@@ -102,6 +102,7 @@ interface Arrival {
   readonly entry: Entry;
   readonly agent: string;
   readonly effect: Effect;
+  readonly redelivered: boolean;
 }
 
 interface Period {
@@ -180,13 +181,13 @@ export class OperationLedger {
    * An effect of `agent`'s act reaches its receiver. Returns the number that the receiver of a tell appends to its state: a
    * turn that a fault undoes is no arrival.
    */
-  arrived(key: number, agent: string, effect: Effect): number {
+  arrived(key: number, agent: string, effect: Effect, redelivered: boolean): number {
     const entry = this.#entries.get(key);
     const acts = entry.acts.filter((act) => act.agent === agent);
     const earlyMs = Math.min(...acts.map((act) => act.arrivalMs)) - this.#latestMs;
     if (earlyMs > TOLERANCE_MS)
       this.#accuse("early effect", entry, `the ${effect} of ${agent} came ${earlyMs} ms before T`);
-    return this.#arrivals.push({ entry, agent, effect }) - 1;
+    return this.#arrivals.push({ entry, agent, effect, redelivered }) - 1;
   }
 
   /** A cancellation was requested, or the call was refused. */
@@ -307,28 +308,17 @@ export class OperationLedger {
     const dueMs = Math.max(atMs, arrivalMs) + TRANSIT_MS;
     const isDelayed = this.#had(["freeze", "crash", "stop"], undefined, atMs, dueMs);
     const isDue = this.#nowMs() > dueMs && (!isDelayed || this.#isCalm());
-    // A stop of a frozen mesh drains nothing.
-    const isFrozen = this.#had(["freeze"], undefined, atMs, dueMs);
-    const mayBeLost =
-      this.#had(["crash"], undefined, atMs, dueMs) ||
-      (isFrozen && this.#had(["crash", "stop"], undefined, atMs, Infinity));
     const acts = entry.acts.filter((act) => act.agent === agent);
     // A tell to an agent behind a breaker is a dead letter.
     const mayBeRefused = this.#had(["breaker"], undefined, atMs, isDelayed ? Infinity : dueMs);
-    const crashes = acts.filter((act, i) => {
-      return i > 0 && this.#had(["crash"], agent, acts[i - 1].atMs, act.atMs);
-    }).length;
     for (const effect of entry.plan.effects) {
-      const count = arrivals.filter(
-        (each) => each.agent === agent && each.effect === effect,
-      ).length;
-      const text = `the ${effect} of ${agent} arrived ${count} times`;
-      const isDurable = effect === "durable tell";
-      if (count === 0 && isDue && !mayBeRefused && (isDurable || !mayBeLost))
-        this.#accuse("lost effect", entry, text);
-      // A crash repeats acts with their effects. An act that awaits may have sent its tells before any other interruption.
-      const repeats = effect === "tell" && entry.plan.isAsync ? acts.length - 1 : crashes;
-      if (count > 1 + (isDurable ? 0 : repeats)) this.#accuse("repeated effect", entry, text);
+      const own = arrivals.filter((each) => each.agent === agent && each.effect === effect);
+      const text = `the ${effect} of ${agent} arrived ${own.length} times`;
+      if (own.length === 0 && isDue && !mayBeRefused) this.#accuse("lost effect", entry, text);
+      // An act that awaits has sent its tells before it is interrupted. The repeat of an event says that it may be one.
+      const repeats = effect === "tell" && entry.plan.isAsync ? acts.length - 1 : 0;
+      if (own.filter((each) => !each.redelivered).length > 1 + repeats)
+        this.#accuse("repeated effect", entry, text);
     }
   }
 

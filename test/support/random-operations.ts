@@ -144,9 +144,9 @@ class OperationDriver {
     });
   }
 
-  #onEffect({ key, agent, effect }): number {
+  #onEffect({ key, agent, effect }, redelivered = false): number {
     this.#log("effect", key, agent, effect);
-    return this.ledger.arrived(key, agent, effect);
+    return this.ledger.arrived(key, agent, effect, redelivered);
   }
 
   #audit(): void {
@@ -202,7 +202,7 @@ class OperationDriver {
 
   async run(): Promise<void> {
     await this.#run.start();
-    this.#mesh.on("emit", ({ value }) => this.#onEffect(value));
+    this.#mesh.on("emit", ({ value, redelivered }) => this.#onEffect(value, redelivered));
     for (let step = 0; step < STEPS; step++) await this[this.#chance.pick(ACTIONS)]();
     await this.#thaw();
     const lastMs = Math.max(

@@ -8,6 +8,7 @@ import {
   Count,
   RING_ACCEPTED,
   RING_HEAD,
+  RING_SYNCED,
   RING_TAIL,
   SLOT_LANE,
   SLOT_POSITION,
@@ -27,7 +28,7 @@ function belowWrap(chance: SeededRandom): number {
 
 /** Moves an unused ring to a position. A view that was made earlier must not be used afterward. */
 export function startRingAt({ words }: Ring, position: number): void {
-  for (const word of [RING_TAIL, RING_HEAD, RING_ACCEPTED]) words[word] = position;
+  for (const word of [RING_TAIL, RING_HEAD, RING_ACCEPTED, RING_SYNCED]) words[word] = position;
 }
 
 /** Moves the unused lanes that lead to a thread to just below a wrap. */

@@ -23,8 +23,10 @@ import type { RunningJournal } from "../../storage/journal/journal.ts";
 import { LiveEntries } from "../../storage/journal/journal-live.ts";
 import {
   cutOfJournal,
+  eventsOfJournal,
   type RecoveredJournal,
   recoverJournal,
+  type StoredEvent,
 } from "../../storage/journal/journal-recovery.ts";
 import { isCopied, JournalTail } from "../../storage/journal/journal-tail.ts";
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
@@ -70,6 +72,7 @@ export class SimulatedJournal implements RunningJournal {
   readonly plan: JournalPlan;
   readonly tail: JournalTail;
   readonly cut: Cut | undefined;
+  readonly events: StoredEvent[];
   /** Set it to slow the disk: the least time for a batch, ms. */
   leastWriteMs = 0;
   readonly #diskTimes: DiskTimes;
@@ -104,6 +107,7 @@ export class SimulatedJournal implements RunningJournal {
     this.#recovered = found;
     const dateMs = time.currentMs + time.wallOffsetMs();
     this.cut = live.isEmpty ? undefined : cutOfJournal(found, predictor, dateMs);
+    this.events = eventsOfJournal(found, dateMs);
     const [id, run] = [mesh?.id ?? number * RUNS, (mesh?.run ?? 0) + 1];
     this.#mesh = {
       id,
@@ -184,6 +188,10 @@ export class SimulatedJournal implements RunningJournal {
       this.#waits = "for entries";
       return writer.release();
     }
+    if (writer.isDrainDue) {
+      writer.drain();
+      return true;
+    }
     if (!writer.hasUpdates) return false;
     if (this.#options.isInstant === true) return writer.pump();
     if (!writer.isDue) return false;
@@ -195,6 +203,11 @@ export class SimulatedJournal implements RunningJournal {
       () => this.#isAlive() && this.#write(writer),
     );
     return true;
+  }
+
+  /** Writes all that the threads have published, in no time, as the writer does at a stop. */
+  writeAll(): void {
+    while (this.#writer?.hasUpdates === true && this.#writer.pump());
   }
 
   /** True while a write takes its time. */
@@ -217,7 +230,7 @@ export class SimulatedJournal implements RunningJournal {
   async flushed(): Promise<void> {
     const tails = this.#rings.map(({ tail }) => tail);
     requestWrite(this.#control);
-    while (this.#rings.some(({ head }, i) => ((tails[i] - head) | 0) > 0))
+    while (this.#rings.some(({ synced }, i) => ((tails[i] - synced) | 0) > 0))
       await new Promise<void>((resolve) => this.#time.later(1, () => this.#inside(resolve)));
   }
 

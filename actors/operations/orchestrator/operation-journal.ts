@@ -28,9 +28,6 @@ export const RETRY_MS = 1;
 const EXPIRED =
   "an operation was cut off by the end of the process, and its window has passed, so it is not resumed; its unfinished agents do not act, except any outside the mesh that had been told T";
 
-const EFFECTS_LOST =
-  "the process crashed during an operation. These agents count as having acted, but their events, and their tells that were not durable, may be lost";
-
 const COUNT_OF_OUTCOME: ReadonlyMap<number, "conflict" | "failed" | "skipped"> = new Map([
   [-1, "conflict"],
   [0, "failed"],
@@ -52,8 +49,6 @@ export interface Unfinished {
 export interface OperationRecovery {
   /** Resolves when everything journaled so far is on disk. */
   flushed(): Promise<void>;
-  /** `cleanly` says that the previous process has stopped gracefully. */
-  status?(): { readonly restored: { readonly cleanly: boolean } };
   /** Whether the agent has an `act` hook. */
   acts(agent: number): boolean;
   /** Returns the recovered operations by number and the recovered states by agent, once. */
@@ -290,8 +285,6 @@ export class OperationJournal {
     }
     const { log } = this.#thread.ports;
     const operation = operationIdOf({ ...rest.plan, messageId: rest.messageId });
-    if (acted > 0 && rest.plan.hold && this.#mesh.status?.().restored.cleanly !== true)
-      log.warn({ operation, acted }, EFFECTS_LOST);
     const losesClasses = rest.next !== undefined && hasLapsed(rest, nowMs);
     if (losesClasses || (rest.deadlineMs <= nowMs && agents.length > 0)) {
       log.warn({ operation, kind: rest.kind, addressed, unfinished: agents.length }, EXPIRED);

@@ -106,7 +106,7 @@ export class ActBatch {
   #act({ part, agents }: Due, mostSuspended: number): boolean {
     const { thread, hooks, turnRunner, messageOf, actLater } = this.#parts;
     const { topology } = thread.view;
-    const { firstAgent, sector, slot, hold } = part;
+    const { firstAgent, sector, slot } = part;
     this.part = part;
     this.#from = Math.min(this.#cells.length, this.#sectorFrom.get(sector) ?? this.#cells.length);
     this.#sectorFrom.set(sector, this.#from);
@@ -132,7 +132,7 @@ export class ActBatch {
         part.standing++;
         this.#turns++;
         const isNamed = isNamedRow(topology, cell.self);
-        const result = turnRunner.act(cell, slot, message, hold, isNamed, this.#finishSector);
+        const result = turnRunner.act(cell, slot, message, isNamed, this.#finishSector);
         if (result !== NOT_DEFERRED) {
           this.#cells.push(cell);
           this.#results.push(result);

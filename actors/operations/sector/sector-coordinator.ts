@@ -21,7 +21,6 @@ import {
   ROW_READY_ERROR,
 } from "../../../mailbox/operation-frame.ts";
 import { WorkClass } from "../../../mailbox/run-queue.ts";
-import { isBesideTurn } from "../../cell/callers.ts";
 import type { AgentCell } from "../../cell/cell.ts";
 import type { Hooks, OperationTurns, Probes } from "../../hooks.ts";
 import type { Outbox } from "../../sending/outbox.ts";
@@ -545,7 +544,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   holdOf(cell: AgentCell): number {
     const part = cell.slot === 0 ? undefined : this.partIn(cell.slot);
     if (part?.isAhead !== true || !part.isActing(cell.self - part.firstAgent)) return NO_HOLD;
-    return isBesideTurn(cell) ? NO_HOLD : part.hold;
+    return part.hold;
   }
 
   mayAct(slot: number, agent: number): boolean {

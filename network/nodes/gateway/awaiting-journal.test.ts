@@ -35,7 +35,10 @@ function gateway() {
       }
       if (!sends.keeps(id, sender, isOfTurn)) gone.push(id);
     },
-    write: (worker: number): void => rings[worker].release(rings[worker].tail),
+    write: (worker: number): void => {
+      rings[worker].release(rings[worker].tail);
+      rings[worker].markSynced(rings[worker].tail, 0);
+    },
     poll(): void {
       for (const timer of timers.splice(0)) timer.onTimer();
     },
@@ -63,7 +66,7 @@ test("a turn's messages are sent only after the turn is on disk, once each and i
           sent.push({ sender, onDiskAt: isOfTurn ? node.rings[sender % WORKERS].tail : 0 });
         }
         for (const { sender, onDiskAt } of node.gone.map((id) => sent[id]))
-          assert.isAtLeast(node.rings[sender % WORKERS].head, onDiskAt);
+          assert.isAtLeast(node.rings[sender % WORKERS].synced, onDiskAt);
       }
       for (let worker = 0; worker < WORKERS; worker++) node.write(worker);
       node.poll();

@@ -1,6 +1,10 @@
 import type { JournalHooks } from "../../../actors/hooks.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
-import { journalRing } from "../../../actors/thread/journal-memory.ts";
+import {
+  journalControl,
+  journalRing,
+  requestWrite,
+} from "../../../actors/thread/journal-memory.ts";
 import type { JournalPlan } from "../../../actors/thread/memory.ts";
 import type { Ring } from "../../../mailbox/ring.ts";
 
@@ -55,7 +59,7 @@ export class AwaitingJournal {
 
   /** Whether the server may lack something that a worker has journaled. */
   get isBehind(): boolean {
-    return this.#rings.some(({ tail, head }) => tail !== head) || !this.#isCopied();
+    return this.#rings.some(({ tail, synced }) => tail !== synced) || !this.#isCopied();
   }
 
   /**
@@ -101,9 +105,14 @@ export class AwaitingJournal {
   }
 
   #release(): void {
-    const isBehind = (ring: Ring, i: number): boolean => ((this.#tails[i] - ring.head) | 0) > 0;
+    const isBehind = (ring: Ring, i: number): boolean => ((this.#tails[i] - ring.synced) | 0) > 0;
     // If the journal has failed, do not wait.
-    if (this.#rings.some(isBehind) && this.#journal.fault === undefined) return;
+    if (this.#rings.some(isBehind) && this.#journal.fault === undefined) {
+      // Marked tells ask for no write themselves.
+      if (this.#awaited.length > 0)
+        requestWrite(journalControl(this.#thread.plan.journal as JournalPlan));
+      return;
+    }
     const awaited = this.#awaited;
     for (let at = 0; at < awaited.length; at += 2) {
       const sender = awaited[at + 1];

@@ -66,7 +66,7 @@ export class InboundDurable {
    */
   constructor(
     thread: ThreadContext,
-    hooks: Pick<Hooks, "inbox">,
+    hooks: Pick<Hooks, "inbox" | "journal">,
     journal: JournalHooks,
     lanes: LaneQueue,
     superseded: (name: DurableName) => void,

@@ -20,7 +20,7 @@ import { SlewedOffset } from "./slewed-offset.ts";
 
 interface ArrivalPorts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "inbox">;
+  readonly hooks: Pick<Hooks, "inbox" | "journal">;
   readonly outbox: Outbox;
   readonly deadLetterRouter: DeadLetterRouter;
   readonly map: SectorMap;

@@ -15,7 +15,7 @@ export const PROMISED: number = FrameFlag.RECEIPT | FrameFlag.DURABLE;
 const KEPT_FLAGS =
   FrameFlag.VOLATILE | FrameFlag.PROBE | FrameFlag.TASK | FrameFlag.REDELIVERED | PROMISED;
 
-type ReturnParts = RemoteRepliesParts & { readonly hooks: Pick<Hooks, "inbox"> };
+type ReturnParts = RemoteRepliesParts & { readonly hooks: Pick<Hooks, "inbox" | "journal"> };
 
 /**
  * The result of delivering a held message locally: passed to its agent (`home`), a duplicate (`known`), no room yet

@@ -8,7 +8,13 @@ import { isCall } from "../../../api/named/call.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { isNamedRow, kindOf, sectorOf } from "../../../coordination/topology/topology.ts";
 import { Fifo } from "../../../mailbox/fifo.ts";
-import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../../mailbox/frame.ts";
+import {
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+  isMarkedTell,
+} from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { isOfMain } from "../../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../../mailbox/layout.ts";
@@ -176,6 +182,11 @@ export class NodeGateway implements Gateway {
     const target = Frame.target(words, slot + SLOT_FRAME);
     const sector = sectorOf(view.topology, target);
     if (sector < 0) return false;
+    // Between nodes, a marked tell travels as a durable one. The journal has it already.
+    if (isMarkedTell(view.custody.typeOf(slot))) {
+      Frame.clearFlags(words, slot + SLOT_FRAME, FrameFlag.MARKED);
+      Frame.addFlags(words, slot + SLOT_FRAME, FrameFlag.DURABLE | FrameFlag.PROVISIONAL);
+    }
     if (this.#returnToSource(slot)) return true;
     if (this.#isObsolete(slot)) {
       this.#end(0, slot);

@@ -1,0 +1,37 @@
+/** The offset of a block's first record. 0 stands for none. */
+const START = 1;
+
+/** Memory for the lists of `staged-effects.ts`. It is reused from its start whenever no list is left in it. */
+export class StagedBlock {
+  readonly words: Int32Array;
+  readonly bytes: Uint8Array;
+  /** The words that records may take. */
+  readonly capacity: number;
+  #end = START;
+  #lists = 0;
+
+  constructor(capacity: number) {
+    this.capacity = capacity;
+    this.words = new Int32Array(START + capacity);
+    this.bytes = new Uint8Array(this.words.buffer);
+  }
+
+  /** Whether `size` more words fit. */
+  fits(size: number): boolean {
+    return this.#end + size <= START + this.capacity;
+  }
+
+  /** Takes `size` words, which must fit, and returns their offset. */
+  claim(size: number): number {
+    this.#end += size;
+    return this.#end - size;
+  }
+
+  addList(): void {
+    this.#lists++;
+  }
+
+  removeList(): void {
+    if (--this.#lists === 0) this.#end = START;
+  }
+}

@@ -1,0 +1,111 @@
+import type { Hooks } from "../../actors/hooks.ts";
+import { addressIn } from "../../actors/thread/addresses.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import { HeldEffects } from "../../actors/thread/held-effects.ts";
+import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
+import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
+import { FrameFlag } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { holdUntil, MAX_AHEAD_MS, NO_HOLD } from "../../mailbox/hold.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import type { StoredEvent } from "../../storage/journal/journal-recovery.ts";
+
+const UNDECODABLE = "events of ctx.emit were dropped, because they could not be decoded";
+
+/** A decoded event, so that only its listeners run at T. */
+interface Delivery {
+  readonly event: EmittedEvent;
+  /** The length of its frame, bytes. */
+  readonly bytes: number;
+  /** Its name in the journal; the origin is 0 if the journal does not have it. */
+  readonly origin: number;
+  readonly sequence: number;
+}
+
+/**
+ * Passes the agents' events to the app's listeners: at once, or at T if an act has emitted them ahead of it. The journal keeps
+ * a marked event until then.
+ */
+export class EventDelivery {
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "journal">;
+  readonly #listeners: MeshListeners;
+  readonly #held: HeldEffects<Delivery>;
+
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "journal">, listeners: MeshListeners) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#listeners = listeners;
+    this.#held = new HeldEffects(thread, (deliveries) => this.#release(deliveries));
+  }
+
+  /** Takes the EVENT frame at `word`. */
+  receive({ words, doubles, bytes }: FrameMemory, word: number): void {
+    const { codec, view, drops } = this.#thread;
+    const origin = Frame.operation(doubles, word);
+    const sequence = Frame.sequence(doubles, word);
+    let event: EmittedEvent;
+    try {
+      event = codec.decode(
+        words,
+        bytes,
+        Frame.data(word),
+        Frame.payload(words, word),
+      ) as EmittedEvent;
+    } catch {
+      drops.note(UNDECODABLE, addressIn(view, Frame.source(words, word)));
+      this.#end(origin, sequence);
+      return;
+    }
+    if (Frame.has(words, word, FrameFlag.REDELIVERED)) event = { ...event, redelivered: true };
+    this.#pass(
+      { event, bytes: Frame.length(words, word), origin, sequence },
+      Frame.hash(words, word),
+    );
+  }
+
+  /** Passes on the events that the journal has kept, because the previous process may have ended before their listeners ran. */
+  redeliver(events: readonly StoredEvent[]): void {
+    const { codec, drops } = this.#thread;
+    const nowMs = this.#thread.refreshClock();
+    for (const { bytes, heldMs, origin, sequence } of events) {
+      const event = attempt(() => codec.decodeBytes(bytes) as EmittedEvent);
+      if (event === undefined) {
+        drops.note(UNDECODABLE, "the journal");
+        this.#end(origin, sequence);
+        continue;
+      }
+      const hold = heldMs > 0 ? holdUntil(nowMs + Math.min(heldMs, MAX_AHEAD_MS)) : NO_HOLD;
+      this.#pass(
+        { event: { ...event, redelivered: true }, bytes: bytes.length, origin, sequence },
+        hold,
+      );
+    }
+  }
+
+  #pass(delivery: Delivery, hold: number): void {
+    const waiting = hold === NO_HOLD ? undefined : this.#held.listFor(hold);
+    if (waiting === undefined) this.#deliver(delivery);
+    else waiting.push(delivery);
+  }
+
+  /** Passes on what a freeze has kept past its T. Call it at a stop, once every T has come. */
+  flush(): void {
+    this.#release(this.#held.takeAll());
+  }
+
+  #release(deliveries: readonly Delivery[]): number {
+    for (const delivery of deliveries) this.#deliver(delivery);
+    return deliveries.length;
+  }
+
+  #deliver({ event, bytes, origin, sequence }: Delivery): void {
+    const end = origin === 0 ? undefined : (): void => this.#end(origin, sequence);
+    this.#listeners.pass(event, bytes, end);
+  }
+
+  #end(origin: number, sequence: number): void {
+    if (origin !== 0) this.#hooks.journal?.heard(origin, sequence);
+  }
+}
