@@ -348,6 +348,10 @@ export interface JournalHooks {
   readonly flush: FlushHooks | undefined;
   /** Only after a crash. */
   readonly attempts: AttemptHooks | undefined;
+  /** Call when the outcome of an operation that is not journaled shows a change that the disk lacks. */
+  noteShown(): void;
+  /** The number of such calls on all threads, modulo 2^32. */
+  readonly shownCount: number;
   /** On main: ends a marked event, whose listeners have run. */
   heard(origin: number, sequence: number): void;
   /** Makes `onDisk` in the open cycle wait for the other threads too. False if there is no space. */

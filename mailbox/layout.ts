@@ -257,6 +257,8 @@ export const JOURNAL_REQUESTED = 2;
 export const JOURNAL_DRAIN_REQUESTED = 3;
 /** When a turn last had to wait for space in a ring, ms of the mesh clock. */
 export const JOURNAL_HELD_F64 = 2;
+/** How often an operation that is not journaled has met a change that the disk lacked, modulo 2^32. */
+export const JOURNAL_SHOWN = 6;
 /** A {@link JournalState}. */
 export const JOURNAL_STATE = 32;
 /** While FAILING: the system error number, positive. */

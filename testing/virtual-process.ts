@@ -30,6 +30,7 @@ import { behaviorOf, catalogOf, type MainModule } from "../runtime/modules/behav
 import { checkStarted } from "../runtime/start/start-check.ts";
 import { AdapterServices } from "../runtime/workers/adapter-services.ts";
 import { journalRingBytes } from "../storage/journal/journal.ts";
+import type { StoredEvent } from "../storage/journal/journal-recovery.ts";
 import { journalStoppedWorkers } from "../storage/journal/stopped-workers.ts";
 import { checkRestored, unrestoredStatus } from "../storage/restore-check.ts";
 import type { ThreatStore } from "../supervisors/safeguards/threats-file.ts";
@@ -62,6 +63,8 @@ export interface Machine {
   readonly chance: SeededRandom;
   readonly log: Log & { read(): readonly LogEntry[] };
   journalDisk: JournalDisk;
+  /** The journal's events after a change of the tree, whose next process starts from a snapshot. */
+  movedEvents?: StoredEvent[];
   readonly conflictDisk: Disk;
   readonly threatStore: ThreatStore;
   readonly store: AgentStore;
@@ -157,6 +160,7 @@ export class VirtualProcess
       () => this.#host.isAlive,
     );
     this.#journal = journal;
+    journal.events.push(...(machine.movedEvents?.splice(0) ?? []));
     const from = snapshot ?? journal.cut;
     this.#restored = from?.snapshots.map(({ agent }) => agent) ?? [];
     const memory = modules.map(({ shared }) => shared);

@@ -12,6 +12,6 @@ export function readDroppedAtStop(view: ThreadView): DroppedMessages | undefined
   const most = Object.entries(agents).map(([agent, each]) => `${agent} (${each})`);
   const text =
     `the stop dropped ${count} ${count === 1 ? "message" : "messages"}, most for ${most.join(", ")}. ` +
-    "To keep them, send them with { durable: true } in a mesh with a dataDir, or allow more time (deadlineMs, --drain)";
+    "Allow more time (deadlineMs, --drain). With a dataDir, a stop keeps the tells to fixed agents that are not volatile";
   return { count, agents, text };
 }

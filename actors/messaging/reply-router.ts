@@ -87,6 +87,16 @@ export class ReplyRouter implements AskEnd {
     else this.#answerLater(slot, result.state, 0, value, journal);
   }
 
+  /**
+   * Like {@link answer}, for a turn that has changed nothing. While the disk cannot be written, an answer that would wait for it is
+   * refused instead.
+   */
+  answerRead(slot: number, result: Result): void {
+    const fault = this.#showsUnstored(slot) ? this.#hooks.journal?.fault : undefined;
+    if (fault === undefined) this.answer(slot, result, false);
+    else this.relay(slot, 0, FrameFlag.FAILED, unstoredReason(fault));
+  }
+
   /** Answers the ASK in `slot` with its handler's refusal: a FAILED answer whose payload is the reason, not text. */
   answerRefusal(slot: number, reason: RefusalReason, durably: boolean): void {
     const { journal } = this.#hooks;
@@ -309,4 +319,9 @@ export class ReplyRouter implements AskEnd {
     if (edge >= 0) this.#thread.view.waits.remove(asker, edge);
     if (asker >= 0) this.#thread.view.registry.waitsOn[asker] = -1;
   }
+}
+
+function unstoredReason(fault: Error): RefusalReason {
+  const message = `the answer could show changes that are not stored yet (${fault.message})`;
+  return { code: "MESH_JOURNAL_DISK", message };
 }

@@ -71,6 +71,7 @@ export class OpenTurns {
       this.#outcomes.fail(cell, error);
       return;
     }
+    this.#thread.ports.failpoint?.("staged-tells-sent");
     if (cell.sendsWaiting > 0) {
       this.#outcomes.keepOpen(cell, result, snapshot);
       this.hold(cell);

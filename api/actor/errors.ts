@@ -95,7 +95,7 @@ export class AskCycleError extends MeshError {
   constructor(path: readonly string[]) {
     super(
       "MESH_ASK_CYCLE",
-      `ask would never be answered, each waits for the next: ${path.join(" → ")}. If one of these asks is made by a callback, which no turn awaits, give it { detached: true }`,
+      `ask would never be answered, each waits for the next: ${path.join(" → ")}. Make one of them a tell, or return it with later()`,
     );
     this.path = path;
   }

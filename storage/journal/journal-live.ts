@@ -138,6 +138,11 @@ export class LiveEntries<Value> {
     return count;
   }
 
+  /** The origins of the unfinished messages and events. */
+  get origins(): number[] {
+    return [...this.messages.keys(), ...this.events.keys()];
+  }
+
   get isEmpty(): boolean {
     const { states, messages, events, letters, operations } = this;
     return states.size + messages.size + events.size + letters.size + operations.size === 0;

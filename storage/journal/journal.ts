@@ -517,7 +517,7 @@ function meshOf(
     id: recovered.mesh?.id ?? randomInt(1, JOURNALS) * RUNS,
     run: (recovered.mesh?.run ?? 0) + 1,
     epoch: recovered.epoch,
-    ...carriedClocks(recovered.mesh, recovered.live.messages.keys()),
+    ...carriedClocks(recovered.mesh, recovered.live.origins),
     topology: {
       ...(refs && { refs }),
       ...topologySize(createTopology(given)),

@@ -48,6 +48,7 @@ import {
 import {
   JOURNAL_ERRNO,
   JOURNAL_HELD_F64,
+  JOURNAL_SHOWN,
   JOURNAL_STATE,
   JOURNAL_UNSAVED,
   JournalState,
@@ -458,6 +459,15 @@ export class ThreadJournal implements JournalHooks {
     const done = this.#hooks.gateway === undefined ? this.#handled : this.#handedOver;
     const list = handled ? done : this.#deadLettered;
     list.push(origin, Frame.sequence(doubles, at));
+  }
+
+  noteShown(): void {
+    this.flush?.request();
+    Atomics.add(this.#control, JOURNAL_SHOWN, 1);
+  }
+
+  get shownCount(): number {
+    return Atomics.load(this.#control, JOURNAL_SHOWN);
   }
 
   /** On main: ends a marked event, with the next checkpoint. */

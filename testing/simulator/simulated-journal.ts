@@ -113,7 +113,7 @@ export class SimulatedJournal implements RunningJournal {
       id,
       run,
       epoch,
-      ...carriedClocks(mesh, live.messages.keys()),
+      ...carriedClocks(mesh, live.origins),
       topology: {
         ...topologySize(createTopology(topology)),
         ...(topology.classes !== undefined && { classes: topology.classes }),

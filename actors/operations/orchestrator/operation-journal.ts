@@ -191,6 +191,14 @@ export class OperationJournal {
     return this.#mesh.flushed();
   }
 
+  /** Runs an operation that is not journaled, and waits until the changes that its result may show are on disk. */
+  async afterShownChanges<Result>(gather: () => Promise<Result>): Promise<Result> {
+    const before = this.#hooks.journal?.shownCount;
+    const result = await gather();
+    if (this.#hooks.journal?.shownCount !== before) await this.flushed();
+    return result;
+  }
+
   /**
    * Waits for {@link flushed}, then closes the operation. Unless it `isComplete`, that also waits for the disk, because a
    * restart would make agents act that the result has left out.

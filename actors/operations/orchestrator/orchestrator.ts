@@ -158,6 +158,16 @@ export class Orchestrator {
     options: BroadcastOptions<AgentSelection>,
     onCounting?: OnCounting,
   ): Promise<BroadcastResult> {
+    const gather = (): Promise<BroadcastResult> =>
+      this.#gatherBroadcast(message, options, onCounting);
+    return this.#ports.journal?.afterShownChanges(gather) ?? gather();
+  }
+
+  #gatherBroadcast(
+    message: unknown,
+    options: BroadcastOptions<AgentSelection>,
+    onCounting?: OnCounting,
+  ): Promise<BroadcastResult> {
     const { gathers, thread, selector } = this.#ports;
     return new Promise((resolve, reject) => {
       const nowMs = nowOf(this.#ports);
@@ -405,7 +415,8 @@ export class Orchestrator {
     // A restart would take the record of a call after its T for an overdue operation. A resumed one has a record to close.
     const isPast = plan.arrivalMs !== 0 && plan.arrivalMs <= nowMs;
     const isRefused = isPast && attempt.earlier === undefined;
-    if (journal === undefined || !changes(attempt.plan) || isRefused) return gather(0);
+    if (journal === undefined || isRefused) return gather(0);
+    if (!changes(attempt.plan)) return journal.afterShownChanges(() => gather(0));
     const root = plan.root ?? operation;
     while (!journal.open(journaledOf(attempt, root, plan))) {
       await pauseOn(later, RETRY_MS);

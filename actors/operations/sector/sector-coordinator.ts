@@ -667,6 +667,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
     const { nowMs } = this.#thread;
+    this.#noteIfUnstored(part, agent);
     part.standing--;
     const hedge = part.hedgeOf(bit);
     if (hedge !== undefined) {
@@ -702,9 +703,17 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const bit = agent - part.firstAgent;
     if (part.has(OperationFlag.ANSWERS))
       this.#outbox.posts.respond(agent, part.operation, 1, undefined);
+    this.#noteIfUnstored(part, agent);
     part.standing--;
     this.#settleAs(part, bit, 1);
     this.#settle(part);
+  }
+
+  /** Makes the result wait for the disk, as that of a journaled operation does. Named agents wait by themselves. */
+  #noteIfUnstored(part: SectorOperation, agent: number): void {
+    const { journal } = this.#hooks;
+    if (journal?.flush?.isAheadOfDisk(agent) !== true || part.has(OperationFlag.JOURNALED)) return;
+    if (!isNamedRow(this.#thread.view.topology, agent)) journal.noteShown();
   }
 
   /** A hedged turn has ended. Only READY counts, and only once its `act` is done too. */
