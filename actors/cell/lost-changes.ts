@@ -8,7 +8,7 @@ import type { OpenLater } from "./open-laters.ts";
 
 /** Call before a rollback drops changes that may be those of the cell's open promises. */
 export function noteChangesLost(cell: AgentCell): void {
-  for (const later of latersWithCode(cell)) later.hasLostChange = () => true;
+  for (const later of latersWithCode(cell)) later.mayHaveLostChange = true;
 }
 
 /** Call before the state is replaced. The continuations still have the old one, and what they change in it is lost. */
@@ -18,7 +18,7 @@ export function watchOldState({ codec }: ThreadContext, cell: AgentCell): void {
     attempt(() => codec.encodeBytes(behavior.snapshot?.(state), "snapshot"));
   const before = encode();
   const hasChanged = (): boolean => before === undefined || !isDeepStrictEqual(encode(), before);
-  for (const later of latersWithCode(cell)) later.hasLostChange ??= hasChanged;
+  for (const later of latersWithCode(cell)) later.hasChangedOldState ??= hasChanged;
 }
 
 /** The open promises that run code of the agent. No other can change its state. */

@@ -13,6 +13,7 @@ import type { Receipt } from "../../api/actor/receipt.ts";
 import type { ActorRef, RoleRef, Target } from "../../api/actor/ref.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { AgentCell } from "./cell.ts";
+import { lostChangeError } from "./lost-changes.ts";
 import type { OpenLater } from "./open-laters.ts";
 
 /**
@@ -58,6 +59,11 @@ export class MessageContext implements ActorContext {
   /** A message must not overtake those that the suspended turn has deferred for its target. */
   #keepOrder(target: Target): void {
     if (this.#isBesideTurn) this.#cell.host.sendDeferredTo(this.#cell, target);
+  }
+
+  /** What a continuation sends must not outlast the change that it reports. */
+  #assertChangesKept(): void {
+    if (this.later?.hasChangedOldState?.() === true) throw lostChangeError(this.#cell);
   }
 
   get self(): ActorRef {
@@ -127,6 +133,7 @@ export class MessageContext implements ActorContext {
 
   /** Apart from {@link tell}, where the closure would cost every message an allocation. */
   #tellOutsideTurn(target: Target, message: unknown, options: TellOptions | undefined): Receipt {
+    this.#assertChangesKept();
     this.#keepOrder(target);
     return this.#asOwn((cell) => cell.tell(target, message, options));
   }
@@ -152,6 +159,7 @@ export class MessageContext implements ActorContext {
   }
 
   emit(name: string, value?: unknown): void {
+    this.#assertChangesKept();
     this.#asOwn((cell) => cell.emit(name, value));
   }
 

@@ -30,8 +30,10 @@ export class OpenLater {
   onCollected: (() => void) | undefined = undefined;
   /** Gives the asker an error, if it still waits. */
   fail: ((error: unknown) => void) | undefined = undefined;
-  /** Set once a rollback or reload has replaced the state that it began with: whether that has lost a change of its own. */
-  hasLostChange: (() => boolean) | undefined = undefined;
+  /** A rollback has dropped changes that may be those of this promise. */
+  mayHaveLostChange = false;
+  /** Set once the state has been replaced: whether a continuation has changed the old one since. */
+  hasChangedOldState: (() => boolean) | undefined = undefined;
   #promise: Promise<unknown> | undefined;
   #controller: AbortController | undefined;
   #abortReason: MeshError | undefined;

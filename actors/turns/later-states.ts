@@ -35,7 +35,8 @@ export function saveChanges(
     hooks.freezeGate.whenRunning(() => saveChanges(parts, later, isDurable, done));
   if (!cell.alive) return;
   if (cell.behavior.snapshot === undefined) done();
-  else if (later.hasLostChange?.() === true) done(lostChangeError(cell));
+  else if (later.mayHaveLostChange || later.hasChangedOldState?.() === true)
+    done(lostChangeError(cell));
   else if (cell.busy && cell.slot === 0) {
     thread.wheel.schedule(thread.refreshClock() + RESTORE_POLL_MS, { onTimer: retry }, 0);
     thread.nudge();

@@ -48,8 +48,8 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
    */
   readonly guarded?: readonly string[] | ((message: Message) => readonly string[]);
   /**
-   * Writes the state to disk before a turn's outcome is reported, so asks are answered only after the write. Requires
-   * `snapshot`, `restore` and a mesh with a `dataDir`. Without it, states reach disk within the mesh's `checkpointMs`.
+   * Writes the state to disk after each turn, and answers other agents only then. Requires `snapshot`, `restore` and a mesh with a
+   * `dataDir`. Without it, a state reaches the disk before the app learns of it, and otherwise within the mesh's `checkpointMs`.
    */
   readonly durable?: boolean;
   /**

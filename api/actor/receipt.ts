@@ -2,9 +2,9 @@
  * The status of a `tell` at its sender (docs/fixed-reference.md).
  *
  * - `accepted`: the mesh has the message and will deliver it. For an agent's send, this takes effect when the sender's
- *   cycle commits. Only durable messages and those in a frozen file survive the process.
+ *   cycle commits, unless its turn is rolled back.
  * - `waiting`: the receiver is behind. Await the receipt before sending more.
- * - `dropped`: the message became a dead letter, or it was a durable send whose turn was rolled back.
+ * - `dropped`: the message became a dead letter, or it was waiting when its turn was rolled back.
  * - `rejected`: the message was refused.
  *
  * The mailbox limits of the `block` and `reject` policies are checked at the sender, so messages already on their way

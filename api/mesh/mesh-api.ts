@@ -380,7 +380,7 @@ export type MeshWithTree<Roles = object> = WithTree<Mesh, Roles>;
 export interface MeshEvents {
   incident: Incident;
   /**
-   * A fixed agent on this node has called `ctx.emit`. The first listener also gets the earliest 1,000 events from before
+   * A fixed agent on this node has called `ctx.emit`. The first listener also gets up to 16 MiB of events from before
    * there was any, such as those of `init`.
    */
   emit: EmittedEvent;
@@ -652,7 +652,8 @@ export interface Mesh extends AsyncDisposable {
    * (MESH_HANDOVER).
    *
    * From the call on, outside tells are `rejected` and asks reject with MeshStoppedError. The hooks `stopped` and
-   * `cleanup` get 2 s together. At the deadline, running turns are cut off and sends that wait for space are `dropped`. A journaled operation that is
+   * `cleanup` get 2 s together. At the deadline, running turns are cut off. With a `dataDir`, the next start handles the tells that
+   * remain. A journaled operation that is
    * cut off rejects with MESH_STOPPED and continues at the next start.
    *
    * @example
@@ -823,7 +824,7 @@ export interface MeshOptions {
    * commands reach it. Default true. If the socket cannot be made, the mesh starts with the warning MESH_NO_CONTROL.
    */
   readonly control?: boolean;
-  /** Interval for writing changed states to disk, ms. A crash can lose this much of their changes. Default 1,000. */
+  /** Interval for writing changed states to disk, ms. A crash can undo this much of the changes that no answer or event has shown. Default 1,000. */
   readonly checkpointMs?: number;
   /**
    * Which messages are signed and verified: those between `nodes`, also those from the main thread (`boundary`), `all`

@@ -282,6 +282,21 @@ describe.each([true, false])("a stored agent with durable: %s", (durable) => {
     ]);
   });
 
+  test("sends no credit for a debit of the replaced state, but still a result for its own turn", async () => {
+    const { mesh, got } = await meshOf(
+      {
+        reports: (_, ctx) => later(sleepThen(ctx, 20, () => void ctx.tell(A, "result"))),
+        pays: (state, ctx) =>
+          later(sleepThen(ctx, 50, () => void ctx.tell("a/other", `credit ${--state.count}`))),
+        refuses: (state) => no(state.count++),
+      },
+      stored,
+    );
+    for (const name of ["reports", "pays", "refuses"]) mesh.tell(A, name);
+    await mesh.advance(200);
+    expect(got).toEqual(["result"]);
+  });
+
   test("answers if the rollback has kept its change", async () => {
     const changeEarly = async (state, ctx) => {
       await ctx.timers.sleep(10);

@@ -43,7 +43,7 @@ describe.runIf(hasPrlimit)("on a full disk", () => {
     const logFile = join(root, "mesh.log");
     {
       await using mesh = await start({ log: "warn", logFile });
-      await mesh.tell(AGENT, { add: 1 }, DURABLE);
+      await call(mesh, AGENT, { add: 1 });
       await whileFull(async () => {
         const receipts = [10, 100].map((add) => mesh.tell(AGENT, { add }, DURABLE));
         for (const receipt of receipts)
@@ -68,6 +68,27 @@ describe.runIf(hasPrlimit)("on a full disk", () => {
     expect(await call(mesh, AGENT, {})).toBe(1001);
   });
 
+  test("a changing ask waits, and a read of its change and a cascade are refused", async () => {
+    await using mesh = await start();
+    await call(mesh, 1, {});
+    const refusal = { code: "MESH_JOURNAL_DISK" };
+    let [added, isAnswered] = [undefined, false];
+    await whileFull(async () => {
+      added = call(mesh, AGENT, { add: 10 }).finally(() => (isAnswered = true));
+      await until("the failure", () => mesh.status().journal.state === "failing");
+      await expect(call(mesh, AGENT, {})).rejects.toMatchObject(refusal);
+      await expect(mesh.scatterGather({ verb: "observe", payload: {} })).rejects.toMatchObject(
+        refusal,
+      );
+      await expect(mesh.cascade({ payload: { add: 100 }, at: "in 1s" })).rejects.toMatchObject(
+        refusal,
+      );
+      expect(await call(mesh, 1, {})).toBe(0);
+      expect(isAnswered).toBe(false);
+    });
+    expect([await added, await call(mesh, AGENT, {})]).toEqual([10, 10]);
+  });
+
   test("an agent whose commit waits for the disk is not blamed for its stall", async () => {
     const kinds = new URL("../agents/path-awaiting-kinds.mjs", import.meta.url);
     await using mesh = await createMesh({
@@ -90,9 +111,10 @@ describe.runIf(hasPrlimit)("on a full disk", () => {
 
   test("stop rejects when it cannot save, and the next start has what was saved before", async () => {
     const mesh = await start();
-    await mesh.tell(AGENT, { add: 1 }, DURABLE);
+    await call(mesh, AGENT, { add: 1 });
     await whileFull(async () => {
-      await call(mesh, AGENT, { add: 10 });
+      mesh.tell(AGENT, { add: 10 });
+      await until("the failure", () => mesh.status().journal.state === "failing");
       await expect(mesh.stop({ deadlineMs: 100 })).rejects.toThrow(/could not save.*EFBIG/);
     });
     await using next = await start();

@@ -51,23 +51,21 @@ test("a rolled-back turn creates no money, also after a restart", async () => {
     }
     expect(await balances(mesh)).toEqual([-12, 6, 6]);
     expect(mesh.status().lost).toBe(0);
-    expect(mesh.deadLetters.list()).toEqual([]);
+    const letters = mesh.deadLetters.list().map(({ reason, target }) => [reason, target]);
+    expect(letters).toEqual(Array(2 * STYLES.length).fill(["failed", PAYER]));
   }
   await using mesh = await start({ dataDir });
   expect(await balances(mesh)).toEqual([-12, 6, 6]);
 }, 60_000);
 
-test("a plain tell stays sent, and does not overtake a durable one", async () => {
+test("a plain tell is dropped too, and does not overtake a durable one", async () => {
   await using mesh = await start();
   for (const to of [NEAR, FAR]) {
     await call(mesh, PAYER, { to, amount: 1, note: "kept" });
     const failing = { to, amount: 50, note: "failed", next: "throw" };
     await expect(call(mesh, PAYER, failing)).rejects.toThrow();
     await settled(mesh);
-    expect(await call(mesh, to, { notes: true })).toEqual([
-      ["kept", 1],
-      ["failed", 1],
-    ]);
+    expect(await call(mesh, to, { notes: true })).toEqual([["kept", 1]]);
   }
 });
 
@@ -80,10 +78,10 @@ test("a send leaves when its handler waits", async () => {
   expect(await balances(mesh)).toEqual([-1, 1, 50]);
 });
 
-test('with onFailure "init" nothing is rolled back, and the send stays sent', async () => {
+test('with onFailure "init" the send is dropped with the state', async () => {
   await using mesh = await start({ agentOptions: { onFailure: "init" } });
   await expect(call(mesh, PAYER, { to: FAR, amount: 5, next: "throw" })).rejects.toThrow();
-  expect(await balances(mesh)).toEqual([0, 0, 5]);
+  expect(await balances(mesh)).toEqual([0, 0, 0]);
 });
 
 test("sends that found no capacity are dropped too, and those of a successful turn wait", async () => {

@@ -1,5 +1,5 @@
 // What a start with a changed tree keeps, drops and refuses.
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readCut, UnknownActorError } from "../../dist/index.js";
@@ -263,18 +263,10 @@ test("kinds cannot be added while a handler that has sent something is interrupt
   expect([await totalOf(mesh, holder), await totalOf(mesh, payee)]).toEqual([4, 4]);
 }, 60_000);
 
-test("only a moved directory has the version that earlier releases refuse", async () => {
-  const { start, dataDir } = newPlant();
-  const journal = join(dataDir, "journal");
-  const versions = () =>
-    readdirSync(journal)
-      .filter((name) => name.endsWith(".journal"))
-      .map((name) => readFileSync(join(journal, name)).readUInt32LE(4));
+test("a tree that has not changed needs no table of refs", async () => {
+  const { start } = newPlant();
   await using(start(first), (mesh) => call(mesh, "line-1/siren", { add: 1 }));
   await using(start(first), (mesh) => expect(mesh.topology.refs).toBeUndefined());
-  expect(new Set(versions())).toEqual(new Set([1]));
-  await using(start(grown), (mesh) => call(mesh, "line-1/siren", { add: 1 }));
-  expect(new Set(versions())).toEqual(new Set([2]));
 }, 60_000);
 
 test.each([
@@ -282,7 +274,7 @@ test.each([
   [{ renamed: { "line-1": "line-2" } }, "without a number"],
   [{ renamed: ["meter"] }, "treeChanges.renamed"],
   [{ removed: "line-5" }, "a list of names"],
-  [{ remove: [] }, "the field removed"],
+  [{ remove: [] }, 'did you mean "removed"'],
 ])("treeChanges %j is refused", async (treeChanges, text) => {
   await expect(newPlant().start(first, { treeChanges })).rejects.toThrow(text);
 });

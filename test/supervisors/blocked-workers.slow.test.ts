@@ -180,7 +180,7 @@ test.each(["a native call", "a loop"])(
     const addToAll = (mesh) => Promise.all(mesh.select("meter").map((ref) => call(mesh, ref, 5)));
     const mesh = await start();
     await addToAll(mesh);
-    mesh.tell("line-1/camera", how === "a loop" ? "spin" : pipe);
+    mesh.tell("line-1/camera", how === "a loop" ? "spin" : pipe, { volatile: true });
     await until("the block", () => mesh.status().workers[0].state === "blocked");
     await mesh.stop({ deadlineMs: 0 });
     release();

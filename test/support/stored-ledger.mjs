@@ -1,5 +1,7 @@
 // Drives the accounts of `ledger-agents.mjs`, and checks what their user expects whatever fails: each currency adds up to 0,
 // a number that was answered or emitted stays used, and no event of a stored change is lost.
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 
 export const WAYS = [
   ...["plain", "relayed", "afterAwait", "afterAsk", "later", "urgent", "child"],
@@ -86,6 +88,17 @@ export class Teller {
     await Promise.all(
       this.holders.map((name) => this.mesh.ask(name, { type: "grow", bytes }, PATIENT)),
     );
+  }
+
+  /** For a real mesh: reads the books until they stay the same, and nothing is under way on `meshes`. */
+  async readSettledBooks(meshes = [this.mesh]) {
+    for (let last; ; await sleep(50)) {
+      const books = await this.readBooks();
+      const isIdle = meshes.every((mesh) => mesh.status().messages.inFlight === 0);
+      const hasActs = (await this.mesh.operations.list()).length > 0;
+      if (isIdle && !hasActs && isDeepStrictEqual(books, last)) return books;
+      last = isIdle && !hasActs ? books : undefined;
+    }
   }
 
   /** The totals, which are right only while no payment is under way. A child's dead letter still has its money. */

@@ -320,23 +320,20 @@ describe("an agent", () => {
     for (const ms of acted) expect(Math.abs(ms - atMs)).toBeLessThan(2);
   });
 
-  test("keeps what a data directory would: checkpoints, or everything if it is durable", async () => {
-    for (const [durable, kept] of [
-      [false, 1],
-      [true, 3],
-    ]) {
-      const mesh = await testMesh({ agent: defineAgent({ ...account, durable }) });
-      const [ref] = mesh.refs;
-      await mesh.ask(ref, 1);
-      await mesh.advance(1000);
-      await mesh.ask(ref, 2);
-      await mesh.crashWorker();
-      expect((await mesh.ask(ref, 0)).value).toBe(3);
-      await mesh.crash();
-      expect((await mesh.ask(ref, 10)).value).toBe(kept + 10);
-      await mesh.redeploy();
-      expect((await mesh.ask(ref, 0)).value).toBe(kept + 10);
-    }
+  test("keeps what a data directory would: every answered change, and others after a checkpoint", async () => {
+    const mesh = await testMesh({ agent: account });
+    const [ref] = mesh.refs;
+    await mesh.ask(ref, 1);
+    await mesh.crash();
+    mesh.tell(ref, 2);
+    await mesh.advance(1100);
+    mesh.tell(ref, 100);
+    await mesh.advance(10);
+    await mesh.crash();
+    expect((await mesh.ask(ref, 10)).value).toBe(13);
+    await mesh.crashWorker();
+    await mesh.redeploy();
+    expect((await mesh.ask(ref, 0)).value).toBe(13);
   });
 
   test("may be a module, is restarted after a throw, and stops with the mesh", async () => {
