@@ -209,23 +209,20 @@ async function storeAnswer(
   position: number,
   end: AnswerEnd,
 ): Promise<void> {
-  const store = (): void => {
-    if (end.message.parts.length > 0) putMessage(ctx, position, end.message);
-    if (end.message.parts.some(awaitsUser)) ctx.state.chat.approvalPosition = position;
-    endAnswer(ctx);
-  };
-  if (onAnswer === undefined) return store();
-  const storeAndTell = async (): Promise<void> => {
-    store();
+  if (end.message.parts.length > 0) putMessage(ctx, position, end.message);
+  if (end.message.parts.some(awaitsUser)) ctx.state.chat.approvalPosition = position;
+  endAnswer(ctx);
+  if (onAnswer === undefined) return;
+  const tell = async (): Promise<void> => {
     try {
       await onAnswer(ctx, end);
     } catch (error) {
       logFailure(ctx, error, "a chat's onAnswer failed");
     }
   };
-  // The step keeps a stop from interrupting `onAnswer`. It changes the schedule, so a replay runs it again.
+  // The step stores the changes of `onAnswer`, and keeps a stop from interrupting it.
   const options = { cancellable: false, [BUILT_IN]: true };
-  await ctx.step("onAnswer", storeAndTell, options);
+  await ctx.step("onAnswer", tell, options);
 }
 
 async function scheduleNextAnswer(ctx: ThreadContext): Promise<void> {

@@ -855,7 +855,7 @@ export interface MeshOptions {
   readonly operators?: OperatorOptions;
   /** Reloads the agents' modules when their files change, as {@link Mesh.reload} does. Default false. */
   readonly watch?: boolean | ReloadOptions;
-  /** Seed of every agent's `ctx.random`; default from the system. */
+  /** Seed of every fixed agent's `ctx.random`; default from the system. */
   readonly seed?: number;
   readonly signal?: AbortSignal;
   readonly onProgress?: (progress: MeshEvents["progress"]) => void;

@@ -2,13 +2,13 @@
 
 /**
  * An option of `ctx.step`, for a step that runs none of the program's code. A change of the state while it runs is then
- * not its own, and does not make a replay repeat it.
+ * not its own.
  */
 export const CHANGES_NOTHING: unique symbol = Symbol.for("mesh-30k.changes-nothing");
 
 /**
- * Marks the options of a step, or an action, that `mesh-30k/ai` has written. The program cannot change those, so they
- * cause no warning.
+ * Marks the options of a step, or an action, that `mesh-30k/ai` has written. Such a step may change the transaction,
+ * and stores its changes. Such an action causes no warning, because the program cannot change it.
  */
 export const BUILT_IN: unique symbol = Symbol.for("mesh-30k.built-in");
 

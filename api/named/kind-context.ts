@@ -133,7 +133,7 @@ export interface CronOptions<Args extends readonly unknown[] = readonly unknown[
 export interface Schedule<Name = string> {
   /**
    * Runs the action once after `delayMs`, whatever the wall clock does. If it throws, it is retried after 1, 2, 4, 8 and
-   * 16 s, and then becomes a dead letter.
+   * 16 s, and then becomes a dead letter. Throws MESH_DELAY_IS_DATE for a timestamp.
    *
    * @example
    * const id = ctx.schedule.after(60_000, "remind");
@@ -155,8 +155,8 @@ export interface Schedule<Name = string> {
    */
   every(periodMs: number, action: Name, ...args: unknown[]): number;
   /**
-   * Like `every`, at the times of a cron expression, with an optional first field for seconds. Throws InvalidOptionError
-   * for an invalid expression or time zone, and if no date matches.
+   * Like `every`, at the times of a cron expression, with an optional first field for seconds. A call that throws becomes
+   * a dead letter. Throws InvalidOptionError for an invalid expression or time zone, and if no date matches.
    *
    * @example
    * ctx.schedule.cron("0 9 * * MON-FRI", "remind", { timeZone: "Europe/Berlin" });
@@ -242,7 +242,8 @@ export interface KindContext<
    * again after a crash or an error, a finished step returns its stored result without running. A call with a step is a
    * workflow, and continues even if its caller goes away (docs/workflows.md).
    *
-   * Rejects with the error of the last attempt, MESH_CANCELLED or MESH_STEP_LIMIT.
+   * Rejects with the error of the last attempt, MESH_CANCELLED or MESH_STEP_LIMIT. If `run` changes the action's
+   * transaction, the whole run fails with MESH_STEP_CHANGES.
    *
    * @example
    * const receipt = await ctx.step("charge", ({ id }) => charge(ctx.state.cents, { idempotencyKey: id }));

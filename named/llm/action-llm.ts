@@ -37,7 +37,7 @@ export function actionLlm(
     const call = {
       signal,
       agent: transaction.activation.row,
-      random: ctx.random,
+      random: transaction.cell.random,
       priority: ctx.envelope.priority,
       waitsFor(what: string, isQueued: boolean): void {
         if (!transaction.isOver) transaction.cell.waitsFor(what, { isQueued });

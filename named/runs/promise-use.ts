@@ -1,23 +1,116 @@
-/** Notices whether a program uses a promise. */
+/** Notices how a program uses a promise. */
 
-const listeners = new WeakMap<object, () => void>();
+type Callback = ((value: unknown) => unknown) | null | undefined;
+
+/** The watcher of one promise. */
+interface Watcher {
+  /** Called by `await`, and by `Promise.all`, `race` and the like before they call `then`. */
+  onAwait(): void;
+  /** Called for `then`, `catch` and `finally`. `derive` adds the callbacks, with `onValue` as the first. */
+  onThen(onValue: Callback, derive: (onValue: Callback) => Promise<unknown>): Promise<unknown>;
+}
+
+const watchers = new WeakMap<object, Watcher>();
+let isDeriving = false;
+
+function watchedThen(
+  this: Promise<unknown>,
+  given: Callback,
+  onError: Callback,
+): Promise<unknown> | undefined {
+  return watchers.get(this)?.onThen(given, (onValue) => {
+    isDeriving = true;
+    const derived = Promise.prototype.then.call(this, onValue, onError);
+    isDeriving = false;
+    return derived;
+  });
+}
 
 /**
- * `await`, `then` and `Promise.race` all read a promise's `constructor`. A subclass would see them too, but would delay
- * each `await`, and so reorder the branches of runs that are open. A getter on the promise itself would make V8 leave
- * its fast path for all promises.
+ * The only visible part of an `await` is that it reads `constructor`. A subclass would delay each `await`, and so reorder
+ * the branches of runs that are open. A getter on the promise itself would make V8 leave its fast path for all promises.
  */
 const WATCHED: object = Object.create(Promise.prototype, {
   constructor: {
     get(this: object): PromiseConstructor {
-      listeners.get(this)?.();
+      if (!isDeriving) watchers.get(this)?.onAwait();
       return Promise;
     },
   },
+  // biome-ignore lint/suspicious/noThenProperty: this is the prototype of promises
+  then: { value: watchedThen, writable: true, configurable: true },
 });
 
-/** Calls `listener` whenever `promise` is awaited, returned from an async function, or given a handler. */
-export function onUse(promise: Promise<unknown>, listener: () => void): void {
-  listeners.set(promise, listener);
+function watch(promise: Promise<unknown>, watcher: Watcher): void {
+  watchers.set(promise, watcher);
   Object.setPrototypeOf(promise, WATCHED);
+}
+
+/** Calls `listener` whenever `promise` is awaited, or given a callback. `Promise.all` does both, in that order. */
+export function onUse(promise: Promise<unknown>, listener: (use: "await" | "then") => void): void {
+  watch(promise, {
+    onAwait: () => listener("await"),
+    onThen(onValue, derive) {
+      listener("then");
+      return derive(onValue);
+    },
+  });
+}
+
+/** The code that waits for a promise, directly or through a chain of `then`. */
+export class Listeners {
+  /** Called whenever the program uses one of those promises. */
+  onUse: (() => void) | undefined = undefined;
+  /** The awaits, races and ends of chains, without the races that are known to be lost. */
+  #count = 0;
+
+  /** Once the promise's callbacks have run: whether its value has reached only races that were already over. */
+  get haveAllLost(): boolean {
+    return this.#count === 0;
+  }
+
+  follow(promise: Promise<unknown>): void {
+    let isUsed = false;
+    // An unused promise counts, because the program may still use it, or have relied on its callback.
+    this.#count++;
+    const add = (): void => {
+      if (isUsed) this.#count++;
+      isUsed = true;
+      this.onUse?.();
+    };
+    watch(promise, {
+      onAwait: add,
+      onThen: (onValue, derive) => {
+        if (onValue && isCalledByRace()) return derive((value) => this.#offer(onValue, value));
+        const derived = derive(onValue);
+        add();
+        this.#count--;
+        this.follow(derived);
+        return derived;
+      },
+    });
+  }
+
+  /** Gives a race the value as a thenable, whose `then` it reads only if it is not over yet. */
+  #offer(resolveRace: (value: unknown) => unknown, value: unknown): void {
+    let hasWon = false;
+    resolveRace({
+      // biome-ignore lint/suspicious/noThenProperty: see above
+      get then() {
+        hasWon = true;
+        return (resolve: (value: unknown) => void) => resolve(value);
+      },
+    });
+    if (!hasWon) this.#count--;
+  }
+}
+
+/** Only the stack tells `Promise.race` and `any` from `Promise.all`, which would keep a thenable as the value. */
+function isCalledByRace(): boolean {
+  const { stackTraceLimit } = Error;
+  const caller: { stack?: string } = {};
+  Error.stackTraceLimit = 1;
+  Error.captureStackTrace(caller, watchedThen);
+  Error.stackTraceLimit = stackTraceLimit;
+  return /\b(?:race|any) \(<anonymous>\)/.test(String(caller.stack));
 }

@@ -6,6 +6,7 @@
  * - A received signal is final: a retry of the run or of its step gets it again, in the same place. A timeout starts
  *   again in a retry, unless a step or call has followed it. Changed code that skips a received signal fails with
  *   `MESH_STEP_ORDER`.
+ * - A `receive` that has only lost races hands its signal on to the next `receive`, unless the action uses it again first.
  * - The replay of a signal's dead letter reaches only its own run, and only while that is open or waits for a retry. `runs
  *   replay` the run first. The dead letter of a signal that found no run is bound to none, so its replay can reach a
  *   later run.
@@ -18,9 +19,10 @@ import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { knownOptions } from "../../api/actor/known-options.ts";
 import type { ReceiveOptions } from "../../api/named/signals.ts";
 import { Deferred } from "../../platform/promises.ts";
+import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { KindEntry } from "../catalog.ts";
 import type { Operation, Wait } from "./operation.ts";
-import { onUse } from "./promise-use.ts";
+import type { Listeners } from "./promise-use.ts";
 import type { Run } from "./run.ts";
 import { type Entry, isReceipt } from "./stored/records.ts";
 import { signalsText } from "./wait-labels.ts";
@@ -48,8 +50,8 @@ export class RunSignals {
   readonly #byKey = new Map<string, Entry>();
   /** The open `receive`s in the order of their start, each with its names and a function that ends its timer. */
   readonly #receivers = new Map<Wait, { names: readonly string[]; cancelTimer?: () => void }>();
-  /** The results of `ctx.receive` that the action has not used, each with the names that it was given. */
-  readonly #unawaited = new Map<Promise<unknown>, unknown>();
+  /** The waiting signals that a `receive` has handed on. A retry replays that `receive`, which needs their values. */
+  readonly #handedOn = new Set<Entry>();
   /** A signal that is committed, but that a takeover by another node could still lose. */
   #unconfirmed: Entry | undefined;
 
@@ -73,15 +75,17 @@ export class RunSignals {
     return [...new Set([...this.#receivers.values()].flatMap(({ names }) => names))];
   }
 
-  /** The names of the signals whose `receive` the action has not awaited so far. */
-  get unawaited(): string[] {
-    return [...this.#unawaited.values()].flat().filter((name) => typeof name === "string");
+  /** The waiting signals that no `receive` has ever got. */
+  get untouched(): Entry[] {
+    return this.waiting.filter((signal) => !this.#handedOn.has(signal));
   }
 
-  /** Lists `names` in {@link unawaited} until the action uses `result`. */
-  expectAwait(result: Promise<unknown>, names: unknown): void {
-    this.#unawaited.set(result, names);
-    onUse(result, () => this.#unawaited.delete(result));
+  /** Lists the `result` of `ctx.receive` in the run's `unawaited` until the action uses it. */
+  expectAwait(result: Promise<unknown>, names: unknown, listeners: Listeners): void {
+    const { unawaited } = this.#run;
+    unawaited.set(result, () => droppedReceive(names));
+    listeners.onUse = () => unawaited.delete(result);
+    listeners.follow(result);
   }
 
   find(name: string, key: string): Entry | undefined {
@@ -105,12 +109,30 @@ export class RunSignals {
     this.#byKey.set(JSON.stringify([entry.name, entry.id]), entry);
   }
 
-  /** The name and value of the signal that a `receive` has got as its outcome. */
-  at(position: number): { name: string; value: unknown } {
-    const { name, payload } = this.#byPosition.get(position) as Entry;
+  /** The name and value of the signal that a `receive` with these `listeners` has got as its outcome. */
+  take(position: number, listeners: Listeners): { name: string; value: unknown } {
+    const signal = this.#byPosition.get(position) as Entry;
+    const { name, payload } = signal;
+    this.#claim(signal);
+    afterMicrotasks(() => listeners.haveAllLost && this.#handOn(signal, listeners));
     const value = this.#run.codec.decode(new Uint8Array(payload as Uint8Array));
     // Undefined would look like a timeout.
     return { name, value: value === undefined ? true : value };
+  }
+
+  #claim(signal: Entry): void {
+    const index = this.#handedOn.delete(signal) ? this.waiting.indexOf(signal) : -1;
+    if (index >= 0) this.waiting.splice(index, 1);
+  }
+
+  #handOn(signal: Entry, listeners: Listeners): void {
+    if (this.#run.transaction.isOver) return;
+    const before = this.waiting.findLastIndex(({ position }) => position < signal.position);
+    this.waiting.splice(before + 1, 0, signal);
+    this.#handedOn.add(signal);
+    listeners.onUse = () => this.#claim(signal);
+    this.#match();
+    this.#run.nudge();
   }
 
   /** The operation of `ctx.receive`. Its outcome is a signal's position, or undefined at the timeout. */
@@ -190,6 +212,11 @@ export class RunSignals {
     // The default deadline counts from the end of the wait.
     transaction.waits.extendTo(transaction.cell.clock.nowMs());
   }
+}
+
+function droppedReceive(names: unknown): string {
+  const signals = [names].flat().map((name) => JSON.stringify(String(name)));
+  return `ended without awaiting its receive of the signal ${signals.join(" or ")}, so it has not waited; await it`;
 }
 
 /** Checks the arguments of `ctx.receive`, and returns its names and its timeout in ms. Throws InvalidOptionError. */

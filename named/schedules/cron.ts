@@ -22,11 +22,29 @@ export function nextCronMs(
   afterMs: number,
 ): number | undefined {
   // Loaded on first use: every worker would otherwise pay for it at its start.
-  const { Cron } = require("croner") as typeof import("croner");
-  // Without `fixedTimeRule`, the library would treat a list of hours as an interval when daylight saving time changes.
-  return new Cron(expression, { timezone: timeZone, fixedTimeRule: "no-wildcard" })
+  const { Cron, CronPattern } = require("croner") as typeof import("croner");
+  const listed = withListedTimes(expression, new CronPattern(expression));
+  return new Cron(listed, { timezone: timeZone, fixedTimeRule: "no-wildcard" })
     .nextRun(new Date(afterMs))
     ?.getTime();
+}
+
+/**
+ * When daylight saving time changes, the library treats an expression with a wildcard or step in its time as an interval,
+ * and any other as times of the day. Only one that matches every hour is an interval, so this spells the others out.
+ */
+function withListedTimes(
+  expression: string,
+  { second, minute, hour }: Record<"second" | "minute" | "hour", readonly number[]>,
+): string {
+  const fields = expression.trim().split(/\s+/);
+  // A name, such as `@daily`.
+  if (fields.length === 1) return expression;
+  const listOf = (matches: readonly number[]): string =>
+    matches.flatMap((isMatch, value) => (isMatch ? value : [])).join();
+  const days = fields.slice(fields.length === 5 ? 2 : 3);
+  const hours = hour.every(Boolean) ? "*" : listOf(hour);
+  return [listOf(second), listOf(minute), hours, ...days].join(" ");
 }
 
 /** Like {@link nextCronMs}, for a user's input. Throws InvalidOptionError, also if no time matches. */

@@ -3,6 +3,7 @@ import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { openSqlite } from "../../platform/databases/sqlite.ts";
 import { isStructural, StructureError } from "../../platform/databases/sqlite-damage.ts";
+import { type ChangingStep, ChangingSteps } from "../runs/stored/former-runs.ts";
 import { isDamaged } from "./damage.ts";
 import { FIRST_ROWS } from "./dump.ts";
 import { entriesOf } from "./index-entries.ts";
@@ -29,6 +30,8 @@ export interface StoreContents {
   /** Values that have no checksum yet, because a release up to 0.4.0 wrote them. */
   readonly unchecked: number;
   readonly damaged: readonly DamagedAgent[];
+  /** At most 1,000 steps of unfinished runs that have changed their transaction under a release up to 0.10.0. */
+  readonly changingSteps: readonly ChangingStep[];
 }
 
 /** The contents and the journal's batch at the latest write, or the damage to the file's structure that ended the check. */
@@ -61,6 +64,7 @@ function readContents(file: SqliteReader): StoreContents {
     getOrCreate(damaged, name, () => ({ name, lostState: false, lostRows: 0 }));
   let [records, agents, rows] = [0, 0, 0];
   let latest = "";
+  const changingSteps = new ChangingSteps();
   const steps = dumpSteps(file, {
     addAgent(agent) {
       latest = agent.name;
@@ -72,7 +76,9 @@ function readContents(file: SqliteReader): StoreContents {
     addRows(page) {
       const writes = [...readWrites(page)];
       rows += writes.length;
-      for (const [, value] of writes) if (isDamaged(value)) lossOf(latest).lostRows++;
+      for (const [key, value] of writes)
+        if (isDamaged(value)) lossOf(latest).lostRows++;
+        else changingSteps.add(latest, [key, value]);
       return writes.length === 0 ? undefined : rangeAfter(FIRST_ROWS, writes[writes.length - 1][0]);
     },
     addBody({ name, body }) {
@@ -87,6 +93,7 @@ function readContents(file: SqliteReader): StoreContents {
     agents,
     rows,
     unchecked,
+    changingSteps: changingSteps.found,
     damaged: [...damaged.values()].sort((a, b) => (a.name < b.name ? -1 : 1)),
   };
 }

@@ -35,6 +35,20 @@ export async function readRows(
   return rows.sort(([a], [b]) => (a < b === reverse ? 1 : -1)).slice(0, limit);
 }
 
+/** The committed values of these rows. Rejects with MESH_STORE or MESH_AGENT_DAMAGED. */
+export async function committedRows(
+  store: StoreAccess,
+  { name, rows: pending }: Pick<Activation, "name" | "rows">,
+  keys: readonly ByteString[],
+): Promise<RowWrites> {
+  const rows: RowWrites = new Map();
+  for (const key of keys) {
+    const isStored = pending?.isComplete === false && !pending.writes.has(key);
+    rows.set(key, isStored ? await storedRow(store, name, key) : pending?.writes.get(key));
+  }
+  return rows;
+}
+
 /** The value of one row that the store has. Rejects with MESH_STORE or MESH_AGENT_DAMAGED. */
 export async function storedRow(
   store: StoreAccess,

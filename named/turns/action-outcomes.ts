@@ -34,13 +34,7 @@ import type { Run } from "../runs/run.ts";
 import type { EarlyCalls } from "../runs/waiting/early-calls.ts";
 import type { SignalDelivery } from "../runs/waiting/signal-delivery.ts";
 import { RunSuspension } from "../runs/waiting/suspensions.ts";
-import {
-  afterRun,
-  hasRetries,
-  isPeriodic,
-  withFirst,
-  withRetry,
-} from "../schedules/schedule-table.ts";
+import { afterRun, hasRetries, withFirst, withRetry } from "../schedules/schedule-table.ts";
 import { deadLetterCall, fitsDeadLetter } from "../schedules/scheduled-letters.ts";
 import { fromStore, waitsOutOutages } from "../stores/store-outages.ts";
 import type { NamedThread } from "../thread.ts";
@@ -379,9 +373,11 @@ export class ActionOutcomes {
     const isStored = run?.log !== undefined;
     let fate: Fate = "dead letter";
     if (run === undefined || !needsOperator(run, error)) {
-      if (isPeriodic(call) || isCancellation(run, error)) fate = "none";
-      else if (hasRetries(call) || !(isStored || fitsDeadLetter(this.#thread, letter)))
-        fate = "retry";
+      const canBeLetter = (): boolean => isStored || fitsDeadLetter(this.#thread, letter);
+      if (call.everyMs > 0 || isCancellation(run, error)) fate = "none";
+      // A retry of a cron call could run into its next time.
+      else if (call.cron !== undefined) fate = canBeLetter() ? "dead letter" : "none";
+      else if (hasRetries(call) || !canBeLetter()) fate = "retry";
     }
     const text = fate === "dead letter" ? "is a dead letter" : "will run again";
     if (

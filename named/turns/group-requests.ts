@@ -24,6 +24,14 @@ export function groupRequest(
   call: GroupCall | TaskCall,
   name: string,
 ): Operation {
+  const kind = call.verb === "task" ? undefined : parts.catalog.find(call.kind);
+  const { forecast, idempotent } = Object(call.options);
+  const isRead = call.verb === "task" || kind?.reads?.has(call.action);
+  const changesAgents = !(isRead || kind?.remote || forecast || idempotent);
+  return { ...requestFor(parts, run, call, name), changesAgents };
+}
+
+function requestFor(parts: Parts, run: Run, call: GroupCall | TaskCall, name: string): Operation {
   const isRemote = call.verb !== "task" && parts.catalog.find(call.kind)?.remote;
   if (call.verb === "all" && !isRemote) return allRequest(parts, run, call, name);
   const plain = mainRequest(parts, run, call, name);

@@ -124,6 +124,12 @@ export class RunTurns {
       const text = `${own.action} of ${activation.name} was cancelled during a step that may have been a compensation, and waits for an operator to replay or cancel the run`;
       return this.#steps.reject(transaction, call, new MeshError("MESH_CANCELLED", text));
     }
+    // Another attempt would run the step again, with its outside effects, and fail in the same way.
+    if (own.status === "failed" && own.errorCode === "MESH_STEP_CHANGES") {
+      const text = `${own.action} of ${activation.name} waits for an operator to replay or cancel its run, which has failed with ${own.error}`;
+      if (frameKind === FrameKind.TELL) return undefined;
+      return this.#steps.reject(transaction, call, new MeshError(own.errorCode, text));
+    }
     const dueByMs = suspensions.isMeshStopping ? 0 : wallNowMs(cell.clock);
     if (parentRun !== undefined && (own.wakeMs ?? 0) > dueByMs)
       return this.#outcomes.read(activation, cell, ready(statusOfOpen(own)));

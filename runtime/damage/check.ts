@@ -3,6 +3,10 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
+import { type ChangingStep, ChangingSteps } from "../../named/runs/stored/former-runs.ts";
+import { readHead, rowsIn } from "../../named/state/record.ts";
+import { StateCodec } from "../../named/state/state-codec.ts";
+import { readWrites } from "../../named/stores/row-writes.ts";
 import type { StoreContents } from "../../named/stores/sqlite-check.ts";
 import { readCommits } from "../../named/stores/sqlite-commits.ts";
 import { inspectStore } from "../../named/stores/sqlite-inspection.ts";
@@ -13,6 +17,7 @@ import { whileLocked } from "../../platform/locks/directory-lock.ts";
 import { DamagedJournal, journalFault } from "../../storage/journal/damaged-journal.ts";
 import { isOfNodes, sqlitePathOf } from "../data/agent-store.ts";
 import { journalBehind } from "../data/journal-behind.ts";
+import { nameOfSnapshot } from "./salvaged-agents.ts";
 import { checkStartFiles, type DamageContext } from "./start-files.ts";
 
 /** What `check` has found. */
@@ -24,7 +29,13 @@ export interface CheckReport extends StoreContents {
 }
 
 /** The contents of a directory without an SQLite store. */
-export const NO_CONTENTS: StoreContents = { agents: 0, rows: 0, unchecked: 0, damaged: [] };
+export const NO_CONTENTS: StoreContents = {
+  agents: 0,
+  rows: 0,
+  unchecked: 0,
+  damaged: [],
+  changingSteps: [],
+};
 /** How often the journal of a running mesh is read before a fault counts. Its writer may delete a segment meanwhile. */
 const JOURNAL_READS = 3;
 
@@ -81,7 +92,8 @@ export function checkStopped(dataDir: string, context: DamageContext): Promise<C
       loss === undefined ? await inspectStore("checkStore", path, false) : { fault: loss };
     if ("contents" in found) {
       problems.push(...labelled("journal", journalBehind(journal.lastBatch, found.journalBatch)));
-      return { ...found.contents, hasStore: true, problems };
+      const changingSteps = withJournaledSteps(found.contents.changingSteps, journal);
+      return { ...found.contents, changingSteps, hasStore: true, problems };
     }
     // SQLite cannot say which agents a damaged file has lost, but a recovered copy can.
     const copy = `${path}.checked`;
@@ -96,6 +108,23 @@ export function checkStopped(dataDir: string, context: DamageContext): Promise<C
       rmSync(copy, { force: true });
     }
   });
+}
+
+/** A run that a stop or a crash has cut off may have its latest rows only in the journal. */
+function withJournaledSteps(
+  stored: readonly ChangingStep[],
+  journal: DamagedJournal,
+): ChangingStep[] {
+  const steps = new ChangingSteps(stored);
+  const codec = new StateCodec();
+  for (const snapshot of journal.snapshotsAfter(journal.storeCommits, nameOfSnapshot).at(-1) ??
+    []) {
+    const record = Buffer.from(codec.decode(snapshot) as Uint8Array);
+    const { name, isBodyInStore } = readHead(record);
+    const rows = isBodyInStore ? undefined : rowsIn(record);
+    for (const write of rows ? readWrites(rows) : []) steps.add(name, write);
+  }
+  return steps.found;
 }
 
 /** Whether a directory has an SQLite store, or should have one. */

@@ -143,6 +143,7 @@ export class WarmUpMesh {
     const ports = {
       clock,
       random,
+      newSecret: undefined,
       log: silent,
       call,
       session: undefined,

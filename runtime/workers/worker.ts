@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { type MessagePort, threadId } from "node:worker_threads";
 import type { SavedState } from "../../actors/thread/control-requests.ts";
 import { type MeshPlan, viewMemory } from "../../actors/thread/memory.ts";
@@ -152,6 +153,7 @@ async function serve(task: WorkerTask): Promise<WorkerEnd> {
   const ports = {
     clock,
     random,
+    newSecret: randomUUID,
     log,
     call,
     session,

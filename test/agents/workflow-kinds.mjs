@@ -1,5 +1,6 @@
 // Runs generated workflows (test/support/workflows.ts). Each effect carries all that its action had seen when it began.
 import { appendFileSync, existsSync } from "node:fs";
+import { BUILT_IN } from "../../dist/api/named/ai-port.js";
 import { defineKind, table } from "../../dist/index.js";
 
 /** The outside world. Real nodes share a file instead, and are calm once the file's ".calm" exists. */
@@ -32,7 +33,8 @@ export const ledger = defineKind({
 });
 
 export const order = defineKind({
-  state: () => ({ results: [] }),
+  state: () => ({ results: [], begun: {}, ended: [] }),
+  tables: { ends: table() },
   actions: {
     later: (ctx, program) => ctx.schedule.after(0, "work", program),
     async work(ctx, program) {
@@ -52,6 +54,13 @@ export const order = defineKind({
     },
     cancel: { interrupts: true, run: (ctx) => ctx.state.results.length },
     results: { read: (ctx) => ctx.state.results },
+    changes: {
+      read: async ({ state: { begun, ended }, tables }) => ({
+        begun,
+        ended,
+        rows: await tables.ends.list(),
+      }),
+    },
   },
 });
 
@@ -82,6 +91,21 @@ const NODES = {
     };
     // One name for all, so that only the order tells them apart.
     return observe(seen, at, ctx.step("effect", work, { attempts, backoffMs: 20 }));
+  },
+  /** It changes a value of its own when it begins, and shared ones when it succeeds. */
+  tool(ctx, seen, { ms }, at) {
+    const { state } = ctx;
+    const before = { ...seen };
+    const work = async ({ id }) => {
+      note({ order: ctx.key, at, id, seen: before });
+      state.begun[at] = (state.begun[at] ?? 0) + 1;
+      if (ms > 0) await ctx.sleep(world.random() * ms);
+      if (happens(0.25)) throw new Outage(`outage ${world.random()}`);
+      const number = state.ended.push(at);
+      ctx.tables.ends.set(number, at);
+      return { step: world.random(), number };
+    };
+    return observe(seen, at, ctx.step("tool", work, { [BUILT_IN]: true }));
   },
   call(ctx, seen, _, at) {
     const line = { order: ctx.key, at, seen: { ...seen } };

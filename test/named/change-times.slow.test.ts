@@ -1,63 +1,51 @@
-// What parallel steps and their action see of each other's changes, in a replay whose I/O takes other times.
+// What parallel tools and their action see of each other's changes, in a replay whose I/O takes other times.
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { table } from "../../dist/index.js";
-import { down, start } from "../support/runs.ts";
+import { down, start, tool } from "../support/runs.ts";
 
 const each = (branch) => Promise.all([1, 2, 3].map((i) => branch(i).catch(String)));
 const remind = (ctx) => ctx.schedule.at(Date.UTC(2090, 0), "remind");
 
 /** `io(i)` ends in the order of `i`, and in a replay in the opposite order. */
 const PROGRAMS = {
-  "a failed step has taken the last item": (ctx, { step }) =>
+  "a failed tool has taken the last item": (ctx, { step }) =>
     each((i) =>
-      ctx.step(`${i}`, async () => {
+      tool(ctx, `${i}`, async () => {
         if (++ctx.state.count > 2) return "sold out";
         await step(`book ${i}`);
         return i === 1 ? ctx.sleep(100).then(down) : "booked";
       }),
     ),
-  "the action and a failing step write one audit log"(ctx) {
+  "the action and a failing tool write one audit log"(ctx) {
     const log = (line) => ctx.tables.rows.set(++ctx.state.count, line);
     const work = async (i) => {
       log(`begin ${i}`);
       await ctx.sleep(100 * i);
       return i === 2 ? down() : log(`end ${i}`);
     };
-    return each((i) => ctx.step(`${i}`, () => work(i)).finally(() => log(`after ${i}`)));
+    return each((i) => tool(ctx, `${i}`, () => work(i)).finally(() => log(`after ${i}`)));
   },
-  "successful steps draw numbers after their I/O": (ctx, { io }) =>
+  "successful tools draw numbers after their I/O": (ctx, { io }) =>
     each((i) =>
-      ctx.step(`${i}`, () => io(i).then(() => ctx.tables.rows.set(++ctx.state.count, i))),
+      tool(ctx, `${i}`, () => io(i).then(() => ctx.tables.rows.set(++ctx.state.count, i))),
     ),
-  "the first step schedules a reminder": (ctx, { io }) =>
+  "the first tool schedules a reminder": (ctx, { io }) =>
     each((i) =>
-      ctx.step(`${i}`, async () => {
+      tool(ctx, `${i}`, async () => {
         await io(i);
         ctx.state.id ??= remind(ctx);
         ctx.state[i] = true;
       }),
     ),
-  "each step replaces the reminder": (ctx, { io }) =>
+  "each tool replaces the reminder": (ctx, { io }) =>
     each((i) =>
-      ctx.step(`${i}`, async () => {
+      tool(ctx, `${i}`, async () => {
         await io(i);
         ctx.schedule.cancel(ctx.state.id);
         ctx.state.id = remind(ctx);
       }),
     ),
-  "a repeated step finds only a part of its items": (ctx, { isReplay }) =>
-    ctx.step("import", () => {
-      for (const item of isReplay ? [1] : [1, 2, 3]) ctx.tables.rows.set(item, ++ctx.state.count);
-    }),
-  "each attempt replaces the reminder"(ctx) {
-    const attempt = ({ attempt }) => {
-      ctx.schedule.cancel(ctx.state.id);
-      ctx.state.id = remind(ctx);
-      return attempt < 3 ? down() : "ok";
-    };
-    return ctx.step("call", attempt, { attempts: 3 });
-  },
   async "a branch reads rows beside a failing step"(ctx) {
     const { rows } = ctx.tables;
     const { state } = ctx;
@@ -67,11 +55,6 @@ const PROGRAMS = {
     };
     await Promise.allSettled([fail(), count()]);
   },
-  "retryIf counts the errors": (ctx) =>
-    ctx.step("call", ({ attempt }) => (attempt < 3 ? down() : "ok"), {
-      attempts: 3,
-      retryIf: () => ++ctx.state.count > 0,
-    }),
 };
 
 test.each(Object.keys(PROGRAMS))("%s", async (name) => {
@@ -81,7 +64,7 @@ test.each(Object.keys(PROGRAMS))("%s", async (name) => {
     const io = async (i) => {
       for (let turns = isReplay ? 4 - i : i; turns > 0; turns--) await setImmediate();
     };
-    const result = await PROGRAMS[name](ctx, { step, io, isReplay });
+    const result = await PROGRAMS[name](ctx, { step, io });
     const rows = await ctx.tables.rows.list();
     seen.push(structuredClone([result, ctx.state, rows, ctx.schedule.list(), log]));
     await ctx.sleep(10_000);
@@ -142,7 +125,7 @@ test("a catch sees the writes of all branches that read together", async () => {
 });
 
 test.each(["timeout", "cancellation"])(
-  "a row that a step gives back at a %s stays so",
+  "a row that a tool gives back at a %s stays so",
   async (end) => {
     const work = async (ctx) => {
       const { rows } = ctx.tables;
@@ -152,7 +135,7 @@ test.each(["timeout", "cancellation"])(
           .sleep(60_000)
           .finally(async () => rows.set("seats", (await rows.get("seats")) + 1));
       };
-      await ctx.step("book", book, { timeoutMs: end === "timeout" ? 500 : 5000 }).catch(String);
+      await tool(ctx, "book", book, { timeoutMs: end === "timeout" ? 500 : 5000 }).catch(String);
       await ctx.sleep(10_000);
       return rows.get("seats");
     };
@@ -166,22 +149,6 @@ test.each(["timeout", "cancellation"])(
     expect(await job.result()).toBe(10);
   },
 );
-
-test("the action's scheduled call keeps its id beside an interrupted step's", async () => {
-  const ids = [];
-  const work = async (ctx, step) => {
-    const slow = ctx.step("slow", () => ids.push(`step ${remind(ctx)}`) && ctx.sleep(5000));
-    await ctx.sleep(100);
-    ids.push(`action ${remind(ctx)}`);
-    await Promise.all([step("tell"), slow]);
-  };
-  const { mesh, oneWay } = await start(work, { definition: { actions: { remind() {} } } });
-  await oneWay.work();
-  await mesh.advance(2000);
-  await mesh.crash();
-  await mesh.advance(10_000);
-  expect(ids.sort()).toEqual(["action 2", "action 2", "step 1", "step 1"]);
-});
 
 test("calls with equal delays keep their order when their action becomes a run", async () => {
   const work = async (ctx, step) => {

@@ -95,14 +95,18 @@ test("a run that passes the time to a call ends right after a deploy that change
   expect([await mesh.named.runs.list(), mesh.deadLetters.list()]).toEqual([[], []]);
 });
 
-test("unchanged code may make a call that an earlier attempt made at another place", async () => {
-  const values = ["a", "b", "a"];
-  const run = async (ctx) => {
-    await debit(ctx, values.shift());
+test("a call that is added in a function that the action calls does not repeat the next one", async () => {
+  const withHelper = (collect) => async (ctx) => {
+    await collect(ctx);
     await ctx.receive("approved");
-    await debit(ctx, values.shift());
   };
-  expect(await (await deploy(run, run)).debits()).toEqual(["a", "a"]);
+  const { mesh, debits } = await deploy(
+    withHelper((ctx) => debit(ctx, "deposit")),
+    withHelper((ctx) => debit(ctx, "fee").then(() => debit(ctx, "deposit"))),
+  );
+  expect(await debits()).toEqual(["deposit"]);
+  const error = expect.stringContaining("would repeat that one");
+  expect(await mesh.named.runs.list()).toMatchObject([{ status: "failed", error }]);
 });
 
 test("a strict test fails on a repeated POST, but not on one in a step, a GET, or the test's own", async () => {

@@ -1,4 +1,4 @@
-// The warnings of a program's mistakes, and `strict`.
+// The mistakes that fail a run, those that cause a warning, and `strict`.
 import { randomUUID } from "node:crypto";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { defineKind, event, refuse, signal } from "../../dist/index.js";
@@ -34,12 +34,10 @@ async function play(mesh, key = "a") {
 
 const waitAfter = (change) => async (ctx) => {
   await change(ctx);
-  await ctx.sleep(2000);
+  await ctx.sleep(3000);
 };
 
 const MISTAKES = [
-  ["MESH_STEP_CHANGES", 'step "pay"', (ctx) => ctx.step("pay", () => (ctx.state.note = "paid"))],
-  ["MESH_STEP_CHANGES", 'step "tell"', (ctx) => ctx.step("tell", () => ctx.emit("said"))],
   ["MESH_HELD_BACK", "the new status", waitAfter((ctx) => (ctx.state.status = "waiting"))],
   ["MESH_HELD_BACK", "the event said", waitAfter((ctx) => ctx.emit("said"))],
   [
@@ -56,19 +54,78 @@ const MISTAKES = [
       await ctx.sleep(2000);
     },
   ],
-  ["MESH_STEP_REFUSAL", 'step "pay"', (ctx) => ctx.step("pay", async () => refuse("DECLINED"))],
+];
+
+const send = async (ctx) => ctx.get(account, "b", { oneWay: true }).debit(1);
+const REFUSED = [
+  ["DECLINED", "no money", (ctx) => ctx.step("pay", async () => refuse("DECLINED", "no money"))],
   ["MESH_DELAY_IS_DATE", "schedule.at", (ctx) => ctx.schedule.after(ctx.now() + 60_000, "note")],
   ["MESH_STEP_NOT_AWAITED", 'step "mail"', (ctx) => void ctx.step("mail", () => {})],
+  [
+    "MESH_STEP_NOT_AWAITED",
+    'step "mail 1"',
+    (ctx) => [1, 2].forEach(async (to) => void (await ctx.step(`mail ${to}`, () => {}))),
+  ],
+  [
+    "MESH_STEP_NOT_AWAITED",
+    'step "slow"',
+    async (ctx) => {
+      ctx.step("slow", () => ctx.sleep(5000));
+      await ctx.sleep(100);
+    },
+  ],
   ["MESH_STEP_NOT_AWAITED", 'signal "go"', (ctx) => void ctx.receive("go")],
   [
     "MESH_STEP_NOT_AWAITED",
-    'signal "go", so the code after',
+    'signal "go", so it has not waited',
     async (ctx) => {
       ctx.receive(["go"]);
       await ctx.step("pay", () => {});
     },
   ],
+  ["MESH_HELD_BACK", "call of account:b", (ctx) => send(ctx).then(() => ctx.receive("go"))],
+  [
+    "MESH_HELD_BACK",
+    "await that call",
+    async (ctx) => {
+      send(ctx);
+      await Promise.all([ctx.sleep(60_000), ctx.step("mail", () => ctx.sleep(100))]);
+    },
+  ],
 ];
+
+test.each(REFUSED)("%s fails the call at once, and names %s", async (code, subject, work) => {
+  const noted = async (ctx) => {
+    await work(ctx);
+    ctx.state.note = "done";
+  };
+  const { mesh } = await logging(kindsOf(noted), { log: "silent" });
+  const error = { code, message: expect.stringContaining(subject) };
+  await expect(mesh.get("job", "a", { timeoutMs: 1000 }).work()).rejects.toMatchObject(error);
+  await mesh.advance(DAY_MS);
+  expect(await mesh.get("job", "a").note()).toBe("");
+});
+
+test.each([
+  ["a short wait", (ctx) => ctx.receive("go", { timeoutMs: 59_000 })],
+  [
+    "a long timeout",
+    (ctx) => Promise.race([ctx.step("pay", () => ctx.sleep(10)), ctx.sleep(DAY_MS)]),
+  ],
+  [
+    "a long back-off",
+    (ctx) =>
+      ctx.step("pay", ({ attempt }) => attempt < 2 && down(), { attempts: 2, backoffMs: 600_000 }),
+  ],
+])("a run may hold back a one-way call through %s", async (_, wait) => {
+  const { mesh } = await logging(
+    kindsOf((ctx) => send(ctx).then(() => wait(ctx))),
+    { log: "silent" },
+  );
+  await mesh.get("job", "a", { oneWay: true }).work();
+  await mesh.advance(DAY_MS);
+  expect(await mesh.get("account", "b").balance()).toBe(99);
+});
 
 describe.each(MISTAKES)("%s names %s", (code, subject, work) => {
   test("and fails a strict test once, even if the log is silent", async () => {
@@ -81,16 +138,17 @@ describe.each(MISTAKES)("%s names %s", (code, subject, work) => {
 });
 
 test("a warning is logged once for all agents, and changes no result", async () => {
-  const { mesh, codes } = await logging(kindsOf(MISTAKES[0][2]));
-  for (const key of ["a", "b"]) expect(await mesh.get("job", key).work()).toBe("paid");
-  await mesh.settle();
-  expect(codes()).toEqual(["MESH_STEP_CHANGES"]);
+  const { mesh, codes } = await logging(kindsOf(MISTAKES[0][2], { idleMs: 1000 }));
+  for (const key of ["a", "b"]) await mesh.get("job", key, { oneWay: true }).work();
+  await mesh.advance(5000);
+  expect([codes(), await mesh.named.runs.list()]).toEqual([["MESH_HELD_BACK"], []]);
 });
 
 test.each(["settle", "stop"])("%s rejects too", async (control) => {
   const mesh = await testMesh({ kinds: kindsOf(MISTAKES[0][2]), strict: true, log: "silent" });
-  await mesh.get("job", "a").work();
-  await expect(mesh[control]()).rejects.toMatchObject({ code: "MESH_STEP_CHANGES" });
+  await mesh.get("job", "a", { oneWay: true }).work();
+  await mesh.get("job", "a").note();
+  await expect(mesh[control]()).rejects.toMatchObject({ code: "MESH_HELD_BACK" });
 });
 
 const CORRECT = {
@@ -120,6 +178,13 @@ const CORRECT = {
     await ctx.receive("go");
     await Promise.race([ctx.receive("go"), ctx.sleep(2000)]);
   },
+  async "ends while a step has lost a race"(ctx) {
+    await Promise.race([ctx.step("slow", () => ctx.sleep(2000)), ctx.sleep(100)]);
+  },
+  async "has not awaited a step that has ended"(ctx) {
+    ctx.step("mail", () => {});
+    await ctx.sleep(2000);
+  },
   async "fails before an awaited step has begun"(ctx) {
     await Promise.all([ctx.step("mail", () => {}), down()]);
   },
@@ -127,7 +192,8 @@ const CORRECT = {
 
 test.each(Object.keys(CORRECT))("a run that %s causes no warning", async (name) => {
   await using mesh = await testMesh({ kinds: kindsOf(CORRECT[name]), strict: true, log: "silent" });
-  await expect(play(mesh)).resolves.toBeUndefined();
+  await play(mesh);
+  expect(await mesh.named.runs.list()).toHaveLength(Number(name.startsWith("fails")));
 });
 
 test.each([

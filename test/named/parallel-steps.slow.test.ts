@@ -1,13 +1,15 @@
-// A replay repeats exactly those of several concurrent steps that have changed the state, by whatever reference.
+// Of several concurrent steps and tools, exactly the one that has changed the state counts as changing, by whatever reference.
 import { expect, test } from "vitest";
+import { StateCodec } from "../../named/state/state-codec.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { Deferred } from "../../platform/promises.ts";
+import { turnOfEventLoop } from "../../platform/scheduler.ts";
 import { branchesOf, runBranches } from "../support/parallel-steps.ts";
-import { start } from "../support/runs.ts";
+import { start, tool } from "../support/runs.ts";
 
 const definition = { state: () => ({ counts: {}, cart: [] }) };
 
-test("generated steps have the same changes and effects with a crash", async () => {
+test("generated steps and tools have the same changes and effects with a crash", async () => {
   const random = seededRandom(Number(process.env.SEED ?? 1));
   const below = (limit) => Math.floor(random.next() * limit);
   const world = { effects: [], unitMs: 2000 };
@@ -35,35 +37,33 @@ test.each([
   ["together", 0, 0],
   ["before the other", 0, 100],
   ["after the other", 100, 0],
-])(
-  "one promise wakes two steps, of which the changing one began %s",
-  async (_, addMs, chargeMs) => {
-    const opened = new Deferred<void>();
-    const work = async (ctx, step) => {
-      const { cart } = ctx.state;
-      const later = async (delayMs, name, then) => {
-        if (delayMs > 0) await ctx.sleep(delayMs);
-        await step(name, async () => then(await opened.promise));
-      };
-      await Promise.all([
-        later(chargeMs, "charge", () => {}),
-        later(addMs, "add", () => cart.push("x")),
-      ]);
-      await ctx.sleep(5000);
-      return [...cart];
+])("one promise wakes a step and a changing tool, which began %s", async (_, addMs, chargeMs) => {
+  const opened = new Deferred<void>();
+  const work = async (ctx) => {
+    const { cart } = ctx.state;
+    const later = async (delayMs, name, then) => {
+      if (delayMs > 0) await ctx.sleep(delayMs);
+      const run = async () => log.push(name) && then(await opened.promise);
+      await (name === "add" ? tool(ctx, name, run) : ctx.step(name, run));
     };
-    const { mesh, job, oneWay, log } = await start(work, { definition });
-    await oneWay.work();
-    await mesh.advance(500);
-    opened.resolve();
-    await mesh.advance(500);
-    await mesh.crash();
-    await mesh.advance(10_000);
-    expect([await job.result(), log.sort()]).toEqual([["x"], ["add", "add", "charge"]]);
-  },
-);
+    await Promise.all([
+      later(chargeMs, "charge", () => {}),
+      later(addMs, "add", () => cart.push("x")),
+    ]);
+    await ctx.sleep(5000);
+    return [...cart];
+  };
+  const { mesh, job, oneWay, log } = await start(work, { definition });
+  await oneWay.work();
+  await mesh.advance(500);
+  opened.resolve();
+  await mesh.advance(500);
+  await mesh.crash();
+  await mesh.advance(10_000);
+  expect([await job.result(), log.sort()]).toEqual([["x"], ["add", "charge"]]);
+});
 
-test("busy steps do not compare a large state at each await, and keep their changes", async () => {
+test("busy steps do not compare a large state at each await, and a tool beside them keeps its change", async () => {
   let encodings = 0;
   const work = async (ctx, step) => {
     const { cart, counts } = ctx.state;
@@ -71,9 +71,13 @@ test("busy steps do not compare a large state at each await, and keep their chan
     Object.defineProperty(counts, "text", { enumerable: true, get: () => ++encodings && text });
     const busy = async () => {
       for (let i = 0; i < 5000; i++) await null;
-      cart.push("x");
     };
-    await Promise.all([step("a", busy), step("b", busy), step("charge", () => ctx.sleep(100))]);
+    const add = () =>
+      ctx
+        .sleep(100)
+        .then(busy)
+        .then(() => cart.push("x"));
+    await Promise.all([step("a", busy), step("b", busy), tool(ctx, "add", add)]);
     await ctx.sleep(5000);
     return [...cart];
   };
@@ -83,5 +87,41 @@ test("busy steps do not compare a large state at each await, and keep their chan
   expect(encodings).toBeLessThan(500);
   await mesh.crash();
   await mesh.advance(10_000);
-  expect([await job.result(), log.sort().join()]).toEqual([["x", "x"], "a,a,b,b,charge"]);
+  expect([await job.result(), log.sort().join()]).toEqual([["x"], "a,b"]);
+});
+
+test("a step that is awaited alone compares a large state twice", async () => {
+  let encodings = 0;
+  const work = async (ctx, step) => {
+    const text = "x".repeat(200_000);
+    Object.defineProperty(ctx.state.counts, "text", {
+      enumerable: true,
+      get: () => ++encodings && text,
+    });
+    await step("fetch", () => turnOfEventLoop().then(turnOfEventLoop));
+    const inStep = encodings;
+    // The codec may read a field several times.
+    new StateCodec().encode(ctx.state, "state");
+    return inStep / (encodings - inStep);
+  };
+  const { job } = await start(work, { definition, realWaitMs: 1000 });
+  expect(await job.work()).toBe(2);
+});
+
+test("a large fan-out starts in slices", async () => {
+  let [started, firstSlice] = [0, 0];
+  const work = async (ctx) => {
+    ctx.state.cart = Array.from({ length: 200 }, (_, id) => ({ id, text: "x".repeat(20) }));
+    const run = async () => {
+      started++;
+      await undefined;
+      firstSlice ||= started;
+    };
+    await Promise.all(ctx.state.cart.map(({ id }) => ctx.step(`${id}`, run)));
+  };
+  const { mesh, oneWay } = await start(work, { definition });
+  await oneWay.work();
+  await mesh.advance(1000);
+  expect(started).toBe(200);
+  expect(firstSlice).toBeLessThan(200);
 });

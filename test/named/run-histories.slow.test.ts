@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noAssignInExpressions: one-line actions
 import { describe, expect, test } from "vitest";
 import { defineKind } from "../../dist/index.js";
-import { account, down, start } from "../support/runs.ts";
+import { account, down, start, tool } from "../support/runs.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -58,7 +58,7 @@ test.each([
   expect(mesh.deadLetters.list()).toHaveLength(expected ? 1 : 0);
 });
 
-describe("a step's changes to the transaction", () => {
+describe("a tool's changes to the transaction", () => {
   const changes = {
     state: (ctx) => void (ctx.state.mark = 1),
     "state after an await": async (ctx) => void (ctx.state.mark = await ctx.sleep(5).then(() => 1)),
@@ -67,9 +67,9 @@ describe("a step's changes to the transaction", () => {
   };
 
   test.each(Object.keys(changes))("are made again after a crash: %s", async (name) => {
-    const { mesh, job, oneWay, balance } = await start(async (ctx, step) => {
+    const { mesh, job, oneWay, balance } = await start(async (ctx) => {
       const { state } = ctx;
-      await step("change", () => changes[name](ctx, state));
+      await tool(ctx, "change", () => changes[name](ctx, state));
       await ctx.sleep(5000);
       return state.mark ?? 0;
     });
@@ -80,7 +80,7 @@ describe("a step's changes to the transaction", () => {
     expect((await job.result()) + (100 - (await balance()))).toBe(1);
   });
 
-  test("are not those that the action makes while the step runs", async () => {
+  test("are not those that the action makes while a step runs", async () => {
     const { mesh, job, oneWay, log } = await start(async (ctx, step) => {
       ctx.state.done = [];
       const read = (ms) => ctx.sleep(ms).then(() => ctx.state.done.length);

@@ -1,7 +1,7 @@
 // What a waiting or failed run must leave to its agent's other calls.
 import { expect, test } from "vitest";
 import { defineKind } from "../../dist/index.js";
-import { down, start } from "../support/runs.ts";
+import { down, start, tool } from "../support/runs.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -11,7 +11,9 @@ test("a retry cancels its own scheduled calls, and none that other actions have 
   async function work(ctx, step) {
     const ids = [ctx.schedule.after(HOUR_MS, "fire", "the action's")];
     for (const round of [1, 2]) {
-      ids.push(await step(`hold ${round}`, () => ctx.schedule.after(HOUR_MS, "fire", "a step's")));
+      ids.push(
+        await tool(ctx, `hold ${round}`, () => ctx.schedule.after(HOUR_MS, "fire", "a tool's")),
+      );
       await step(`charge ${round}`, () => failures < round && ++failures && down());
     }
     return ids.map((id) => ctx.schedule.cancel(id));

@@ -1,7 +1,7 @@
 // A run has the same outcome, errors, dates and schedule whether or not it was replayed.
 import { describe, expect, test } from "vitest";
 import { defineKind } from "../../dist/index.js";
-import { account, down, start } from "../support/runs.ts";
+import { account, down, start, tool } from "../support/runs.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -99,7 +99,7 @@ describe("a sleep does not move", () => {
   const plans = {
     after: (ctx) => ctx.schedule.after(14 * DAY_MS, "peek"),
     every: (ctx) => ctx.schedule.every(14 * DAY_MS, "peek"),
-    "after, in a step": (ctx) => ctx.step("plan", () => ctx.schedule.after(14 * DAY_MS, "peek")),
+    "after, in a tool": (ctx) => tool(ctx, "plan", () => ctx.schedule.after(14 * DAY_MS, "peek")),
   };
 
   test.each(Object.keys(plans))("a call scheduled with %s", async (name) => {

@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { table } from "../../dist/index.js";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
-import { start } from "../support/runs.ts";
+import { start, tool } from "../support/runs.ts";
 
 const definition = { tables: { stock: table() }, idleMs: 1000 };
 
@@ -21,8 +21,8 @@ async function branches(ctx, step) {
 
 const FLOWS = {
   "a read and a sleep": branches,
-  async "a read and a sleep inside a repeated step"(ctx, step) {
-    await step("outer", async () => {
+  async "a read and a sleep inside a tool"(ctx, step) {
+    await tool(ctx, "outer", async () => {
       ctx.state.ended = await branches(ctx, step);
     });
     return ctx.state.ended;

@@ -142,6 +142,10 @@ describe("cron", () => {
     ["30 2 * * *", "2030-10-25T12:00Z", 72, ["26T00:30", "27T00:30", "28T01:30"]],
     ["30 2,14 * * *", "2030-03-30T22:00Z", 18, ["31T01:00", "31T12:30"]],
     ["30 2,14 * * *", "2030-10-26T22:00Z", 18, ["27T00:30", "27T13:30"]],
+    ["*/30 2 * * *", "2030-03-30T22:00Z", 18, ["31T01:00"]],
+    ["*/30 2 * * *", "2030-10-26T22:00Z", 18, ["27T00:00", "27T00:30"]],
+    ["0 0 */2 * * *", "2030-10-26T23:30Z", 4, ["27T00:00", "27T03:00"]],
+    ["0 0-23 * * *", "2030-10-26T23:30Z", 3, ["27T00:00", "27T01:00", "27T02:00"]],
     ["0 * * * *", "2030-10-26T23:30Z", 3, ["27T00:00", "27T01:00", "27T02:00"]],
   ])("%s in Berlin from %s", async (expression, from, hours, expected) => {
     const { mesh, alarm, runs } = await start({ startMs: Date.parse(from) });
@@ -153,6 +157,25 @@ describe("cron", () => {
     expect(await alarm.plan("list")).toMatchObject([
       { cron: expression, timeZone: "Europe/Berlin" },
     ]);
+  });
+
+  test.each([
+    ["a call", () => Promise.reject(new Error("down"))],
+    ["a run", (ctx) => ctx.step("bill", () => Promise.reject(new Error("down")))],
+  ])("%s that fails is a dead letter, and the next time is kept", async (_, call) => {
+    const { mesh, alarm, runs, outside } = await start({
+      startMs: Date.parse("2030-01-01T00:30Z"),
+    });
+    outside.call = call;
+    await alarm.plan("cron", "0 * * * *", "ring", { args: ["bill"] });
+    await mesh.advance(HOUR_MS);
+    outside.call = (ctx) => ctx.step("bill", () => {});
+    await mesh.advance(HOUR_MS);
+    await mesh.crash();
+    expect([runs.length, await alarm.read()]).toEqual([2, 1]);
+    expect(await mesh.deadLetters.replayAll()).toMatchObject({ replayed: 1 });
+    await mesh.advance(HOUR_MS);
+    expect([runs.length, await alarm.read(), mesh.deadLetters.list()]).toEqual([4, 3, []]);
   });
 
   test("names what is wrong", async () => {

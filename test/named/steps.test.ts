@@ -108,7 +108,7 @@ describe("steps", () => {
     expect(await job.result()).toEqual(["afirst", "bfirst"]);
   });
 
-  test("a tool loop is paid for once, and only a tool that changed the transaction runs again", async () => {
+  test("a tool loop is paid for once, also where a tool has changed the transaction", async () => {
     const runs = [];
     const script = ({ messages }) => {
       const name = ["look", "note"][messages.filter(({ role }) => role === "tool").length];
@@ -130,7 +130,7 @@ describe("steps", () => {
     await mesh.crash();
     await mesh.advance(5000);
     expect(await job.result()).toEqual(["done", true]);
-    expect(runs).toEqual(["model", "look", "model", "note", "model", "note"]);
+    expect(runs).toEqual(["model", "look", "model", "note", "model"]);
   });
 });
 

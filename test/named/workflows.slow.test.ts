@@ -1,4 +1,4 @@
-// Generated workflows under crashes, failing steps, bugs, timeouts, repeated keys, replays and cancellations, and generated
+// Generated workflows under crashes, failing steps and tools, bugs, timeouts, repeated keys, replays and cancellations, and generated
 // trips with child runs, deadlines and every way to cancel, under the runtime's own trouble. Generated runs with
 // signals, children, parallel steps and schedules are replayed at every await, and compared with undisturbed ones.
 // `WORKFLOW_SEEDS=500 npx vitest run test/named/workflows.slow` tries more.
@@ -8,7 +8,7 @@ import { seededRandom } from "../../platform/clock.ts";
 import * as kinds from "../agents/workflow-kinds.mjs";
 import { plansOf, play } from "../support/signalled-runs.ts";
 import { outcomesOf, travel, tripsOf } from "../support/trips.ts";
-import { checkOnePath, programOf, WAYS } from "../support/workflows.ts";
+import { checkOnePath, checkToolChanges, programOf, WAYS } from "../support/workflows.ts";
 
 const ORDERS = 12;
 const FIRST_SEED = Number(process.env.SEED ?? 1) * 1000;
@@ -26,7 +26,7 @@ test.each(SEEDS)("the effects of each workflow are those of one path (seed %i)",
   const errors = [];
   const orders = Array.from({ length: ORDERS }, (_, i) => {
     const way = WAYS[i % WAYS.length];
-    return { key: `o${i}`, way, program: programOf(random, way), isCancelled: false };
+    return { key: `o${i}`, way, program: programOf(random), isCancelled: false };
   });
   const call = ({ key, program }, options) =>
     mesh
@@ -68,12 +68,13 @@ test.each(SEEDS)("the effects of each workflow are those of one path (seed %i)",
   const runs = await mesh.named.runs.list();
   expect(runs.filter(({ status }) => status === "open" || status === "retrying")).toEqual([]);
   expect([...errors, ...runs.map(({ error }) => error)].join()).not.toMatch(
-    /STEP_ORDER|without it/,
+    /STEP_ORDER|without it|STEP_CHANGES|cannot restore|NOT_AWAITED|without awaiting/,
   );
   for (const { key, way, isCancelled } of orders) {
     const results = await mesh.get("order", key).results();
     const steps = world.effects.filter(({ order }) => order === key);
     checkOnePath({ steps, lines: await mesh.get("ledger", key).lines(), results });
+    checkToolChanges(await mesh.get("order", key).changes(), results);
     // Nothing is lost: it has finished, or an operator can see why not. A direct caller has had its error.
     const isListed = runs.some(({ agent }) => agent === `order:${key}`);
     if (way !== "direct" && !isCancelled) expect(results.length + Number(isListed), key).toBe(1);

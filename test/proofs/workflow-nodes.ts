@@ -48,7 +48,7 @@ async function runWorkflows(faults: number, random: () => number, tell): Promise
     const load = (async () => {
       for (; !isOver; await pause(150)) {
         const way = WAYS[orders.length % WAYS.length];
-        const order = { name: `order:o${orders.length}`, way, program: programOf(random, way) };
+        const order = { name: `order:o${orders.length}`, way, program: programOf(random) };
         orders.push(order);
         void send(order, 50 + random() * 2000);
         const other = pick(orders.slice(-20));

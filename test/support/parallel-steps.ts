@@ -1,5 +1,6 @@
-/** Generated concurrent steps, which change `ctx.state.counts` through a reference that was taken before they began. */
+/** Generated concurrent steps and tools. The tools change `ctx.state.counts` through a reference that was taken before they began. */
 import { AsyncResource } from "node:async_hooks";
+import { tool } from "./runs.ts";
 
 const foreignCallback = AsyncResource.bind(() => {});
 
@@ -23,7 +24,7 @@ export function branchesOf(below: (limit: number) => number, depth = 0) {
   }));
 }
 
-/** Takes at most six times `unitMs`. A step that changes nothing adds its name to `effects`, and must not be repeated. */
+/** Takes at most six times `unitMs`. Each step and tool adds its name to `effects` as it ends, and must not be repeated. */
 export async function runBranches(ctx, prefix, branches, world, counts = ctx.state.counts) {
   const count = (name) => {
     counts[name] = (counts[name] ?? 0) + 1;
@@ -38,11 +39,13 @@ export async function runBranches(ctx, prefix, branches, world, counts = ctx.sta
         await DETOURS[role === "no step" ? "none" : detour](() => count(name));
       }
       if (end && role !== "no step") await ctx.sleep(world.unitMs);
-      if (role === "effect") world.effects.push(name);
+      if (role !== "no step") world.effects.push(name);
       if (role === "fails") throw new Error("declined");
     };
     if (start) await ctx.sleep(world.unitMs);
-    await (role === "no step" ? work() : ctx.step(name, work).catch(() => {}));
+    if (role === "no step") await work();
+    else if (role === "effect") await ctx.step(name, work);
+    else await tool(ctx, name, work).catch(() => {});
     count(`after ${name}`);
   };
   await Promise.all(branches.map(run));

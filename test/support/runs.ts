@@ -1,6 +1,7 @@
 /** A test mesh with one agent that runs a given workflow. */
 import { onTestFinished } from "vitest";
 import { z } from "zod";
+import { BUILT_IN } from "../../api/named/ai-port.ts";
 import { defineKind, event } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 
@@ -48,6 +49,20 @@ export async function start(work, { definition = {}, kinds = {}, ...options } = 
   const runs = () => mesh.named.runs.list();
   return { mesh, log, get, job: get(), oneWay: get({ oneWay: true }), balance, runs };
 }
+
+/** Runs `work` as `mesh-30k/ai` runs a tool: in a step whose changes are stored. */
+export const tool = (ctx, name, work, options = {}) =>
+  ctx.step(name, work, { ...options, [BUILT_IN]: true });
+
+/** A model that calls the tools that its prompt names, all in one answer. */
+export const callsTools = ({ messages }) =>
+  messages.some(({ role }) => role === "tool")
+    ? "Done."
+    : { toolCalls: messages[0].content.split(" ").map((name) => ({ name, input: {} })) };
+
+/** Has that model call these functions. */
+export const useTools = (ctx, tools) =>
+  ctx.llm.complete({ prompt: Object.keys(tools).join(" "), tools });
 
 export async function storedRows(mesh, name) {
   await mesh.named.flush();

@@ -10,6 +10,8 @@ export function workflowOf(random: () => number, depth = 2, isConcurrent = false
   const simple = [
     "step",
     "step",
+    "tool",
+    "tool",
     "call",
     "call",
     "read",
@@ -26,10 +28,29 @@ export function workflowOf(random: () => number, depth = 2, isConcurrent = false
   });
 }
 
-/** A direct call is a run only from its first step on. */
-export function programOf(random: () => number, way: (typeof WAYS)[number]) {
-  const program = [...workflowOf(random), ...workflowOf(random)];
-  return way === "direct" ? [{ type: "step", ms: 0, attempts: 1 }, ...program] : program;
+/** A whole program. */
+export function programOf(random: () => number) {
+  return [...workflowOf(random), ...workflowOf(random)];
+}
+
+/** Checks that the committed `changes` of an order are those of the tools on the path of its result, each once. */
+export function checkToolChanges({ begun, ended, rows }, [result]): void {
+  if (result === undefined)
+    assert.deepEqual([begun, ended], [{}, []], "an unfinished run has committed");
+  for (const [at, count] of Object.entries(begun))
+    assert.equal(count, 1, `the tool ${at} counts ${count} times`);
+  assert.equal(new Set(ended).size, ended.length, "a tool has ended twice");
+  assert.deepEqual(
+    rows,
+    ended.map((at, i) => [i + 1, at]),
+  );
+  for (const [at, { number }] of Object.entries<{ number?: number }>(result ?? {}))
+    if (number !== undefined)
+      assert.deepEqual(
+        [ended[number - 1], begun[at]],
+        [at, 1],
+        `the tool ${at} has lost its changes`,
+      );
 }
 
 /**

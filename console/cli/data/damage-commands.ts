@@ -65,7 +65,7 @@ export const checkCommand: MeshCommand = meshCommand({
   },
   failed: hasDamage,
   render(report, style) {
-    const { hasStore, agents, rows, unchecked, damaged, problems } = report;
+    const { hasStore, agents, rows, unchecked, damaged, problems, changingSteps } = report;
     const stored = hasStore
       ? `, which has the latest changes, and the store (${formatCount(agents, "agent")}, ${formatCount(rows, "row")})`
       : "";
@@ -76,6 +76,13 @@ export const checkCommand: MeshCommand = meshCommand({
         style.yellow(
           `${formatCount(unchecked, "value")} from an earlier release could not be verified; compact adds checksums`,
         ),
+      changingSteps.length > 0 &&
+        style.yellow(
+          "These steps have changed their agent under an earlier release. Their runs continue, but in a new run only a model's tool may do that (MESH_STEP_CHANGES)",
+        ),
+      ...changingSteps.map(({ agent, run, name }) =>
+        escapeControls(`  ${agent}, run ${run}: ${name}`),
+      ),
       hasDamage(report) &&
         "To copy what is intact, stop the mesh and run: mesh-30k salvage --to DIR",
     ]).join("\n");
