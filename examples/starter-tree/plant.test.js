@@ -37,10 +37,15 @@ test("a pump keeps its speed when its supervisor restarts it", async () => {
 
 test("the pumps slow down every night of a week", async () => {
   const { tree, schedules } = parse(readFileSync("mesh.yaml", "utf8"));
-  const mesh = await testMesh({ agent: plant, tree, schedules });
+  const startMs = Date.parse("2030-01-01T21:59:30Z");
+  const mesh = await testMesh({ agent: plant, tree, schedules, startMs, log: "error" });
   const nights = [];
   mesh.on("operationEnded", ({ result }) => nights.push(result?.coverage));
-  await mesh.advance(7 * 24 * 3_600_000);
+  for (let day = 1; day <= 7; day++) {
+    await mesh.advance(60_000);
+    // The pumps beat every second, so setting the clock is much faster than running the whole day.
+    mesh.stepWallClock(86_400_000 - 60_000);
+  }
   assert.deepEqual(nights, [1, 1, 1, 1, 1, 1, 1]);
   await mesh.stop();
 });
