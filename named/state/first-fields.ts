@@ -104,9 +104,21 @@ export interface StoredFields {
   readonly isMigrated: boolean;
 }
 
+/** A state lacks the field at `path`, which may be either new to its kind or deleted. */
+export class MissingFieldError extends Error {
+  readonly path: string;
+
+  constructor(path: string, version: number) {
+    super(
+      `it lacks ${path}, which state() has, and it is not known whether that field is new or an action has deleted it. Set version: ${version + 1}, and a migrate that adds the field, or leaves it out if it was deleted`,
+    );
+    this.path = path;
+  }
+}
+
 /**
- * Gives a state the first values of the fields that are new to its kind, and returns whether there were any. Throws if a
- * missing field may be either new or deleted.
+ * Gives a state the first values of the fields that are new to its kind, and returns whether there were any. Throws
+ * {@link MissingFieldError}.
  */
 export function addNewFields(
   codec: StateCodec,
@@ -131,10 +143,7 @@ export function addNewFields(
         add(nested, target[name], first[name]);
         continue;
       }
-      if (!isKnown)
-        throw new Error(
-          `it lacks ${path}, which state() has, and it is not known whether that field is new or an action has deleted it. Set version: ${kind.version + 1}, and a migrate that adds the field, or leaves it out if it was deleted`,
-        );
+      if (!isKnown) throw new MissingFieldError(path, kind.version);
       // An assignment to `__proto__` would not make a field.
       const field = { value: first[name], enumerable: true, writable: true, configurable: true };
       Object.defineProperty(target, name, field);

@@ -4,6 +4,7 @@ import { kindOfName } from "../../api/named/name.ts";
 import type { Catalog, KindEntry } from "../catalog.ts";
 import { currentState } from "../loading/loader.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";
+import { MissingFieldError } from "../state/first-fields.ts";
 import { createRecord } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { ImportedAgent, ImportMode, StatesCheck } from "./ports.ts";
@@ -59,9 +60,13 @@ export function checkStates(
       step = "indexed";
       kind.fields?.encode(state);
     } catch (error) {
+      const reason =
+        error instanceof MissingFieldError
+          ? `it lacks ${error.path}, which state() has; add that field to the state, or list it in the line's "deleted"`
+          : thrownMessage(error, 500);
       return {
         line: agent.line,
-        problem: `${agent.name} cannot be ${step}: ${thrownMessage(error, 500)}`,
+        problem: `${agent.name} cannot be ${step}: ${reason}`,
       };
     }
   }

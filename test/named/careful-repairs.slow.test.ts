@@ -70,7 +70,7 @@ test("an import refuses a state that lacks a field, unless its line lists the de
   const short = line("bob", { id: "" });
   for (const dryRun of [true, false])
     await expect(mesh.named.import([line("ada"), short], { dryRun })).rejects.toThrow(
-      /line 2.*lacks credit/,
+      /line 2.*lacks credit.*"deleted"/,
     );
   await mesh.named.import([{ ...short, deleted: ["credit"] }]);
   const exported = [];
