@@ -131,7 +131,7 @@ testWith("chromium")("an observer pages through a kind, a state's tree and a tab
     Array.from({ length: 110 }, (_, i) => ({
       kind: i < 55 ? "room" : "note",
       key: `k${100 + i}`,
-      state: { owner: i, value: null },
+      state: i < 55 ? { owner: i, value: null } : { words: [] },
     })),
   );
   await mesh.get("room", "lobby").fill({

@@ -88,7 +88,7 @@ test("--select takes a list, and a value with a comma stays whole", async () => 
   const selected = async (flags) => (await json(`scatter --at now ${flags}`)).selected;
   expect(await selected("--select line-1,line-2/relay-1")).toBe(3);
   expect(await selected(`--select '["line-1", "line-2/relay"]'`)).toBe(4);
-  expect(await selected("--select all --select line-2/relay")).toBe(2);
+  expect((await run("scatter --select all --select line-2/relay")).text).toContain("given twice");
   expect(await selected("--select open,close")).toBe(6);
   expect((await json("scatter --select line-1,line-2 --dry-run")).agents.touched).toBe(4);
   expect((await json("broadcast 1 --select line-1,line-2")).selected).toBe(4);

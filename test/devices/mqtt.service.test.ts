@@ -242,7 +242,7 @@ test.each([
   [{ firmware: "tasmota", fullTopic: "%topic%/" }, "mqtt.fullTopic: expected a topic such as"],
   [{ firmware: "zigbee2mqtt", baseTopic: "#" }, "mqtt.baseTopic: expected a topic such as"],
   [{ tls: {} }, "expected mqtts: or wss: with tls"],
-  [{ user: "me" }, /expected one of .*username/],
+  [{ user: "me" }, 'did you mean "username"'],
 ])("the options %o are refused", async (options, message) => {
   const { url } = await startMosquitto(temporaryDirectory());
   await expect(meshOf({ url, ...options })).rejects.toThrow(message);

@@ -75,13 +75,14 @@ test("commands reach another node's agents, a fork has them all, and a store out
     expect(await command(`ask ${name} read`, "b/forks/fork-1")).toMatch(/"flashes": 2/);
   }
 
-  await until("the sparks are unloaded", async () => (await a.all("spark").read()).selected === 0);
+  const active = (kind) => a.all(kind, { stored: false });
+  await until("the sparks are unloaded", async () => (await active("spark").read()).selected === 0);
   await postgres.kill();
   for (const [kind, key] of [spark.split(":"), ["lamp", "never created"]])
     await expect(a.get(kind, key).read()).rejects.toMatchObject({ code: "MESH_STORE" });
   await each("spark", "flash", { oneWay: true });
   await expect.poll(() => command(`inspect ${spark}`), PATIENT).toMatch(/own state.*was refused/);
-  expect(await a.all("lamp").flash("green")).toMatchObject({ selected: 16, ready: 16 });
+  expect(await active("lamp").flash("green")).toMatchObject({ selected: 16, ready: 16 });
   await postgres.run();
   for (const kind of ["lamp", "spark"]) expect(await flashes(kind)).toEqual(KEYS.map(() => 2));
   await until("the conflict log is written", () => a.status().store.reachable, 60_000);

@@ -133,6 +133,8 @@ describe("two nodes", () => {
     assert.match(seen.worker, /^b\/worker-\d$/);
     assert.match(seen.state.value, /total: 300/);
     assert.equal((await a.do<{ restarted: number }>("restart", inB)).restarted, 1);
+    assert.equal((await count(a, inB)).total, 300);
+    await a.do("restart", inB, { keepState: false });
     assert.equal((await count(a, inB)).total, 0);
     await until("b's agents in a's registry", async () => {
       const { agents, sectors } = await a.do<MeshStatus>("status");
