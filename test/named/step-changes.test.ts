@@ -108,6 +108,32 @@ test.each(Object.keys(BESIDE_A_STEP))(
   },
 );
 
+test("a branch may change a large state after its reads, beside a step that reads too", async () => {
+  const work = async (ctx, step) => {
+    const { rows } = ctx.tables;
+    const state = Object.assign(ctx.state, { text: "x".repeat(100_000) });
+    const repeat = async (then) => {
+      for (let i = 0; i < 10; i++) then(await rows.get("a"));
+    };
+    const reading = async () => await step("read", () => repeat(String));
+    await Promise.all([reading(), ctx.sleep(0).then(() => repeat(() => state.count++))]);
+    return state.count;
+  };
+  expect(await (await start(work, { definition })).job.work()).toBe(10);
+});
+
+test("the action may change its state in a listener of its signal, beside a step", async () => {
+  const work = async (ctx, step) => {
+    ctx.signal.addEventListener("abort", () => ctx.state.count++);
+    await step("hang", () => ctx.sleep(100).then(() => new Promise(() => {}))).catch(() => {});
+    return ctx.state.count;
+  };
+  const { mesh, job, oneWay } = await start(work, { definition });
+  await oneWay.work();
+  await mesh.advance(500);
+  expect(await job.cancel()).toBe(1);
+});
+
 test("a step may read the state and rows, and change ctx.local and ctx.progress", async () => {
   const work = async (ctx, step) => {
     ctx.state.count = 2;

@@ -9,10 +9,10 @@
  */
 import { CONTROL_TURNS } from "../../../mailbox/layout.ts";
 import { afterMicrotasks } from "../../../platform/scheduler.ts";
+import { StateOutline } from "../../state/state-outline.ts";
 import type { ByteString } from "../../stores/ordered-keys.ts";
 import type { Change } from "../../transaction.ts";
 import { stateChangeOf } from "./state-changes.ts";
-import { StateOutline } from "./state-outline.ts";
 import type { StepObserver, StepTracer } from "./step-tracer.ts";
 import {
   type ChangedRun,
@@ -93,6 +93,8 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
   #isPinned = false;
   /** Whether the microtasks in progress may include code that the tracer does not announce. */
   #isGuarded = false;
+  /** Whether other code may have continued since a step began, although the step's caller awaits it. */
+  #hasOtherCode = false;
   #isClosed = false;
   #sequence = 0;
   #sliceBytes = 0;
@@ -169,6 +171,7 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
   /** Call it before any code gets an outcome, or the result of a read. */
   onOutcome(): void {
     if (this.#before === undefined) return;
+    this.#hasOtherCode = true;
     this.#switchTo(undefined);
     this.#guard();
   }
@@ -177,6 +180,7 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
   onStateAccess(): void {
     if (this.#openSteps === 0 || this.#isClosed) return;
     const step = this.#stepNow();
+    this.#hasOtherCode ||= step === undefined;
     if (this.#before !== undefined && step === this.#owner) return;
     if (this.#before === undefined) {
       this.#watchState();
@@ -224,7 +228,7 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
   }
 
   #hasLongPeriod({ comparedBytes, isAwaited }: WatchedStep): boolean {
-    const isAlone = isAwaited && this.#openSteps === 1;
+    const isAlone = isAwaited && this.#openSteps === 1 && !this.#hasOtherCode;
     const isLarge = (this.#before?.length ?? 0) > LARGE_STATE_BYTES;
     return comparedBytes > MAX_COMPARED_BYTES || (isAlone && isLarge);
   }
@@ -263,6 +267,7 @@ export class ChangeWatch implements StepObserver<WatchedStep> {
   #unwatch(): void {
     this.#tracer.stop(this);
     this.#readRows.clear();
+    this.#hasOtherCode = false;
     this.#before = undefined;
     this.#outline = undefined;
     this.#owner = undefined;

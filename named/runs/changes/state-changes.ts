@@ -1,10 +1,10 @@
 /** A tool's change of the state, as edits that apply only to the values that the tool has found. */
 import { applyEdits, type Edit, EditType, memberOf } from "../../../api/protocol/edits.ts";
 import type { StateCodec } from "../../state/state-codec.ts";
+import { put, type StateDifference, type StatePath } from "../../state/state-outline.ts";
 import { isObject } from "../../state/state-tree.ts";
 import type { Transaction } from "../../transaction.ts";
 import { digestOf } from "../stored/records.ts";
-import { put, type StateDifference, type StatePath } from "./state-outline.ts";
 
 /** What a member was before a change: the length of a list that has only grown, or else a digest. */
 type Expectation = readonly [path: StatePath, was: number | string];

@@ -6,11 +6,11 @@ import { applyEdits, type Edit, EditType } from "../../../api/protocol/edits.ts"
 import { attempt, isPlainObject } from "../../../coordination/primitives/values.ts";
 import type { StateCodec } from "../../state/state-codec.ts";
 import { diffTree } from "../../state/state-diff.ts";
+import { objectsIn, type StatePath } from "../../state/state-outline.ts";
 import { isObject, type StateNode, treeOf } from "../../state/state-tree.ts";
 import type { RowWrite } from "../../stores/row-writes.ts";
 import type { Transaction } from "../../transaction.ts";
 import { changedError, nameOf, openState, pathOf, placeIn } from "../changes/state-changes.ts";
-import { objectsIn, type StatePath } from "../changes/state-outline.ts";
 import { type ChangedRun, restoreChange, type StoredChange } from "../changes/stored-changes.ts";
 import type { Entry } from "./records.ts";
 

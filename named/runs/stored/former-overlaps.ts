@@ -4,9 +4,9 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { applyEdits, EditType } from "../../../api/protocol/edits.ts";
+import type { StatePath } from "../../state/state-outline.ts";
 import { isObject } from "../../state/state-tree.ts";
 import { changedError, nameOf, pathOf, placeIn } from "../changes/state-changes.ts";
-import type { StatePath } from "../changes/state-outline.ts";
 import type { TimedChange } from "../changes/stored-changes.ts";
 import {
   type Delta,

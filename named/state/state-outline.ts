@@ -3,9 +3,9 @@
  * has moved or was replaced from one that has changed. The action may refer to such an object, and must find in a replay
  * what it found at first.
  */
-import { type Edit, EditType } from "../../../api/protocol/edits.ts";
-import type { StateCodec } from "../../state/state-codec.ts";
-import { isObject } from "../../state/state-tree.ts";
+import { type Edit, EditType } from "../../api/protocol/edits.ts";
+import type { StateCodec } from "./state-codec.ts";
+import { isObject } from "./state-tree.ts";
 
 /** The keys that lead from the state to one of its members. */
 export type StatePath = readonly unknown[];
