@@ -33,10 +33,16 @@ const behavior = {
         .ask(ctx.spawn(behavior), message.child ?? { add: 0 })
         .then(({ value }) => ({ state: 1, value }));
     if (message?.echo !== undefined)
-      return { state: 1, value: Array(message.times).fill(message.echo) };
+      return {
+        state: 1,
+        value: Array.from({ length: message.times }, () => structuredClone(message.echo)),
+      };
     if (message?.path?.length > 0) ctx.tell(message.path[0], { path: message.path.slice(1) });
     if (message?.ask !== undefined)
       return ctx.ask(message.ask, { add: 0 }).then((answer) => ({ state: 1, value: answer.value }));
+    if (message?.callBack !== undefined) ctx.tell(message.callBack, { repliesWith: 1000 });
+    if (message?.repliesWith !== undefined)
+      ctx.tell(ctx.envelope.sender, { add: message.repliesWith });
     if (message?.stop === true) ctx.stop();
     if (message?.inMs !== undefined) ctx.timers.once(message.inMs, { add: message.later });
     if (message?.doubtAt !== undefined) ctx.tell(message.doubtAt, { doubt: true });

@@ -80,6 +80,15 @@ describe("between two nodes", () => {
     expect(answer).toMatchObject({ state: 1, value: { address: inB } });
   });
 
+  test("a reply to a child on the other node is a dead letter, and does not reach its parent", async () => {
+    const { total } = await count(a, inA);
+    const letters = async () => (await b.do<MeshStatus>("status", "node")).messages.deadLettered;
+    const before = await letters();
+    await a.do("ask", inA, { spawn: true, child: { callBack: inB } });
+    await expect.poll(letters).toBe(before + 1);
+    expect(await count(a, inA)).toMatchObject({ total });
+  });
+
   test("a spawned child has no more permissions than its parent at an agent on the other node", async () => {
     const { total } = await count(b, inB);
     const told = { tell: inB, add: 1, asGuarded: true };

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createMesh } from "../../dist/index.js";
 import { Teller, WAYS } from "./stored-ledger.mjs";
 
-const { options, tree, stateBytes, killsWorkers, backUpTo, end, ms } = JSON.parse(process.argv[2]);
+const { options, tree, onlyServes, ...plan } = JSON.parse(process.argv[2]);
 const say = (...line) => writeSync(1, `${JSON.stringify(line)}\n`);
 const mesh = await createMesh({
   agent: new URL("../agents/ledger-agents.mjs", import.meta.url),
@@ -15,28 +15,33 @@ const mesh = await createMesh({
   ...options,
 });
 const teller = new Teller(mesh, tree, Math.random, say);
-say("books", await teller.readSettledBooks());
-await teller.grow(stateBytes);
+process.once("SIGTERM", () => mesh.stop({ deadlineMs: 30_000 }).then(() => process.exit(0)));
+if (!onlyServes) await drive(plan);
 
-let isOver = false;
-async function repeat(step) {
-  while (!isOver) await step();
-}
-repeat(async () => {
-  if (mesh.status().messages.inFlight < 500) for (const way of WAYS) teller.pay(way);
-  await sleep(5);
-});
-repeat(() => teller.drawNumber().then(() => sleep(1)));
-// A cascade that a stop cuts off would keep the tree from changing.
-if (end === "kill") repeat(() => teller.cascade(Math.random() < 0.5 ? 0 : 100));
-if (killsWorkers)
+async function drive({ stateBytes, killsWorkers, backUpTo, end, ms }) {
+  say("books", await teller.readSettledBooks());
+  await teller.grow(stateBytes);
+
+  let isOver = false;
+  async function repeat(step) {
+    while (!isOver) await step();
+  }
   repeat(async () => {
-    await sleep(100 + Math.random() * 300);
-    if (!isOver) await mesh.kill(teller.pick(["worker-1", "worker-2"]));
+    if (mesh.status().messages.inFlight < 500) for (const way of WAYS) teller.pay(way);
+    await sleep(5);
   });
-await sleep(ms);
-if (backUpTo !== undefined) say("backup", (await mesh.backup({ to: backUpTo })).backup.path);
-if (end === "kill") process.kill(process.pid, "SIGKILL");
-isOver = true;
-await mesh.stop({ deadlineMs: 1 });
-process.exit(0);
+  repeat(() => teller.drawNumber().then(() => sleep(1)));
+  // A cascade that a stop cuts off would keep the tree from changing.
+  if (end === "kill") repeat(() => teller.cascade(Math.random() < 0.5 ? 0 : 100));
+  if (killsWorkers)
+    repeat(async () => {
+      await sleep(100 + Math.random() * 300);
+      if (!isOver) await mesh.kill(teller.pick(["worker-1", "worker-2"]));
+    });
+  await sleep(ms);
+  if (backUpTo !== undefined) say("backup", (await mesh.backup({ to: backUpTo })).backup.path);
+  if (end === "kill") process.kill(process.pid, "SIGKILL");
+  isOver = true;
+  await mesh.stop({ deadlineMs: 1 });
+  process.exit(0);
+}

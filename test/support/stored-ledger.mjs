@@ -90,15 +90,20 @@ export class Teller {
     );
   }
 
-  /** For a real mesh: reads the books until they stay the same, and nothing is under way on `meshes`. */
-  async readSettledBooks(meshes = [this.mesh]) {
-    for (let last; ; await sleep(50)) {
-      const books = await this.readBooks();
-      const isIdle = meshes.every((mesh) => mesh.status().messages.inFlight === 0);
-      const hasActs = (await this.mesh.operations.list()).length > 0;
-      if (isIdle && !hasActs && isDeepStrictEqual(books, last)) return books;
-      last = isIdle && !hasActs ? books : undefined;
+  /** For a real mesh: reads the books until nothing is under way, and they stay the same. Rejects after a minute. */
+  async readSettledBooks() {
+    const { mesh } = this;
+    let last;
+    for (const endMs = Date.now() + 60_000; Date.now() < endMs; await sleep(50)) {
+      const isIdle =
+        mesh.status("node").messages.inFlight === 0 && (await mesh.operations.list()).length === 0;
+      const books = isIdle ? await this.readBooks() : undefined;
+      if (isIdle && isDeepStrictEqual(books, last)) return books;
+      last = books;
     }
+    throw new Error(
+      `the books did not settle: ${JSON.stringify([mesh.status("node").messages, last])}`,
+    );
   }
 
   /** The totals, which are right only while no payment is under way. A child's dead letter still has its money. */
