@@ -75,7 +75,7 @@ export interface GroupCall {
   readonly keys?: readonly string[];
   /** Set by a run's `all`: resolve to the keys of the selected agents, without calling them. */
   readonly onlySelects?: boolean;
-  /** Set if a run makes the call. */
+  /** Set if a run makes the call, unless that `isImpatient`. */
   readonly isOfRun?: boolean;
   /** Set by a run's `delegate`: resolve to the `Reservation` of an agent, without calling it. */
   readonly onlyReserves?: boolean;
@@ -88,7 +88,7 @@ export interface TaskCall {
   readonly verb: "task";
   readonly task: unknown;
   readonly options: { readonly signal?: AbortSignal };
-  /** Set if a run delegates the task. */
+  /** Set if a run delegates the task, unless that `isImpatient`. */
   readonly isOfRun?: boolean;
   /** The key with which a run's task is sent to a service. */
   readonly requestKey?: RequestKey | undefined;

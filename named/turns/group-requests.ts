@@ -26,7 +26,7 @@ export function groupRequest(
 ): Operation {
   const kind = call.verb === "task" ? undefined : parts.catalog.find(call.kind);
   const { forecast, idempotent } = Object(call.options);
-  const isRead = call.verb === "task" || kind?.reads?.has(call.action);
+  const isRead = call.verb !== "task" && kind?.reads?.has(call.action);
   const changesAgents = !(isRead || kind?.remote || forecast || idempotent);
   return { ...requestFor(parts, run, call, name), changesAgents };
 }
@@ -78,7 +78,7 @@ function mainRequest(parts: Parts, run: Run, call: GroupCall | TaskCall, name: s
   const send = (signal: AbortSignal | undefined): Promise<unknown> =>
     callMain(parts.callMain, parts.newId(), {
       ...call,
-      isOfRun: run.isRun,
+      isOfRun: !run.isImpatient,
       options: { ...options, ...defined({ signal }) },
     });
   return requesting(run, name, given, send);

@@ -36,10 +36,11 @@ const ABANDONED: ReservationEnd = { kind: "abandoned" };
 
 function reserve(
   parts: Parts,
+  run: Run,
   call: GroupCall,
   options: KindDelegateOptions,
 ): Promise<Reservation> {
-  const request = { ...call, args: [], options, isOfRun: true, onlyReserves: true };
+  const request = { ...call, args: [], options, isOfRun: !run.isImpatient, onlyReserves: true };
   return callMain(parts.callMain, parts.newId(), request) as Promise<Reservation>;
 }
 
@@ -64,7 +65,7 @@ export function childTask(parts: Parts, run: Run, call: GroupCall, plain: Operat
     beginMs: defaultMs ?? CALL_TIMEOUT_MS,
   };
   const send = (signal: AbortSignal | undefined): Promise<Reservation> =>
-    reserve(parts, call, { ...settings, ...defined({ signal }) });
+    reserve(parts, run, call, { ...settings, ...defined({ signal }) });
   const reserving = requesting(run, plain.name, given, send, true);
 
   async function start(wait: Wait): Promise<unknown> {
@@ -149,7 +150,7 @@ export function plainTask(parts: Parts, run: Run, call: TaskCall, plain: Operati
         ...call,
         task: says === "begin" ? task : undefined,
         options,
-        isOfRun: true,
+        isOfRun: !run.isImpatient,
         requestKey,
         run: { id, says },
       };

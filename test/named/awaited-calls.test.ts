@@ -6,6 +6,7 @@ const CALLS = {
   "ctx.get": (ctx) => ctx.get(account, "b").debit(30),
   "ctx.all": (ctx) => ctx.all(account).debit(30),
   "ctx.delegate": (ctx) => ctx.delegate(account).debit(30),
+  "a task": (ctx) => ctx.delegate(["account", "debit", 30], { to: "account:*" }),
 };
 
 async function paying(call) {

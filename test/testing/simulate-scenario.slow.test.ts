@@ -4,7 +4,7 @@ import { projectWith, ROOT } from "../support/project.ts";
 
 const PROGRAM = join(ROOT, "runtime/index.js");
 
-/** `pay` awaits the deposit, which a crash of its worker repeats. */
+/** `pay` notes its payment in `ctx.local`, which a crash of its worker loses. */
 const FILES = {
   "my kinds.js": `
     import { defineKind } from "mesh-30k";
@@ -13,7 +13,9 @@ const FILES = {
       actions: {
         add: (ctx, amount) => (ctx.state.balance += amount),
         async pay(ctx, to) {
+          if (ctx.local.hasPaid) return;
           await ctx.get(account, to).add(1);
+          ctx.local.hasPaid = true;
           ctx.state.balance--;
         },
       },
@@ -21,7 +23,7 @@ const FILES = {
   "pay.js": `
     import assert from "node:assert/strict";
     export default async function (mesh) {
-      for (let i = 0; i < 10; i++) await mesh.get("account", "a" + i).pay("bank");
+      for (let i = 0; i < 20; i++) await mesh.get("account", "a" + (i % 10)).pay("bank");
       await mesh.endFaults();
       assert.ok((await mesh.get("account", "bank").add(0)) <= 10, "money was made");
     }`,
