@@ -32,7 +32,8 @@ test("chains of up to eight calls all end although they share agents", async () 
 
 test("the timeout of a chain that cannot fit names maxActive", async () => {
   await using mesh = await testMesh({ kinds: { link }, maxActive: 2, log: "silent" });
-  await expect(mesh.get("link", "a", { timeoutMs: 500 }).follow(["b", "c"])).rejects.toMatchObject({
+  // After 500 ms, the run of `b` gives up its row for a while, and then no call waits for one.
+  await expect(mesh.get("link", "a", { timeoutMs: 400 }).follow(["b", "c"])).rejects.toMatchObject({
     code: "MESH_TIMEOUT",
     message: expect.stringContaining("an agent that it awaits: raise maxActive"),
   });
