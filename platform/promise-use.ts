@@ -58,7 +58,7 @@ export function onUse(promise: Promise<unknown>, listener: (use: "await" | "then
 }
 
 /** The code that waits for a promise, directly or through a chain of `then`. */
-export class Listeners {
+export class PromiseUsers {
   /** Called whenever the program uses one of those promises. */
   onUse: (() => void) | undefined = undefined;
   /** The awaits, races and ends of chains, without the races that are known to be lost. */

@@ -18,7 +18,7 @@ import type { CellTimers } from "../../actors/cell/cell-timers.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { knownOptions } from "../../api/actor/known-options.ts";
 import type { ReceiveOptions } from "../../api/named/signals.ts";
-import type { Listeners } from "../../platform/promise-use.ts";
+import type { PromiseUsers } from "../../platform/promise-use.ts";
 import { Deferred } from "../../platform/promises.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { KindEntry } from "../catalog.ts";
@@ -81,11 +81,11 @@ export class RunSignals {
   }
 
   /** Lists the `result` of `ctx.receive` in the run's `unawaited` until the action uses it. */
-  expectAwait(result: Promise<unknown>, names: unknown, listeners: Listeners): void {
+  expectAwait(result: Promise<unknown>, names: unknown, users: PromiseUsers): void {
     const { unawaited } = this.#run;
     unawaited.set(result, () => droppedReceive(names));
-    listeners.onUse = () => unawaited.delete(result);
-    listeners.follow(result);
+    users.onUse = () => unawaited.delete(result);
+    users.follow(result);
   }
 
   find(name: string, key: string): Entry | undefined {
@@ -109,12 +109,12 @@ export class RunSignals {
     this.#byKey.set(JSON.stringify([entry.name, entry.id]), entry);
   }
 
-  /** The name and value of the signal that a `receive` with these `listeners` has got as its outcome. */
-  take(position: number, listeners: Listeners): { name: string; value: unknown } {
+  /** The name and value of the signal that a `receive` with these `users` has got as its outcome. */
+  take(position: number, users: PromiseUsers): { name: string; value: unknown } {
     const signal = this.#byPosition.get(position) as Entry;
     const { name, payload } = signal;
     this.#claim(signal);
-    afterMicrotasks(() => listeners.haveAllLost && this.#handOn(signal, listeners));
+    afterMicrotasks(() => users.haveAllLost && this.#handOn(signal, users));
     const value = this.#run.codec.decode(new Uint8Array(payload as Uint8Array));
     // Undefined would look like a timeout.
     return { name, value: value === undefined ? true : value };
@@ -125,12 +125,12 @@ export class RunSignals {
     if (index >= 0) this.waiting.splice(index, 1);
   }
 
-  #handOn(signal: Entry, listeners: Listeners): void {
+  #handOn(signal: Entry, users: PromiseUsers): void {
     if (this.#run.transaction.isOver) return;
     const before = this.waiting.findLastIndex(({ position }) => position < signal.position);
     this.waiting.splice(before + 1, 0, signal);
     this.#handedOn.add(signal);
-    listeners.onUse = () => this.#claim(signal);
+    users.onUse = () => this.#claim(signal);
     this.#match();
     this.#run.nudge();
   }

@@ -3,7 +3,7 @@ import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { openSqlite } from "../../platform/databases/sqlite.ts";
 import { isStructural, StructureError } from "../../platform/databases/sqlite-damage.ts";
-import { type ChangingStep, ChangingSteps } from "../runs/stored/former-runs.ts";
+import { type ChangingStep, ChangingSteps } from "./changing-steps.ts";
 import { isDamaged } from "./damage.ts";
 import { FIRST_ROWS } from "./dump.ts";
 import { entriesOf } from "./index-entries.ts";

@@ -1,10 +1,6 @@
 import { AgentTable, type TableParts, type TableScope } from "../../tables/agent-table.ts";
 import type { Entry, RunCall, RunRecord, StoredRun } from "./records.ts";
 
-/** The hidden table of the calls and entries of runs. */
-export const HISTORY_TABLE = "#history";
-const POSITION_DIGITS = 6;
-
 /** The rows of one agent's runs. Reads reject with MESH_STORE. */
 export class RunRows {
   readonly #records: AgentTable<string, RunRecord>;
@@ -12,7 +8,7 @@ export class RunRows {
 
   constructor(parts: TableParts, scope: TableScope) {
     this.#records = new AgentTable(parts, scope, "#runs");
-    this.#history = new AgentTable(parts, scope, HISTORY_TABLE);
+    this.#history = new AgentTable(parts, scope, "#history");
   }
 
   async records(): Promise<RunRecord[]> {
@@ -48,10 +44,5 @@ export class RunRows {
 }
 
 function entryKey(id: string, position: number): string {
-  return id + String(position).padStart(POSITION_DIGITS, "0");
-}
-
-/** The run's id and the position in the key of an entry. */
-export function placeOfEntry(key: string): { run: string; position: number } {
-  return { run: key.slice(0, -POSITION_DIGITS), position: Number(key.slice(-POSITION_DIGITS)) };
+  return id + String(position).padStart(6, "0");
 }
