@@ -145,15 +145,17 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
     return resultOf(done);
   };
 
+  const init = async (ctx: Parameters<typeof home>[1]): Promise<IsolatedState> => {
+    const state: IsolatedState = { generation: 0, snapshot: undefined, turned: false };
+    await home(state, ctx);
+    return state;
+  };
+
   return defineAgent<IsolatedState, unknown, unknown>({
     capabilities: read.names("capabilities", []),
     ...(options.guarded !== undefined && { guarded: read.names("guarded", []) }),
     ...(options.onFailure !== undefined && { onFailure: options.onFailure }),
-    async init(ctx) {
-      const state: IsolatedState = { generation: 0, snapshot: undefined, turned: false };
-      await home(state, ctx);
-      return state;
-    },
+    init,
     receive: (state, message, ctx) => run("receive", state, message, ctx),
     act: (state, message, ctx) => run("act", state, message, ctx),
     cleanup(_, why, ctx) {
@@ -161,8 +163,12 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
       if (!program.cleansUp || !program.isRunning) return undefined;
       return begin(ctx, cleanupStep(why)).then(() => {});
     },
-    snapshot: ({ snapshot }) => snapshot,
-    restore: (snapshot) => ({ generation: 0, snapshot: snapshot as Uint8Array, turned: false }),
+    snapshot: ({ snapshot }) => snapshot ?? null,
+    // Null stands for a module that takes no snapshots.
+    restore: (snapshot, ctx) =>
+      snapshot === null
+        ? init(ctx)
+        : { generation: 0, snapshot: snapshot as Uint8Array, turned: false },
   }) as Behavior;
 }
 
