@@ -420,7 +420,7 @@ export class NamedClient implements NamedAgents {
 
   /** Rejects with MESH_KINDS_MODULE if the module lacks a kind that has stored agents, and that no other node serves. */
   checkKinds(isServedElsewhere: (kind: string) => boolean = () => false): Promise<void> {
-    return checkStoredKinds(this.#parts, () => this.flush(), isServedElsewhere);
+    return checkStoredKinds(this.#parts, isServedElsewhere);
   }
 
   /** Logs scheduled actions that the kinds no longer have, and deletes expired arguments and copies. Call it once the mesh runs. Never rejects. */

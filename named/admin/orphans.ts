@@ -33,23 +33,24 @@ export async function warnOfOrphans(parts: MainParts): Promise<void> {
 
 /**
  * Rejects with MESH_KINDS_MODULE if agents of a kind are stored that the module does not export, unless `isServedElsewhere`.
- * `flush` writes the active agents to the store.
  */
 export async function checkStoredKinds(
   { main, store, table, kinds }: MainParts,
-  flush: () => Promise<void>,
   isServedElsewhere: (kind: string) => boolean,
 ): Promise<void> {
   const { plan, view } = main.thread;
   // After a crash, some agents are in the journal but not yet in the store. Those were restored into registry rows.
-  let hasUnknownRows = false;
+  const counts = new Map<string, number>();
   for (let sector = 0; plan.journal?.restored && sector < view.topology.sectors; sector++) {
     const { from, to } = namedRowsOf(view.topology, sector);
-    for (let row = from; row < to; row++)
-      hasUnknownRows ||= table.kindOf(row) < 0 && table.nameOf(row) !== undefined;
+    for (let row = from; row < to; row++) {
+      const name = table.kindOf(row) < 0 ? table.nameOf(row) : undefined;
+      if (name !== undefined) counts.set(kindOfName(name), (counts.get(kindOfName(name)) ?? 0) + 1);
+    }
   }
-  if (hasUnknownRows) await flush();
-  for (const [kind, count] of Object.entries(await store.counts())) {
+  for (const [kind, stored] of Object.entries(await store.counts()))
+    counts.set(kind, Math.max(stored, counts.get(kind) ?? 0));
+  for (const [kind, count] of counts) {
     const isKnown = kind.startsWith(RESERVED_PREFIX) || kinds().some(({ name }) => name === kind);
     if (isKnown || count === 0 || isServedElsewhere(kind)) continue;
     const first = plan.hasNodes
@@ -59,7 +60,7 @@ export async function checkStoredKinds(
       "MESH_KINDS_MODULE",
       `kinds: the store has agents of the kind ${kind} (${count}), but the module does not export it. ${first}` +
         `To rename the kind, run: mesh-30k export ${kind} --to FILE; mesh-30k import FILE --as NEW; mesh-30k destroy ${kind}. ` +
-        `To drop it, run only: mesh-30k destroy ${kind}`,
+        `To drop it, run only: mesh-30k destroy ${kind}. If a crash has followed that, start once with the kind exported`,
     );
   }
 }

@@ -173,14 +173,11 @@ test.each([0, 20_000])(
           unreadable(/is kept: Cannot read/),
         ),
     );
-    await release(
-      "three.mjs",
-      3,
-      kind("lamp", "version: 3, migrate: (old, from) => ({ old, from }),"),
-      async (mesh) => {
-        expect(await mesh.get("lamp", "a").read()).toEqual({ old: 5, from: 1 });
-      },
-    );
+    const third = kind("lamp", "version: 3, migrate: (old, from) => ({ old, from }),");
+    await expect(release("three.mjs", 3, third, () => {})).rejects.toThrow(/kind door/);
+    await release("three.mjs", 3, third + kind("door"), async (mesh) => {
+      expect(await mesh.get("lamp", "a").read()).toEqual({ old: 5, from: 1 });
+    });
     await release("one.mjs", 1, kind("lamp") + kind("door"), async (mesh) => {
       await expect(mesh.get("lamp", "a").read()).rejects.toMatchObject(unreadable(/version 3/));
       expect(await mesh.get("door", "a").read()).toBe("open");
