@@ -88,7 +88,7 @@ interface Act {
 
 interface Entry {
   readonly plan: Plan;
-  readonly calledMs: number;
+  calledMs: number;
   readonly acts: Act[];
   readonly results: Counts[];
   /** Something may have ended it early, such as a cancellation that was not confirmed. */
@@ -137,6 +137,11 @@ export class OperationLedger {
   called(plan: Plan): void {
     const entry = { plan, calledMs: this.#nowMs(), acts: [], results: [] };
     this.#entries.set(plan.key, entry);
+  }
+
+  /** A crash had lost the first call, so this one takes its place. */
+  calledAgain(key: number): void {
+    this.#entries.get(key).calledMs = this.#nowMs();
   }
 
   /**
@@ -278,7 +283,10 @@ export class OperationLedger {
         if (act.agent !== agent) this.#accuse("once", entry, `${agent} has ${act.agent}'s state`);
         if (before.entry === entry) this.#accuse("once", entry, `${agent} changed its state twice`);
         const isSwapped = before.entry.plan.arrivalMs > entry.plan.arrivalMs + TOLERANCE_MS;
-        const isLate = entry.plan.catchesUp && act.atMs > entry.plan.arrivalMs + CATCH_UP_MS;
+        const isLate =
+          entry.plan.catchesUp &&
+          act.atMs > entry.plan.arrivalMs + CATCH_UP_MS &&
+          entry.calledMs < before.atMs;
         if (isSwapped && (isLate || (isOverdue(before) && isOverdue(act))))
           this.#accuse("order", entry, `${agent} acted after operation ${before.entry.plan.key}`);
       }
@@ -310,7 +318,12 @@ export class OperationLedger {
     const isDue = this.#nowMs() > dueMs && (!isDelayed || this.#isCalm());
     const acts = entry.acts.filter((act) => act.agent === agent);
     // A tell to an agent behind a breaker is a dead letter.
-    const mayBeRefused = this.#had(["breaker"], undefined, atMs, isDelayed ? Infinity : dueMs);
+    const mayBeRefused = this.#had(
+      ["breaker"],
+      undefined,
+      acts[0].atMs,
+      isDelayed ? Infinity : dueMs,
+    );
     for (const effect of entry.plan.effects) {
       const own = arrivals.filter((each) => each.agent === agent && each.effect === effect);
       const text = `the ${effect} of ${agent} arrived ${own.length} times`;

@@ -20,6 +20,8 @@ const ACTIONS = Object.entries({
 const REFUSALS = ["MESH_STOPPED", "MESH_NOBODY", "MESH_NOBODY_IN_TIME", "MESH_NOTHING_LEFT"];
 /** The agent that is quarantined at times. */
 const FAILING = "feeder-2/charger-2";
+/** It has every agent of every tree. */
+const LARGEST = { clusters: 3, chargers: 3, pumps: 3, pumpRole: "pump" };
 const EFFECTS: readonly Effect[] = ["tell", "durable tell", "event"];
 
 /** An operation, and what the driver needs to call it again. */
@@ -75,6 +77,8 @@ class OperationDriver {
   #endFreeze: (() => void) | undefined;
   #shape = { clusters: 2, chargers: 2, pumps: 3, pumpRole: "pump" };
   #backup: Cut | undefined;
+  /** Set during a change of the tree, whose first acts can come before the start has returned. */
+  #followTree: (() => void) | undefined;
   #openCallers = 0;
   /** The keys of the operations that have had an act, and the mesh clock's time of the latest act. */
   readonly #acted = new Set<number>();
@@ -176,6 +180,7 @@ class OperationDriver {
     const { redelivered, operation } = ctx.envelope;
     this.#log("act", key, agent, redelivered);
     const { wallMs, nowMs } = this.#mesh;
+    this.#followTree?.();
     this.#acted.add(key);
     this.#actedMs = nowMs;
     const dateMs = operation.arrivalMs && operation.arrivalMs + wallMs - nowMs;
@@ -226,8 +231,7 @@ class OperationDriver {
   }
 
   /** The ledger's names of the agents that act, or of those with this word in their name. */
-  #agents(word = ""): string[] {
-    const { clusters, chargers, pumps } = this.#shape;
+  #agents(word = "", { clusters, chargers, pumps } = this.#shape): string[] {
     const names = (role, count) => Array.from({ length: count }, (_, i) => `${role}-${i + 1}`);
     const roles = [...names("charger", chargers), ...names("pump", pumps)];
     const all = names("feeder", clusters).flatMap((feeder) =>
@@ -273,7 +277,10 @@ class OperationDriver {
       catchesUp: catchUp,
     };
     // The id of an operation that has ended is free.
-    const freed = this.#calls.find(({ isOver, id }) => isOver && id?.startsWith("plan"));
+    const before = new Set(this.#mesh.operations.list().map((each) => each.id));
+    const freed = this.#calls.find(
+      ({ isOver, id }) => isOver && id?.startsWith("plan") && !before.has(id),
+    );
     const id = chance.happens(0.7) ? (freed?.id ?? `plan-${key}`) : undefined;
     if (freed !== undefined && id === freed.id) freed.id = undefined;
     const priority = chance.below(4);
@@ -284,7 +291,6 @@ class OperationDriver {
     this.#calls.push(call);
     this.#log("call", key, { leadMs, ...operation }, options);
     this.ledger.called(plan);
-    const before = new Set(this.#mesh.operations.list().map((each) => each.id));
     this.#issue(call);
     await this.#mesh.advance(0);
     const listed = this.#mesh.operations
@@ -345,7 +351,10 @@ class OperationDriver {
     this.#log("join", call.plan.key);
     // If it has ended unnoticed, this call starts another operation, which is refused after T.
     const isListed = this.#mesh.operations.list().some(({ id }) => id === call.id);
-    if (!isListed && call.plan.arrivalMs <= this.#mesh.wallMs) call.id = undefined;
+    if (!isListed && call.plan.arrivalMs <= this.#mesh.wallMs) {
+      if (call.plan.catchesUp) this.ledger.calledAgain(call.plan.key);
+      else call.id = undefined;
+    }
     this.#issue(call);
   }
 
@@ -408,14 +417,14 @@ class OperationDriver {
     const end = this.#avoided.get(target);
     this.#log(end ? "allow" : "avoid", target);
     if (end === undefined) {
-      this.#routedMs = this.#mesh.wallMs;
+      this.#routedMs = this.#mesh.nowMs;
       this.#mesh.route.avoid(target);
-      this.#avoided.set(target, this.ledger.fault("route", this.#agents(target)));
+      this.#avoided.set(target, this.ledger.fault("route", this.#agents(target, LARGEST)));
     } else this.#allow(target);
   }
 
   #allow(target: string): void {
-    this.#routedMs = this.#mesh.wallMs;
+    this.#routedMs = this.#mesh.nowMs;
     this.#mesh.route.allow(target);
     this.#avoided.get(target)?.();
     this.#avoided.delete(target);
@@ -472,7 +481,7 @@ class OperationDriver {
   async breaker(): Promise<void> {
     const target = this.#chance.pick(["feeder-1", "feeder-2"]);
     this.#log("trip", target);
-    const end = this.ledger.fault("breaker", this.#agents(target));
+    const end = this.ledger.fault("breaker", this.#agents(target, LARGEST));
     await this.#mesh.circuits.trip(target);
     await this.wait();
     this.#log("reset", target);
@@ -487,7 +496,10 @@ class OperationDriver {
     const listed = this.#mesh.operations.list().map(({ id }) => id);
     const hasChosenT = ({ operation, plan }: Call) => !operation.at || plan.phases > 1;
     if (this.#calls.some((call) => hasChosenT(call) && listed.includes(call.id))) return;
-    const ms = chance.happens(0.6) ? this.#drawWaitMs() : -chance.pick([100, 3000, 5 * MINUTE]);
+    // The journal records a step in whole seconds.
+    const ms =
+      1000 *
+      (chance.happens(0.6) ? Math.round(this.#drawWaitMs() / 1000) : -chance.pick([1, 3, 300]));
     // Effects that wait for T keep their moment, and a crash would hide that T had been reached.
     if (ms < 0 && this.#mesh.nowMs < this.#actedMs + 6000) return;
     this.#log("step clock", ms);
@@ -533,7 +545,7 @@ class OperationDriver {
   ): Promise<void> {
     this.#log(fault, downMs);
     const ends = [this.ledger.fault(fault), this.#endFreeze, ...this.#quarantined.values()];
-    const hasSettledRoutes = fault === "stop" || this.#mesh.wallMs > this.#routedMs + 1000;
+    const hasSettledRoutes = fault === "stop" || this.#mesh.nowMs > this.#routedMs + 1000;
     if (!hasSettledRoutes) for (const end of this.#avoided.values()) end();
     if (fault === "crash") this.ledger.starting(this.#mesh.wallMs + downMs);
     const isRestored = (await restart()) === "restored";
@@ -595,6 +607,12 @@ class OperationDriver {
       removed: [old.pumpRole],
     };
     this.#log("change tree", shape);
+    const count = this.#mesh.select("all").length;
+    this.#followTree = () => {
+      if (this.#mesh.select("all").length === count) return;
+      this.#followTree = undefined;
+      this.#selectAgain(shape);
+    };
     await this.#restart("stop", async () => {
       try {
         await this.#mesh.redeploy({ ...this.#code(shape), treeChanges });
@@ -603,24 +621,28 @@ class OperationDriver {
         await this.#mesh.redeploy();
         return;
       } finally {
+        this.#followTree?.();
+        this.#followTree = undefined;
         this.ledger.starting(this.#mesh.wallMs);
       }
       if (JSON.stringify(shape) === JSON.stringify(old)) return;
       this.#shape = shape;
       this.#backup = undefined;
-      // An operation that has not begun selects the agents of the new tree.
-      const open = this.#mesh.operations.list();
-      const hasBegun = ({ id, plan }): boolean =>
-        this.#acted.has(plan.key) || open.some((each) => each.id === id && each.missing > 0);
-      for (const each of this.#occurrences)
-        if (!hasBegun(each) && each.plan.arrivalMs + each.windowMs > this.#mesh.wallMs)
-          each.plan.agents = this.#agents(each.word);
-      for (const call of this.#calls) {
-        const { plan, words, options } = call;
+      for (const { words, options } of this.#calls)
         options.select = words.map((word) => this.#meshName(word));
-        if (!call.isOver && !hasBegun(call))
-          plan.agents = words.flatMap((word) => this.#agents(word));
-      }
     });
+  }
+
+  /** An operation that has not begun selects the agents of the new tree. */
+  #selectAgain(shape: typeof LARGEST): void {
+    const open = this.#mesh.operations.list();
+    const hasBegun = ({ id, plan }): boolean =>
+      this.#acted.has(plan.key) || open.some((each) => each.id === id && each.missing > 0);
+    for (const each of this.#occurrences)
+      if (!hasBegun(each) && each.plan.arrivalMs + each.windowMs > this.#mesh.wallMs)
+        each.plan.agents = this.#agents(each.word, shape);
+    for (const call of this.#calls)
+      if (!call.isOver && !hasBegun(call))
+        call.plan.agents = call.words.flatMap((word) => this.#agents(word, shape));
   }
 }

@@ -121,11 +121,12 @@ export class CatchUp {
     if (isChanged) this.#store(missed);
   }
 
-  /** Notes the counts of an operation's first pass. */
+  /** Adds the counts of an operation's first pass, or of a later pass that an earlier process had sent. */
   noteCounts(record: AgendaRecord, counts: Pick<Missed, "selected" | "acted">): void {
     const missed = this.#missed.get(keyOf(record));
-    if (missed === undefined || missed.selected > 0) return;
-    Object.assign(missed, counts);
+    if (missed === undefined) return;
+    missed.selected ||= counts.selected;
+    missed.acted += counts.acted;
     if (missed.agents.size > 0) this.#store(missed);
   }
 
@@ -264,7 +265,13 @@ export class CatchUp {
     return [...agents.rows, ...named.filter((row) => agents.names.has(selector.nameAt(row) ?? ""))];
   }
 
-  /** An agent that a later operation has reached must not get an earlier one after it. Returns the other rows. */
+  /** An agent that a later operation has reached must not get an earlier one after it. */
+  dropOvertaken(): void {
+    for (const missed of this.#missed.values())
+      this.#dropOvertaken(missed, this.#rowsOf(missed, true));
+  }
+
+  /** Returns the other rows. */
   #dropOvertaken(missed: Missed, rows: readonly number[]): number[] {
     const { reached, selector, thread } = this.#ports;
     const { id, dateMs } = missed.record.request;

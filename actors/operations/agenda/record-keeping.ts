@@ -13,6 +13,7 @@ import type {
 } from "../orchestrator/open-operations.ts";
 import type { OperationEntry } from "../orchestrator/operation-entry.ts";
 import type { RecoveredAttempt } from "../orchestrator/operation-record.ts";
+import type { ReachedAgents } from "../orchestrator/reached-agents.ts";
 import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import type { Skip } from "../orchestrator/skips.ts";
 import { type AgendaRecord, eventKeyOf, expiryOf, keyOf, loadsAgents } from "./agenda-record.ts";
@@ -33,6 +34,7 @@ export interface KeepingPorts {
   readonly thread: ThreadContext;
   readonly gathers: ScatterGather;
   readonly open: OpenOperations;
+  readonly reached: ReachedAgents;
   readonly store: AgendaStore;
   readonly line: WaitingLine;
   readonly catchUp: CatchUp;
@@ -90,11 +92,15 @@ export class RecordKeeping implements OperationObserver {
   }
 
   /** Takes over what the journal has of an operation that the previous process had begun. */
-  onRecovered({ request, sent, skipped }: RecoveredAttempt): void {
-    const record = this.#ports.store.recordOf(request);
+  onRecovered(attempt: RecoveredAttempt): void {
+    const { store, catchUp, reached } = this.#ports;
+    for (const row of attempt.reached) reached.note(row, attempt.dueMs);
+    const record = store.recordOf(attempt.request);
     if (record === undefined) return;
     this.markBegun(record);
-    if (record.options.catchUp === true) this.#ports.catchUp.note(record, sent, skipped);
+    if (record.options.catchUp !== true) return;
+    catchUp.note(record, attempt.sent, attempt.skipped);
+    if (attempt.counts !== undefined) catchUp.noteCounts(record, attempt.counts);
   }
 
   onSent(entry: OperationEntry, gather: Gather): void {
@@ -111,6 +117,8 @@ export class RecordKeeping implements OperationObserver {
   }
 
   onGathered(entry: OperationEntry, skips: readonly Skip[]): void {
+    // While the journal has the attempt, so that no restart forgets which agents it has reached.
+    this.#ports.catchUp.dropOvertaken();
     const record = this.#recordOf(entry);
     if (record === undefined) return;
     this.markBegun(record);

@@ -8,6 +8,8 @@ import type { SelectionSurveys, Survey } from "./selection-survey.ts";
 
 /** A selection is surveyed again this long before its operation would begin, ms. */
 const LOOK_MS = 60_000;
+/** Time that an overdue operation gets for its acts, besides twice its longest lead time, ms. */
+const OVERDUE_MS = 100;
 /** A selection that is no longer valid fails when its operation begins. */
 const NO_AGENTS: Survey = { selected: 0, longestMs: 0, noticeMs: 0 };
 
@@ -35,6 +37,8 @@ export class WaitingLine {
   readonly #leading = new Map<OperationEntry, number>();
   /** The waits of {@link after}, with their dates. */
   readonly #followers = new Map<() => void, number>();
+  /** When the overdue operations that have had their turns will probably have acted, ms of the mesh clock. */
+  #overdueUntilMs = 0;
 
   constructor(clock: Clock, surveys: SelectionSurveys) {
     this.#clock = clock;
@@ -135,7 +139,11 @@ export class WaitingLine {
         nextMs = Math.min(nextMs, beginMs);
         continue;
       }
-      if (dateMs <= nowMs) this.#leading.set(place.entry, dateMs);
+      if (dateMs <= nowMs) {
+        this.#leading.set(place.entry, dateMs);
+        const untilMs = this.#clock.nowMs() + 2 * place.survey.longestMs + OVERDUE_MS;
+        this.#overdueUntilMs = Math.max(this.#overdueUntilMs, untilMs);
+      }
       place.leave();
     }
     const firstMs = this.#followers.size === 0 ? nowMs : this.#firstOverdueMs(nowMs);
@@ -165,8 +173,10 @@ export class WaitingLine {
     const isTooLate = dateMs - nowMs < longestMs && longestMs < place.record.windowMs;
     const wasDelayed = place.hasWaited || place.entry.isResumed;
     if (isTooLate && wasDelayed) return dateMs;
-    // It must not overtake an overdue operation, which a sector would then not wait for.
-    return this.#leading.size > 0 && dueMs() <= nowMs ? dateMs : dueMs();
+    // It must not overtake an overdue operation. A sector keeps the order only of those that are both overdue.
+    const actMs = dateMs - (place.record.operation.aheadMs ?? 0) - wallOffsetMs(this.#clock);
+    const mayOvertake = this.#leading.size > 0 || actMs < this.#overdueUntilMs;
+    return mayOvertake && dueMs() <= nowMs ? dateMs : dueMs();
   }
 
   /** Gives their turns at once to the operations that `isMeant` accepts. */

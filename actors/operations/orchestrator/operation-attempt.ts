@@ -116,7 +116,10 @@ export function journaledOf(
 ): JournaledOperation {
   const { agents, kind, next, isWave, wasWave, dueMs = arrivalMs || createdMs } = attempt;
   // A resumed phase has those before it among its `earlier`.
-  const earlier = attempt.earlier ?? attempt.before;
+  const done = attempt.earlier ?? attempt.before;
+  // The record has no bit for the agents that are left out, and a resumed result must still count them.
+  const skipped = (done?.skipped ?? 0) + attempt.shut.length;
+  const earlier = skipped === 0 ? done : { ready: 0, conflict: 0, failed: 0, ...done, skipped };
   const { at: _, ...plan } = attempt.plan;
   const { windowMs, thresholds, answers } = attempt.settings;
   return {

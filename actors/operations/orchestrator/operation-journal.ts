@@ -1,6 +1,7 @@
 import { PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
 import { bytesOfRows, rowsOfBytes } from "../../../coordination/primitives/bitmap.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
 import { HELD, SKIPPED } from "../../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
@@ -8,6 +9,7 @@ import { wallOffsetMs } from "../../../platform/clock.ts";
 import type { Hooks, JournalHooks } from "../../hooks.ts";
 import { operationIdOf } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
+import { countEarlier } from "./gather.ts";
 import {
   dueMsOf,
   hasLapsed,
@@ -229,21 +231,13 @@ export class OperationJournal {
         agenda.set(number, Uint8Array.from(opened.value as Uint8Array));
         continue;
       }
-      const request = stored.plan?.request;
-      if (request !== undefined) {
-        const isSkipped = (agent: number): boolean => outcomes.get(agent) === SKIPPED;
-        const agents = rowsOfBytes(stored.map);
-        attempts.push({
-          request,
-          sent: agents.filter((agent) => !isSkipped(agent)),
-          skipped: agents.filter(isSkipped),
-        });
-      }
       const operation = this.#restOf(stored, outcomes, states, nowMs);
       // If all have acted ahead, it keeps its id until T, so that a call of it does not make them act again.
       const isOpen = operation.agents.length > 0 || operation.next || operation.arrivalMs > nowMs;
-      if (isOpen && !hasLapsed(operation, nowMs)) operations.push(operation);
+      const isResumed = Boolean(isOpen) && !hasLapsed(operation, nowMs);
+      if (isResumed) operations.push(operation);
       else this.forget(number);
+      attempts.push(...attemptIn(stored, outcomes, isResumed ? undefined : operation));
     }
     this.#mesh.resumed(operations.length);
     operations.sort((a, b) => dueMsOf(a) - dueMsOf(b));
@@ -306,4 +300,28 @@ export class OperationJournal {
   get #journal(): JournalHooks {
     return this.#hooks.journal as JournalHooks;
   }
+}
+
+/** What the agenda needs to know of a record, if that is an attempt. `ended` is its operation, unless that is resumed. */
+function attemptIn(
+  stored: StoredRecord,
+  outcomes: RecoveredOperation["outcomes"],
+  ended: UnfinishedOperation | undefined,
+): RecoveredAttempt[] {
+  const request = stored.plan?.request;
+  if (request === undefined) return [];
+  const agents = rowsOfBytes(stored.map);
+  const sent = agents.filter((agent) => outcomes.get(agent) !== SKIPPED);
+  const counts = ended && {
+    selected: ended.agents.length + countEarlier(ended.earlier),
+    acted: ended.earlier?.ready ?? 0,
+  };
+  const attempt = {
+    request,
+    sent,
+    skipped: agents.filter((agent) => outcomes.get(agent) === SKIPPED),
+    reached: sent.filter((agent) => outcomes.has(agent) && outcomes.get(agent) !== HELD),
+    dueMs: request.dateMs ?? stored.dueMs ?? stored.arrivalMs,
+  };
+  return [{ ...attempt, ...defined({ counts }) }];
 }

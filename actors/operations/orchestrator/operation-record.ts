@@ -47,6 +47,11 @@ export interface RecoveredAttempt {
   readonly request: OperationRequestFacts;
   readonly sent: readonly number[];
   readonly skipped: readonly number[];
+  /** Those that it may have changed, and when it was due, ms since the epoch. */
+  readonly reached: readonly number[];
+  readonly dueMs: number;
+  /** Set if nothing of it is resumed, so that no result will have its counts. */
+  readonly counts?: { readonly selected: number; readonly acted: number };
 }
 
 /** The stored form, with the agents as a bitmap. Its times are dates, because the next process has another mesh clock. */

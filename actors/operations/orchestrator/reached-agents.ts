@@ -35,12 +35,13 @@ export class ReachedAgents implements GatherWatcher {
       for (let bit = 0; bit < share.agents; bit++) {
         if (!share.addresses(bit) || share.has(ProgressMap.SKIPPED, bit)) continue;
         if (isWhole || share.has(needed, bit))
-          this.#note(share.sector * share.agents + bit, gather.dueMs);
+          this.note(share.sector * share.agents + bit, gather.dueMs);
       }
     }
   }
 
-  #note(row: number, dueMs: number): void {
+  /** Notes that an operation that was due at `dueMs`, ms since the epoch, has reached an agent. */
+  note(row: number, dueMs: number): void {
     if (this.isAfter(row, dueMs)) return;
     this.#dueMs[row] = dueMs;
     this.#hashes[row] = this.#hashAt(row);
