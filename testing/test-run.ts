@@ -328,6 +328,9 @@ export class TestRun {
     const from = change?.();
     this.#code = { kinds: given.kinds ?? this.#code.kinds, agent: given.agent ?? this.#code.agent };
     await this.start(from);
+    // A real move has written the routes and the waiting operations before the mesh starts.
+    const stored = from && this.#process.main.operations.agenda.store.keeper?.written();
+    if (stored !== undefined) await this.#calls.watch(stored);
     return this.mesh;
   }
 

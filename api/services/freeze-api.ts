@@ -51,7 +51,7 @@ export interface Preserved {
    * custody is full. After a start from the file, a missing child is reported as `lost`.
    */
   readonly unkept: number;
-  /** Running operations. A mesh that starts from the file resumes them. */
+  /** Operations that run or wait. A mesh that starts from the file resumes them. */
   readonly operations: number;
 }
 

@@ -1,5 +1,6 @@
 import type { Hooks } from "../../actors/hooks.ts";
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
+import { decodeItem, isRecord } from "../../actors/operations/agenda/agenda-record.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
 import { addressIn, isName } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
@@ -245,6 +246,9 @@ export class Freezer {
   /** Counts what a cut of this frozen mesh contains, and what it could not include. */
   summarize(cut: Cut): Preserved {
     const named = this.#ports.named?.count?.(cut);
+    const waiting = (cut.agenda ?? [])
+      .map((text) => decodeItem(Buffer.from(text, "base64")))
+      .filter((item) => isRecord(item) && item.phase === "waiting");
     return {
       ...countStates(cut),
       ...(named && { named }),
@@ -252,7 +256,7 @@ export class Freezer {
       timers: cut.belongings.filter(({ kind }) => kind === "timer").length,
       children: cut.belongings.filter(({ kind }) => kind === "child").length,
       unkept: this.#threads().reduce((sum, { control }) => sum + control[CONTROL_UNKEPT], 0),
-      operations: cut.gathers.length,
+      operations: cut.gathers.length + waiting.length,
     };
   }
 

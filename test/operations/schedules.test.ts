@@ -12,7 +12,8 @@ const TREE = { street: { clusters: 2, agents: { lamp: 2 } } };
 async function town(options = {}) {
   const lamp = defineAgent({
     init: () => [],
-    receive(events, message) {
+    receive(events, message, ctx) {
+      if (message === "hang") return ctx.timers.sleep(25_000).then(() => ready());
       if (message === "crash") throw new Error("crashed");
       return ready(events);
     },
@@ -201,6 +202,42 @@ describe("catchUp", () => {
     mesh.route.allow("street-1");
     await mesh.advance(5000);
     expect(await eventsOf()).toEqual(["on", "dim"]);
+  });
+
+  test.each([false, true])(
+    "does not wait for a device that stays silent (crash: %s)",
+    async (crashes) => {
+      const { mesh, opened, join } = await valves();
+      const silent = await join("silent");
+      await (await join("south")).close();
+      const options = { catchUp: true, windowMs: 10 * MINUTE, select: "valve:*" };
+      void mesh.cascade({ payload: ["valve", "open"], at: "in 1m" }, options).catch(() => {});
+      await mesh.advance(5000);
+      silent.cut();
+      if (crashes) await mesh.crash();
+      await mesh.advance(2 * MINUTE);
+      expect(mesh.operations.list()).toMatchObject([{ state: "running", acted: 0 }]);
+      await join("south");
+      await mesh.advance(5000);
+      expect(opened).toEqual(["silent", "south"]);
+      if (crashes) await mesh.crash();
+      await mesh.advance(10 * MINUTE);
+      expect([opened, mesh.operations.list()]).toEqual([["silent", "south"], []]);
+    },
+  );
+
+  test("does not wait for a slow agent of the same sector, and acts once through a crash", async () => {
+    const { mesh, eventsOf, issue } = await town();
+    mesh.route.avoid("street-1/lamp-1");
+    mesh.tell("street-1/lamp-2", "hang");
+    issue("on", "in 10s", LATE);
+    await mesh.advance(15_000);
+    mesh.route.allow("street-1/lamp-1");
+    await mesh.advance(3000);
+    expect(mesh.operations.list()).toMatchObject([{ id: "on", missing: 0 }]);
+    await mesh.crash();
+    await mesh.advance(2 * HOUR);
+    expect([await eventsOf(), await eventsOf("street-1/lamp-2")]).toEqual([["on"], ["on"]]);
   });
 
   test("reaches a device that was offline at T", async () => {

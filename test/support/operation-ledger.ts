@@ -285,6 +285,7 @@ export class OperationLedger {
         const isSwapped = before.entry.plan.arrivalMs > entry.plan.arrivalMs + TOLERANCE_MS;
         const isLate =
           entry.plan.catchesUp &&
+          entry.plan.phases === 1 &&
           act.atMs > entry.plan.arrivalMs + CATCH_UP_MS &&
           entry.calledMs < before.atMs;
         if (isSwapped && (isLate || (isOverdue(before) && isOverdue(act))))

@@ -50,6 +50,8 @@ export interface AgendaRecord {
   readonly isRemembered: boolean;
   readonly phase: "waiting" | "begun" | "cancelled";
   readonly missing?: MissingAgents | undefined;
+  /** Agents began to catch up while its first pass was open, so the skips in that pass's journal may be out of date. */
+  readonly hasEarlyCatchUp?: true | undefined;
 }
 
 /** How far a schedule has come. */

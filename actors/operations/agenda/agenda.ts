@@ -428,6 +428,7 @@ export class Agenda {
     if (!this.isLeading) return;
     this.#surveys.forget();
     this.keeping.prune(this.#nowMs);
+    this.keeping.noteSkipsSoFar();
     if (this.#wasHeld || wallOffsetMs(thread.ports.clock) !== this.#offsetMs) this.wake();
     this.sendMissed();
     if (this.nodes !== undefined)
@@ -464,6 +465,7 @@ export class Agenda {
     // The order of T needs all records.
     this.#wasHeld = this.#isHeld() || this.#claims > 0;
     if (isPaused()) this.keeping.recall(loadsAgents);
+    this.keeping.noteSkipsSoFar();
     const reviewMs = this.keeping.review();
     this.sendMissed();
     const nextMs = Math.min(

@@ -45,7 +45,9 @@ interface Missed {
   acted: number;
   /** Whether an earlier process has stored it. */
   readonly isAdopted: boolean;
-  /** Its entry in the list, once the first pass has ended. */
+  /** Whether agents may catch up although the first pass is open. */
+  isEarly?: true;
+  /** The entry of its passes, once they may begin. */
   listed?: { readonly entry: OperationEntry; readonly end: (error?: Error) => void } | undefined;
   passes: number;
   pauseMs: number;
@@ -127,7 +129,24 @@ export class CatchUp {
     if (missed === undefined) return;
     missed.selected ||= counts.selected;
     missed.acted += counts.acted;
+    const entry = missed.listed?.entry;
+    if (entry !== undefined)
+      entry.known = {
+        ...entry.known,
+        selected: missed.selected,
+        acted: entry.known.acted + counts.acted,
+      };
     if (missed.agents.size > 0) this.#store(missed);
+  }
+
+  /** Lets agents catch up although the first pass is open, and returns them. */
+  beginEarly(record: AgendaRecord): MissingSet | undefined {
+    const missed = this.#missed.get(keyOf(record));
+    if (missed !== undefined && missed.isEarly === undefined) {
+      missed.isEarly = true;
+      this.#ports.wake();
+    }
+    return missed?.agents;
   }
 
   #store({ record, agents, selected, acted }: Missed): void {
@@ -168,7 +187,7 @@ export class CatchUp {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const missed of this.#missed.values()) {
       const { record, agents, listed, passes } = missed;
-      if (passes > 0 || (listed === undefined && isOpen(record))) continue;
+      if (passes > 0 || (listed === undefined && !missed.isEarly && isOpen(record))) continue;
       if (agents.size === 0 || windowEndOf(record) <= nowMs) this.#expire(missed);
       else {
         missed.listed ??= this.#list(missed);

@@ -61,6 +61,8 @@ export class RecordKeeping implements OperationObserver {
   readonly #ports: KeepingPorts;
   /** The keys of the occurrences that are being withdrawn because their schedule has changed. */
   readonly #outdated = new Set<string>();
+  /** The skipped agents of each first pass that have been noted as missing. They may have caught up since. */
+  readonly #noted = new WeakMap<OperationEntry, Set<number>>();
 
   constructor(ports: KeepingPorts) {
     this.#ports = ports;
@@ -99,7 +101,8 @@ export class RecordKeeping implements OperationObserver {
     if (record === undefined) return;
     this.markBegun(record);
     if (record.options.catchUp !== true) return;
-    catchUp.note(record, attempt.sent, attempt.skipped);
+    const isNoted = record.hasEarlyCatchUp && attempt.messageId === record.messageId;
+    catchUp.note(record, attempt.sent, isNoted ? [] : attempt.skipped);
     if (attempt.counts !== undefined) catchUp.noteCounts(record, attempt.counts);
   }
 
@@ -113,7 +116,36 @@ export class RecordKeeping implements OperationObserver {
     this.markBegun(record);
     if (record.options.catchUp !== true) return;
     if (entry.phase === "catching-up") catchUp.onPassSent(record);
-    catchUp.note(record, entry.isResumed ? gather.rows() : [], gather.request?.shut ?? []);
+    const skipped = this.#unnoted(entry, gather.request?.shut ?? []);
+    catchUp.note(record, entry.isResumed ? gather.rows() : [], skipped);
+  }
+
+  /** Those of an entry's skipped agents that are news. */
+  #unnoted(entry: OperationEntry, skipped: Iterable<number>): number[] {
+    if (entry.phase === "catching-up") return [...skipped];
+    const noted = this.#noted.get(entry) ?? new Set();
+    this.#noted.set(entry, noted);
+    const rows = [...skipped].filter((row) => !noted.has(row));
+    for (const row of rows) noted.add(row);
+    return rows;
+  }
+
+  /** Lets the agents catch up that open passes have skipped. One silent agent can keep a pass open for the whole window. */
+  noteSkipsSoFar(): void {
+    const { open, gathers, store, catchUp } = this.#ports;
+    for (const entry of open.entries) {
+      const record =
+        entry.catchesUp && entry.gathers.length > 0 ? this.#recordOf(entry) : undefined;
+      if (record?.phase !== "begun" || entry.phase !== "running") continue;
+      // The journal could not tell its later classes from the passes of catching up.
+      if (record.request.strategy === "priority-first" || entry.controller.signal.aborted) continue;
+      const skipped = entry.gathers.flatMap((gather) => gathers.skippedSoFar(gather));
+      catchUp.note(record, [], this.#unnoted(entry, skipped));
+      const current = store.recordOf(record.request) as AgendaRecord;
+      if (current.missing === undefined) continue;
+      if (!current.hasEarlyCatchUp && !store.put({ ...current, hasEarlyCatchUp: true })) continue;
+      entry.missing = catchUp.beginEarly(record);
+    }
   }
 
   onGathered(entry: OperationEntry, skips: readonly Skip[]): void {
@@ -122,12 +154,9 @@ export class RecordKeeping implements OperationObserver {
     const record = this.#recordOf(entry);
     if (record === undefined) return;
     this.markBegun(record);
-    if (record.options.catchUp === true)
-      this.#ports.catchUp.note(
-        record,
-        [],
-        skips.map(({ agent }) => agent),
-      );
+    if (record.options.catchUp !== true) return;
+    const skipped = skips.map(({ agent }) => agent);
+    this.#ports.catchUp.note(record, [], this.#unnoted(entry, skipped));
   }
 
   onEnding(entry: OperationEntry, outcome: Outcome): void {
@@ -240,9 +269,17 @@ export class RecordKeeping implements OperationObserver {
     line.release(entry);
     catchUp.drop(record);
     entry.gathers.length = 0;
+    entry.missing = undefined;
+    this.#noted.delete(entry);
     // Devices and nodes have seen the earlier message withdrawn.
     const messageId = newMessageId(thread);
-    const waiting: AgendaRecord = { ...record, messageId, phase: "waiting", missing: undefined };
+    const waiting: AgendaRecord = {
+      ...record,
+      messageId,
+      phase: "waiting",
+      missing: undefined,
+      hasEarlyCatchUp: undefined,
+    };
     store.put(waiting);
     return waiting;
   }

@@ -180,6 +180,13 @@ export class SectorShare {
     this.#received = 0;
   }
 
+  /** The rows of the agents that its sector has skipped. */
+  skippedRows(): number[] {
+    const from = ProgressMap.SKIPPED * this.map.length;
+    const bits = bitsOf(this.maps.subarray(from, from + this.map.length));
+    return Array.from(bits, (bit) => this.sector * this.agents + bit);
+  }
+
   has(map: number, bit: number): boolean {
     return (this.maps[map * this.map.length + (bit >>> 5)] & (1 << (bit & 31))) !== 0;
   }

@@ -80,7 +80,13 @@ export class OpenOperations implements Operations {
     const { clock } = this.#ports.thread.ports;
     const nowMs = clock.nowMs();
     const offsetMs = wallOffsetMs(clock);
-    return this.entries
+    const { entries } = this;
+    // While its first pass is open, that stands for an operation on which agents catch up.
+    const shown = new Set(
+      entries.flatMap((each) => (each.phase === "running" && each.missing) || []),
+    );
+    return entries
+      .filter(({ phase, missing }) => phase !== "catching-up" || !(missing && shown.has(missing)))
       .flatMap((entry) => entry.describe(nowMs, offsetMs) ?? [])
       .sort((a, b) => (a.arrivalMs ?? 0) - (b.arrivalMs ?? 0));
   }

@@ -19,7 +19,7 @@ export type OperationResult = GatherResult | CascadeResult;
  * - `waiting`: it is only a record.
  * - `recovering`: the journal has it, and it is about to be sent again.
  * - `running`: its sectors have it.
- * - `catching-up`: its callers have their result, and some agents have yet to get it.
+ * - `catching-up`: it is sent again to the agents that have missed it. Its first pass has another entry.
  */
 export type OperationPhase = "called" | "waiting" | "recovering" | "running" | "catching-up";
 
@@ -41,7 +41,7 @@ export class OperationEntry {
   asked: Asked;
   phase: OperationPhase;
   known: KnownFacts = { arrivalMs: 0, selected: 0, acted: 0 };
-  /** While it is catching up: the agents that have yet to do so. */
+  /** The agents that have yet to catch up. */
   missing: { readonly size: number } | undefined;
   /** Whether it outlasts the process. */
   isStored = false;

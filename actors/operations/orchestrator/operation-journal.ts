@@ -2,7 +2,7 @@ import { PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
 import { bytesOfRows, rowsOfBytes } from "../../../coordination/primitives/bitmap.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
-import { isNamedRow } from "../../../coordination/topology/topology.ts";
+import { isNamedRow, type Topology } from "../../../coordination/topology/topology.ts";
 import { HELD, SKIPPED } from "../../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
@@ -220,6 +220,7 @@ export class OperationJournal {
     const routes = new Map<number, readonly AvoidedRoute[]>();
     const agenda = new Map<number, Uint8Array>();
     const attempts: RecoveredAttempt[] = [];
+    const { topology } = this.#thread.view;
     const { operations: records, states } = this.#mesh.takeUnfinished();
     for (const [number, { opened, outcomes }] of records) {
       const stored = this.#codec.decodeBytes(opened.value as Uint8Array) as StoredRecord;
@@ -237,7 +238,7 @@ export class OperationJournal {
       const isResumed = Boolean(isOpen) && !hasLapsed(operation, nowMs);
       if (isResumed) operations.push(operation);
       else this.forget(number);
-      attempts.push(...attemptIn(stored, outcomes, isResumed ? undefined : operation));
+      attempts.push(...attemptIn(topology, stored, outcomes, isResumed ? undefined : operation));
     }
     this.#mesh.resumed(operations.length);
     operations.sort((a, b) => dueMsOf(a) - dueMsOf(b));
@@ -304,19 +305,22 @@ export class OperationJournal {
 
 /** What the agenda needs to know of a record, if that is an attempt. `ended` is its operation, unless that is resumed. */
 function attemptIn(
+  topology: Topology,
   stored: StoredRecord,
   outcomes: RecoveredOperation["outcomes"],
   ended: UnfinishedOperation | undefined,
 ): RecoveredAttempt[] {
   const request = stored.plan?.request;
   if (request === undefined) return [];
-  const agents = rowsOfBytes(stored.map);
+  // Named agents have other rows now.
+  const agents = rowsOfBytes(stored.map).filter((agent) => !isNamedRow(topology, agent));
   const sent = agents.filter((agent) => outcomes.get(agent) !== SKIPPED);
   const counts = ended && {
     selected: ended.agents.length + countEarlier(ended.earlier),
     acted: ended.earlier?.ready ?? 0,
   };
   const attempt = {
+    messageId: stored.messageId,
     request,
     sent,
     skipped: agents.filter((agent) => outcomes.get(agent) === SKIPPED),

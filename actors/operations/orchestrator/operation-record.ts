@@ -42,8 +42,9 @@ export interface UnfinishedOperation extends JournaledOperation {
   readonly outside?: OutsideRecord;
 }
 
-/** The agents that an attempt of the previous process was sent to, and those that it skipped. */
+/** The fixed agents that an attempt of the previous process was sent to, and those that it skipped. */
 export interface RecoveredAttempt {
+  readonly messageId: string;
   readonly request: OperationRequestFacts;
   readonly sent: readonly number[];
   readonly skipped: readonly number[];

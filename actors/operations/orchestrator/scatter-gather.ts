@@ -694,6 +694,19 @@ export class ScatterGather {
     return { ready, conflict };
   }
 
+  /** The agents that the sectors have skipped so far. A sector that waits for one agent has not reported the others yet. */
+  skippedSoFar(gather: Gather): number[] {
+    const shares = new Map(gather.shares);
+    for (const part of this.#unreportedParts(gather, "committed")) {
+      const reported = shares.get(part.sector);
+      if (reported === undefined || reported.final) continue;
+      const current = new SectorShare(reported.sector, reported.agents);
+      current.hedge(part);
+      shares.set(part.sector, current);
+    }
+    return [...shares.values()].flatMap((share) => share.skippedRows());
+  }
+
   /** The operation's parts in the custody of the threads that still owe a final report. */
   *#unreportedParts(gather: Gather, progress: "committed" | "latest"): Iterable<SectorOperation> {
     const { view, plan } = this.#thread;

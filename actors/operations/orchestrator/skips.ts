@@ -14,8 +14,7 @@ import {
   ROW_LEAD,
 } from "../../../mailbox/operation-frame.ts";
 import type { ThreadView } from "../../thread/memory.ts";
-import { ProgressMap } from "../sector/sector-progress.ts";
-import { bitsOf, type Gather, type SectorShare } from "./gather.ts";
+import type { Gather, SectorShare } from "./gather.ts";
 
 /** An agent that was selected and not sent to. The times, in ms, are those of `insufficient_lead_time`. */
 export interface Skip {
@@ -94,9 +93,8 @@ export function skippedBySectors(
   const { arrivalMs, createdMs } = gather.plan;
   const availableMs = arrivalMs - createdMs;
   for (const share of gather.shares.values()) {
-    const from = ProgressMap.SKIPPED * share.map.length;
-    for (const bit of bitsOf(share.maps.subarray(from, from + share.map.length))) {
-      const agent = share.sector * share.agents + bit;
+    for (const agent of share.skippedRows()) {
+      const bit = agent - share.sector * share.agents;
       const wouldNeedMs = arrivalMs > 0 ? refusedLeadMs(share, bit) : Number.NaN;
       if (wouldNeedMs === ABSENT_LEAD) skips.push({ agent, reason: "offline" });
       else if (Number.isNaN(wouldNeedMs)) {
