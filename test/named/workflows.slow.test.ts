@@ -51,8 +51,11 @@ test.each(SEEDS)("the effects of each workflow are those of one path (seed %i)",
     else if (fault < 0.45) await mesh.deadLetters.replayAll({ reason: "refused" });
     else if (fault < 0.9) for (const each of orders) random() < 0.5 && void repeat(each);
     else {
+      // An operator who cancels a cancelled run deletes it, and a repeat of its key then rightly starts over.
+      const [run] = order.isCancelled
+        ? []
+        : await mesh.named.runs.list({ agent: `order:${order.key}` });
       order.isCancelled = true;
-      const [run] = await mesh.named.runs.list({ agent: `order:${order.key}` });
       if (run && random() < 0.5) await mesh.named.runs.cancel(run.agent, run.id).catch(() => {});
       else await mesh.get("order", order.key, { oneWay: true }).cancel();
     }
