@@ -65,10 +65,14 @@ export class EventDelivery {
     );
   }
 
-  /** Passes on the events that the journal has kept, because the previous process may have ended before their listeners ran. */
-  redeliver(events: readonly StoredEvent[]): void {
+  /**
+   * Passes on the events that the journal has kept, because the previous process may have ended before their listeners ran. Returns
+   * the last T that one of them waits for, ms of the mesh clock, or 0.
+   */
+  redeliver(events: readonly StoredEvent[]): number {
     const { codec, drops } = this.#thread;
     const nowMs = this.#thread.refreshClock();
+    let lastMs = 0;
     for (const { bytes, heldMs, origin, sequence } of events) {
       const event = attempt(() => codec.decodeBytes(bytes) as EmittedEvent);
       if (event === undefined) {
@@ -76,12 +80,15 @@ export class EventDelivery {
         this.#end(origin, sequence);
         continue;
       }
-      const hold = heldMs > 0 ? holdUntil(nowMs + Math.min(heldMs, MAX_AHEAD_MS)) : NO_HOLD;
+      const atMs = heldMs > 0 ? nowMs + Math.min(heldMs, MAX_AHEAD_MS) : 0;
+      const hold = atMs > 0 ? holdUntil(atMs) : NO_HOLD;
+      lastMs = Math.max(lastMs, atMs);
       this.#pass(
         { event: { ...event, redelivered: true }, bytes: bytes.length, origin, sequence },
         hold,
       );
     }
+    return lastMs;
   }
 
   #pass(delivery: Delivery, hold: number): void {

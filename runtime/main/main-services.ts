@@ -147,7 +147,7 @@ export class MainServices {
     const gathers = new ScatterGather(thread, cells, outbox, () => this.nodes?.operations);
     this.dispatcher = dispatcher;
     this.events = new EventDelivery(thread, hooks, listeners);
-    this.events.redeliver(journal?.events.splice(0) ?? []);
+    gathers.noteHeldUntil(this.events.redeliver(journal?.events.splice(0) ?? []));
     this.requests = requests;
     this.gathers = gathers;
     this.nodes = outside.openEndpoint?.({

@@ -125,6 +125,17 @@ describe("a record", () => {
     expect(await eventsOf()).toEqual(["on", "off"]);
   });
 
+  test("that a stop lets act does not overtake an earlier occurrence", async () => {
+    const { mesh, eventsOf, issue } = await town({
+      schedules: { on: { cron: "1 * * * *", payload: "on" } },
+    });
+    await mesh.advance(MINUTE - 4000);
+    issue("off", "in 8s");
+    await mesh.redeploy();
+    await mesh.advance(MINUTE);
+    expect(await eventsOf()).toEqual(["on", "off"]);
+  });
+
   test("is checked at the call", async () => {
     const { mesh, issue } = await town();
     for (const options of [{ select: "lamb" }, { strategy: "wav" }, { quorum: 2 }])
@@ -363,7 +374,7 @@ test("resume leaves out the agents that a later operation has reached", async ()
   expect([await eventsOf(), await eventsOf("street-1/lamp-2")]).toEqual([["off"], ["on"]]);
 });
 
-test("a test mesh's time stands still although a callback issues the next event", async () => {
+test("a test mesh's time pauses although a callback issues the next event", async () => {
   const { mesh } = await town();
   const plan = () => void mesh.cascade({ payload: "on", at: "in 1 day" }).then(plan, () => {});
   plan();

@@ -414,7 +414,9 @@ export class Agenda {
       (each) => this.#isDueBy(each, endMs) && !loadsAgents(each.record),
     );
     if (due.length === 0) return undefined;
-    this.line.hurry((waiting) => due.includes(waiting));
+    // The occurrences before them begin too, or they would come after them at the next start.
+    const lastMs = this.line.dateOf(due[due.length - 1]);
+    this.line.hurry((each) => !loadsAgents(each.record) && this.line.dateOf(each) <= lastMs);
     const isUnsent = ({ entry }: Waiting): boolean =>
       entry.phase === "waiting" && entry.running.size > 0;
     return (async () => {

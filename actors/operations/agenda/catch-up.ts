@@ -220,6 +220,7 @@ export class CatchUp {
     const entry = new OperationEntry(record.request.id, askedOf(record), "catching-up");
     Object.assign(entry, {
       isRecorded: true,
+      isJoinable: false,
       isStored: store.isStored(record),
       isResumed: missed.isAdopted,
     });

@@ -101,6 +101,9 @@ export class RecordKeeping implements OperationObserver {
     if (record === undefined) return;
     this.markBegun(record);
     if (record.options.catchUp !== true) return;
+    for (const entry of this.#entriesOf(record))
+      if (entry.asked.kind === "scatter-gather" && entry.known.messageId !== record.messageId)
+        entry.isJoinable = false;
     const isNoted = record.hasEarlyCatchUp && attempt.messageId === record.messageId;
     catchUp.note(record, attempt.sent, isNoted ? [] : attempt.skipped);
     if (attempt.counts !== undefined) catchUp.noteCounts(record, attempt.counts);
@@ -192,7 +195,7 @@ export class RecordKeeping implements OperationObserver {
     else store.put({ ...ended, phase: entry.isWithdrawn ? "cancelled" : "begun" });
     if (record.schedule !== undefined && aborted) schedules.reconsider();
     if (entry.phase === "waiting" && "error" in outcome) this.#ports.onNeverSent({ entry, record });
-    if (entry.phase !== "catching-up" && !isOutdated) this.#report(entry, record, outcome);
+    if (entry.isJoinable && !isOutdated) this.#report(entry, record, outcome);
   }
 
   /** An operation that was stored without a record may be issued again too. */

@@ -109,7 +109,7 @@ export class OpenOperations implements Operations {
 
   /** The operation that a call with this id joins. */
   entryOf(id: string): OperationEntry | undefined {
-    return this.entriesOf(id).findLast(({ phase }) => phase !== "catching-up");
+    return this.entriesOf(id).findLast(({ isJoinable }) => isJoinable);
   }
 
   async cancel(id: string): Promise<CancelResult> {

@@ -29,6 +29,8 @@ export interface KnownFacts {
   readonly arrivalMs: number;
   /** For a resumed operation: its first T, or without one its start. */
   readonly dueMs?: number;
+  /** For a resumed operation: the id of its message. */
+  readonly messageId?: string;
   readonly selected: number;
   readonly acted: number;
   readonly call?: OpenOperation["call"] | undefined;
@@ -47,6 +49,8 @@ export class OperationEntry {
   isStored = false;
   /** Whether the agenda's record with its id and date, if there is one, is its own. */
   isRecorded = false;
+  /** False for the passes of catching up, whose result is not that of the operation. */
+  isJoinable = true;
   /** It was cancelled by its id. */
   isWithdrawn = false;
   /** Whether it is not the work of a call to this process. */

@@ -329,6 +329,7 @@ export class Orchestrator {
     recovering.known = {
       arrivalMs,
       dueMs: dueMsOf(journaled),
+      messageId,
       selected: agents.length + countEarlier(earlier),
       acted: earlier?.ready ?? 0,
     };

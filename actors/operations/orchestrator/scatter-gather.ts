@@ -517,10 +517,15 @@ export class ScatterGather {
     return this.#heldUntilMs;
   }
 
+  /** Notes that effects wait until `atMs` of the mesh clock, also those of an earlier process's acts. */
+  noteHeldUntil(atMs: number): void {
+    this.#heldUntilMs = Math.max(this.#heldUntilMs, atMs);
+  }
+
   #noteActsAhead({ plan: { arrivalMs, flags } }: Gather): void {
     const aheadMs = aheadMsOf(flags);
     if (aheadMs > 0 && arrivalMs - aheadMs <= this.#thread.ports.clock.nowMs())
-      this.#heldUntilMs = Math.max(this.#heldUntilMs, arrivalMs);
+      this.noteHeldUntil(arrivalMs);
   }
 
   /**
