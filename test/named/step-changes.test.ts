@@ -183,3 +183,15 @@ test("a step's signal is aborted if it is first read after a sibling has failed 
   failed.resolve();
   expect((await signal.promise).aborted).toBe(true);
 });
+
+test.each([
+  ["returned", () => {}],
+  ["failed", down],
+])("a step in its back-off is not tried again after its action has %s", async (_, end) => {
+  const work = (ctx, step) =>
+    Promise.race([step("pay", down, { attempts: 3 }), ctx.sleep(50).then(end)]);
+  const { mesh, oneWay, log } = await start(work);
+  await oneWay.work();
+  await mesh.advance(5000);
+  expect(log).toEqual(["pay"]);
+});
