@@ -175,7 +175,7 @@ export class OperationLedger {
       accuse("unmarked", "acted again without redelivered");
     const sendMs = (plan.arrivalMs ?? atMs) - plan.aheadMs - LEAD_MS;
     const isAvoided = ({ fault, agents, fromMs, toMs }: Period) =>
-      fault === "route" && agents.includes(agent) && fromMs < sendMs && toMs > atMs;
+      fault === "route" && agents.includes(agent) && fromMs < sendMs && toMs > this.#latestMs;
     if (this.#periods.some(isAvoided)) accuse("avoided", "acted although it was avoided");
     const act = { entry, agent, atMs, arrivalMs: firstMs, startMs: this.#startMs };
     acts.push(act);
@@ -286,9 +286,9 @@ export class OperationLedger {
         const isLate =
           entry.plan.catchesUp &&
           entry.plan.phases === 1 &&
-          act.atMs > entry.plan.arrivalMs + CATCH_UP_MS &&
-          entry.calledMs < before.atMs;
-        if (isSwapped && (isLate || (isOverdue(before) && isOverdue(act))))
+          act.atMs > entry.plan.arrivalMs + CATCH_UP_MS;
+        const wasKnown = entry.calledMs < before.atMs;
+        if (isSwapped && wasKnown && (isLate || (isOverdue(before) && isOverdue(act))))
           this.#accuse("order", entry, `${agent} acted after operation ${before.entry.plan.key}`);
       }
   }
@@ -364,12 +364,13 @@ export class OperationLedger {
     );
   }
 
-  /** The latest time at which an act may begin. A later phase waits for a thaw. */
+  /** The latest time at which an act may begin. A later phase waits for a thaw, and for a better mode. */
   #endMs({ plan }: Entry): number {
     const { arrivalMs = Infinity, phases } = plan;
     let endMs = arrivalMs + phases * windowOf(plan) + (phases - 1) * PHASE_MS;
     for (const { fault, fromMs, toMs } of phases > 1 ? this.#periods : [])
-      if (fault === "freeze" && fromMs <= endMs && toMs >= arrivalMs) endMs += toMs - fromMs;
+      if (["freeze", "mode"].includes(fault) && fromMs <= endMs && toMs >= arrivalMs)
+        endMs += toMs - fromMs;
     return endMs;
   }
 

@@ -45,7 +45,7 @@ interface Missed {
   acted: number;
   /** Whether an earlier process has stored it. */
   readonly isAdopted: boolean;
-  /** Whether agents may catch up although the first pass is open. */
+  /** Whether agents may catch up although another entry of the operation is open. */
   isEarly?: true;
   /** The entry of its passes, once they may begin. */
   listed?: { readonly entry: OperationEntry; readonly end: (error?: Error) => void } | undefined;
@@ -89,7 +89,9 @@ export class CatchUp {
       );
       agents.rows.clear();
     }
-    this.#track(record, agents, missing, true);
+    const missed = this.#track(record, agents, missing, true);
+    // With counts, its first pass has ended, and what is open is a later one.
+    if (missing.selected > 0) missed.isEarly = true;
   }
 
   #track(
@@ -149,14 +151,15 @@ export class CatchUp {
     return missed?.agents;
   }
 
-  #store({ record, agents, selected, acted }: Missed): void {
+  #store({ record, agents, selected, acted, passes }: Missed): void {
     const { store, thread } = this.#ports;
     const current = store.recordOf(record.request);
-    if (current?.phase !== "begun") return;
+    if (current?.phase !== "begun" || (agents.size === 0 && current.missing === undefined)) return;
     const withAgents = (set: MissingSet): AgendaRecord => ({
       ...current,
       missing:
-        set.size === 0
+        // An open pass may be resumed, and then needs the counts.
+        set.size === 0 && passes === 0
           ? undefined
           : { ...set.encode(thread.view.topology.agents), selected, acted },
     });
@@ -188,7 +191,8 @@ export class CatchUp {
     for (const missed of this.#missed.values()) {
       const { record, agents, listed, passes } = missed;
       if (passes > 0 || (listed === undefined && !missed.isEarly && isOpen(record))) continue;
-      if (agents.size === 0 || windowEndOf(record) <= nowMs) this.#expire(missed);
+      const isDone = agents.size === 0 && !this.#hasResumedPass(record);
+      if (isDone || windowEndOf(record) <= nowMs) this.#expire(missed);
       else {
         missed.listed ??= this.#list(missed);
         nextMs = Math.min(
@@ -201,6 +205,11 @@ export class CatchUp {
     return nextMs;
   }
 
+  #hasResumedPass({ request }: AgendaRecord): boolean {
+    const entries = this.#ports.open.entriesOf(request.id);
+    return entries.some(({ isJoinable, phase }) => !isJoinable && phase !== "catching-up");
+  }
+
   #expire(missed: Missed): void {
     const { record, agents } = missed;
     if (agents.size > 0) {
@@ -209,8 +218,8 @@ export class CatchUp {
         fields,
         "an operation's window has ended before all its agents have caught up",
       );
-      this.#store({ ...missed, agents: new MissingSet() });
     }
+    this.#store({ ...missed, agents: new MissingSet() });
     this.drop(record);
   }
 
