@@ -253,6 +253,7 @@ export async function operationStorm(seed: number, sabotage = (_node: SimulatedN
       if (error !== undefined && error.code === undefined) accuse("error", error.stack);
       if (key < 0) return value?.transit > 0 && resume(node, value);
       if (error?.code === "MESH_CANCELLED") ledger.cancelled(key);
+      if (error?.code === "MESH_MODE") ledger.mayHaveEnded(key);
       if (error !== undefined) return;
       counts.results++;
       if (value.status === "FAILED_AT_SECTOR") {
