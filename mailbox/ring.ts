@@ -159,8 +159,8 @@ export class Ring {
 
   /** After {@link recoverProducer}: takes over the claims that {@link keepClaims} has kept. */
   recoverClaims(committedCycle: number): void {
-    const end = this.words[RING_COMMITTED + (committedCycle & 1)];
-    if (committedCycle > 0 && ((end - this.#claimed) | 0) > 0) this.#claimed = end;
+    const kept = this.words[RING_COMMITTED + (committedCycle & 1)];
+    if (committedCycle > 0 && ((kept - this.#claimed) | 0) > 0) this.#claimed = kept;
   }
 
   /** Copies the claimed frames into the ring from the same offsets of the producer's private draft memory. */

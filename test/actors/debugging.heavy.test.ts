@@ -92,6 +92,8 @@ describe.each([
 
   test("drops an aborted ask that is queued, and sees the abort of the running one", async () => {
     await using mesh = await createMesh({ ...TINY, agent });
+    // With a snapshot, a turn that has changed nothing is rolled back without a hook.
+    await eventsOf(mesh, ONE);
     const [running, waiting] = [new AbortController(), new AbortController()];
     const ask = (name, { signal }) =>
       mesh.ask(ONE, job(name), { ...PATIENT, signal }).catch((error) => error.name);
@@ -154,7 +156,7 @@ describe("errors", () => {
       "faulty.mjs",
       `export default {
         init() {},
-        receive: (_, kind, ctx) => void setTimeout(kind === "misuse" ? ctx.stop : ctx.host.thread.touch.bind(null)),
+        receive: (_, kind, ctx) => void setTimeout(kind === "misuse" ? ctx.stop : ctx.envelope.__lookupGetter__("originId").bind(null)),
       };`,
     );
     await using mesh = await createMesh({ ...TINY, agent });
@@ -249,6 +251,7 @@ describe("an abort", () => {
   ])("of a delegation is passed on by an agent on %s", async (_, to) => {
     await using mesh = await startMesh("debugged");
     const controller = new AbortController();
+    await eventsOf(mesh, ONE);
     const task = { do: "forward", to: ONE, message: job("deep") };
     const delegated = mesh
       .delegate(task, { to, signal: controller.signal })

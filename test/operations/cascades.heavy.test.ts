@@ -275,8 +275,8 @@ describe("second attempts", () => {
     expect(first).toMatchObject({ ready: 39, transit: 1 });
     const second = await first.resume({ timeoutMs: 20_000 });
     expect(second).toMatchObject({ selected: 1, ready: 1, operationId: first.operationId });
-    for (const [address, { received }] of await seenBy(mesh))
-      expect(received).toHaveLength(address === SLOW ? 2 : 1);
+    // The slow agent's first turn was rolled back.
+    for (const [, { received }] of await seenBy(mesh)) expect(received).toHaveLength(1);
     await expect(second.resume()).rejects.toMatchObject({ code: "MESH_NOTHING_LEFT" });
   });
 

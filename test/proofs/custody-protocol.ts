@@ -64,6 +64,7 @@ const LOADED = [
   "actors/messaging/inbox.js",
   "actors/cell/checkpoints.js",
   "actors/cell/open-laters.js",
+  "actors/cell/restored-state.js",
   "runtime/dispatch/crash-recovery.js",
   "storage/freeze/freeze-barrier.js",
 ];

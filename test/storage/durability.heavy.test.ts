@@ -83,20 +83,21 @@ describe("a mesh that stops gracefully", () => {
     expect(mesh.status()).toMatchObject({ lost: 0, messages: { redelivered: 0 } });
   });
 
-  test("delivers durable messages interrupted by the stop at its next start", async () => {
+  test("delivers the messages that the stop has interrupted, unless they are volatile, at its next start", async () => {
     const mesh = await startMesh("commanded", { dataDir });
-    mesh.tell(AGENT, { do: "sleep", ms: 60_000 });
+    mesh.tell(AGENT, { do: "sleep", ms: 60_000 }, { volatile: true });
     expect(await mesh.tell(AGENT, { do: "note", id: "durable" }, { durable: true })).toBe(
       "accepted",
     );
-    mesh.tell(AGENT, { do: "note", id: "not" });
+    mesh.tell(AGENT, { do: "note", id: "plain" });
+    mesh.tell(AGENT, { do: "note", id: "not" }, { volatile: true });
     const slow = { do: "noteSlowly", id: "slow", ms: 1_000 };
     expect(await mesh.tell(ELSEWHERE, slow, { durable: true })).toBe("accepted");
     await mesh.stop({ deadlineMs: 100 });
-    expect(mesh.deadLetters.summary().total["mesh-stopping"]).toBe(3);
+    expect(mesh.deadLetters.summary().total["mesh-stopping"]).toBe(1);
     await using again = await startMesh("commanded", { dataDir });
     await settled(again);
-    expect(await call(again, AGENT, { do: "seen" })).toEqual(["durable"]);
+    expect(await call(again, AGENT, { do: "seen" })).toEqual(["durable", "plain"]);
     expect(await call(again, ELSEWHERE, { do: "seen" })).toEqual(["begin slow", "end slow"]);
     expect(again.status().lost).toBe(0);
   });

@@ -56,10 +56,9 @@ export function programOf(seed) {
       pause: isCrashing ? "none" : random.pick(["none", "none", "none", "async", "sleep"]),
     });
     if (depth < MAX_DEPTH) job.sends = upTo(3, () => sendFrom(agent, depth + 1, isCrashing));
-    // A durable tell leaves when its turn has to wait, and whether an answer comes at once depends on the order of turns.
+    // A tell leaves when its turn has to wait, and whether an answer comes at once depends on the order of turns.
     const asks = job.sends.some(({ via }) => via === "ask");
-    if (asks && job.ending === "refuse" && job.sends.some(({ options }) => options?.durable))
-      job.pause = "sleep";
+    if (asks && job.ending === "refuse") job.pause = "sleep";
     // A burst is sent with one reading of the clock, and overfills a small mailbox.
     if (depth === 0 && random.happens(0.1)) {
       const target = random.pick(AGENTS);

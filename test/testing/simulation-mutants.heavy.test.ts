@@ -53,9 +53,8 @@ const MUTANTS: readonly Mutant[] = [
     name: "an event that leaves before its turn has committed",
     found: ["emitted"],
     sabotage: {
-      thread: ({ hooks, outbox }) => {
-        hooks.cellHost.emit = (cell, name, value) =>
-          void outbox.posts.event(cell.self, { agent: cell.label, name, value });
+      thread: ({ thread, outbox: { staged, events } }) => {
+        staged.addEvent = (cell, length, hold) => events.post(cell, thread.codec, 0, length, hold);
       },
     },
     faults: { ...profile("none"), workerDeathsAnHour: 1800 },
@@ -67,7 +66,7 @@ const MUTANTS: readonly Mutant[] = [
     sabotage: {
       thread: ({ outbox: { posts } }) => {
         const [event, isLost] = [posts.event.bind(posts), every(20)];
-        posts.event = (agent, value) => isLost() || event(agent, value);
+        posts.event = (...given) => isLost() || event(...given);
       },
     },
     faults: profile("none"),
