@@ -1,6 +1,6 @@
 import { type Bench, parameter } from "../harness/harness.ts";
 import { askProcess } from "../harness/processes.ts";
-import { erlang } from "../peers/peer-erlang.ts";
+import { erlang, NO_SPINNING } from "../peers/peer-erlang.ts";
 import type { BeatsAnswer, BeatsQuestion } from "./timer-heartbeats-process.ts";
 
 /*
@@ -14,8 +14,6 @@ const QUESTION: BeatsQuestion = {
   periods: 4,
 };
 const { sectors, clusters, members, periodMs, periods } = QUESTION;
-/** Erlang's schedulers otherwise spin between timers, which would count as processor time. */
-const NO_SPINNING = ["+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none"];
 
 /**
  * The steady load of a fleet that reports by itself. The timers' phases are spread evenly. `cpu` is the whole

@@ -35,6 +35,8 @@ export interface DayRound {
 /** What the process answers. */
 export interface DayAnswer {
   readonly rounds: DayRound[];
+  /** The share of one core that the load takes after the pause. */
+  readonly coreShare: number;
   readonly peakBytes: number;
 }
 
@@ -56,9 +58,12 @@ async function workingDay(): Promise<DayAnswer> {
     events.push(round, systemClock.nowMs() - arrivalMs);
   });
   const results: { readonly waitMs: number; readonly ready: number }[] = [];
+  let coreShare = Number.NaN;
   for (const [round, before] of rounds.entries()) {
-    if (before === "pause") await collectEverywhere(mesh);
-    await sleep(before === "start" || before === "pause" ? settleMs : gapMs);
+    if (before === "pause") {
+      await collectEverywhere(mesh);
+      coreShare = await coreShareDuring(settleMs);
+    } else await sleep(before === "start" ? settleMs : gapMs);
     const neighbours = before === "neighbours" ? await startNeighbours() : [];
     const calledMs = Date.now();
     const { ready, arrivalMs = Number.NaN } = await mesh
@@ -82,7 +87,14 @@ async function workingDay(): Promise<DayAnswer> {
     );
     return { waitMs, lateMs, effectsMs };
   });
-  return { rounds: measured, peakBytes };
+  return { rounds: measured, coreShare, peakBytes };
+}
+
+async function coreShareDuring(ms: number): Promise<number> {
+  const before = process.cpuUsage();
+  await sleep(ms);
+  const { user, system } = process.cpuUsage(before);
+  return (user + system) / 1000 / ms;
 }
 
 /** Collects the garbage of each thread, through one gateway of each worker. */

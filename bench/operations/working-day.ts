@@ -2,7 +2,7 @@ import { type Effect, VALVES } from "../agents/agent-plant.ts";
 import { withDirectory } from "../capacity/directory.ts";
 import { type Bench, type Measured, type Metric, median, parameter } from "../harness/harness.ts";
 import { askProcess } from "../harness/processes.ts";
-import { erlang } from "../peers/peer-erlang.ts";
+import { erlang, NO_SPINNING } from "../peers/peer-erlang.ts";
 import type { DayAnswer, DayQuestion } from "./working-day-process.ts";
 
 /*
@@ -15,7 +15,8 @@ import type { DayAnswer, DayQuestion } from "./working-day-process.ts";
  * each thread, which is what V8 does to an idle heap within minutes. Each `act` has one effect: a tell to its gateway, a tell to
  * any line's gateway, or an event. `effect` and `arrived` are the median and the last time from T until a receiver reads the
  * clock, and `within50` is the share of all valves whose effect took at most 50 ms. `median` is the lateness of the acts
- * themselves, and `wait` the time from the call to T. Each effect is measured with acts at T, and with `aheadMs`.
+ * themselves, and `wait` the time from the call to T. `cpu` is the share of a core that the steady load takes after the
+ * pause, and `peak` the process's resident memory. Each effect is measured with acts at T, and with `aheadMs`.
  *
  * Erlang's processes have the same load, but store nothing. They prepare and answer, and act 150 ms after the last answer.
  * Acts that run ahead use `send_after` with T. One process takes all events.
@@ -59,7 +60,7 @@ async function measure(
     settleMs: SETTLE_MS,
     ...variant,
   };
-  const { rounds, peakBytes } = await askProcess<DayAnswer>(
+  const { rounds, coreShare, peakBytes } = await askProcess<DayAnswer>(
     "operations/working-day-process",
     question,
   );
@@ -76,6 +77,7 @@ async function measure(
     measured(`${name}.median`, median(lateMs));
     measured(`${name}.wait`, waitMs);
   }
+  measured("cpu", 100 * coreShare);
   measured("peak", peakBytes / 2 ** 20);
 }
 
@@ -87,6 +89,7 @@ const EFFECTS: Readonly<Record<Effect, string>> = {
 
 function workingDay(effect: Effect, aheadMs: number): Bench {
   const acts = aheadMs === 0 ? "acts at T" : `acts ${aheadMs} ms ahead`;
+  const module = "peers/erlang_day";
   const sizes = [LINES, GAP_MS, SETTLE_MS, aheadMs];
   return {
     name: `working-day.${effect}${aheadMs === 0 ? "" : "-ahead"}`,
@@ -97,10 +100,14 @@ function workingDay(effect: Effect, aheadMs: number): Bench {
           Object.entries(OF_EACH_ROUND).map(([key, metric]) => [`${name}.${key}`, metric]),
         ),
       ),
+      cpu: { unit: "%", better: "less" },
       peak: { unit: "MiB", better: "less" },
     },
     ours: (measured) => withDirectory((dataDir) => measure(measured, { effect, aheadMs, dataDir })),
-    peers: { Erlang: erlang(effect, sizes, { module: "peers/erlang_day" }) },
+    peers: {
+      Erlang: erlang(effect, sizes, { module }),
+      "Erlang, not spinning": erlang(effect, sizes, { module, flags: NO_SPINNING }),
+    },
   };
 }
 

@@ -30,12 +30,31 @@ main([Effect | Sizes]) ->
     First = After(SettleMs, 0),
     Warm = lists:last([After(GapMs, 0) || _ <- lists:seq(1, 5)]),
     [erlang:garbage_collect(Process) || Process <- processes()],
-    Paused = After(SettleMs, 0),
+    FromMs = processor_ms(),
+    timer:sleep(SettleMs),
+    io:format("cpu ~.3f~n", [100 * (processor_ms() - FromMs) / SettleMs]),
+    Paused = After(0, 0),
     After(GapMs, 0),
     Busy = After(GapMs, ?NEIGHBOURS),
     [io:format("~s.~s ~.3f~n", [Round, Name, Value * 1.0])
      || {Round, Metrics} <- [{first, First}, {warm, Warm}, {paused, Paused}, {busy, Busy}], {Name, Value} <- Metrics],
+    io:format("peak ~.3f~n", [peak_kib() / 1024]),
     halt(0).
+
+%% User and system time of all threads, in Linux's ticks of 10 ms.
+processor_ms() ->
+    Ticks = lists:sublist(string:split(read_proc("stat"), " ", all), 14, 2),
+    10 * lists:sum([binary_to_integer(Each) || Each <- Ticks]).
+
+peak_kib() ->
+    {match, [Kib]} = re:run(read_proc("status"), "VmHWM:\\s+(\\d+)", [{capture, [1], binary}]),
+    binary_to_integer(Kib).
+
+read_proc(Name) ->
+    {ok, File} = file:open("/proc/self/" ++ Name, [read, raw, binary]),
+    {ok, Text} = file:read(File, 4096),
+    ok = file:close(File),
+    Text.
 
 cascade(Receivers, Valves, AheadMs, NeighbourCount) ->
     Neighbours = start_neighbours(NeighbourCount),

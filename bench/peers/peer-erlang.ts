@@ -48,6 +48,16 @@ export function erlang(
   };
 }
 
+/** Erlang's schedulers otherwise spin between timers, which would count as processor time. */
+export const NO_SPINNING: readonly string[] = [
+  "+sbwt",
+  "none",
+  "+sbwtdcpu",
+  "none",
+  "+sbwtdio",
+  "none",
+];
+
 const compiled = new Map<string, string | undefined>();
 
 /** Compiles a module into a temporary directory. Returns undefined without `erl` and `erlc`. */
