@@ -38,18 +38,22 @@ async function run(periodMs) {
   };
 }
 
-test.each([2000, 2003.5])(
-  "timers of %d ms share wakeups, at most 16 ms late and without drift",
-  async (periodMs) => {
+test.each([
+  [2000, 20],
+  [2003.5, 20],
+  [60_000, 50],
+])(
+  "timers of %d ms share wakeups, at most %d ms late and without drift",
+  async (periodMs, slackMs) => {
     const { latesMs, wakeups } = await run(periodMs);
     expect(Math.min(...latesMs)).toBeGreaterThanOrEqual(0);
-    expect(Math.max(...latesMs)).toBeLessThan(16.5);
+    expect(Math.max(...latesMs)).toBeLessThan(slackMs + 0.5);
     expect(wakeups).toBeLessThanOrEqual(AGENTS / 4);
   },
 );
 
 test("a shorter timer is on time", async () => {
-  const { latesMs } = await run(1999);
+  const { latesMs } = await run(199);
   expect(Math.min(...latesMs)).toBeGreaterThanOrEqual(0);
   expect(Math.max(...latesMs)).toBeLessThan(1.5);
 });

@@ -1,0 +1,107 @@
+import { isDeepStrictEqual } from "node:util";
+import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
+import { NO_TIMER, type TimerId, type TimerTarget } from "../thread/timer-wheel.ts";
+import type { CellTimers } from "./cell-timers.ts";
+
+/** A timer that is this late is still on time, because the wheel is no more exact, ms. */
+const WHEEL_TICK_MS = 1;
+
+/** A periodic timer may be this share of its period late. Waking a thread costs more than many turns. */
+const SLACK_SHARE = 1 / 100;
+/** Timers share wakeups at multiples of these, ms. Most periods are multiples of their step, so each firing is equally late. */
+const STEPS_MS = [50, 20, 10, 5, 2];
+
+/** One timer of `once` or `every`. It is its own target in the wheel, so that a firing looks nothing up. */
+export class MessageTimer implements TimerTarget {
+  id: TimerId = NO_TIMER;
+  /** The sequence number of its latest message; NaN before the first. */
+  sequence: number = Number.NaN;
+  /** That message has not had its turn yet, or is stashed. */
+  isWaiting = false;
+  /** On the mesh clock, ms. */
+  dueMs: number = Number.NaN;
+  readonly timers: CellTimers;
+  /** Its agent's row. */
+  readonly agent: number;
+  readonly key: number;
+  readonly message: unknown;
+  /** 0 for a one-shot timer. */
+  readonly periodMs: number;
+  /** The turn that started it; NaN when none did. */
+  readonly turn: number;
+  /** `init` or `restore` has started it. */
+  readonly isOfHook: boolean;
+
+  constructor(
+    timers: CellTimers,
+    key: number,
+    message: unknown,
+    periodMs: number,
+    isOfHook: boolean,
+  ) {
+    this.timers = timers;
+    this.agent = timers.cell.self;
+    this.key = key;
+    this.message = message;
+    this.periodMs = periodMs;
+    this.turn = timers.cell.turn;
+    this.isOfHook = isOfHook;
+  }
+
+  /** Whether it is a one-shot timer that has delivered its message. */
+  get isSpent(): boolean {
+    return this.periodMs === 0 && !this.isWaiting && !Number.isNaN(this.sequence);
+  }
+
+  /** Whether it is of the same type as `other`, and has an equal message. */
+  repeats(other: MessageTimer): boolean {
+    return (
+      this.periodMs > 0 === other.periodMs > 0 && isDeepStrictEqual(this.message, other.message)
+    );
+  }
+
+  /** `dueMs` is a time of the mesh clock. */
+  schedule(dueMs: number): void {
+    const { wheel } = this.timers.cell.host.thread;
+    this.dueMs = dueMs;
+    this.id = wheel.schedule(wakeupMs(dueMs, this.periodMs), this, 0);
+  }
+
+  /** Counts whole periods from the due time, so that the timer does not drift and missed periods are skipped. */
+  onTimer(_data: number, nowMs: number): void {
+    const { dueMs, periodMs } = this;
+    const lateMs = nowMs - WHEEL_TICK_MS - dueMs;
+    if (periodMs > 0) this.schedule(dueMs + periodMs * Math.max(1, Math.ceil(lateMs / periodMs)));
+    if (!this.isWaiting) this.#send();
+  }
+
+  #send(): void {
+    const { timers } = this;
+    const { cell } = timers;
+    if (timers.lastSender !== this) timers.lastSender = this;
+    // Before the send, which may make the message a dead letter.
+    this.sequence = cell.host.thread.sequence + 1;
+    this.isWaiting = true;
+    const receipt = cell.host.tellSelf(cell, this.message, this.key);
+    if (receipt.status !== "accepted") this.#awaitReceipt(receipt);
+  }
+
+  /** A message that never reaches the mailbox must not hold back the timer's later ones. */
+  #awaitReceipt(receipt: Receipt): void {
+    const { sequence } = this;
+    const settle = (status: ReceiptStatus): void => {
+      if (status === "accepted" || this.sequence !== sequence) return;
+      this.isWaiting = false;
+      this.timers.forgetIfSpent(this);
+    };
+    if (receipt.status === "waiting") receipt.then(settle);
+    else settle(receipt.status);
+  }
+}
+
+/** When a timer that is due at `dueMs` fires, ms. */
+function wakeupMs(dueMs: number, periodMs: number): number {
+  for (const stepMs of STEPS_MS)
+    if (stepMs <= periodMs * SLACK_SHARE) return Math.ceil(dueMs / stepMs) * stepMs;
+  return dueMs;
+}
