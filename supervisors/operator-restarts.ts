@@ -85,6 +85,7 @@ export function operatorRestarts(
       if (copies !== undefined && !isNamed && copy(agent, copies)) statesReset++;
       const bytes = earlier?.get(agent);
       if (bytes !== undefined) checkpoints.putBack(agent, bytes);
+      if (!isNamed) supervisionTree.reportOpenTurn(agent, "an operator restarts it");
       supervisionTree.clearFailures(agent);
       contextIntegrity.forget(agent);
       waits.push(lifecycle.restart(agent, verb === "restart" && !isNamed ? "reset" : "keep"));

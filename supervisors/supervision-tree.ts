@@ -379,17 +379,20 @@ export class SupervisionTree implements SupervisorHooks {
   }
 
   /**
-   * Call before `agents` end because of `cause`. The message of an open turn is consumed, and only this incident records
-   * it. A retry could make `cause` fail again and again, because the turn may have sent it the fatal message.
+   * Call before `agents` end because of `cause`. The message of an open turn is not retried, because the turn may have sent
+   * `cause` its fatal message, and would then make it fail again and again.
    */
   #reportInterrupted(agents: Iterable<number>, cause: number): void {
-    const { view } = this.#thread;
-    for (const agent of agents) {
-      const cell = this.#parts.cells.cellOf(agent);
-      if (agent === cause || cell === undefined || cell.slot === 0) continue;
-      const text = `its turn was interrupted, because it ends with ${addressIn(view, cause)}`;
-      this.#report(agent, text, "abort", 0, defined({ message: this.describeMessage(cell) }));
-    }
+    const reason = `it ends with ${addressIn(this.#thread.view, cause)}`;
+    for (const agent of agents) if (agent !== cause) this.reportOpenTurn(agent, reason);
+  }
+
+  /** Call before an agent ends for this `reason`. Raises an incident if that interrupts a turn. */
+  reportOpenTurn(agent: number, reason: string): void {
+    const cell = this.#parts.cells.cellOf(agent);
+    if (cell === undefined || cell.slot === 0) return;
+    const text = `its turn was interrupted, because ${reason}`;
+    this.#report(agent, text, "abort", 0, defined({ message: this.describeMessage(cell) }));
   }
 
   #eachOf(cluster: number, act: (agent: number) => void): void {

@@ -28,6 +28,9 @@ const REPLAYED = 1000;
 /** Length of a summary window, ms. */
 const WINDOW_MS = 60_000;
 
+/** Letters for these reasons wait for a repair of their agent, which often takes a new deploy. So a stop stores them. */
+const AWAITS_REPAIR: ReadonlySet<DeadLetterReason> = new Set(["failed", "quarantined", "poison"]);
+
 type Counts = Record<DeadLetterReason, number>;
 
 function noCounts(): Counts {
@@ -118,8 +121,18 @@ export class DeadLetterStore implements DeadLetters {
       const origin = Frame.createdMs(doubles, word);
       const record = { ...facts, origin, payload: readPayload(words, word) };
       this.#stored.add({ letter, record, isOrphan: false });
-    } else this.#recent.add(letter, Frame.length(words, word) - FRAME_BYTES);
+    } else {
+      const isOfFixedAgent = facts.target < topology.agents && !isName(this.#host, letter.target);
+      const isKept = isOfFixedAgent && AWAITS_REPAIR.has(facts.reason);
+      const record = isKept ? { ...facts, payload: readPayload(words, word) } : undefined;
+      this.#recent.add(letter, Frame.length(words, word) - FRAME_BYTES, record);
+    }
     this.#host.onLetter(letter);
+  }
+
+  /** At a graceful stop: hands the journal the letters that wait for a repair. `nextName` gives each a name in it. */
+  storeAtStop(nextName: () => Pick<CutDeadLetter, "origin" | "sequence">): void {
+    for (const record of this.#recent.records()) this.#host.store({ ...record, ...nextName() });
   }
 
   /** Lists the stored letters of an earlier run. `isNew` says that this mesh's journal does not have them yet. */

@@ -1,3 +1,4 @@
+import type { CutDeadLetter } from "../../api/mesh/cut.ts";
 import type { DeadLetter } from "../../api/mesh/mesh-api.ts";
 
 /** Non-durable letters kept for listing and replay; older ones are only counted. */
@@ -7,14 +8,23 @@ export const MAX_LETTER_BYTES: number = 16 * 1024 * 1024;
 /** Letters are dropped in large steps, so that a flood does not move the whole list for each letter. */
 const SLACK = 1.25;
 
+/** A letter's record before the journal has given it an origin. */
+export type UnstoredRecord = Omit<CutDeadLetter, "origin">;
+
+interface RecentLetter {
+  readonly letter: DeadLetter;
+  readonly bytes: number;
+  readonly record: UnstoredRecord | undefined;
+}
+
 /** The latest dead letters that are not durable, oldest first. It enforces their limits. */
 export class RecentLetters {
-  #kept: { readonly letter: DeadLetter; readonly bytes: number }[] = [];
+  #kept: RecentLetter[] = [];
   #bytes = 0;
 
-  /** `bytes` is the size of the letter's encoded message. */
-  add(letter: DeadLetter, bytes: number): void {
-    this.#kept.push({ letter, bytes });
+  /** `bytes` is the size of the letter's encoded message. A stop stores the letter if it has a `record`. */
+  add(letter: DeadLetter, bytes: number, record?: UnstoredRecord): void {
+    this.#kept.push({ letter, bytes, record });
     this.#bytes += bytes;
     if (this.#kept.length <= KEPT_LETTERS * SLACK && this.#bytes <= MAX_LETTER_BYTES) return;
     let from = 0;
@@ -31,6 +41,11 @@ export class RecentLetters {
   deleteWhere(matches: (letter: DeadLetter) => boolean): void {
     this.#kept = this.#kept.filter(({ letter }) => !matches(letter));
     this.#bytes = this.#kept.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** The records that a stop stores. */
+  records(): UnstoredRecord[] {
+    return this.#kept.flatMap(({ record }) => record ?? []);
   }
 
   all(): DeadLetter[] {

@@ -10,6 +10,7 @@ import { entryMemory, entryRoom } from "../../mailbox/journal-entry.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { broughtNameAt, firstNameAt, type OriginId } from "../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
+import { allowCopies } from "../../mailbox/values/private-fields.ts";
 import type { AgentCell, TurnEnvelope } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { OriginWaits } from "../cell/origin-waits.ts";
@@ -45,6 +46,10 @@ function originIdOf(
  * each object costs twenty times as much.
  */
 export class SlotEnvelope implements TurnEnvelope {
+  static {
+    allowCopies(SlotEnvelope);
+  }
+
   readonly sender: Envelope["sender"];
   readonly sequence: number;
   readonly priority: Priority;

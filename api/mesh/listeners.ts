@@ -16,14 +16,25 @@ export class Listeners<Events> {
   }
 
   emit<E extends keyof Events>(event: E, detail: Events[E]): void {
-    for (const listener of this.#listeners.get(event) ?? []) {
+    for (const listener of this.listenersOf(event)) {
       try {
-        (listener as (detail: Events[E]) => void)(detail);
+        listener(detail);
       } catch (error) {
-        queueMicrotask(() => {
-          throw error;
-        });
+        throwUncaught(error);
       }
     }
   }
+
+  protected listenersOf<E extends keyof Events>(
+    event: E,
+  ): Iterable<(detail: Events[E]) => unknown> {
+    return (this.#listeners.get(event) ?? []) as Iterable<(detail: Events[E]) => unknown>;
+  }
+}
+
+/** Makes a listener's error an uncaught exception of the app. */
+export function throwUncaught(error: unknown): void {
+  queueMicrotask(() => {
+    throw error;
+  });
 }

@@ -8,6 +8,11 @@ const COMPILED_FIELD =
 /** By prototype, because reading the source of a class is slow. */
 const isPrivate = new WeakMap<object, boolean>();
 
+/** Declares that the properties of a class of the runtime have all its data, although it has private fields. */
+export function allowCopies({ prototype }: { readonly prototype: object }): void {
+  isPrivate.set(prototype, false);
+}
+
 /** The name of the class of `value` if it has private fields, also inherited ones. */
 export function classWithPrivateFields(value: object): string | undefined {
   const prototype: object | null = Object.getPrototypeOf(value);

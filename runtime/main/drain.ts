@@ -43,7 +43,13 @@ export function haltMain(mainServices: MainServices, isStop: boolean): void {
   mainServices.operations.agenda.abandon();
   mainServices.operations.delegations.abandon();
   mainServices.logLosses();
-  // The journal must learn which events have been heard.
+  const { journal, thread } = dispatcher;
+  if (isStop && journal !== undefined)
+    mainServices.deadLetterStore.storeAtStop(() => ({
+      origin: journal.origin,
+      sequence: ++thread.sequence,
+    }));
+  // The journal must learn of those, and which events have been heard.
   if (isStop) dispatcher.commitCycle();
   mainServices.halted = true;
   dispatcher.thread.nudge();

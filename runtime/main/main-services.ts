@@ -15,6 +15,7 @@ import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { MainSink } from "../../actors/thread/main-sink.ts";
 import { viewMemory } from "../../actors/thread/memory.ts";
 import type { TellOptions } from "../../api/actor/context.ts";
+import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import { REJECTED, type Receipt } from "../../api/actor/receipt.ts";
 import type { Target } from "../../api/actor/ref.ts";
@@ -58,6 +59,7 @@ import type { MainServicesPorts } from "./main-ports.ts";
 import { type MeshReader, meshReader } from "./mesh-reader.ts";
 import { type StatusMonitor, statusMonitor } from "./status-monitor.ts";
 
+const GIVEN_UP = "a listener has failed on a repeated event, which is now dropped";
 const UNHEARD =
   'events of ctx.emit were dropped, because the app has no listener: call mesh.on("emit")';
 const NO_LISTENER =
@@ -99,9 +101,11 @@ export class MainServices {
   readonly nodes: NodeEndpoint | undefined;
   /** Entry point for outside work, subject to the operating mode. */
   readonly ingress: Ingress;
-  readonly listeners: MeshListeners = new MeshListeners(({ agent }) =>
-    this.thread.drops.note(UNHEARD, agent),
-  );
+  readonly listeners: MeshListeners = new MeshListeners(({ agent, name }, error) => {
+    const { drops, ports } = this.thread;
+    if (error === undefined) drops.note(UNHEARD, agent);
+    else ports.log.error({ agent, event: name, error: thrownMessage(error, 500) }, GIVEN_UP);
+  });
   readonly events: EventDelivery;
   #droppedAtStop: DroppedMessages | undefined;
   readonly statusReader: StatusReader;

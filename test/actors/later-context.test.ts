@@ -92,6 +92,16 @@ test("the ctx of init has no envelope, also during a turn", async () => {
   await expect(mesh.ask(A, "reads")).rejects.toMatchObject({ cause: { code: "MESH_NO_MESSAGE" } });
 });
 
+test("an envelope can be sent, also that of an operation", async () => {
+  const { mesh } = await meshOf({ echo: (_, ctx) => ready(ctx.envelope) });
+  expect((await mesh.ask(A, "echo")).value).toMatchObject({ priority: 1, redelivered: false });
+  const result = await mesh.scatterGather(
+    { id: "dusk", payload: "echo", at: "now" },
+    { select: A, answers: true },
+  );
+  expect([...result.outcomes()]).toMatchObject([{ value: { operation: { id: "dusk" } } }]);
+});
+
 test("jobs that pass through a queue each read their own origin id", async () => {
   let queue = Promise.resolve();
   const { mesh } = await meshOf({

@@ -7,8 +7,9 @@ export default defineAgent({
     if (message.prepare) state.prepared++;
     return ready(state.acts);
   },
-  act(state) {
+  act(state, _, ctx) {
     state.acts++;
+    ctx.emit("acted");
   },
   snapshot: (state) => state,
   restore: (state) => state,

@@ -91,5 +91,6 @@ test("a tell that still waits when the mesh has drained is dropped, and all are 
   const { messages, lost } = mesh.status();
   expect({ lost, inFlight: messages.inFlight }).toEqual({ lost: 0, inFlight: 0 });
   expect(messages.sent).toBe(messages.accepted);
-  expect(messages.deadLettered).toBe(8);
+  // With the message whose turn was cut short.
+  expect(messages.deadLettered).toBe(9);
 });

@@ -39,19 +39,21 @@ test("30,000 agents prepare and act during one sync, and only the result waits f
     200,
     `let ready = 0;
     let hasResult = false;
+    let acts = 0;
+    mesh.on("emit", () => acts++);
     const result = mesh.cascade(
       { payload: { prepare: true }, at: "in 5s" },
       { windowMs: 60_000, onProgress: (progress) => { if (progress.sectors === 100) ready = progress.ready; } },
     );
     result.then(() => (hasResult = true));
     while (ready === 0) await sleep(20);
-    const { value: acts } = await mesh.ask("sector-100/cluster-10/agent-30", {});
+    while (acts < 30_000) await sleep(20);
     const held = { ready, acts, hasResult, syncMs: mesh.journal.status().syncMs };
     holdDisk(false);
     report({ held, acted: (await result).acting.count });`,
   );
   expect(found).toMatchObject({
-    held: { ready: 30_000, acts: 1, hasResult: false },
+    held: { ready: 30_000, acts: 30_000, hasResult: false },
     acted: 30_000,
   });
   expect(found.held.syncMs).toBeGreaterThan(250);

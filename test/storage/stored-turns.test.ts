@@ -7,7 +7,7 @@ import { testMesh } from "../../dist/testing/index.js";
 const [ONE, TWO] = ["line/meter-1", "line/meter-2"];
 
 /** Meters that add the numbers which they get, and otherwise run the handler that a message names. */
-async function meshOf(handlers, { behavior = {}, group = {}, count = 2 } = {}) {
+async function meshOf(handlers, { behavior = {}, group = {}, count = 2, log = "silent" } = {}) {
   const meter = defineAgent({
     init: () => ({ sum: 0 }),
     receive(state, message, ctx) {
@@ -20,7 +20,7 @@ async function meshOf(handlers, { behavior = {}, group = {}, count = 2 } = {}) {
     ...behavior,
   });
   const tree = { line: { ...group, agents: { meter: count } } };
-  const mesh = await testMesh({ agent: { meter }, tree, log: "silent" });
+  const mesh = await testMesh({ agent: { meter }, tree, log });
   const sumOf = async (agent) => (await mesh.ask(agent, 0)).value;
   return { mesh, sumOf };
 }
@@ -135,4 +135,56 @@ test("the events of acts that store nothing arrive at T despite a crash", async 
   await mesh.crash();
   await mesh.advance(2000);
   expect(events).toEqual(Array(5).fill([true, true]));
+});
+
+test("an event is repeated after a crash or a stop until its listener's promise has resolved", async () => {
+  const { mesh } = await meshOf({ sell: (state, ctx) => ctx.emit("sold", ++state.sum) });
+  const calls = [];
+  mesh.on("emit", ({ redelivered }) => {
+    calls.push(redelivered);
+    return calls.length < 3 ? new Promise(() => {}) : Promise.resolve();
+  });
+  await mesh.ask(ONE, "sell");
+  for (const restart of ["crash", "redeploy", "crash", "redeploy"]) {
+    await mesh.advance(3000);
+    await mesh[restart]();
+  }
+  expect(calls).toEqual([undefined, true, true]);
+});
+
+test("a listener that fails on a repeat does not end the process, or get that event again", async () => {
+  const { mesh } = await meshOf(
+    { sell: (state, ctx) => ctx.emit("sold", ++state.sum) },
+    { log: "error" },
+  );
+  let calls = 0;
+  mesh.on("emit", () => {
+    if (++calls > 1) throw new Error("no such product");
+    return new Promise(() => {});
+  });
+  await mesh.ask(ONE, "sell");
+  await mesh.crash();
+  await mesh.advance(3000);
+  expect(JSON.stringify(mesh.logs())).toContain("no such product");
+  await mesh.redeploy();
+  await mesh.advance(3000);
+  expect(calls).toBe(2);
+});
+
+test("a restart by hand reports the turn that it interrupts, whose letter outlasts a stop", async () => {
+  const { mesh, sumOf } = await meshOf({
+    slow: (state, ctx) => ctx.timers.sleep(1000).then(() => void state.sum++),
+  });
+  mesh.tell(ONE, "slow");
+  await mesh.advance(100);
+  await mesh.restart(ONE);
+  await mesh.settle();
+  expect(mesh.incidents()).toMatchObject([{ subject: ONE, decision: "abort" }]);
+  await mesh.redeploy();
+  await mesh.redeploy();
+  expect(mesh.deadLetters.list()).toMatchObject([{ reason: "failed", target: ONE }]);
+  await mesh.deadLetters.replayAll();
+  await mesh.settle();
+  await mesh.redeploy();
+  expect([await sumOf(ONE), mesh.deadLetters.list()]).toEqual([1, []]);
 });

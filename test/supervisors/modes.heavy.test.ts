@@ -342,7 +342,7 @@ describe("DEGRADED_SEVERE", () => {
       const first = await startMesh("commanded", { dataDir });
       await first.mode.set("DEGRADED_SEVERE");
       const waiting = scatter(first, 3);
-      const [{ itemId, ...question }] = await vi.waitUntil(
+      const [{ itemId, kind, text, about }] = await vi.waitUntil(
         async () => ((await hasQuestions(first)) ? await first.inbox.list() : undefined),
         { timeout: 30_000 },
       );
@@ -351,7 +351,7 @@ describe("DEGRADED_SEVERE", () => {
       const second = await startMesh("commanded", { dataDir });
       expect(await second.inbox.show(itemId)).toMatchObject({ state: "closed", decidedBy: "mesh" });
       // As left by a process that was killed while asking.
-      await second.inbox.open({ ...question, itemId: `${itemId}0` });
+      await second.inbox.open({ kind, text, about, itemId: `${itemId}0` });
       await second.inbox.open({ kind: "approval", text: "a person's own", itemId: "own" });
       await second.stop();
       await using third = await startMesh("commanded", { dataDir });

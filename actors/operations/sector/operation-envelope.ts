@@ -9,6 +9,7 @@ import {
   ROW_LEAD,
   ROW_PROCESSING,
 } from "../../../mailbox/operation-frame.ts";
+import { allowCopies } from "../../../mailbox/values/private-fields.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import {
   hexOf,
@@ -21,6 +22,10 @@ import type { SectorOperation } from "./sector-operation.ts";
 
 /** One agent's envelope for an operation. Read it during the turn, because the frame may be freed afterwards. */
 export class SectorOperationEnvelope implements OperationEnvelope {
+  static {
+    allowCopies(SectorOperationEnvelope);
+  }
+
   readonly id: string;
   /** Unlike `id`, no later operation has it. */
   readonly messageId: string;
