@@ -10,15 +10,17 @@ interface Watcher {
   onThen(onValue: Callback, derive: (onValue: Callback) => Promise<unknown>): Promise<unknown>;
 }
 
-const watchers = new WeakMap<object, Watcher>();
+/** A property, because an entry of a WeakMap for each step would burden the garbage collector. */
+const WATCHER: unique symbol = Symbol("watcher");
+type Watched = Promise<unknown> & { [WATCHER]?: Watcher };
 let isDeriving = false;
 
 function watchedThen(
-  this: Promise<unknown>,
+  this: Watched,
   given: Callback,
   onError: Callback,
 ): Promise<unknown> | undefined {
-  return watchers.get(this)?.onThen(given, (onValue) => {
+  return this[WATCHER]?.onThen(given, (onValue) => {
     isDeriving = true;
     const derived = Promise.prototype.then.call(this, onValue, onError);
     isDeriving = false;
@@ -32,8 +34,8 @@ function watchedThen(
  */
 const WATCHED: object = Object.create(Promise.prototype, {
   constructor: {
-    get(this: object): PromiseConstructor {
-      if (!isDeriving) watchers.get(this)?.onAwait();
+    get(this: Watched): PromiseConstructor {
+      if (!isDeriving) this[WATCHER]?.onAwait();
       return Promise;
     },
   },
@@ -41,8 +43,8 @@ const WATCHED: object = Object.create(Promise.prototype, {
   then: { value: watchedThen, writable: true, configurable: true },
 });
 
-function watch(promise: Promise<unknown>, watcher: Watcher): void {
-  watchers.set(promise, watcher);
+function watch(promise: Watched, watcher: Watcher): void {
+  promise[WATCHER] = watcher;
   Object.setPrototypeOf(promise, WATCHED);
 }
 
