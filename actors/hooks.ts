@@ -317,7 +317,7 @@ export interface FlushHooks {
   addPrepared(header: Header, from: Int32Array, at: number, length: number): void;
 }
 
-/** Notes the turns of recovered messages, so that one which ends the process is found. Implemented by `Attempts`. */
+/** Notes the turns of recovered messages, so that one which ends the process is found. Implemented by `AttemptFile`. */
 export interface AttemptHooks {
   /** Call before the handler of the message in `slot`. */
   begin(agent: number, slot: number): void;

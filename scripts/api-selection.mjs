@@ -12,7 +12,7 @@ export const SELECTION = [
     text: "Import from `mesh-30k`. [Getting started](first-mesh.md) is the guide.",
     names: {
       createMesh: "first overload",
-      MeshOptions: ["kinds", "dataDir", "store", "maxActive", "workers", "llm", "watch", "log"],
+      MeshOptions: ["kinds", "dataDir", "store", "maxActive", "llm", "watch", "log"],
       Mesh: ["status", "stop"],
     },
   },

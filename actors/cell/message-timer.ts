@@ -1,7 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
-import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
-import { NO_TIMER, type TimerId, type TimerTarget } from "../thread/timer-wheel.ts";
-import type { CellTimers } from "./cell-timers.ts";
+import {
+  NO_TIMER,
+  type TimerId,
+  type TimerTarget,
+  type TimerWheel,
+} from "../thread/timer-wheel.ts";
 
 /** A timer that is this late is still on time, because the wheel is no more exact, ms. */
 const WHEEL_TICK_MS = 1;
@@ -10,6 +13,16 @@ const WHEEL_TICK_MS = 1;
 const SLACK_SHARE = 1 / 100;
 /** Timers share wakeups at multiples of these, ms. Most periods are multiples of their step, so each firing is equally late. */
 const STEPS_MS = [50, 20, 10, 5, 2];
+
+/** The timers of an agent, as one of them sees them. */
+export interface TimerOwner {
+  readonly cell: { readonly self: number; readonly turn: number };
+  readonly wheel: TimerWheel;
+  /** The number of its latest timer. */
+  readonly last: number;
+  /** Sends the message of a timer that is due. */
+  send(timer: MessageTimer): void;
+}
 
 /** One timer of `once` or `every`. It is its own target in the wheel, so that a firing looks nothing up. */
 export class MessageTimer implements TimerTarget {
@@ -20,7 +33,7 @@ export class MessageTimer implements TimerTarget {
   isWaiting = false;
   /** On the mesh clock, ms. */
   dueMs: number = Number.NaN;
-  readonly timers: CellTimers;
+  readonly timers: TimerOwner;
   /** Its agent's row. */
   readonly agent: number;
   readonly key: number;
@@ -33,7 +46,7 @@ export class MessageTimer implements TimerTarget {
   readonly isOfHook: boolean;
 
   constructor(
-    timers: CellTimers,
+    timers: TimerOwner,
     key: number,
     message: unknown,
     periodMs: number,
@@ -62,9 +75,8 @@ export class MessageTimer implements TimerTarget {
 
   /** `dueMs` is a time of the mesh clock. */
   schedule(dueMs: number): void {
-    const { wheel } = this.timers.cell.host.thread;
     this.dueMs = dueMs;
-    this.id = wheel.schedule(wakeupMs(dueMs, this.periodMs), this, 0);
+    this.id = this.timers.wheel.schedule(wakeupMs(dueMs, this.periodMs), this, 0);
   }
 
   /** Counts whole periods from the due time, so that the timer does not drift and missed periods are skipped. */
@@ -72,30 +84,7 @@ export class MessageTimer implements TimerTarget {
     const { dueMs, periodMs } = this;
     const lateMs = nowMs - WHEEL_TICK_MS - dueMs;
     if (periodMs > 0) this.schedule(dueMs + periodMs * Math.max(1, Math.ceil(lateMs / periodMs)));
-    if (!this.isWaiting) this.#send();
-  }
-
-  #send(): void {
-    const { timers } = this;
-    const { cell } = timers;
-    if (timers.lastSender !== this) timers.lastSender = this;
-    // Before the send, which may make the message a dead letter.
-    this.sequence = cell.host.thread.sequence + 1;
-    this.isWaiting = true;
-    const receipt = cell.host.tellSelf(cell, this.message, this.key);
-    if (receipt.status !== "accepted") this.#awaitReceipt(receipt);
-  }
-
-  /** A message that never reaches the mailbox must not hold back the timer's later ones. */
-  #awaitReceipt(receipt: Receipt): void {
-    const { sequence } = this;
-    const settle = (status: ReceiptStatus): void => {
-      if (status === "accepted" || this.sequence !== sequence) return;
-      this.isWaiting = false;
-      this.timers.forgetIfSpent(this);
-    };
-    if (receipt.status === "waiting") receipt.then(settle);
-    else settle(receipt.status);
+    if (!this.isWaiting) this.timers.send(this);
   }
 }
 

@@ -42,7 +42,7 @@ export function removeAttemptFile(dataDir: string): void {
 }
 
 /** A worker's side of the file. */
-export class Attempts implements AttemptHooks {
+export class AttemptFile implements AttemptHooks {
   readonly #thread: ThreadContext;
   readonly #descriptor: number;
   readonly #run: number;

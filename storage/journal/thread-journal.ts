@@ -57,7 +57,7 @@ import {
 } from "../../mailbox/layout.ts";
 import { FULL, type Ring } from "../../mailbox/ring.ts";
 import type { PayloadCodec } from "../../mailbox/values/payload.ts";
-import { Attempts } from "./attempt-file.ts";
+import { AttemptFile } from "./attempt-file.ts";
 import { CheckpointSchedule } from "./checkpoint-schedule.ts";
 import { WorkerFlush } from "./worker-flush.ts";
 
@@ -107,7 +107,7 @@ export class ThreadJournal implements JournalHooks {
   readonly writeAhead: WriteAhead | undefined;
   /** Only a worker has one. */
   readonly flush: WorkerFlush | undefined;
-  readonly attempts: Attempts | undefined;
+  readonly attempts: AttemptFile | undefined;
   readonly origins: OriginWaits;
   readonly #thread: ThreadContext;
   readonly #hooks: ThreadJournalHooks;
@@ -207,7 +207,7 @@ export class ThreadJournal implements JournalHooks {
             armCheckpoint: () => this.#schedule.arm(),
           });
     if (plan.attemptFile !== undefined)
-      this.attempts = new Attempts(thread, plan.attemptFile, plan.run);
+      this.attempts = new AttemptFile(thread, plan.attemptFile, plan.run);
     this.#isRestored = plan.restored;
     this.#spareCells = 2 * cellsOf(ENTRY_BYTES + thread.plan.maxPayloadBytes);
     this.#headSeen = this.#ring.head;

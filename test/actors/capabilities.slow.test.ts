@@ -221,7 +221,7 @@ describe("what a message requires", () => {
     expect(await mesh.ask(FAR, { do: "refunds" }, options)).toMatchObject({ state: 1 });
     await expect(
       mesh.ask(FAR, {}, { requiresCapabilities: "till" as unknown as string[] }),
-    ).rejects.toThrow(/requiresCapabilities: expected a list/);
+    ).rejects.toThrow(/requiresCapabilities: expected an array/);
     await expect(mesh.ask(FAR, {}, { token: 5 as unknown as Uint8Array })).rejects.toThrow(
       /token: expected the bytes of a token, or its text/,
     );

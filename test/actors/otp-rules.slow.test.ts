@@ -393,7 +393,7 @@ describe("policies", () => {
     [{ [FIRST]: {} }, /supervision\.regions.*agent-1/],
     [{ "sector-1": { strategy: "all" } }, /supervision\.regions\.sector-1\.strategy.*rest-for-one/],
     [{ "sector-1": { restart: "never" } }, /supervision\.regions\.sector-1\.restart.*temporary/],
-    [{ "sector-1": { intensity: { max: 1 } } }, /sector-1\.intensity.*maxRestarts.*max/],
+    [{ "sector-1": { intensity: { max: 1 } } }, /sector-1\.intensity.*"max".*maxRestarts/],
     [{ "sector-1": null }, /supervision\.regions\.sector-1/],
   ])("%j is refused", async (regions, error) => {
     await expect(start({ supervision: { regions } })).rejects.toThrow(error);

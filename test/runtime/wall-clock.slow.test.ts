@@ -67,7 +67,7 @@ test.each([3 * DAY_MS, -3 * DAY_MS])(
       `await mesh.ask(TWO, { fail: true }).catch(() => {});
       setClock();
       const events = [];
-      for (const name of ["incident", "deadLetter", "circuit", "mode", "frozen", "conflict"])
+      for (const name of ["incident", "deadLetter", "circuit", "mode", "frozen"])
         mesh.on(name, (event) => events.push({ [name]: event }));
       await mesh.ask(ONE, { fail: true }).catch(() => {});
       await mesh.ask(ONE, { conflict: true });
