@@ -331,7 +331,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
       // Close this node's journal copy to new entries first, because dropping a peer reroutes the messages in flight to
       // it.
       onDeclaredDead = sectorStates.onDeclaredDead();
-      for (const { key } of peers.all) peers.dropPeer(key);
+      peers.dropAll();
       return;
     }
     const { leaseId } = change;

@@ -22,6 +22,8 @@ export interface Peer {
   readonly key: string;
   readonly name: string;
   readonly incarnation: string;
+  /** This node's incarnation when the link began. */
+  readonly ownIncarnation: string;
   readonly link: NodeLink<Uint8Array>;
   /** A counter that grows each time the link is reset. Both ends reset together, and ignore older generations. */
   readonly generation: number;
@@ -95,7 +97,8 @@ export class NodePeers {
     const { name, incarnation } = node;
     const heardMs = this.#ports.clock.nowMs();
     const link = new NodeLink<Uint8Array>((payload) => this.#memory.release(payload));
-    const peer = { key, name, incarnation, link, generation, heardMs };
+    const ownIncarnation = this.#ports.incarnation();
+    const peer = { key, name, incarnation, ownIncarnation, link, generation, heardMs };
     this.#peers.set(key, peer);
     this.#generations.set(key, generation);
     this.#ports.onLinked(peer);
@@ -111,6 +114,15 @@ export class NodePeers {
   dropPeer(key: string): void {
     this.#peers.delete(key);
     this.#ports.endpoint.onNodeGone(key);
+  }
+
+  /**
+   * Drops all links, because this node has a new incarnation. The other nodes begin their links to it at the first
+   * generation, and a higher one here would discard what they send first.
+   */
+  dropAll(): void {
+    for (const { key } of this.all) this.dropPeer(key);
+    this.#generations.clear();
   }
 
   /** Sends pings and retransmissions. They bypass the JetStream stream of frames, which may be what lost the frame. */
@@ -178,12 +190,13 @@ export class NodePeers {
     return this.#codec.decodeBytes(payload) as readonly NodeMessage[];
   }
 
-  #send({ name, incarnation, generation }: Peer, packet: Packet, isStreamed = false): void {
+  #send(peer: Peer, packet: Packet, isStreamed = false): void {
     if (this.#isMuted) return;
-    const { bus, name: self, incarnation: incarnationNow } = this.#ports;
+    const { name, incarnation, ownIncarnation, generation } = peer;
+    const { bus, name: self } = this.#ports;
     const payload = packet.kind === "frame" ? packet.frame.payload : NOTHING;
     const envelope: Envelope = [
-      incarnationNow(),
+      ownIncarnation,
       incarnation,
       generation,
       withPayload(packet, NOTHING),

@@ -168,7 +168,34 @@ test("no agent acts twice after all nodes have stopped gracefully", async () => 
   expect(await plant.states()).toEqual(PUMPS.map(() => [1]));
 });
 
+test("the first link to a node that has rejoined is not reset", async () => {
+  const { plant, byRole: nodes, passTo } = await plantOf(2);
+  const formerKey = nodes[1].member.key;
+  const { gateway } = nodes[0].mesh.mainServices.nodes;
+  const lost = [];
+  const onNodeGone = gateway.onNodeGone.bind(gateway);
+  gateway.onNodeGone = (key) => {
+    lost.push(key);
+    onNodeGone(key);
+  };
+  plant.pause(nodes[1], 3 * LEASE_MS, [0]);
+  await passTo(0);
+  expect(nodes[1].member.key).not.toBe(formerKey);
+  // A reset would discard the parts of operations that are in flight to the new incarnation.
+  expect(lost).toEqual([formerKey]);
+});
+
 describe("a record", () => {
+  test("has its result for a caller whose node was declared dead before T", async () => {
+    const { plant, byRole: nodes, dose, passTo } = await plantOf(2);
+    const call = dose(nodes[0], { id: "dose" });
+    await plant.pass(500);
+    plant.pause(nodes[0], 3 * LEASE_MS, [0]);
+    await passTo(5_000);
+    expect(call.value).toMatchObject({ status: "SUCCESS", ready: PUMPS.length });
+    expect(await plant.states()).toEqual(ONCE);
+  });
+
   test("and a schedule outlast the loss of the orchestrator's node", async () => {
     const plant = new PumpNodes(1, 3);
     const at = Math.round(plant.dateMs + 75_000);

@@ -133,6 +133,23 @@ describe("gates", () => {
     expect(next.gather.counts.ready).toBe(8);
   });
 
+  test("an ended operation does not open the gate that a later one has got", async () => {
+    let turns = 0;
+    const threads = await twoThreads({ receive: () => void turns++ });
+    const first = scatter(threads, "first", { flags: OperationFlag.ROWS });
+    threads.settle();
+    turns = 0;
+    const flags = OperationFlag.ROWS | OperationFlag.WAVE;
+    const { gather } = scatter(threads, "wave", { flags, threshold: 3 });
+    expect(gather.gate).toBe(first.gather.gate);
+    threads.gathers.openGate(first.gather);
+    threads.settle();
+    expect(turns).toBe(0);
+    threads.gathers.openGate(gather);
+    threads.settle();
+    expect(turns).toBe(8);
+  });
+
   test("a gate that failed stays shut, despite later confirmations", async () => {
     let turns = 0;
     const threads = await twoThreads({ receive: () => void turns++ });

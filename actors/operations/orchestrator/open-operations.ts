@@ -100,6 +100,16 @@ export class OpenOperations implements Operations {
     return !entry.gathers.some((each) => this.#ports.gathers.isSuperseded(each));
   }
 
+  /** Rejects with `reason` the callers of the running records that another node takes over, so that they can follow them. */
+  releaseSuperseded(reason: Error): void {
+    const { gathers } = this.#ports;
+    const isTakenOver = (gather: Gather): boolean =>
+      gathers.gatherOf(gather.operation) === gather && gathers.isSuperseded(gather);
+    for (const entry of this.#entries.keys())
+      if (entry.isRecorded && entry.gathers.some(isTakenOver))
+        for (const release of entry.callers.splice(0)) release(reason);
+  }
+
   /** The operations with this id, oldest first. Retries of one result can run side by side, and earlier events can be catching up. */
   entriesOf(id: string): OperationEntry[] {
     return [...this.#entries.keys()].filter(
@@ -244,7 +254,10 @@ export class OpenOperations implements Operations {
     signal?.addEventListener("abort", abort, { once: true });
     ended.then(unlisten, unlisten);
     try {
-      return await entry.result;
+      return await new Promise((resolve, reject) => {
+        entry.callers.push(reject);
+        entry.result.then(resolve, reject);
+      });
     } catch (error) {
       if (!controller.signal.aborted || error !== controller.signal.reason) throw error;
       await ended;

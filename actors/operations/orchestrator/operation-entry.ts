@@ -62,6 +62,8 @@ export class OperationEntry {
   /** Its attempts that have not ended. The people of a priority-first cascade outlast its result. */
   readonly running: Set<Promise<unknown>> = new Set();
   readonly controller: AbortController = new AbortController();
+  /** Each rejects one caller before the {@link result}. */
+  readonly callers: ((reason: Error) => void)[] = [];
   /** The `onProgress` of the calls that have joined it. */
   readonly followers: Set<(progress: OperationProgress) => void> = new Set();
 

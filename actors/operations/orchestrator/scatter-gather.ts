@@ -563,6 +563,13 @@ export class ScatterGather {
     entry?.gather.respond(agent, trinary, value);
   }
 
+  /** Lets an operation reach its agents. One that has ended is ignored, because its gate may be another's by now. */
+  openGate(gather: Gather): void {
+    const { view, nowMs } = this.#thread;
+    if (this.#gathers.has(gather.operation) && view.gates.open(gather.gate, nowMs))
+      view.lanes.wakeAll();
+  }
+
   /** Gives up waiting for sectors to confirm; false when enough have. */
   failGate(gather: Gather): boolean {
     const { gates, lanes } = this.#thread.view;

@@ -288,11 +288,11 @@ export class InboundOperations {
   #onGate(record: OperationRecord | undefined, state: number): void {
     if (record === undefined) return;
     record.isOpen = state === GateState.OPEN;
-    const { thread, gathers } = this.#ports;
+    const { gathers } = this.#ports;
     for (const gather of record.gathers) {
       if (state === GateState.CANCELLED) gathers.end(gather, "aborted");
       else if (state === GateState.FAILED) gathers.failGate(gather);
-      else if (thread.view.gates.open(gather.gate, thread.nowMs)) thread.view.lanes.wakeAll();
+      else gathers.openGate(gather);
     }
   }
 

@@ -37,7 +37,7 @@ export interface PassedCall extends Pick<CallOptions, "ageMs" | "timeoutMs"> {
 
 /** Dependencies of {@link DistributedAgenda}. */
 export interface DistributedAgendaPorts extends NodeParts<"endpoint" | "clock" | "later" | "log"> {
-  readonly local: Pick<LocalServices, "agenda" | "state">;
+  readonly local: Pick<LocalServices, "agenda" | "operations" | "state">;
   readonly nodes: NodeClient;
   readonly results: JoinedResults;
   readonly operations: Pick<Operations, "cancel">;
@@ -95,6 +95,7 @@ export class DistributedAgenda implements AgendaNodes {
     const { agenda } = local;
     const shared = this.#shared;
     if (agenda.isLeading && !shared.isLeading) this.#resign();
+    local.operations.releaseSuperseded(RESIGNED);
     const isStopping = local.state() === "stopping" || local.state() === "stopped";
     if (agenda.isLeading || isStopping || !agenda.hasStarted || nodes.member?.isLeader !== true)
       return;
