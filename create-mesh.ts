@@ -2,7 +2,8 @@ import type { Mesh, MeshOptions, MeshWithKinds, MeshWithTree } from "./api/mesh/
 import type { Tree, WithTree } from "./api/mesh/tree.ts";
 import type { Devices } from "./api/named/device-access.ts";
 import type { UntypedKinds } from "./api/named/handle.ts";
-import { startCheckedMesh } from "./console/cli/start-checked-mesh.ts";
+import { withHealthAlerts } from "./console/reports/health-alerts.ts";
+import { startMesh } from "./runtime/start/start-mesh.ts";
 
 // Editors show the first overload until a call resolves, so it has the common case. `this: never` keeps calls from
 // resolving to it: options of type `any` match whichever overload is first, and would lose `devices`. The order of the
@@ -95,7 +96,7 @@ export function createMesh<Kinds, Roles>(
 /** Starts a mesh from options whose type does not tell whether it has named agents or devices. */
 export function createMesh(options: MeshOptions): Promise<Mesh>;
 export async function createMesh(options: MeshOptions): Promise<Mesh> {
-  const starting = startCheckedMesh(options);
+  const starting = startMesh(options).then(withHealthAlerts);
   if (options?.dataDir === undefined || options.control === false) return starting;
   // Loads while the workers start. If it cannot, the start reports why: the package is bundled.
   const control = import("./console/cli/embedded-control.ts").catch(() => undefined);

@@ -1,6 +1,5 @@
 import type { AgentCell } from "../actors/cell/cell.ts";
 import type { NamedRouter } from "../actors/messaging/named-router.ts";
-import type { SectorOperation } from "../actors/operations/sector/sector-operation.ts";
 import type {
   IndexProgress,
   ListNamedRequest,
@@ -13,6 +12,7 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import { thrownMessage } from "../api/actor/error-details.ts";
 import { sectorsOfWorker } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology/topology.ts";
+import type { SectorOperation } from "../operations/sector/sector-operation.ts";
 import type { WorkerReport } from "./action-counters.ts";
 import type { Activation } from "./activation.ts";
 import { detailsOf, printedProgress } from "./admin/agent-details.ts";

@@ -1,15 +1,5 @@
 import type { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
-import type { RunAll } from "../actors/operations/agenda/record-sender.ts";
-import type { TimedCall } from "../actors/operations/agenda/timed-call.ts";
-import type { MeshRoutes } from "../actors/operations/orchestrator/mesh-routes.ts";
-import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
-import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
-import type {
-  Reservation,
-  ReservationEnd,
-  TaskOptions,
-} from "../actors/operations/tasks/delegations.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { NameTable } from "../actors/thread/name-table.ts";
@@ -18,6 +8,12 @@ import type { Receipt } from "../api/actor/receipt.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { DelegationResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
+import type { RunAll } from "../operations/agenda/record-sender.ts";
+import type { TimedCall } from "../operations/agenda/timed-call.ts";
+import type { MeshRoutes } from "../operations/orchestrator/mesh-routes.ts";
+import type { ScatterOptions } from "../operations/orchestrator/operation-plan.ts";
+import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
+import type { Reservation, ReservationEnd, TaskOptions } from "../operations/tasks/delegations.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import type { FetchResult } from "./calls/large-results.ts";
 import type { StateCodec } from "./state/state-codec.ts";

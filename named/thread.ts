@@ -6,14 +6,14 @@ import type { DeadLetterRouter } from "../actors/messaging/dead-letter-router.ts
 import type { Inbox } from "../actors/messaging/inbox.ts";
 import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
 import type { ReplyRouter } from "../actors/messaging/reply-router.ts";
-import type { ArrivalPlanner } from "../actors/operations/sector/arrival-planner.ts";
-import type { SectorCoordinator } from "../actors/operations/sector/sector-coordinator.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
 import type { SharedPayloads } from "../actors/sending/shared-payloads.ts";
 import type { Spans } from "../actors/sending/spans.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { TurnRunner } from "../actors/turns/turn-runner.ts";
 import type { GrowingCapabilityTable } from "../coordination/registry/capability.ts";
+import type { ArrivalPlanner } from "../operations/sector/arrival-planner.ts";
+import type { SectorCoordinator } from "../operations/sector/sector-coordinator.ts";
 import { backOffMs } from "../platform/back-off.ts";
 import { wallOffsetMs } from "../platform/clock.ts";
 import { pauseOn } from "../platform/promises.ts";

@@ -94,8 +94,8 @@ const GROUPS = [
   { name: "named-worker", test: namedWorker },
   { name: "named-agents", test: namedMain },
   { name: "main-services", test: main },
-  { name: "signing", test: loadedBy("platform/trust/authority/trust-service.ts") },
-  { name: "llm", test: loadedBy("platform/llm/mesh-model.ts") },
+  { name: "signing", test: loadedBy("trust/authority/trust-service.ts") },
+  { name: "llm", test: loadedBy("llm/mesh-model.ts") },
   { name: "adapters", test: /\/adapters\//, minShareCount: 2 },
 ];
 

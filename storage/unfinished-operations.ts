@@ -1,24 +1,21 @@
-import type { Agenda } from "../actors/operations/agenda/agenda.ts";
+import { operationIdOf } from "../actors/sending/shared-payloads.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
+import type { Cut, CutGather } from "../api/mesh/cut.ts";
+import type { Peers } from "../api/mesh/peers.ts";
+import type { Agenda } from "../operations/agenda/agenda.ts";
 import {
   decodeItem,
   eventKeyOf,
   isRecord,
   keyOf,
   loadsAgents,
-} from "../actors/operations/agenda/agenda-record.ts";
-import type { JournalKeeper } from "../actors/operations/agenda/journal-keeper.ts";
-import type { SectorShare } from "../actors/operations/orchestrator/gather.ts";
-import type { OperationJournal } from "../actors/operations/orchestrator/operation-journal.ts";
-import {
-  dueMsOf,
-  type UnfinishedOperation,
-} from "../actors/operations/orchestrator/operation-record.ts";
-import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
-import type { StoredRoutes } from "../actors/operations/orchestrator/stored-routes.ts";
-import { operationIdOf } from "../actors/sending/shared-payloads.ts";
-import type { ThreadContext } from "../actors/thread/context.ts";
-import type { Cut, CutGather } from "../api/mesh/cut.ts";
-import type { Peers } from "../api/mesh/peers.ts";
+} from "../operations/agenda/agenda-record.ts";
+import type { JournalKeeper } from "../operations/agenda/journal-keeper.ts";
+import type { SectorShare } from "../operations/orchestrator/gather.ts";
+import type { OperationJournal } from "../operations/orchestrator/operation-journal.ts";
+import { dueMsOf, type UnfinishedOperation } from "../operations/orchestrator/operation-record.ts";
+import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
+import type { StoredRoutes } from "../operations/orchestrator/stored-routes.ts";
 import { wallOffsetMs } from "../platform/clock.ts";
 import { carriedOperations } from "./freeze/carried-operations.ts";
 

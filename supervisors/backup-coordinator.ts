@@ -1,8 +1,8 @@
-import { CustodyReader } from "../actors/operations/sector/custody-reader.ts";
-import { PendingActs } from "../actors/operations/sector/pending-acts.ts";
-import type { SectorOperation } from "../actors/operations/sector/sector-operation.ts";
-import { SectorReports } from "../actors/operations/sector/sector-reports.ts";
 import { ReportFlag } from "../mailbox/operation-frame.ts";
+import { CustodyReader } from "../operations/sector/custody-reader.ts";
+import { PendingActs } from "../operations/sector/pending-acts.ts";
+import type { SectorOperation } from "../operations/sector/sector-operation.ts";
+import { SectorReports } from "../operations/sector/sector-reports.ts";
 import type { SupervisionTreeParts } from "./supervision-tree.ts";
 
 type BackupParts = Pick<SupervisionTreeParts, "thread" | "hooks" | "cells" | "outbox">;

@@ -2,12 +2,8 @@
 
 import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
 import type { LlmAgentOptions, LlmChatMessage } from "../api/mesh/llm-api.ts";
-import { EndpointError } from "../platform/llm/endpoint-error.ts";
-import {
-  CallerError,
-  type ChatExchange,
-  type ChatTransport,
-} from "../platform/llm/openai-transport.ts";
+import { EndpointError } from "../llm/endpoint-error.ts";
+import { CallerError, type ChatExchange, type ChatTransport } from "../llm/openai-transport.ts";
 import { untilAborted } from "../platform/until-aborted.ts";
 
 /** A chat request as an endpoint would get it. */

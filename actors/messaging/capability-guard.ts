@@ -14,12 +14,8 @@ import { Count } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
 import { toDateMs } from "../../platform/dates.ts";
-import {
-  MAX_TOKEN_BYTES,
-  type TrustedToken,
-  useFault,
-} from "../../platform/trust/crypto/token-chain.ts";
-import { isForged } from "../../platform/trust/lanes/token-checks.ts";
+import { MAX_TOKEN_BYTES, type TrustedToken, useFault } from "../../trust/crypto/token-chain.ts";
+import { isForged } from "../../trust/lanes/token-checks.ts";
 import type { AgentCell } from "../cell/cell.ts";
 import type { CellTable } from "../cell/cell-table.ts";
 import type { Hooks } from "../hooks.ts";

@@ -1,4 +1,4 @@
-/** A sector's part of an operation, as the layers below `actors/operations/` know it. Implemented by `SectorOperation`. */
+/** A sector's part of an operation, as the layers below `operations/` know it. Implemented by `SectorOperation`. */
 export interface OperationPart {
   readonly operation: number;
   /** The number of the operation's first attempt. */

@@ -63,7 +63,7 @@ import {
 import { OverflowStore } from "../../mailbox/overflow-store.ts";
 import { ShapeTable, shapesBytes } from "../../mailbox/values/shapes.ts";
 import { scratchFile } from "../../platform/files/scratch-file.ts";
-import type { TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
+import type { TrustPlan } from "../../trust/lanes/trust-plan.ts";
 import { ChildNames, childNamesBytes } from "./child-names.ts";
 import { LastErrors, lastErrorsBytes } from "./last-errors.ts";
 import { NameTable } from "./name-table.ts";

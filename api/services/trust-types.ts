@@ -1,4 +1,4 @@
-/** The types of `platform/trust/` that appear in the public API. */
+/** The types of `trust/` that appear in the public API. */
 
 /**
  * The latest key commands, from any node, for a range of rows: when its keys were last revoked and last renewed, in ms

@@ -12,7 +12,7 @@ import {
 } from "../../api/protocol/frames.ts";
 import { encodeHeartbeat } from "../../api/protocol/heartbeat.ts";
 import { systemClock } from "../../platform/clock.ts";
-import { seedSigner } from "../../platform/trust/crypto/signatures.ts";
+import { seedSigner } from "../../trust/crypto/signatures.ts";
 import { question } from "../harness/processes.ts";
 
 /** What the fleet does. */

@@ -15,8 +15,8 @@ import {
 } from "../../mailbox/frame.ts";
 import { type LaneSizes, Lanes, type OutLane } from "../../mailbox/lanes.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import { ThreadTrust } from "../../platform/trust/lanes/thread-trust.ts";
-import type { Session, TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
+import { ThreadTrust } from "../../trust/lanes/thread-trust.ts";
+import type { Session, TrustPlan } from "../../trust/lanes/trust-plan.ts";
 import { nowMs } from "../harness/threads.ts";
 import type { ExchangeData } from "./exchange.ts";
 

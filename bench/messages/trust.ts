@@ -5,13 +5,10 @@ import { join } from "node:path";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { lanesBytes } from "../../mailbox/lanes.ts";
 import { CONTROL_WORDS } from "../../mailbox/layout.ts";
-import {
-  ephemeralConductor,
-  SessionIssuer,
-} from "../../platform/trust/authority/session-issuer.ts";
-import { KeyStore } from "../../platform/trust/keys/key-store.ts";
-import { EvidenceTap } from "../../platform/trust/lanes/evidence-tap.ts";
-import { TrustMemory, type TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
+import { ephemeralConductor, SessionIssuer } from "../../trust/authority/session-issuer.ts";
+import { KeyStore } from "../../trust/keys/key-store.ts";
+import { EvidenceTap } from "../../trust/lanes/evidence-tap.ts";
+import { TrustMemory, type TrustPlan } from "../../trust/lanes/trust-plan.ts";
 import { type Bench, type Measured, parameter } from "../harness/harness.ts";
 import { nowMs } from "../harness/threads.ts";
 import { coresOf, usedBy } from "../harness/used.ts";

@@ -22,9 +22,9 @@ export async function askModel(
 ): Promise<LlmAnswer> {
   // Loaded on demand, because most sessions have no model.
   const [{ ModelClient }, { readModelSettings }, { openAiTransport }] = await Promise.all([
-    import("../../platform/llm/model-client.ts"),
-    import("../../platform/llm/model-settings.ts"),
-    import("../../platform/llm/openai-transport.ts"),
+    import("../../llm/model-client.ts"),
+    import("../../llm/model-settings.ts"),
+    import("../../llm/openai-transport.ts"),
   ]);
   const settings = {
     ...readModelSettings("llm", {

@@ -1,6 +1,7 @@
 /** CLI entry point: `mesh-30k <command>`, the same as `node runtime <command>`. */
 
 import type { FrontEnd } from "../command/front-end.ts";
+import { withHealthAlerts } from "../reports/health-alerts.ts";
 import { askModel } from "./ask-model.ts";
 import { type LocalParts, runCommandLine } from "./command-line.ts";
 import { runOffline } from "./offline.ts";
@@ -9,7 +10,8 @@ import { isSmallFleet, preferLittleMemory } from "./start/small-fleet.ts";
 const LOCAL_PARTS: LocalParts = {
   async createMesh(options) {
     // Imported lazily, because only `start` needs the runtime.
-    const mesh = await (await import("./start-checked-mesh.ts")).startCheckedMesh(options);
+    const { startMesh } = await import("../../runtime/start/start-mesh.ts");
+    const mesh = withHealthAlerts(await startMesh(options));
     if (isSmallFleet(options)) await preferLittleMemory();
     return mesh;
   },

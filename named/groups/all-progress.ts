@@ -1,7 +1,8 @@
 /** Counts the agents of a running `all`, for its `onProgress`. */
-import type { Gather } from "../../actors/operations/orchestrator/gather.ts";
-import { withProgressReports } from "../../actors/operations/orchestrator/progress-reports.ts";
+
 import type { AllOptions, AllProgress, AllResult } from "../../api/named/all.ts";
+import type { Gather } from "../../operations/orchestrator/gather.ts";
+import { withProgressReports } from "../../operations/orchestrator/progress-reports.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { DESTROYED, UNLOADED } from "../calls/protocol.ts";
 import type { Outcomes, RowOutcomes } from "./all-result.ts";

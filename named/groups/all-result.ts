@@ -3,11 +3,6 @@
  */
 
 import { inspect } from "node:util";
-import type { AgentValues } from "../../actors/operations/orchestrator/agent-values.ts";
-import { summarizeErrors } from "../../actors/operations/orchestrator/error-summary.ts";
-import type { Gather, SectorShare } from "../../actors/operations/orchestrator/gather.ts";
-import type { Skip } from "../../actors/operations/orchestrator/skips.ts";
-import { ProgressMap } from "../../actors/operations/sector/sector-progress.ts";
 import { describeError } from "../../api/actor/error-details.ts";
 import { dataOf, isRefusal } from "../../api/actor/refusal.ts";
 import type { ConflictDetail } from "../../api/actor/result.ts";
@@ -22,6 +17,11 @@ import {
   type QuorumThresholds,
 } from "../../coordination/planning/quorum.ts";
 import { ROW_ACT_ERROR, ROW_FLOATS } from "../../mailbox/operation-frame.ts";
+import type { AgentValues } from "../../operations/orchestrator/agent-values.ts";
+import { summarizeErrors } from "../../operations/orchestrator/error-summary.ts";
+import type { Gather, SectorShare } from "../../operations/orchestrator/gather.ts";
+import type { Skip } from "../../operations/orchestrator/skips.ts";
+import { ProgressMap } from "../../operations/sector/sector-progress.ts";
 import { largeOutcomeOf } from "../calls/large-results.ts";
 import { DESTROYED, UNLOADED } from "../calls/protocol.ts";
 import type { Roster } from "./roster.ts";

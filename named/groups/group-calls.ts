@@ -3,15 +3,15 @@
  * requests.
  */
 
-import type { SendAll } from "../../actors/operations/agenda/record-sender.ts";
-import type { OnCounting } from "../../actors/operations/orchestrator/progress-reports.ts";
-import type { ReservationEnd } from "../../actors/operations/tasks/delegations.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { checkType, knownOptions } from "../../api/actor/known-options.ts";
 import type { GroupOrigin } from "../../api/named/client-port.ts";
 import type { RequestKey } from "../../api/named/devices.ts";
 import { AnonymousHandle, displayAs } from "../../api/named/handle-display.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
+import type { SendAll } from "../../operations/agenda/record-sender.ts";
+import type { OnCounting } from "../../operations/orchestrator/progress-reports.ts";
+import type { ReservationEnd } from "../../operations/tasks/delegations.ts";
 import type { CallHeader } from "../calls/call-header.ts";
 import { streamNeedsReader } from "../calls/stream-reader.ts";
 import { anyActions } from "../calls/stubs.ts";

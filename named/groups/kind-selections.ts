@@ -1,4 +1,3 @@
-import type { NamedSelections } from "../../actors/operations/orchestrator/selection.ts";
 import type {
   ListNamedRequest,
   ListUnreachedRequest,
@@ -11,6 +10,7 @@ import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
+import type { NamedSelections } from "../../operations/orchestrator/selection.ts";
 import { withinMs } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { fittingNames } from "../calls/name-batches.ts";

@@ -3,12 +3,12 @@
 import { LlmError } from "../../api/actor/llm-error.ts";
 import type { Clock, Random } from "../../api/actor/ports.ts";
 import type { AdmittedRequest, ModelTarget } from "../../api/named/ai-port.ts";
+import { EndpointError } from "../../llm/endpoint-error.ts";
+import type { RequestOutcome } from "../../llm/limit/adaptive-limit.ts";
+import { DEFAULT_BACK_OFF } from "../../llm/model-settings.ts";
+import type { Slot, SlotClient } from "../../llm/slot-client.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import { EndpointError } from "../../platform/llm/endpoint-error.ts";
-import type { RequestOutcome } from "../../platform/llm/limit/adaptive-limit.ts";
-import { DEFAULT_BACK_OFF } from "../../platform/llm/model-settings.ts";
-import type { Slot, SlotClient } from "../../platform/llm/slot-client.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 

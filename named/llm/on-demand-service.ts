@@ -1,6 +1,6 @@
 /** Lets a mesh without the option `llm` load the limits on model requests only when `durable` or a chat first needs them. */
 import type { AgentModule } from "../../api/mesh/agent-api.ts";
-import type { LimitService } from "../../platform/llm/limit/limit-service.ts";
+import type { LimitService } from "../../llm/limit/limit-service.ts";
 
 /** Makes the module's `attend` hook, which passes all requests that are not about slots to `serve`. */
 export function attendOnDemand(

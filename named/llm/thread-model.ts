@@ -10,10 +10,10 @@ import {
   type ModelHost,
   modelBytes,
   openModel,
-} from "../../platform/llm/mesh-model.ts";
-import type { ModelCall, ModelClient } from "../../platform/llm/model-client.ts";
-import { readModelSettings } from "../../platform/llm/model-settings.ts";
-import { SlotClient } from "../../platform/llm/slot-client.ts";
+} from "../../llm/mesh-model.ts";
+import type { ModelCall, ModelClient } from "../../llm/model-client.ts";
+import { readModelSettings } from "../../llm/model-settings.ts";
+import { SlotClient } from "../../llm/slot-client.ts";
 
 export { limitedRequest } from "./limited-request.ts";
 

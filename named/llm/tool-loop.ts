@@ -4,7 +4,7 @@ import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { LlmAnswer, LlmChatMessage, LlmMessage } from "../../api/mesh/llm-api.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { LlmEvent, LlmRequest, LlmResult } from "../../api/named/llm.ts";
-import type { ModelCall, ModelClient } from "../../platform/llm/model-client.ts";
+import type { ModelCall, ModelClient } from "../../llm/model-client.ts";
 import { Deferred } from "../../platform/promises.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { Wait } from "../runs/operation.ts";

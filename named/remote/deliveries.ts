@@ -3,7 +3,6 @@
 import { createHash } from "node:crypto";
 import { deadlineOf } from "../../actors/cell/current-message.ts";
 import { originIdAt } from "../../actors/messaging/envelope.ts";
-import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import { isOutside } from "../../actors/thread/message-id.ts";
@@ -13,6 +12,7 @@ import { FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import type { Activation } from "../activation.ts";
 import { fieldsOf } from "../calls/call-header.ts";
 import { Verb } from "../calls/protocol.ts";

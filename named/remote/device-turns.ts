@@ -1,7 +1,6 @@
 import type { AgentCell } from "../../actors/cell/cell.ts";
 import { ReportedConflict } from "../../actors/cell/commit.ts";
 import { TurnEnd } from "../../actors/cell/turn-end.ts";
-import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { UncertainRefusal } from "../../actors/turns/uncertain-refusal.ts";
 import { deadlineError, UnknownActorError } from "../../api/actor/errors.ts";
@@ -15,6 +14,7 @@ import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag, ROW_RELEASE_ERROR } from "../../mailbox/operation-frame.ts";
+import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import { countDeviceCall } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
 import { reportConflict } from "../call-conflicts.ts";

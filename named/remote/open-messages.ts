@@ -1,6 +1,6 @@
-import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
+import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import type { Activation } from "../activation.ts";
 import type { Directory } from "../directory.ts";
 import type { NamedThread } from "../thread.ts";

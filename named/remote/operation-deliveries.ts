@@ -1,5 +1,4 @@
 import type { DeviceOperations } from "../../actors/messaging/device-operations.ts";
-import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import type {
   ListUnreachedRequest,
   LoadDevicesRequest,
@@ -7,6 +6,7 @@ import type {
 import type { Delivery } from "../../api/named/devices.ts";
 import { namedRowsOf } from "../../coordination/topology/topology.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import type { Activation } from "../activation.ts";
 import type { Directory } from "../directory.ts";
 import { type Listing, pageOf } from "../groups/listing.ts";

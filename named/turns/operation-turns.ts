@@ -1,11 +1,11 @@
 import type { AgentCell } from "../../actors/cell/cell.ts";
 import { Commit } from "../../actors/cell/commit.ts";
 import { DeferredEnd, TurnEnd } from "../../actors/cell/turn-end.ts";
-import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import { BLANK } from "../../actors/thread/hidden-classes.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { actionOf, agentOf, type Call } from "../../api/named/call.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import { isThenable } from "../../platform/promises.ts";
 import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";

@@ -2,12 +2,7 @@
  * A run's `ctx.delegate`. Main's queue assigns an agent, and the run stores that assignment before the task is sent. So
  * no other agent gets the task after a crash.
  */
-import {
-  DELEGATE_MS,
-  type Reservation,
-  type ReservationEnd,
-} from "../../actors/operations/tasks/delegations.ts";
-import { outcomeOfAnswer, outcomeOfError } from "../../actors/operations/tasks/task-outcomes.ts";
+
 import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
 import type { DelegateOptions, DelegationResult } from "../../api/actor/delegation.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
@@ -16,6 +11,12 @@ import type { KindDelegateOptions } from "../../api/named/all.ts";
 import { agentOf, type Call, isCall, resultOf, withTransit } from "../../api/named/call.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { defined } from "../../coordination/primitives/values.ts";
+import {
+  DELEGATE_MS,
+  type Reservation,
+  type ReservationEnd,
+} from "../../operations/tasks/delegations.ts";
+import { outcomeOfAnswer, outcomeOfError } from "../../operations/tasks/task-outcomes.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
 import { askService, errorOfAnswer, isNodeLoss } from "../calls/request-keys.ts";

@@ -4,7 +4,7 @@ import { proofText } from "../../api/protocol/frames.ts";
 import { encodeHeartbeat } from "../../api/protocol/heartbeat.ts";
 import { MemoryStore } from "../../named/stores/memory-store.ts";
 import { seededRandom } from "../../platform/clock.ts";
-import { seedSigner } from "../../platform/trust/crypto/signatures.ts";
+import { seedSigner } from "../../trust/crypto/signatures.ts";
 import { JoinEndpoint } from "./endpoint.ts";
 import { KeyRegistry } from "./key-registry.ts";
 

@@ -1,6 +1,6 @@
 /** Checks the secrets and signatures of devices. */
 import { createHash, timingSafeEqual, verify } from "node:crypto";
-import { importPublicKey, isWeakKey } from "../../platform/trust/crypto/signatures.ts";
+import { importPublicKey, isWeakKey } from "../../trust/crypto/signatures.ts";
 
 /** Whether a value is an Ed25519 public key, as lowercase hex, whose signatures prove something. */
 export function isPublicKey(value: unknown): value is string {

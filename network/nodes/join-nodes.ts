@@ -12,7 +12,7 @@ import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { systemSeed } from "../../platform/clock.ts";
 import type { StorePlan } from "../../platform/databases/store-plan.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
-import type { NodeTrust } from "../../platform/trust/authority/node-trust.ts";
+import type { NodeTrust } from "../../trust/authority/node-trust.ts";
 import { type MembershipPorts, membership } from "./membership.ts";
 import { openBus, openPostgresBus } from "./open-bus.ts";
 import { previousDigestIn } from "./replication/journal-replicator.ts";

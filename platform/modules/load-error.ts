@@ -25,7 +25,7 @@ const ROOT = fileURLToPath(import.meta.url).replace(
 );
 /** The built code, and the sources that its source maps point to. */
 const OWN =
-  /^(?:(?:dist|actors|ai|api|client|console|coordination|mailbox|named|network|platform|runtime|storage|supervisors|testing)[\\/]|create-mesh\.ts)/;
+  /^(?:(?:dist|actors|ai|api|client|console|coordination|llm|mailbox|named|network|operations|platform|runtime|storage|supervisors|testing|trust)[\\/]|create-mesh\.ts)/;
 
 /** Enables source maps for modules loaded from now on, unless Node was started with them disabled. */
 export function enableSourceMaps(): void {

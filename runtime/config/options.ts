@@ -26,11 +26,11 @@ import {
 import { systemSeed } from "../../platform/clock.ts";
 import { readStore, type StorePlan } from "../../platform/databases/store-plan.ts";
 import { defaultDataWaitMs } from "../../platform/deploys.ts";
-import type { TrustLevel } from "../../platform/trust/lanes/trust-plan.ts";
 import { spawnRowsNeeded } from "../../storage/freeze/cut-rows.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { completeRegions, groupPolicies } from "../../supervisors/policies.ts";
 import { completeSupervision, RESTART_TYPES } from "../../supervisors/restart.ts";
+import type { TrustLevel } from "../../trust/lanes/trust-plan.ts";
 import { checkAgentLocation } from "./agent-location.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
 import { readWebhooks, type Webhook } from "./alert-webhooks.ts";

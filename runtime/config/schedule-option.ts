@@ -1,18 +1,18 @@
 /** Checks the option `schedules`. */
 
-import type { CheckedSchedule } from "../../actors/operations/agenda/schedules.ts";
-import {
-  checkStrategy,
-  defaultQuorum,
-  planGather,
-  planOperation,
-} from "../../actors/operations/orchestrator/operation-plan.ts";
 import { SCHEDULE_OPTIONS } from "../../actors/thread/call-options.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { knownOptions, type OptionTable } from "../../api/actor/known-options.ts";
 import type { CascadeSchedule } from "../../api/mesh/schedule-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { firstCronMs, nextCronMs } from "../../named/schedules/cron.ts";
+import type { CheckedSchedule } from "../../operations/agenda/schedules.ts";
+import {
+  checkStrategy,
+  defaultQuorum,
+  planGather,
+  planOperation,
+} from "../../operations/orchestrator/operation-plan.ts";
 
 /** Maximum schedules of a mesh. */
 export const MAX_SCHEDULES = 1_000;

@@ -2,23 +2,18 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { errorText } from "../../coordination/primitives/values.ts";
+import { readSpendingFile } from "../../llm/spending-file.ts";
 import { NODE_FILES } from "../../network/nodes/node-files.ts";
 import { logFiles } from "../../platform/files/data-paths.ts";
-import { readSpendingFile } from "../../platform/llm/spending-file.ts";
-import {
-  hasKeys,
-  type KeyEnvironment,
-  keyPaths,
-  readKeys,
-} from "../../platform/trust/keys/key-files.ts";
-import { KeyStore } from "../../platform/trust/keys/key-store.ts";
-import { checkLogSigner, logSignerPaths } from "../../platform/trust/keys/log-signer.ts";
-import { isSealedByPassphrase } from "../../platform/trust/keys/sealed-file.ts";
 import { JOURNAL_DIRECTORY, openJournalFiles } from "../../storage/journal/journal-files.ts";
 import { checkLog } from "../../supervisors/conflicts/store/log-copier.ts";
 import { adoptLog } from "../../supervisors/conflicts/store/sqlite-log.ts";
 import { threatsFile } from "../../supervisors/safeguards/threats-file.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
+import { hasKeys, type KeyEnvironment, keyPaths, readKeys } from "../../trust/keys/key-files.ts";
+import { KeyStore } from "../../trust/keys/key-store.ts";
+import { checkLogSigner, logSignerPaths } from "../../trust/keys/log-signer.ts";
+import { isSealedByPassphrase } from "../../trust/keys/sealed-file.ts";
 import { avoidedNamesFile } from "../data/avoided-names-file.ts";
 import { storedToken } from "../data/join-tokens.ts";
 

@@ -1,8 +1,8 @@
 import { join } from "node:path";
-import type { AvoidedNamesStore } from "../../actors/operations/orchestrator/avoided-names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
 import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
+import type { AvoidedNamesStore } from "../../operations/orchestrator/avoided-names.ts";
 import { readIfPresent, replaceFile } from "../../platform/files/atomic-write.ts";
 
 const FORMAT = 1;

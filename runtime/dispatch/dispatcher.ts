@@ -14,8 +14,8 @@ import {
   SlotState,
 } from "../../mailbox/layout.ts";
 import type { FrameMemory, FrameReader, Ring } from "../../mailbox/ring.ts";
-import type { GuardedReader } from "../../platform/trust/lanes/lane-guard.ts";
-import type { Refusal } from "../../platform/trust/lanes/trust-plan.ts";
+import type { GuardedReader } from "../../trust/lanes/lane-guard.ts";
+import type { Refusal } from "../../trust/lanes/trust-plan.ts";
 import { type ControlHandler, controlHandler } from "./control-handler.ts";
 import { tellMain } from "./main-frames.ts";
 import { ThreadComponents } from "./thread-components.ts";

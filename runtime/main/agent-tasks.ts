@@ -3,7 +3,6 @@ import type {
   DelegationReply,
   DelegationRequest,
 } from "../../actors/messaging/agent-delegations.ts";
-import { ANY_AGENT, type Selector } from "../../actors/operations/orchestrator/selection.ts";
 import type { Posts } from "../../actors/sending/posts.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
@@ -14,6 +13,7 @@ import { isRefusal, reasonOf } from "../../api/actor/refusal.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
 import { RouteMark } from "../../coordination/routing/routes.ts";
 import { answerPriority } from "../../mailbox/frame.ts";
+import { ANY_AGENT, type Selector } from "../../operations/orchestrator/selection.ts";
 import type { Ingress } from "./ingress.ts";
 
 /** An agent with one of these marks may not reach other regions. */

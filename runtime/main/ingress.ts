@@ -1,22 +1,3 @@
-import type { RunAll } from "../../actors/operations/agenda/record-sender.ts";
-import type { TimedCall } from "../../actors/operations/agenda/timed-call.ts";
-import type { OperationRequest } from "../../actors/operations/orchestrator/operation-attempt.ts";
-import type { OperationResult } from "../../actors/operations/orchestrator/operation-entry.ts";
-import {
-  checkStrategy,
-  planOperation,
-  type ScatterOptions,
-} from "../../actors/operations/orchestrator/operation-plan.ts";
-import { requestFactsOf } from "../../actors/operations/orchestrator/operation-request.ts";
-import type { Selection } from "../../actors/operations/orchestrator/selection.ts";
-import {
-  DELEGATE_MS,
-  type Reservation,
-  type ReservationEnd,
-  type TaskOptions,
-} from "../../actors/operations/tasks/delegations.ts";
-import { SAMPLE } from "../../actors/operations/tasks/outside-asks.ts";
-import { runPipeline } from "../../actors/operations/tasks/pipeline.ts";
 import { checkSendOptions } from "../../actors/sending/send-options.ts";
 import type { Spans } from "../../actors/sending/spans.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
@@ -29,6 +10,25 @@ import type {
   Operation,
 } from "../../api/mesh/operation-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
+import type { RunAll } from "../../operations/agenda/record-sender.ts";
+import type { TimedCall } from "../../operations/agenda/timed-call.ts";
+import type { OperationRequest } from "../../operations/orchestrator/operation-attempt.ts";
+import type { OperationResult } from "../../operations/orchestrator/operation-entry.ts";
+import {
+  checkStrategy,
+  planOperation,
+  type ScatterOptions,
+} from "../../operations/orchestrator/operation-plan.ts";
+import { requestFactsOf } from "../../operations/orchestrator/operation-request.ts";
+import type { Selection } from "../../operations/orchestrator/selection.ts";
+import {
+  DELEGATE_MS,
+  type Reservation,
+  type ReservationEnd,
+  type TaskOptions,
+} from "../../operations/tasks/delegations.ts";
+import { SAMPLE } from "../../operations/tasks/outside-asks.ts";
+import { runPipeline } from "../../operations/tasks/pipeline.ts";
 import type { Span } from "../../platform/logging/telemetry.ts";
 import { USUAL_TIMEOUT_MS as USUAL_MS } from "../../supervisors/safeguards/modes.ts";
 import type { Safeguards } from "../../supervisors/safeguards/safeguards.ts";

@@ -1,35 +1,35 @@
 import { type MessageTraces, messageTraces } from "../../actors/inspection/message-traces.ts";
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
-import { Agenda } from "../../actors/operations/agenda/agenda.ts";
-import { JournalKeeper } from "../../actors/operations/agenda/journal-keeper.ts";
-import { liveMesh } from "../../actors/operations/history/live.ts";
-import { operationHistory } from "../../actors/operations/history/operation-history.ts";
-import { operationSpans } from "../../actors/operations/history/operation-spans.ts";
-import { PastOperations } from "../../actors/operations/history/past-operations.ts";
-import { waitingRecords } from "../../actors/operations/history/waiting-records.ts";
-import { followWallClock } from "../../actors/operations/orchestrator/dated-operations.ts";
-import { missedQuorumOf } from "../../actors/operations/orchestrator/ended.ts";
-import { Forecasts } from "../../actors/operations/orchestrator/forecasts.ts";
-import { KpiRecorder } from "../../actors/operations/orchestrator/kpi-recorder.ts";
-import type { MeshRoutes } from "../../actors/operations/orchestrator/mesh-routes.ts";
-import { OpenOperations } from "../../actors/operations/orchestrator/open-operations.ts";
-import { OperationJournal } from "../../actors/operations/orchestrator/operation-journal.ts";
-import {
-  Orchestrator,
-  type OrchestratorPorts,
-} from "../../actors/operations/orchestrator/orchestrator.ts";
-import { ReachedAgents } from "../../actors/operations/orchestrator/reached-agents.ts";
-import { Resends } from "../../actors/operations/orchestrator/resends.ts";
-import type { ScatterGather } from "../../actors/operations/orchestrator/scatter-gather.ts";
-import { Selector } from "../../actors/operations/orchestrator/selection.ts";
-import { StoredRoutes } from "../../actors/operations/orchestrator/stored-routes.ts";
-import { type DelegationPorts, Delegations } from "../../actors/operations/tasks/delegations.ts";
-import { type MeshTasks, meshTasks } from "../../actors/operations/tasks/mesh-tasks.ts";
-import { OutsideAsks } from "../../actors/operations/tasks/outside-asks.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import { NO_PEERS } from "../../api/mesh/peers.ts";
 import type { Live } from "../../api/services/live-api.ts";
 import { bitsOf } from "../../coordination/registry/capability.ts";
+import { Agenda } from "../../operations/agenda/agenda.ts";
+import { JournalKeeper } from "../../operations/agenda/journal-keeper.ts";
+import { liveMesh } from "../../operations/history/live.ts";
+import { operationHistory } from "../../operations/history/operation-history.ts";
+import { operationSpans } from "../../operations/history/operation-spans.ts";
+import { PastOperations } from "../../operations/history/past-operations.ts";
+import { waitingRecords } from "../../operations/history/waiting-records.ts";
+import { followWallClock } from "../../operations/orchestrator/dated-operations.ts";
+import { missedQuorumOf } from "../../operations/orchestrator/ended.ts";
+import { Forecasts } from "../../operations/orchestrator/forecasts.ts";
+import { KpiRecorder } from "../../operations/orchestrator/kpi-recorder.ts";
+import type { MeshRoutes } from "../../operations/orchestrator/mesh-routes.ts";
+import { OpenOperations } from "../../operations/orchestrator/open-operations.ts";
+import { OperationJournal } from "../../operations/orchestrator/operation-journal.ts";
+import {
+  Orchestrator,
+  type OrchestratorPorts,
+} from "../../operations/orchestrator/orchestrator.ts";
+import { ReachedAgents } from "../../operations/orchestrator/reached-agents.ts";
+import { Resends } from "../../operations/orchestrator/resends.ts";
+import type { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
+import { Selector } from "../../operations/orchestrator/selection.ts";
+import { StoredRoutes } from "../../operations/orchestrator/stored-routes.ts";
+import { type DelegationPorts, Delegations } from "../../operations/tasks/delegations.ts";
+import { type MeshTasks, meshTasks } from "../../operations/tasks/mesh-tasks.ts";
+import { OutsideAsks } from "../../operations/tasks/outside-asks.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { UnfinishedOperations } from "../../storage/unfinished-operations.ts";
 import type { ConflictFacade } from "../../supervisors/conflicts/conflict-facade.ts";

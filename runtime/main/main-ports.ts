@@ -1,4 +1,3 @@
-import type { NamedSelections } from "../../actors/operations/orchestrator/selection.ts";
 import type { MeshPlan } from "../../actors/thread/memory.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { Clock, Log } from "../../api/actor/ports.ts";
@@ -11,14 +10,15 @@ import type { CapabilityTable } from "../../coordination/registry/capability.ts"
 import type { BreakerSettings } from "../../coordination/safeguards/breaker-tree.ts";
 import type { SharedStore } from "../../named/stores/store.ts";
 import type { NodeEndpoint, NodeEndpointPorts } from "../../network/nodes/node-layer.ts";
+import type { NamedSelections } from "../../operations/orchestrator/selection.ts";
 import type { StorePlan } from "../../platform/databases/store-plan.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
 import type { NamedSnapshotSource } from "../../storage/freeze/freezer.ts";
 import type { DeviceActs } from "../../storage/freeze/outside-acts.ts";
 import type { RunningJournal } from "../../storage/journal/journal.ts";
 import type { ThreatStore } from "../../supervisors/safeguards/threats-file.ts";
 import type { WorkerHost } from "../../supervisors/worker-host.ts";
+import type { Session } from "../../trust/lanes/trust-plan.ts";
 
 /** What main's services use of named agents. */
 export interface NamedPorts extends NamedSnapshotSource {

@@ -1,6 +1,4 @@
 import type { StatusReader } from "../../actors/inspection/status.ts";
-import { knownBitOf } from "../../actors/operations/orchestrator/mesh-routes.ts";
-import { type Selector, selectAgents } from "../../actors/operations/orchestrator/selection.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import { UnknownActorError } from "../../api/actor/errors.ts";
@@ -14,6 +12,8 @@ import { findBestAgents } from "../../coordination/routing/routing.ts";
 import { indexOfAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import { isNamedRow, sectorOf } from "../../coordination/topology/topology.ts";
 import type { AgentRows } from "../../network/nodes/services/local-services.ts";
+import { knownBitOf } from "../../operations/orchestrator/mesh-routes.ts";
+import { type Selector, selectAgents } from "../../operations/orchestrator/selection.ts";
 
 /** Read-only registry queries. */
 export interface MeshReader

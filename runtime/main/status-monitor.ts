@@ -7,12 +7,12 @@ import {
 import type { DeadLetterStore } from "../../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../../actors/inspection/incidents.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
-import type { KpiRecorder } from "../../actors/operations/orchestrator/kpi-recorder.ts";
-import type { TaskQueue } from "../../actors/operations/tasks/task-queue.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
 import type { GlobalStats } from "../../coordination/registry/summary.ts";
 import type { NodeEndpoint } from "../../network/nodes/node-layer.ts";
+import type { KpiRecorder } from "../../operations/orchestrator/kpi-recorder.ts";
+import type { TaskQueue } from "../../operations/tasks/task-queue.ts";
 import { wallSteps } from "../../platform/clock.ts";
 import { toDateMs } from "../../platform/dates.ts";
 import type { Freezer } from "../../storage/freeze/freezer.ts";

@@ -5,11 +5,11 @@ import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { createCapabilityTable } from "../../coordination/registry/capability.ts";
 import { placeRefs } from "../../coordination/topology/tree-refs.ts";
 import { systemClock } from "../../platform/clock.ts";
-import { hasKeys } from "../../platform/trust/keys/key-files.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { type MeshJournal, openJournal, TreeChangedError } from "../../storage/journal/journal.ts";
 import { beginLoadingRestore } from "../../storage/pending-restore.ts";
 import type { MovedCut } from "../../storage/tree-move/moved-cut.ts";
+import { hasKeys } from "../../trust/keys/key-files.ts";
 import { withRefs } from "../config/named-topology.ts";
 import { type Settings, withRowsFor } from "../config/options.ts";
 import { hasKinds, listedCapabilities, readRemoteKinds } from "../config/remote-kinds.ts";
@@ -41,9 +41,7 @@ export async function assemble(
   const multiNode =
     options.nodes === undefined ? undefined : await import("../../network/nodes/node-layer.ts");
   const signing =
-    settings.trust === "off"
-      ? undefined
-      : await import("../../platform/trust/authority/trust-service.ts");
+    settings.trust === "off" ? undefined : await import("../../trust/authority/trust-service.ts");
   if (settings.dataDir !== undefined) beginLoadingRestore(settings.dataDir, options);
   const { journal, summary } = await openInTree(settings, options, behaviors);
   const from = journal?.cut ?? options.from;
@@ -126,9 +124,9 @@ async function withDatabaseMark(settings: Settings, options: MeshOptions): Promi
 /** If the directory has keys, renews those that have expired, and returns what opens them. */
 async function loadKeys(dataDir: string | undefined): Promise<Signing["openKeys"]> {
   if (dataDir === undefined || !hasKeys(dataDir)) return undefined;
-  const { renewEndedKeys } = await import("../../platform/trust/keys/expired-keys.ts");
+  const { renewEndedKeys } = await import("../../trust/keys/expired-keys.ts");
   await renewEndedKeys(dataDir, process.env, systemClock.dateMs());
-  return (await import("../../platform/trust/keys/key-store.ts")).KeyStore.open;
+  return (await import("../../trust/keys/key-store.ts")).KeyStore.open;
 }
 
 /** Loads main's services while another thread works on `task`. A failure to load shows when they are needed. */

@@ -1,15 +1,12 @@
 /** The steps of a change of the tree that need no files, and that a test mesh takes too. */
 
-import { type AgendaItem, encodeItem } from "../../actors/operations/agenda/agenda-record.ts";
-import {
-  hasLapsed,
-  storedRecordIn,
-} from "../../actors/operations/orchestrator/operation-record.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { readHead } from "../../named/state/record.ts";
 import { StateCodec } from "../../named/state/state-codec.ts";
+import { type AgendaItem, encodeItem } from "../../operations/agenda/agenda-record.ts";
+import { hasLapsed, storedRecordIn } from "../../operations/orchestrator/operation-record.ts";
 import { cutOfJournal, type RecoveredJournal } from "../../storage/journal/journal-recovery.ts";
 import {
   type MovedCut,

@@ -7,8 +7,8 @@ import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
 import { canMove } from "../../coordination/topology/tree-move.ts";
 import { hasSameAgents } from "../../network/nodes/replication/other-shape.ts";
-import { hasKeys } from "../../platform/trust/keys/key-files.ts";
 import type { MovedCut } from "../../storage/tree-move/moved-cut.ts";
+import { hasKeys } from "../../trust/keys/key-files.ts";
 import { withRefs, withRowsOf } from "../config/named-topology.ts";
 import { readOptions } from "../config/options.ts";
 

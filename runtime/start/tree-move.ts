@@ -14,12 +14,12 @@ import { systemClock } from "../../platform/clock.ts";
 import { backupsOf, JOURNAL_LOCK } from "../../platform/files/data-paths.ts";
 import { closeChunks } from "../../platform/files/file-chunks.ts";
 import { whileLocked } from "../../platform/locks/directory-lock.ts";
-import { hasKeys } from "../../platform/trust/keys/key-files.ts";
 import type { TreeChangedError } from "../../storage/journal/journal.ts";
 import { BY_BACKUP } from "../../storage/journal/journal-recovery.ts";
 import { StoppedJournal } from "../../storage/journal/stopped-journal.ts";
 import { moveEntries } from "../../storage/tree-move/move-entries.ts";
 import { describeChanges, type MovedCut, refusedMove } from "../../storage/tree-move/moved-cut.ts";
+import { hasKeys } from "../../trust/keys/key-files.ts";
 import { writeBackup } from "../backups/backup-files.ts";
 import { withoutOperations } from "../backups/dropped-operations.ts";
 import type { Settings } from "../config/options.ts";
@@ -109,7 +109,7 @@ export async function prepareKeys(
   // The start then keeps the earlier `maxActive`.
   if (hasSameNames(from, to) && from.named > 0 && to.named > 0)
     throw refusedMove(from, to, "the keys in the data directory were made for the earlier value");
-  const { KeyStore } = await import("../../platform/trust/keys/key-store.ts");
+  const { KeyStore } = await import("../../trust/keys/key-store.ts");
   const keys = KeyStore.open(dataDir, process.env);
   if (keys.states.holding().length > 0)
     throw refusedMove(

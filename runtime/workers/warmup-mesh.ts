@@ -1,6 +1,3 @@
-import type { GatherPlan } from "../../actors/operations/orchestrator/gather.ts";
-import { ScatterGather } from "../../actors/operations/orchestrator/scatter-gather.ts";
-import { CustodyReader } from "../../actors/operations/sector/custody-reader.ts";
 import { journalBytes, journalRing } from "../../actors/thread/journal-memory.ts";
 import type { MainSink } from "../../actors/thread/main-sink.ts";
 import { type MeshPlan, viewMemory } from "../../actors/thread/memory.ts";
@@ -13,6 +10,9 @@ import { lieDown } from "../../mailbox/doorbell.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Ring } from "../../mailbox/ring.ts";
+import type { GatherPlan } from "../../operations/orchestrator/gather.ts";
+import { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
+import { CustodyReader } from "../../operations/sector/custody-reader.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
 import { traceContinuations } from "../../platform/continuation-tracer.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";

@@ -23,8 +23,8 @@ import {
 import { backOffMs } from "../../platform/back-off.ts";
 import type { LogOptions } from "../../platform/logging/log.ts";
 import { Deferred, withinMs } from "../../platform/promises.ts";
-import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
 import type { PoolListener } from "../../supervisors/worker-host.ts";
+import type { Session } from "../../trust/lanes/trust-plan.ts";
 import type { ModuleVersions } from "../modules/module-versions.ts";
 import { serveAdapterServices } from "./main-thread-rpc.ts";
 import { endUnusedThreads, type ThreadPool } from "./thread-pool.ts";

@@ -24,7 +24,7 @@ import { createLog, type LogOptions } from "../../platform/logging/log.ts";
 import { openTelemetry } from "../../platform/logging/telemetry.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { catchStrayErrors, crashThread } from "../../platform/stray-errors.ts";
-import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
+import type { Session } from "../../trust/lanes/trust-plan.ts";
 import type { Death } from "../dispatch/crash-recovery.ts";
 import { Dispatcher } from "../dispatch/dispatcher.ts";
 import { type ModuleHost, prepareImports } from "../modules/behavior-modules.ts";

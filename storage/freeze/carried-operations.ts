@@ -1,6 +1,6 @@
-import { SectorShare } from "../../actors/operations/orchestrator/gather.ts";
 import type { Cut, CutGather, CutOperation } from "../../api/mesh/cut.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
+import { SectorShare } from "../../operations/orchestrator/gather.ts";
 
 /** The operations that a mesh resumes when it starts from a cut. */
 export interface CarriedOperations {

@@ -1,6 +1,3 @@
-import { openPredictor } from "../../actors/operations/sector/lead-times.ts";
-import { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
-import { PROGRESS_MAPS } from "../../actors/operations/sector/sector-progress.ts";
 import {
   type MeshPlan,
   openMessages,
@@ -58,6 +55,9 @@ import { OPERATION_FLAGS, OPERATION_MAP, OperationFlag } from "../../mailbox/ope
 import { broughtNameAt } from "../../mailbox/origin-id.ts";
 import { FOR_JOURNAL, isOverflowed } from "../../mailbox/overflow-store.ts";
 import { broughtNotesAt } from "../../mailbox/sent-digests.ts";
+import { openPredictor } from "../../operations/sector/lead-times.ts";
+import { SectorOperation } from "../../operations/sector/sector-operation.ts";
+import { PROGRESS_MAPS } from "../../operations/sector/sector-progress.ts";
 import { COUNTERS, cutCounts } from "./cut-counts.ts";
 import { withChildRows } from "./cut-rows.ts";
 

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from "node:util";
-import { openPredictor } from "../../actors/operations/sector/lead-times.ts";
 import { resumedEpoch } from "../../actors/thread/epoch-ids.ts";
 import {
   type MeshPlan,
@@ -49,6 +48,7 @@ import {
 import { bytesOfFirstName, FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { ShapeTable } from "../../mailbox/values/shapes.ts";
+import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { carriedOperations } from "./carried-operations.ts";
 import { COUNTERS, countsOfHeld } from "./cut-counts.ts";
 import { ownerOf, spawnRowsNeeded } from "./cut-rows.ts";

@@ -1,6 +1,5 @@
 import type { Hooks } from "../../actors/hooks.ts";
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
-import { decodeItem, isRecord } from "../../actors/operations/agenda/agenda-record.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
 import { addressIn, isName } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
@@ -33,6 +32,7 @@ import {
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
+import { decodeItem, isRecord } from "../../operations/agenda/agenda-record.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
 import { toDateMs, withDates } from "../../platform/dates.ts";
 import { pauseOn } from "../../platform/promises.ts";

@@ -1,10 +1,11 @@
 /** What a freeze does about agents in other processes, which act at T by their own clocks. */
-import type { Gather } from "../../actors/operations/orchestrator/gather.ts";
+
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MARK_READY, MARK_SENT, markIn } from "../../coordination/registry/operation-mark.ts";
 import { FLAG_ACTS } from "../../coordination/registry/registry.ts";
 import { FROZEN_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
+import type { Gather } from "../../operations/orchestrator/gather.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 

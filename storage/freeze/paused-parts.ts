@@ -1,5 +1,4 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
-import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import { coordinatorOfName, isName } from "../../actors/thread/addresses.ts";
 import type { Request } from "../../actors/thread/control-requests.ts";
 import { MAX_PARTS } from "../../actors/thread/frozen-names.ts";
@@ -12,6 +11,7 @@ import { isOver } from "../../coordination/registry/agent-state.ts";
 import { RouteMark } from "../../coordination/routing/routes.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
+import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
 import { withDates } from "../../platform/dates.ts";
 

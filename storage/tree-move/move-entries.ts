@@ -1,6 +1,6 @@
-import { recordOfRoutes } from "../../actors/operations/orchestrator/operation-record.ts";
 import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
 import { closedEntry, doneEntry, endedEntry, openedEntry } from "../../mailbox/journal-entry.ts";
+import { recordOfRoutes } from "../../operations/orchestrator/operation-record.ts";
 import type { RecoveredJournal } from "../journal/journal-recovery.ts";
 import { entriesOfLetter, frameOfMessage } from "../journal/letter-entries.ts";
 import { stateEntry } from "../journal/seed-entries.ts";

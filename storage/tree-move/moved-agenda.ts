@@ -1,18 +1,19 @@
 /** The operations that wait or catch up, in a changed tree. */
+
+import type { Cut } from "../../api/mesh/cut.ts";
+import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
+import { rowsOfPart } from "../../coordination/topology/tree.ts";
+import type { TreeMove } from "../../coordination/topology/tree-move.ts";
 import {
   type AgendaItem,
   type AgendaRecord,
   decodeItem,
   encodeItem,
   isRecord,
-} from "../../actors/operations/agenda/agenda-record.ts";
-import { MissingSet } from "../../actors/operations/agenda/missing-set.ts";
-import { selectionHashOf } from "../../actors/operations/orchestrator/operation-request.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
-import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { rowsOfPart } from "../../coordination/topology/tree.ts";
-import type { TreeMove } from "../../coordination/topology/tree-move.ts";
+} from "../../operations/agenda/agenda-record.ts";
+import { MissingSet } from "../../operations/agenda/missing-set.ts";
+import { selectionHashOf } from "../../operations/orchestrator/operation-request.ts";
 
 /**
  * Selections follow their renamed roles and groups, and missing agents their rows. What is gone leaves its selection, and `dropped`

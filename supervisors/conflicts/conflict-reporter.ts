@@ -1,6 +1,5 @@
 import type { ConflictSink } from "../../actors/hooks.ts";
 import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
-import type { SectorCoordinator } from "../../actors/operations/sector/sector-coordinator.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
 import type { SharedPayloads } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
@@ -9,6 +8,7 @@ import type { ConflictDetail } from "../../api/actor/result.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { SectorCoordinator } from "../../operations/sector/sector-coordinator.ts";
 
 /** A worker's report to main of a turn that ended in CONFLICT. */
 export interface ConflictReport {

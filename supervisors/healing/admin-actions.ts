@@ -1,7 +1,6 @@
 import { resolve } from "../../actors/cell/resolve.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import { REQUEST_MS } from "../../actors/messaging/control-sender.ts";
-import { selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import type { InspectReply } from "../../actors/thread/control-requests.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Inspection } from "../../api/mesh/mesh-api.ts";
@@ -15,6 +14,7 @@ import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import type { CapabilityTable } from "../../coordination/registry/capability.ts";
 import { addressOf, expectedAgent, indexOfAddress } from "../../coordination/topology/address.ts";
 import { clusterOf, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
+import { selectRange } from "../../operations/orchestrator/selection.ts";
 import { SerialTasks } from "../../platform/promises.ts";
 import { meshRoles } from "../mesh-roles.ts";
 import type { RestartReply } from "../operator-restarts.ts";

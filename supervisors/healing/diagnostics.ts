@@ -1,5 +1,4 @@
 import type { StatusReader } from "../../actors/inspection/status.ts";
-import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import { addressIn, isName, rowIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
@@ -25,6 +24,7 @@ import {
 import { splitAtClusters } from "../../coordination/topology/growth-plan.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology/topology.ts";
+import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
 import type { MeshCircuits } from "../safeguards/circuits.ts";
 
 /** A turn that has run longer than this blocks its worker, and `heal` replaces the worker, ms. */

@@ -1,5 +1,4 @@
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
-import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
 import { clusterAddress, withoutTreeName } from "../../coordination/topology/address.ts";
@@ -7,6 +6,7 @@ import { clusterOf } from "../../coordination/topology/topology.ts";
 import { roleAt } from "../../coordination/topology/tree.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
+import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
 import { realPause } from "../../platform/scheduler.ts";
 import type { WorkerHost } from "../worker-host.ts";
 import { contextDonors, type Loan } from "./context-donors.ts";

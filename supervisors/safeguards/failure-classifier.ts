@@ -1,5 +1,3 @@
-import type { Gather } from "../../actors/operations/orchestrator/gather.ts";
-import { ProgressMap } from "../../actors/operations/sector/sector-progress.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { CircuitFailure } from "../../api/services/circuit-failure.ts";
 import type { FailureClass, FailureCount, FailureReport } from "../../api/services/failure-api.ts";
@@ -16,6 +14,8 @@ import { clusterAddress, sectorAddress } from "../../coordination/topology/addre
 import { clusterOf, isNamedRow, sectorOf } from "../../coordination/topology/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
+import type { Gather } from "../../operations/orchestrator/gather.ts";
+import { ProgressMap } from "../../operations/sector/sector-progress.ts";
 import { toDateMs } from "../../platform/dates.ts";
 import { FAILURE_CLASSES, failureClass } from "../failure-classes.ts";
 import { FailureDetector } from "../failure-detector.ts";

@@ -4,7 +4,6 @@ import {
   countIsolated,
   isMember,
 } from "../../actors/inspection/agent-counts.ts";
-import type { OperationRequest } from "../../actors/operations/orchestrator/operation-attempt.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { ModeStatus, Modes } from "../../api/services/mode-api.ts";
 import { ACTIVE } from "../../coordination/registry/agent-state.ts";
@@ -17,6 +16,7 @@ import {
   type OperatingMode,
   rankOf,
 } from "../../coordination/safeguards/operating-mode.ts";
+import type { OperationRequest } from "../../operations/orchestrator/operation-attempt.ts";
 import { toDateMs } from "../../platform/dates.ts";
 import { unlessAborted } from "../../platform/until-aborted.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";

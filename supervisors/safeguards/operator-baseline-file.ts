@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { attempt, parseJson } from "../../coordination/primitives/values.ts";
 import { replaceFile } from "../../platform/files/atomic-write.ts";
-import type { KeptBaseline } from "../../platform/trust/crypto/act-baseline.ts";
+import type { KeptBaseline } from "../../trust/crypto/act-baseline.ts";
 
 /** Minimum interval between writes, ms. */
 const WRITE_MS = 60_000;

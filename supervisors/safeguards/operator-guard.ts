@@ -7,7 +7,7 @@ import type {
   OperatorSign,
 } from "../../api/services/trust-types.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
-import { type OperatorAlarm, OperatorWatch } from "../../platform/trust/crypto/operator-watch.ts";
+import { type OperatorAlarm, OperatorWatch } from "../../trust/crypto/operator-watch.ts";
 import type { SafeguardPorts } from "./safeguard-ports.ts";
 import type { ThreatLog } from "./threat-log.ts";
 

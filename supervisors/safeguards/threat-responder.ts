@@ -15,7 +15,7 @@ import {
   leadOf,
   sectorOf,
 } from "../../coordination/topology/topology.ts";
-import type { Accused } from "../../platform/trust/authority/forgery-detector.ts";
+import type { Accused } from "../../trust/authority/forgery-detector.ts";
 import type { WorkerIncident } from "../supervision-tree.ts";
 import type { MeshCircuits } from "./circuits.ts";
 import { OperatorGuard } from "./operator-guard.ts";

@@ -1,5 +1,4 @@
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
-import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import {
   checkWholeNumber,
@@ -29,6 +28,7 @@ import {
   splitAtClusters,
 } from "../../coordination/topology/growth-plan.ts";
 import { MAX_AGENTS } from "../../coordination/topology/shape.ts";
+import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { drain } from "./draining.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { assert, test } from "vitest";
 import { createTopology } from "../../coordination/topology/topology.ts";
-import { BudgetTree, budgetBytes } from "../../platform/llm/llm-budget.ts";
+import { BudgetTree, budgetBytes } from "../../llm/llm-budget.ts";
 import { printedSeed } from "../support/mesh.ts";
 
 const SHAPE = { sectors: 2, clustersPerSector: 2, agentsPerCluster: 5 };

@@ -27,9 +27,9 @@ import {
 import { AuditLog } from "../../console/cli/audit/audit-log.ts";
 import { EMPTY_CHAIN, extendChain } from "../../coordination/conflicts/log-chain.ts";
 import { seededRandom, systemSeed } from "../../platform/clock.ts";
-import { type Signer, seedSigner } from "../../platform/trust/crypto/signatures.ts";
-import { logSigner } from "../../platform/trust/keys/log-signer.ts";
-import { ChainAnchor } from "../../platform/trust/logs/chain-anchor.ts";
+import { type Signer, seedSigner } from "../../trust/crypto/signatures.ts";
+import { logSigner } from "../../trust/keys/log-signer.ts";
+import { ChainAnchor } from "../../trust/logs/chain-anchor.ts";
 import { until } from "../support/mesh.ts";
 
 const BIN = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));

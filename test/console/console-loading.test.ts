@@ -44,7 +44,7 @@ test("no entry point or thread loads the console until it is used", () => {
     "meshMetrics",
     "serveControl",
     "serveMesh",
-    "startCheckedMesh",
+    "withHealthAlerts",
   ]);
   for (const name of ["serveConnection", "ControlClient", "tableOf"])
     expect(loaded).not.toContain(name);

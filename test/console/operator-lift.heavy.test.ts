@@ -3,7 +3,7 @@ import { copyFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, test } from "vitest";
 import { SIGNED_MS } from "../../console/operator/lift-proof.ts";
-import { KeyStore } from "../../platform/trust/keys/key-store.ts";
+import { KeyStore } from "../../trust/keys/key-store.ts";
 import { OperatorWorld } from "../support/operator-world.ts";
 
 const PASSPHRASE = "correct horse battery";

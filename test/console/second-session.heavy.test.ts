@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, test } from "vitest";
 import type { Visit } from "../../console/operator/logins.ts";
-import { OperatorWatch } from "../../platform/trust/crypto/operator-watch.ts";
+import { OperatorWatch } from "../../trust/crypto/operator-watch.ts";
 import { SoftwareAuthenticator } from "../support/authenticator.ts";
 import { OperatorWorld } from "../support/operator-world.ts";
 

@@ -4,13 +4,13 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
+import { joinMesh } from "../../dist/client/node.js";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import {
   outsideRecordOf,
   restoreClocks,
   withPresentRows,
-} from "../../actors/operations/orchestrator/outside-record.ts";
-import { joinMesh } from "../../dist/client/node.js";
-import { PayloadCodec } from "../../mailbox/values/payload.ts";
+} from "../../operations/orchestrator/outside-record.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { say, startOtherSide } from "../support/other-side.ts";

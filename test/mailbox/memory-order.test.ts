@@ -1,6 +1,5 @@
 // The orders that the protocols in shared memory rely on, checked against arm64's rules on any machine.
 import { afterEach, expect, test, vi } from "vitest";
-import { progressWords, SectorProgress } from "../../actors/operations/sector/sector-progress.ts";
 import { markPayloadEnded, SharedPayloads } from "../../actors/sending/shared-payloads.ts";
 import { gatesBytes, WaveGates } from "../../actors/thread/wave-gate.ts";
 import { waitGraphBytes } from "../../coordination/deadlocks/wait-edges.ts";
@@ -11,6 +10,7 @@ import { FRAME_HASH, FRAME_LENGTH } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import * as Layout from "../../mailbox/layout.ts";
 import { Ring, ringBytes } from "../../mailbox/ring.ts";
+import { progressWords, SectorProgress } from "../../operations/sector/sector-progress.ts";
 import { RECENT_LINES, RecentLog, recentLogMemory } from "../../platform/logging/recent-log.ts";
 import { isQuiet } from "../../storage/freeze/freeze-barrier.ts";
 import { MemoryTrace, reads, writes } from "../support/memory-order.ts";

@@ -9,7 +9,7 @@ import { connect } from "@nats-io/transport-node";
 import { afterAll, assert, beforeAll } from "vitest";
 import type { Mesh } from "../../index.ts";
 import { connectNats } from "../../platform/nats-transport.ts";
-import { TierCertificates } from "../../platform/trust/keys/tier-certificates.ts";
+import { TierCertificates } from "../../trust/keys/tier-certificates.ts";
 import { createMesh, startMesh, until } from "../support/mesh.ts";
 import { Person } from "../support/person.ts";
 import { testWith } from "../support/programs.ts";

@@ -1,7 +1,7 @@
 // How the mesh chooses T for agents that keep their worker busy. The real planner runs in virtual time.
 import { describe, expect, test } from "vitest";
-import { openPredictor } from "../../actors/operations/sector/lead-times.ts";
 import { defineAgent } from "../../api/actor/behavior.ts";
+import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";
 import { printedSeed } from "../support/mesh.ts";

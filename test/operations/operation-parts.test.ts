@@ -1,10 +1,10 @@
 // What sectors do with their part of an operation, step by step on one thread.
 import { describe, expect, test } from "vitest";
-import type { Gather, GatherPlan } from "../../actors/operations/orchestrator/gather.ts";
 import { QUARANTINED } from "../../coordination/registry/agent-state.ts";
 import { FRAME_DATA } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { Gather, GatherPlan } from "../../operations/orchestrator/gather.ts";
 import { operationPlan, type TwoThreads, twoThreads } from "../support/two-threads.ts";
 
 const ALL = Int32Array.from({ length: 8 }, (_, agent) => agent);

@@ -1,10 +1,10 @@
 // An operation payload that was corrupted in transit is held and resent.
 import { expect, test } from "vitest";
-import type { Gather } from "../../actors/operations/orchestrator/gather.ts";
-import { Resends } from "../../actors/operations/orchestrator/resends.ts";
 import { conflictPriority, suggestStrategy } from "../../coordination/conflicts/conflict.ts";
 import { FRAME_DATA } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { Gather } from "../../operations/orchestrator/gather.ts";
+import { Resends } from "../../operations/orchestrator/resends.ts";
 import type { Case, Finding } from "../../supervisors/conflicts/strategies/conflict-resolver.ts";
 import { strategyHold } from "../../supervisors/conflicts/strategies/strategy-hold.ts";
 import { operationPlan, type TwoThreads, twoThreads } from "../support/two-threads.ts";

@@ -2,7 +2,6 @@
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { openPredictor } from "../../actors/operations/sector/lead-times.ts";
 import { viewMemory } from "../../actors/thread/memory.ts";
 import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
 import {
@@ -11,6 +10,7 @@ import {
   predictorBytes,
 } from "../../coordination/prediction/prediction.ts";
 import { Profiles } from "../../named/loading/profiles.ts";
+import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 
 const stored = JSON.parse(

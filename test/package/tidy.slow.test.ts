@@ -28,12 +28,13 @@ const LAYERS = [
   "storage",
   "supervisors",
   "supervisors/conflicts",
-  "actors/operations",
+  "operations",
   "actors/inspection",
   "actors",
   "actors/thread",
   "client",
-  "platform/trust",
+  "llm",
+  "trust",
   "platform",
   "api",
   "api/protocol",
@@ -58,7 +59,7 @@ const MAX_CYCLE = 6;
 
 /** Code that gets time, randomness and I/O through ports, so that the simulator can run it. */
 const PURE =
-  /^(mailbox|coordination|api|actors|supervisors(?!\/conflicts)|platform\/trust\/crypto|testing\/simulator)\//;
+  /^(mailbox|coordination|api|actors|operations|supervisors(?!\/conflicts)|trust\/crypto|testing\/simulator)\//;
 /** The files there that use the machine: they run on main only, or own a file. */
 const PURE_EXCEPTIONS = [
   "supervisors/watchdog.ts",

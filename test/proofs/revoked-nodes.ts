@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Answer, MeshStatus } from "../../index.ts";
-import { KeyStore } from "../../platform/trust/keys/key-store.ts";
+import { KeyStore } from "../../trust/keys/key-store.ts";
 import { until } from "../support/mesh.ts";
 import { NodeProcess } from "../support/mesh-node.ts";
 

@@ -11,11 +11,11 @@ import {
 import { EMPTY_CHAIN, extendChain } from "../../coordination/conflicts/log-chain.ts";
 import { openSqlite } from "../../platform/databases/sqlite.ts";
 import { logFiles } from "../../platform/files/data-paths.ts";
-import { seedSigner } from "../../platform/trust/crypto/signatures.ts";
-import { signHead } from "../../platform/trust/crypto/signed-head.ts";
-import { ChainAnchor } from "../../platform/trust/logs/chain-anchor.ts";
 import { MemoryLog } from "../../supervisors/conflicts/store/memory-log.ts";
 import { adoptLog, SqliteLog } from "../../supervisors/conflicts/store/sqlite-log.ts";
+import { seedSigner } from "../../trust/crypto/signatures.ts";
+import { signHead } from "../../trust/crypto/signed-head.ts";
+import { ChainAnchor } from "../../trust/logs/chain-anchor.ts";
 import { conflict, conflictLogContract, resolved } from "../support/conflict-log-contract.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";
 

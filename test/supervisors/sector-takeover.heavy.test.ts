@@ -1,10 +1,10 @@
 // What happens to a sector's part of an operation when its thread goes silent, step by step on one thread.
 
 import { describe, expect, test } from "vitest";
-import { type Gather, SectorShare } from "../../actors/operations/orchestrator/gather.ts";
-import { progressWords, SectorProgress } from "../../actors/operations/sector/sector-progress.ts";
 import { REPORT_MAPS, REPORT_TERM } from "../../mailbox/operation-frame.ts";
 import type { Ring } from "../../mailbox/ring.ts";
+import { type Gather, SectorShare } from "../../operations/orchestrator/gather.ts";
+import { progressWords, SectorProgress } from "../../operations/sector/sector-progress.ts";
 import { backupCoordinator } from "../../supervisors/backup-coordinator.ts";
 import { operationPlan, type TwoThreads, twoThreads } from "../support/two-threads.ts";
 

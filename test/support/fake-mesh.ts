@@ -1,7 +1,6 @@
 // A mesh without agents for console tests. It follows the API contract, records requests, and applies them only when
 // the test says so.
 
-import { selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import {
   InvalidOptionError,
   UndeliverableError,
@@ -44,6 +43,7 @@ import { KpiStats, type Kpis } from "../../coordination/kpis/kpis.ts";
 import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
 import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
+import { selectRange } from "../../operations/orchestrator/selection.ts";
 import { gatherOf } from "./fake-gather.ts";
 import { nothingHealed } from "./fake-healing.ts";
 import { FakeLive } from "./fake-live.ts";

@@ -1,11 +1,8 @@
 // Generates forged, bit-flipped, replayed, expired, re-targeted and over-privileged messages, mixes them with honest
 // ones, and passes them through the mesh's real guard and capability check.
 import { BATCH_EPOCH_F64, BATCH_SEQUENCE_F64 } from "../../mailbox/batch.ts";
-import {
-  ephemeralConductor,
-  SessionIssuer,
-} from "../../platform/trust/authority/session-issuer.ts";
-import { LaneSigner } from "../../platform/trust/lanes/lane-signer.ts";
+import { ephemeralConductor, SessionIssuer } from "../../trust/authority/session-issuer.ts";
+import { LaneSigner } from "../../trust/lanes/lane-signer.ts";
 import { randomOf } from "./mesh.ts";
 import { OverCapable } from "./over-capable.ts";
 import { captured, NOW_MS, replay, TrustLanes } from "./trust-lanes.ts";

@@ -19,23 +19,23 @@ import { isToken, refusalOf, tokenOf } from "../../console/http/http-guard.ts";
 import { exitCodeOf } from "../../console/terminal/exit.ts";
 import { FRAME_BYTES, frameFault } from "../../mailbox/frame.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
-import { readTokenLink } from "../../platform/trust/crypto/capability-token.ts";
-import { readCertificate } from "../../platform/trust/crypto/certificate.ts";
-import { checkChain } from "../../platform/trust/crypto/certificate-chain.ts";
-import { verifyEvidence } from "../../platform/trust/crypto/evidence.ts";
-import { issueIdentity, issueRoot } from "../../platform/trust/crypto/identity.ts";
+import { decodeCut, encodeCut } from "../../storage/freeze/cut-codec.ts";
+import { readTokenLink } from "../../trust/crypto/capability-token.ts";
+import { readCertificate } from "../../trust/crypto/certificate.ts";
+import { checkChain } from "../../trust/crypto/certificate-chain.ts";
+import { verifyEvidence } from "../../trust/crypto/evidence.ts";
+import { issueIdentity, issueRoot } from "../../trust/crypto/identity.ts";
 import {
   NOTHING_REVOKED,
   readRevocations,
   revoke,
   writeRevocations,
-} from "../../platform/trust/crypto/revocation.ts";
-import type { Signer, Verifier } from "../../platform/trust/crypto/signatures.ts";
-import { seedSigner, verifierOf } from "../../platform/trust/crypto/signatures.ts";
-import { checkToken, issueToken } from "../../platform/trust/crypto/token-chain.ts";
-import { readIdentities, writeIdentities } from "../../platform/trust/keys/identity-file.ts";
-import { seal, unseal } from "../../platform/trust/keys/sealed-file.ts";
-import { decodeCut, encodeCut } from "../../storage/freeze/cut-codec.ts";
+} from "../../trust/crypto/revocation.ts";
+import type { Signer, Verifier } from "../../trust/crypto/signatures.ts";
+import { seedSigner, verifierOf } from "../../trust/crypto/signatures.ts";
+import { checkToken, issueToken } from "../../trust/crypto/token-chain.ts";
+import { readIdentities, writeIdentities } from "../../trust/keys/identity-file.ts";
+import { seal, unseal } from "../../trust/keys/sealed-file.ts";
 import { cutOf, messageTo, snapshotOf } from "./cut.ts";
 import { bentBytes, bentText, bentValue, type Pick } from "./mutation.ts";
 

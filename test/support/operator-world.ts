@@ -14,7 +14,7 @@ import { HttpServer } from "../../console/http-server.ts";
 import type { NumberedEntry } from "../../console/operator/audit-entry.ts";
 import { Authorizer, type AuthorizerOptions } from "../../console/operator/authorizer.ts";
 import type { Role } from "../../console/operator/role.ts";
-import { rootSecretFault } from "../../platform/trust/keys/root-proof.ts";
+import { rootSecretFault } from "../../trust/keys/root-proof.ts";
 import { SoftwareAuthenticator } from "./authenticator.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 

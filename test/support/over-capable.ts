@@ -2,9 +2,9 @@
 // messages that need a capability their token lacks.
 import { createHash } from "node:crypto";
 import { TOKEN_LIFETIME_MS } from "../../api/services/trust-types.ts";
-import { issueIdentity, issueRoot } from "../../platform/trust/crypto/identity.ts";
-import { NOTHING_REVOKED } from "../../platform/trust/crypto/revocation.ts";
-import { type Signer, seedSigner } from "../../platform/trust/crypto/signatures.ts";
+import { issueIdentity, issueRoot } from "../../trust/crypto/identity.ts";
+import { NOTHING_REVOKED } from "../../trust/crypto/revocation.ts";
+import { type Signer, seedSigner } from "../../trust/crypto/signatures.ts";
 import {
   attenuateToken,
   checkToken,
@@ -14,7 +14,7 @@ import {
   type TokenUse,
   type TrustedToken,
   useFault,
-} from "../../platform/trust/crypto/token-chain.ts";
+} from "../../trust/crypto/token-chain.ts";
 import type { Tally } from "./forgeries.ts";
 
 const NOW_MS = 1_800_000_000_000;

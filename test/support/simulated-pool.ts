@@ -6,8 +6,8 @@ import type {
   Pool,
   Task,
   TaskRequest,
-} from "../../actors/operations/tasks/task.ts";
-import { TaskQueue } from "../../actors/operations/tasks/task-queue.ts";
+} from "../../operations/tasks/task.ts";
+import { TaskQueue } from "../../operations/tasks/task-queue.ts";
 import { microtasksDone } from "../../platform/scheduler.ts";
 
 /** How a worker behaves. Tests may change it while tasks run. */

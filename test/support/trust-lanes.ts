@@ -18,13 +18,13 @@ import {
   ephemeralConductor,
   SessionIssuer,
   type SessionSigner,
-} from "../../platform/trust/authority/session-issuer.ts";
-import { EVERY_ROW, issueIdentity, issueRoot } from "../../platform/trust/crypto/identity.ts";
-import type { Signer } from "../../platform/trust/crypto/signatures.ts";
-import { EvidenceTap } from "../../platform/trust/lanes/evidence-tap.ts";
-import { LaneGuard } from "../../platform/trust/lanes/lane-guard.ts";
-import { LaneSigner, nextFrame } from "../../platform/trust/lanes/lane-signer.ts";
-import { TrustMemory, type TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
+} from "../../trust/authority/session-issuer.ts";
+import { EVERY_ROW, issueIdentity, issueRoot } from "../../trust/crypto/identity.ts";
+import type { Signer } from "../../trust/crypto/signatures.ts";
+import { EvidenceTap } from "../../trust/lanes/evidence-tap.ts";
+import { LaneGuard } from "../../trust/lanes/lane-guard.ts";
+import { LaneSigner, nextFrame } from "../../trust/lanes/lane-signer.ts";
+import { TrustMemory, type TrustPlan } from "../../trust/lanes/trust-plan.ts";
 
 export { EvidenceTap };
 

@@ -1,8 +1,6 @@
 // Main and one or more workers as dispatchers on a single thread, which run only through `cycle`. For tests that cannot
 // be timed on real threads, such as changing their memory between two steps.
 
-import type { GatherPlan } from "../../actors/operations/orchestrator/gather.ts";
-import { ScatterGather } from "../../actors/operations/orchestrator/scatter-gather.ts";
 import type { MainSink } from "../../actors/thread/main-sink.ts";
 import { type JournalPlan, type MeshPlan, viewMemory } from "../../actors/thread/memory.ts";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
@@ -10,6 +8,8 @@ import { sectorsOfWorker } from "../../coordination/topology/placement.ts";
 import { createTopology, type TopologyOptions } from "../../coordination/topology/topology.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { GatherPlan } from "../../operations/orchestrator/gather.ts";
+import { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";

@@ -1,4 +1,3 @@
-import { selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
@@ -6,6 +5,7 @@ import type { OperationalState } from "../../coordination/registry/agent-state.t
 import type { OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
 import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import type { TopologyOptions } from "../../coordination/topology/topology.ts";
+import { selectRange } from "../../operations/orchestrator/selection.ts";
 
 /** Maximum agents in a mesh that {@link takePicture} accepts. */
 export const MAX_PICTURED_AGENTS = 100_000;

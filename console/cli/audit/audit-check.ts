@@ -7,10 +7,10 @@ import {
   type ChainHead,
   EMPTY_CHAIN,
 } from "../../../coordination/conflicts/log-chain.ts";
-import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
-import { headSigner } from "../../../platform/trust/crypto/signed-head.ts";
-import { logSignerKey } from "../../../platform/trust/keys/log-signer.ts";
-import { readAnchor } from "../../../platform/trust/logs/chain-anchor.ts";
+import { fingerprintOf } from "../../../trust/crypto/identity.ts";
+import { headSigner } from "../../../trust/crypto/signed-head.ts";
+import { logSignerKey } from "../../../trust/keys/log-signer.ts";
+import { readAnchor } from "../../../trust/logs/chain-anchor.ts";
 import type { AuditEntry, NumberedEntry } from "../../operator/audit-entry.ts";
 import { type AuditQuery, fits } from "../../operator/audit-sink.ts";
 import {

@@ -14,7 +14,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { ChainHead } from "../../../coordination/conflicts/log-chain.ts";
 import { isRecord, parseJson } from "../../../coordination/primitives/values.ts";
-import { verifierOf } from "../../../platform/trust/crypto/signatures.ts";
+import { verifierOf } from "../../../trust/crypto/signatures.ts";
 import type { AuditEntry } from "../../operator/audit-entry.ts";
 
 /** The log name used in anchor signatures. It is fixed, because the anchor is read before the log's id is known. */

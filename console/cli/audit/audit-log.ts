@@ -30,16 +30,12 @@ import {
 import { syncDirectory } from "../../../platform/files/atomic-write.ts";
 import { isDiskFull } from "../../../platform/files/disk-full.ts";
 import { type FolderLock, lockFolder } from "../../../platform/locks/directory-lock.ts";
-import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
-import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
-import { signHead } from "../../../platform/trust/crypto/signed-head.ts";
-import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
-import { logSigner } from "../../../platform/trust/keys/log-signer.ts";
-import {
-  ChainAnchor,
-  readAnchor,
-  readUnsignedAnchor,
-} from "../../../platform/trust/logs/chain-anchor.ts";
+import { fingerprintOf } from "../../../trust/crypto/identity.ts";
+import type { Signer } from "../../../trust/crypto/signatures.ts";
+import { signHead } from "../../../trust/crypto/signed-head.ts";
+import type { KeyEnvironment } from "../../../trust/keys/key-files.ts";
+import { logSigner } from "../../../trust/keys/log-signer.ts";
+import { ChainAnchor, readAnchor, readUnsignedAnchor } from "../../../trust/logs/chain-anchor.ts";
 import type { AuditEntry, NumberedEntry } from "../../operator/audit-entry.ts";
 import type { AuditQuery, AuditSink } from "../../operator/audit-sink.ts";
 import { ConsoleError, errorMessageOf } from "../../terminal/exit.ts";

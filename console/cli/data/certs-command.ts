@@ -7,7 +7,7 @@ import {
   type TierCertificate,
   TierCertificates,
   type TierRequest,
-} from "../../../platform/trust/keys/tier-certificates.ts";
+} from "../../../trust/keys/tier-certificates.ts";
 import { type Arguments, type MeshCommand, meshCommand } from "../../command/command.ts";
 import {
   choiceArgument,

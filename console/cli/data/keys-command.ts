@@ -5,9 +5,9 @@ import { addressOf, agentsInScope } from "../../../coordination/topology/address
 import type { IndexRange } from "../../../coordination/topology/placement.ts";
 import { createTopology, type Topology } from "../../../coordination/topology/topology.ts";
 import { systemClock } from "../../../platform/clock.ts";
-import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
-import { hasKeys, keyPaths } from "../../../platform/trust/keys/key-files.ts";
-import { type KeyProgress, KeyStore } from "../../../platform/trust/keys/key-store.ts";
+import { fingerprintOf } from "../../../trust/crypto/identity.ts";
+import { hasKeys, keyPaths } from "../../../trust/keys/key-files.ts";
+import { type KeyProgress, KeyStore } from "../../../trust/keys/key-store.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
 import {
   type Arguments,

@@ -4,9 +4,9 @@ import {
   MAX_AGENTS,
   type TopologySize,
 } from "../../../coordination/topology/topology.ts";
-import { readIdentities } from "../../../platform/trust/keys/identity-file.ts";
-import { hasKeys, keyPaths, readKeys } from "../../../platform/trust/keys/key-files.ts";
 import { sizeOfJournal } from "../../../storage/journal/journal-size.ts";
+import { readIdentities } from "../../../trust/keys/identity-file.ts";
+import { hasKeys, keyPaths, readKeys } from "../../../trust/keys/key-files.ts";
 
 /** One reserve slot per this many agents: a mesh of 30,000 can grow by at least 1,000. */
 const AGENTS_PER_PLACE = 30;

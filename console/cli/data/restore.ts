@@ -6,7 +6,6 @@ import type { Cut } from "../../../api/mesh/cut.ts";
 import { flushDirectory, flushFile } from "../../../platform/files/atomic-write.ts";
 import { closeChunks } from "../../../platform/files/file-chunks.ts";
 import { makeFolder } from "../../../platform/files/make-directory.ts";
-import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
 import { STATE, verifyBackup } from "../../../runtime/backups/backup-files.ts";
 import { writeBackupRecord } from "../../../runtime/backups/backup-record.ts";
 import {
@@ -17,6 +16,7 @@ import {
 import { frozenFile, readCut, writeCut } from "../../../storage/freeze/cut-file.ts";
 import { markPendingRestore } from "../../../storage/pending-restore.ts";
 import { adoptLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
+import type { KeyEnvironment } from "../../../trust/keys/key-files.ts";
 import { checkTarget, type Filling, fillDirectory } from "./restore-directory.ts";
 
 /** A restored data directory. */

@@ -6,13 +6,13 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import type { Evidence } from "../../../api/services/trust-types.ts";
 import { parseJson } from "../../../coordination/primitives/values.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
-import { type Certificate, readCertificate } from "../../../platform/trust/crypto/certificate.ts";
-import { type Proven, verifyEvidence } from "../../../platform/trust/crypto/evidence.ts";
-import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
-import type { RevocationList } from "../../../platform/trust/crypto/revocation.ts";
-import { readIdentities } from "../../../platform/trust/keys/identity-file.ts";
-import { hasKeys, keyPaths, readKeys } from "../../../platform/trust/keys/key-files.ts";
-import { readRevokedFile } from "../../../platform/trust/keys/revoked-file.ts";
+import { type Certificate, readCertificate } from "../../../trust/crypto/certificate.ts";
+import { type Proven, verifyEvidence } from "../../../trust/crypto/evidence.ts";
+import { fingerprintOf } from "../../../trust/crypto/identity.ts";
+import type { RevocationList } from "../../../trust/crypto/revocation.ts";
+import { readIdentities } from "../../../trust/keys/identity-file.ts";
+import { hasKeys, keyPaths, readKeys } from "../../../trust/keys/key-files.ts";
+import { readRevokedFile } from "../../../trust/keys/revoked-file.ts";
 import {
   type FrontEndCommand,
   frontEndCommand,

@@ -9,9 +9,9 @@ import { type LlmAgentOptions, type LlmAnswer, LlmError } from "../../../api/mes
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { isRecord } from "../../../coordination/primitives/values.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
-import { BudgetError } from "../../../platform/llm/budget-error.ts";
-import { attendModel, modelBytes, openModel } from "../../../platform/llm/mesh-model.ts";
-import type { ModelAnswer, ModelClient } from "../../../platform/llm/model-client.ts";
+import { BudgetError } from "../../../llm/budget-error.ts";
+import { attendModel, modelBytes, openModel } from "../../../llm/mesh-model.ts";
+import type { ModelAnswer, ModelClient } from "../../../llm/model-client.ts";
 import { answerChannel, CHANNEL_FIELD } from "../../../platform/llm-channel.ts";
 import { readOrRefuse } from "../shared/read-message.ts";
 

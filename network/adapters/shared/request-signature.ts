@@ -6,7 +6,7 @@ import { createHmac, createPrivateKey, type KeyObject, sign } from "node:crypto"
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import { attempt } from "../../../coordination/primitives/values.ts";
 import type { KindOptions } from "../../../platform/kind-options.ts";
-import { privateKeyOf, SEED_BYTES } from "../../../platform/trust/crypto/signatures.ts";
+import { privateKeyOf, SEED_BYTES } from "../../../trust/crypto/signatures.ts";
 
 /** Signs one attempt; `timestampS` is in whole seconds since the epoch. */
 export type Signer = (id: string, timestampS: number, body: string) => string;

@@ -1,10 +1,10 @@
-import type { Gather, GatherEnd } from "../../../actors/operations/orchestrator/gather.ts";
-import type { GatherWatcher } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import { operationIdOf } from "../../../actors/sending/shared-payloads.ts";
 import type { ThreadPorts } from "../../../actors/thread/context.ts";
 import type { MeshEvents } from "../../../api/mesh/mesh-api.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import type { KindSelections } from "../../../named/groups/kind-selections.ts";
+import type { Gather, GatherEnd } from "../../../operations/orchestrator/gather.ts";
+import type { GatherWatcher } from "../../../operations/orchestrator/scatter-gather.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";

@@ -1,12 +1,4 @@
 import type { JournalHooks } from "../../../actors/hooks.ts";
-import {
-  type Gather,
-  type GatherPlan,
-  SectorShare,
-} from "../../../actors/operations/orchestrator/gather.ts";
-import { recordOfPart } from "../../../actors/operations/orchestrator/operation-record.ts";
-import { laterClasses } from "../../../actors/operations/orchestrator/operation-times.ts";
-import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import type { OperationFacts } from "../../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { GateState, type OperationTimes } from "../../../actors/thread/wave-gate.ts";
@@ -16,6 +8,14 @@ import * as Frame from "../../../mailbox/frame-fields.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import {
+  type Gather,
+  type GatherPlan,
+  SectorShare,
+} from "../../../operations/orchestrator/gather.ts";
+import { recordOfPart } from "../../../operations/orchestrator/operation-record.ts";
+import { laterClasses } from "../../../operations/orchestrator/operation-times.ts";
+import type { ScatterGather } from "../../../operations/orchestrator/scatter-gather.ts";
 import {
   MAX_MESSAGE_BYTES,
   NodeKind,

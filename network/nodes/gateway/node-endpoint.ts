@@ -1,7 +1,5 @@
 import type { Hooks } from "../../../actors/hooks.ts";
 import type { ControlSender } from "../../../actors/messaging/control-sender.ts";
-import type { JournaledOperation } from "../../../actors/operations/orchestrator/operation-record.ts";
-import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import type { ConfirmReplay } from "../../../actors/sending/write-ahead.ts";
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
@@ -12,6 +10,8 @@ import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { sectorOf, type Topology } from "../../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { SharedStore } from "../../../named/stores/store.ts";
+import type { JournaledOperation } from "../../../operations/orchestrator/operation-record.ts";
+import type { ScatterGather } from "../../../operations/orchestrator/scatter-gather.ts";
 import type { RunningJournal } from "../../../storage/journal/journal.ts";
 import type {
   OrphanedJournal,

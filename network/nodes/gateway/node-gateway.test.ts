@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { isUncertain } from "../../../actors/operations/tasks/task-outcomes.ts";
 import type { Behavior } from "../../../api/actor/behavior.ts";
 import { ACCEPTED } from "../../../api/actor/receipt.ts";
 import { FRAME_TYPE, framePriority } from "../../../mailbox/frame.ts";
 import { DEFAULT_BOUNDS } from "../../../mailbox/overflow.ts";
+import { isUncertain } from "../../../operations/tasks/task-outcomes.ts";
 import { turnOfEventLoop } from "../../../platform/scheduler.ts";
 import { twoThreads } from "../../../test/support/two-threads.ts";
 import { MessageBlock } from "../transport/message-block.ts";

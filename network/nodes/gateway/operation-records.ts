@@ -1,10 +1,10 @@
-import type { Gather, SectorShare } from "../../../actors/operations/orchestrator/gather.ts";
-import { ProgressMap } from "../../../actors/operations/sector/sector-progress.ts";
 import { type OperationFacts, operationIdOf } from "../../../actors/sending/shared-payloads.ts";
 import type { CutGather } from "../../../api/mesh/cut.ts";
 import { evictOldest, setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { HELD, SKIPPED } from "../../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import type { Gather, SectorShare } from "../../../operations/orchestrator/gather.ts";
+import { ProgressMap } from "../../../operations/sector/sector-progress.ts";
 import type { SentAbout, SentPlan, TargetTuple } from "../transport/node-message.ts";
 
 /** Maximum remembered ids of remote operations, ends of operations, and outcome sets from lost nodes. */

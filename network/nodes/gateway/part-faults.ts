@@ -1,4 +1,4 @@
-import type { Gather, SectorShare } from "../../../actors/operations/orchestrator/gather.ts";
+import type { Gather, SectorShare } from "../../../operations/orchestrator/gather.ts";
 import type { ActLease } from "./act-lease.ts";
 import type { SectorMap } from "./sector-map.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { SectorShare } from "../../../actors/operations/orchestrator/gather.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import { SectorShare } from "../../../operations/orchestrator/gather.ts";
 import { RelayedOperations } from "./relayed-operations.ts";
 
 test("a node that was declared dead sends no more parts of an operation that another can resume", () => {

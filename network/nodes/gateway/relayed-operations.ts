@@ -1,16 +1,3 @@
-import {
-  type Gather,
-  type GatherEnd,
-  type GatherPlan,
-  SectorShare,
-} from "../../../actors/operations/orchestrator/gather.ts";
-import type {
-  GatherAbout,
-  GatherRelay,
-  ScatterGather,
-  UnconfirmedEnd,
-} from "../../../actors/operations/orchestrator/scatter-gather.ts";
-import { ProgressMap } from "../../../actors/operations/sector/sector-progress.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { GateState } from "../../../actors/thread/wave-gate.ts";
 import { evictOldest, getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
@@ -24,6 +11,19 @@ import {
 } from "../../../mailbox/operation-frame.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import {
+  type Gather,
+  type GatherEnd,
+  type GatherPlan,
+  SectorShare,
+} from "../../../operations/orchestrator/gather.ts";
+import type {
+  GatherAbout,
+  GatherRelay,
+  ScatterGather,
+  UnconfirmedEnd,
+} from "../../../operations/orchestrator/scatter-gather.ts";
+import { ProgressMap } from "../../../operations/sector/sector-progress.ts";
 import {
   MAX_MESSAGE_BYTES,
   NodeKind,

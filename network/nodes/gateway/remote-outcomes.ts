@@ -1,10 +1,10 @@
 import type { JournalHooks } from "../../../actors/hooks.ts";
-import type { Gather } from "../../../actors/operations/orchestrator/gather.ts";
-import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { HELD } from "../../../mailbox/journal-entry.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import type { Gather } from "../../../operations/orchestrator/gather.ts";
+import type { ScatterGather } from "../../../operations/orchestrator/scatter-gather.ts";
 import { outcomesOf } from "./operation-records.ts";
 
 /** Outcomes are journaled this long after their report, because most operations have ended by then, ms. */

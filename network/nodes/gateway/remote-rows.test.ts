@@ -1,6 +1,6 @@
 import { assert, test } from "vitest";
-import { Forecasts } from "../../../actors/operations/orchestrator/forecasts.ts";
 import { type ThreadView, viewMemory } from "../../../actors/thread/memory.ts";
+import { Forecasts } from "../../../operations/orchestrator/forecasts.ts";
 import { planThreads } from "../../../test/support/two-threads.ts";
 import { RemoteRows, readRows } from "./remote-rows.ts";
 import { SectorMap } from "./sector-map.ts";

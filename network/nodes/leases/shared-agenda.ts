@@ -1,5 +1,5 @@
-import type { AgendaKeeper } from "../../../actors/operations/agenda/agenda-store.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
+import type { AgendaKeeper } from "../../../operations/agenda/agenda-store.ts";
 import type { NodeParts } from "../node-parts.ts";
 import { type AgendaSlot, agendaKey } from "./lease-records.ts";
 

@@ -1,8 +1,8 @@
 /** Notices a data directory that is older than its database, as after a machine's return to a snapshot. */
 import { attempt } from "../../../coordination/primitives/values.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
-import { readWord } from "../../../platform/trust/crypto/signed-message.ts";
 import { endOfJournal } from "../../../storage/journal/journal-size.ts";
+import { readWord } from "../../../trust/crypto/signed-message.ts";
 import { behind, isBefore, type LogRecord } from "../replication/journal-replicator.ts";
 import type { Mark } from "./mark-file.ts";
 import type { MeshDatabase } from "./mesh-database.ts";

@@ -1,18 +1,18 @@
-import { type AgendaNodes, RESIGNED } from "../../../actors/operations/agenda/agenda.ts";
+import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
+import type { OperationProgress, Operations } from "../../../api/mesh/operation-api.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
+import { type AgendaNodes, RESIGNED } from "../../../operations/agenda/agenda.ts";
 import {
   type AgendaRecord,
   decodeItem,
   isRecord,
-} from "../../../actors/operations/agenda/agenda-record.ts";
+} from "../../../operations/agenda/agenda-record.ts";
 import {
   type CallOptions,
   collectingFaults,
-} from "../../../actors/operations/orchestrator/open-operations.ts";
-import type { OperationResult } from "../../../actors/operations/orchestrator/operation-entry.ts";
-import { STOPPED_BUT_STORED } from "../../../actors/operations/orchestrator/operation-ports.ts";
-import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
-import type { OperationProgress, Operations } from "../../../api/mesh/operation-api.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
+} from "../../../operations/orchestrator/open-operations.ts";
+import type { OperationResult } from "../../../operations/orchestrator/operation-entry.ts";
+import { STOPPED_BUT_STORED } from "../../../operations/orchestrator/operation-ports.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import { ORCHESTRATOR } from "../leases/lease-records.ts";

@@ -5,7 +5,6 @@
 
 import type { LetterOwners } from "../../../actors/inspection/dead-letters.ts";
 import type { LetterFilter, MatchedLetter } from "../../../actors/inspection/replay-all.ts";
-import type { Asked } from "../../../actors/operations/orchestrator/operation-request.ts";
 import type { AskOptions, TellOptions } from "../../../api/actor/context.ts";
 import type { ReceiptStatus } from "../../../api/actor/receipt.ts";
 import type { RefusalReason } from "../../../api/actor/refusal.ts";
@@ -25,6 +24,7 @@ import type {
 } from "../../../api/services/scale-api.ts";
 import type { Hop, RecordedOperation, Trace } from "../../../api/services/trace-api.ts";
 import type { Posted } from "../../../named/events/notices.ts";
+import type { Asked } from "../../../operations/orchestrator/operation-request.ts";
 import type { KnownOperation, OperationEnd } from "../gateway/operation-records.ts";
 import type { FromDevice, SessionFacts, ToDevice } from "../transport/device-relay.ts";
 import type { PassedCall } from "./agenda.ts";

@@ -1,11 +1,11 @@
 /** The result of an operation for a call on another node. */
 
-import type { OperationResult } from "../../../actors/operations/orchestrator/operation-entry.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { GatherResult, ResumeOptions } from "../../../api/mesh/operation-api.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import type { OperationResult } from "../../../operations/orchestrator/operation-entry.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { NodeClient } from "./node-client.ts";
 

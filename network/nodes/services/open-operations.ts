@@ -1,20 +1,17 @@
-import type {
-  CallOptions,
-  OtherNodes,
-} from "../../../actors/operations/orchestrator/open-operations.ts";
-import type {
-  OperationEntry,
-  OperationResult,
-} from "../../../actors/operations/orchestrator/operation-entry.ts";
-import {
-  type Asked,
-  checkId,
-  unknownOperation,
-} from "../../../actors/operations/orchestrator/operation-request.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { CancelResult, OpenOperation, Operations } from "../../../api/mesh/operation-api.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
+import type { CallOptions, OtherNodes } from "../../../operations/orchestrator/open-operations.ts";
+import type {
+  OperationEntry,
+  OperationResult,
+} from "../../../operations/orchestrator/operation-entry.ts";
+import {
+  type Asked,
+  checkId,
+  unknownOperation,
+} from "../../../operations/orchestrator/operation-request.ts";
 import { wallNowMs, wallOffsetMs } from "../../../platform/clock.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
 import { pauseOn } from "../../../platform/promises.ts";

@@ -1,6 +1,6 @@
-import type { OperationEntry } from "../../../actors/operations/orchestrator/operation-entry.ts";
 import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
 import type { JoinedNode } from "../../../api/mesh/node-api.ts";
+import type { OperationEntry } from "../../../operations/orchestrator/operation-entry.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { NodeParts } from "../node-parts.ts";
 import type { LocalServices } from "./local-services.ts";

@@ -1,6 +1,6 @@
-import { SectorShare } from "../../../actors/operations/orchestrator/gather.ts";
 import { sectorAddress } from "../../../coordination/topology/address.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import { SectorShare } from "../../../operations/orchestrator/gather.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
 import { type KnownOperation, type OperationEnd, wordsOf } from "../gateway/operation-records.ts";
 import { HERE } from "../gateway/relayed-operations.ts";

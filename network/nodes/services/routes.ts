@@ -1,10 +1,7 @@
-import {
-  type MeshRoutes,
-  routeKeyOf,
-} from "../../../actors/operations/orchestrator/mesh-routes.ts";
 import type { Log } from "../../../api/actor/ports.ts";
 import type { SharedConfig } from "../../../api/mesh/node-api.ts";
 import type { AvoidedRoute, Routes } from "../../../api/mesh/operation-api.ts";
+import { type MeshRoutes, routeKeyOf } from "../../../operations/orchestrator/mesh-routes.ts";
 import { logFailure } from "../../../platform/log-failure.ts";
 import { SerialTasks } from "../../../platform/promises.ts";
 import type { NodeClient } from "./node-client.ts";

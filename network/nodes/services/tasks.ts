@@ -1,5 +1,5 @@
-import type { MeshTasks } from "../../../actors/operations/tasks/mesh-tasks.ts";
 import type { ReassignResult, Tasks } from "../../../api/mesh/task-api.ts";
+import type { MeshTasks } from "../../../operations/tasks/mesh-tasks.ts";
 import type { NodeGateway } from "../gateway/node-gateway.ts";
 import type { NodeClient } from "./node-client.ts";
 

@@ -3,9 +3,9 @@
  * converted on arrival. Payloads are self-describing msgpack: see `mailbox/values/self-describing-codec.ts`.
  */
 
-import type { GatherAbout } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import type { OperationTimes } from "../../../actors/thread/wave-gate.ts";
 import { FRAME_BYTES, FrameFlag } from "../../../mailbox/frame.ts";
+import type { GatherAbout } from "../../../operations/orchestrator/scatter-gather.ts";
 
 /** The first element of each tuple. */
 export const NodeKind = {

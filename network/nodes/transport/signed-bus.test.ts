@@ -1,16 +1,16 @@
 import { randomBytes } from "node:crypto";
 import fc from "fast-check";
 import { assert, beforeEach, describe, expect, test } from "vitest";
-import { NodeTrust } from "../../../platform/trust/authority/node-trust.ts";
-import { RevokedRows } from "../../../platform/trust/authority/revoked-rows.ts";
+import { NodeTrust } from "../../../trust/authority/node-trust.ts";
+import { RevokedRows } from "../../../trust/authority/revoked-rows.ts";
 import {
   ephemeralConductor,
   type PassingRoot,
   passingRoot,
   SessionIssuer,
-} from "../../../platform/trust/authority/session-issuer.ts";
-import { readWord, signWord } from "../../../platform/trust/crypto/signed-message.ts";
-import { TrustMemory } from "../../../platform/trust/lanes/trust-plan.ts";
+} from "../../../trust/authority/session-issuer.ts";
+import { readWord, signWord } from "../../../trust/crypto/signed-message.ts";
+import { TrustMemory } from "../../../trust/lanes/trust-plan.ts";
 import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
 import { entryDigest, signedBus } from "./signed-bus.ts";

@@ -4,8 +4,8 @@ import type { Refusal } from "../../../api/services/trust-api.ts";
 import { wallNowMs } from "../../../platform/clock.ts";
 import { toDateMs } from "../../../platform/dates.ts";
 import { turnOfEventLoop } from "../../../platform/scheduler.ts";
-import type { BelievedKey, NodeTrust } from "../../../platform/trust/authority/node-trust.ts";
-import { ReplayWindow } from "../../../platform/trust/crypto/replay-window.ts";
+import type { BelievedKey, NodeTrust } from "../../../trust/authority/node-trust.ts";
+import { ReplayWindow } from "../../../trust/crypto/replay-window.ts";
 import {
   isSignedBy,
   readWord,
@@ -13,8 +13,8 @@ import {
   signWord,
   type Word,
   type WordKey,
-} from "../../../platform/trust/crypto/signed-message.ts";
-import { VerificationBudget } from "../../../platform/trust/crypto/verification-budget.ts";
+} from "../../../trust/crypto/signed-message.ts";
+import { VerificationBudget } from "../../../trust/crypto/verification-budget.ts";
 import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { Join, LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
 

@@ -12,7 +12,7 @@ import { hasSqlite } from "../../../platform/databases/sqlite.ts";
 import type { StorePlan } from "../../../platform/databases/store-plan.ts";
 import { neverLogged } from "../../../platform/files/data-paths.ts";
 import { withinMs } from "../../../platform/promises.ts";
-import { makeLogSigner } from "../../../platform/trust/keys/log-signer.ts";
+import { makeLogSigner } from "../../../trust/keys/log-signer.ts";
 import { MemoryLog } from "./memory-log.ts";
 
 /** Input of the log thread: a data directory, or a shared store plus the directory for this node's local files. */

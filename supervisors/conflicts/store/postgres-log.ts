@@ -19,18 +19,14 @@ import type { StorePlan } from "../../../platform/databases/store-plan.ts";
 import { readIfPresent, replaceFile } from "../../../platform/files/atomic-write.ts";
 import { STORE_ANCHOR } from "../../../platform/files/data-paths.ts";
 import { SerialTasks } from "../../../platform/promises.ts";
-import { fingerprintOf, signerOf } from "../../../platform/trust/crypto/identity.ts";
-import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
-import { headSigner } from "../../../platform/trust/crypto/signed-head.ts";
-import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
-import { logSigner } from "../../../platform/trust/keys/log-signer.ts";
-import { randomSecret } from "../../../platform/trust/keys/sealed-file.ts";
-import {
-  type Anchored,
-  ChainAnchor,
-  readAnchor,
-} from "../../../platform/trust/logs/chain-anchor.ts";
-import { SignedCheck } from "../../../platform/trust/logs/signed-check.ts";
+import { fingerprintOf, signerOf } from "../../../trust/crypto/identity.ts";
+import type { Signer } from "../../../trust/crypto/signatures.ts";
+import { headSigner } from "../../../trust/crypto/signed-head.ts";
+import type { KeyEnvironment } from "../../../trust/keys/key-files.ts";
+import { logSigner } from "../../../trust/keys/log-signer.ts";
+import { randomSecret } from "../../../trust/keys/sealed-file.ts";
+import { type Anchored, ChainAnchor, readAnchor } from "../../../trust/logs/chain-anchor.ts";
+import { SignedCheck } from "../../../trust/logs/signed-check.ts";
 import { type LinkListener, PostgresConnections } from "./postgres-connections.ts";
 import { columnsOf, POSTGRES_DIALECT } from "./postgres-schema.ts";
 import {

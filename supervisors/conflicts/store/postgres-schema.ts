@@ -88,7 +88,7 @@ const FIRST = `
   CREATE INDEX held_at ON ${SCHEMA_NAME}.held (node, at_ms);
 `;
 
-/** Adds the signature of each append's last entry; see `platform/trust/crypto/signed-head.ts`. */
+/** Adds the signature of each append's last entry; see `trust/crypto/signed-head.ts`. */
 const SIGNATURES = `
   ALTER TABLE ${SCHEMA_NAME}.log ADD COLUMN signature TEXT;
 `;

@@ -23,8 +23,8 @@ import type {
 } from "../../../coordination/conflicts/conflict-entry.ts";
 import { type ChainHead, extendChain } from "../../../coordination/conflicts/log-chain.ts";
 import { readValue } from "../../../coordination/conflicts/written-value.ts";
-import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
-import { signHead } from "../../../platform/trust/crypto/signed-head.ts";
+import type { Signer } from "../../../trust/crypto/signatures.ts";
+import { signHead } from "../../../trust/crypto/signed-head.ts";
 
 /** One engine's table and column names. */
 export interface LogDialect {

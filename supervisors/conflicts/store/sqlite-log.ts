@@ -25,23 +25,23 @@ import {
 } from "../../../platform/databases/sqlite.ts";
 import { syncDirectory } from "../../../platform/files/atomic-write.ts";
 import { logFiles } from "../../../platform/files/data-paths.ts";
-import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
-import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
-import { headSigner } from "../../../platform/trust/crypto/signed-head.ts";
-import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
+import { fingerprintOf } from "../../../trust/crypto/identity.ts";
+import type { Signer } from "../../../trust/crypto/signatures.ts";
+import { headSigner } from "../../../trust/crypto/signed-head.ts";
+import type { KeyEnvironment } from "../../../trust/keys/key-files.ts";
 import {
   logSigner,
   logSignerName,
   openLogSigner,
   sealForConflicts,
-} from "../../../platform/trust/keys/log-signer.ts";
+} from "../../../trust/keys/log-signer.ts";
 import {
   type Anchored,
   ChainAnchor,
   readAnchor,
   readUnsignedAnchor,
-} from "../../../platform/trust/logs/chain-anchor.ts";
-import { SignedCheck } from "../../../platform/trust/logs/signed-check.ts";
+} from "../../../trust/logs/chain-anchor.ts";
+import { SignedCheck } from "../../../trust/logs/signed-check.ts";
 import { chainEntries, type LogDialect, type LogRow, type LogValues, SqlLog } from "./sql-log.ts";
 import { addPendingTables, hasPendingTables } from "./sqlite-pending.ts";
 

@@ -1,4 +1,3 @@
-import type { Resend } from "../../../actors/operations/orchestrator/resends.ts";
 import type { Look, Request } from "../../../actors/thread/control-requests.ts";
 import type { ThreadView } from "../../../actors/thread/memory.ts";
 import type { Priority } from "../../../api/actor/context.ts";
@@ -18,6 +17,7 @@ import { readValue } from "../../../coordination/conflicts/written-value.ts";
 import { isRecord } from "../../../coordination/primitives/values.ts";
 import type { CapabilityTable } from "../../../coordination/registry/capability.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
+import type { Resend } from "../../../operations/orchestrator/resends.ts";
 import { strategyBranch } from "./strategy-branch.ts";
 import { strategyClock } from "./strategy-clock.ts";
 import { strategyHold } from "./strategy-hold.ts";

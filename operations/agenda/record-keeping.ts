@@ -1,0 +1,322 @@
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import type { MeshEvents } from "../../api/mesh/mesh-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import { aheadMsOf } from "../../mailbox/operation-frame.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import { logFailure } from "../../platform/log-failure.ts";
+import type { Gather } from "../orchestrator/gather.ts";
+import type {
+  OpenOperations,
+  OperationObserver,
+  Outcome,
+} from "../orchestrator/open-operations.ts";
+import type { OperationEntry } from "../orchestrator/operation-entry.ts";
+import type { RecoveredAttempt } from "../orchestrator/operation-record.ts";
+import type { ReachedAgents } from "../orchestrator/reached-agents.ts";
+import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
+import type { Skip } from "../orchestrator/skips.ts";
+import { type AgendaRecord, eventKeyOf, expiryOf, keyOf, loadsAgents } from "./agenda-record.ts";
+import type { AgendaStore } from "./agenda-store.ts";
+import type { CatchUp } from "./catch-up.ts";
+import type { Schedules } from "./schedules.ts";
+import { newMessageId } from "./timed-call.ts";
+import type { Waiting, WaitingLine } from "./waiting-line.ts";
+
+/** The reason with which an operation is withdrawn so that it can wait again. */
+const RECALLED = new MeshError(
+  "MESH_MODE",
+  "the mesh was halted or frozen before the operation's T; operations shows whether it waits again",
+);
+
+/** Dependencies of {@link RecordKeeping}. */
+export interface KeepingPorts {
+  readonly thread: ThreadContext;
+  readonly gathers: ScatterGather;
+  readonly open: OpenOperations;
+  readonly reached: ReachedAgents;
+  readonly store: AgendaStore;
+  readonly line: WaitingLine;
+  readonly catchUp: CatchUp;
+  readonly schedules: Schedules;
+  isLeading(): boolean;
+  isPaused(): boolean;
+  /** Makes a record wait that has no entry. */
+  reopen(record: AgendaRecord): void;
+  wake(): void;
+  onEnded(event: MeshEvents["operationEnded"]): void;
+  /** Called when an operation has ended as a record, so that no sector has heard of it. */
+  onNeverSent(waiting: Waiting): void;
+  raise(text: string): void;
+}
+
+/**
+ * Keeps each record in step with its operation, whether this process has begun that or resumed it.
+ *
+ *     waiting ── sent ──▶ begun ── window or 24 hours over ──▶ removed
+ *        ▲ └── cancel ──▶ cancelled ◀── cancel ──┘│
+ *        └────── halted before any act ───────────┘
+ */
+export class RecordKeeping implements OperationObserver {
+  readonly #ports: KeepingPorts;
+  /** The keys of the occurrences that are being withdrawn because their schedule has changed. */
+  readonly #outdated = new Set<string>();
+  /** The skipped agents of each first pass that have been noted as missing. They may have caught up since. */
+  readonly #noted = new WeakMap<OperationEntry, Set<number>>();
+
+  constructor(ports: KeepingPorts) {
+    this.#ports = ports;
+  }
+
+  #recordOf({ isRecorded, asked: { request } }: OperationEntry): AgendaRecord | undefined {
+    return isRecorded && request !== undefined ? this.#ports.store.recordOf(request) : undefined;
+  }
+
+  #entriesOf(record: AgendaRecord): OperationEntry[] {
+    const key = keyOf(record);
+    return this.#ports.open
+      .entriesOf(record.request.id)
+      .filter(
+        ({ isRecorded, asked: { request } }) =>
+          isRecorded && request && eventKeyOf(request) === key,
+      );
+  }
+
+  /** Whether a record's operation is open on this node. */
+  isOpen(record: AgendaRecord): boolean {
+    return this.#entriesOf(record).length > 0;
+  }
+
+  markBegun(record: AgendaRecord): void {
+    const { store } = this.#ports;
+    const current = store.recordOf(record.request);
+    if (current?.phase === "waiting") store.put({ ...current, phase: "begun" });
+  }
+
+  /** Takes over what the journal has of an operation that the previous process had begun. */
+  onRecovered(attempt: RecoveredAttempt): void {
+    const { store, catchUp, reached } = this.#ports;
+    for (const row of attempt.reached) reached.note(row, attempt.dueMs);
+    const record = store.recordOf(attempt.request);
+    if (record === undefined) return;
+    this.markBegun(record);
+    if (record.options.catchUp !== true) return;
+    for (const entry of this.#entriesOf(record))
+      if (entry.asked.kind === "scatter-gather" && entry.known.messageId !== record.messageId)
+        entry.isJoinable = false;
+    const isNoted = record.hasEarlyCatchUp && attempt.messageId === record.messageId;
+    catchUp.note(record, attempt.sent, isNoted ? [] : attempt.skipped);
+    if (attempt.counts !== undefined) catchUp.noteCounts(record, attempt.counts);
+  }
+
+  onSent(entry: OperationEntry, gather: Gather): void {
+    const { line, catchUp, wake } = this.#ports;
+    // A sector does not know of the classes that a cascade has yet to run.
+    if (entry.asked.request?.strategy !== "priority-first" && line.release(entry)) wake();
+    const record = this.#recordOf(entry);
+    if (record === undefined || loadsAgents(record)) return;
+    // In the cycle of the running operation's own record, so that no crash separates the two.
+    this.markBegun(record);
+    if (record.options.catchUp !== true) return;
+    if (entry.phase === "catching-up") catchUp.onPassSent(record);
+    const skipped = this.#unnoted(entry, gather.request?.shut ?? []);
+    catchUp.note(record, entry.isResumed ? gather.rows() : [], skipped);
+  }
+
+  /** Those of an entry's skipped agents that are news. */
+  #unnoted(entry: OperationEntry, skipped: Iterable<number>): number[] {
+    if (entry.phase === "catching-up") return [...skipped];
+    const noted = this.#noted.get(entry) ?? new Set();
+    this.#noted.set(entry, noted);
+    const rows = [...skipped].filter((row) => !noted.has(row));
+    for (const row of rows) noted.add(row);
+    return rows;
+  }
+
+  /** Lets the agents catch up that open passes have skipped. One silent agent can keep a pass open for the whole window. */
+  noteSkipsSoFar(): void {
+    const { open, gathers, store, catchUp } = this.#ports;
+    for (const entry of open.entries) {
+      const record =
+        entry.catchesUp && entry.gathers.length > 0 ? this.#recordOf(entry) : undefined;
+      if (record?.phase !== "begun" || entry.phase !== "running") continue;
+      // The journal could not tell its later classes from the passes of catching up.
+      if (record.request.strategy === "priority-first" || entry.controller.signal.aborted) continue;
+      const skipped = entry.gathers.flatMap((gather) => gathers.skippedSoFar(gather));
+      catchUp.note(record, [], this.#unnoted(entry, skipped));
+      const current = store.recordOf(record.request) as AgendaRecord;
+      if (current.missing === undefined) continue;
+      if (!current.hasEarlyCatchUp && !store.put({ ...current, hasEarlyCatchUp: true })) continue;
+      entry.missing = catchUp.beginEarly(record);
+    }
+  }
+
+  onGathered(entry: OperationEntry, skips: readonly Skip[]): void {
+    // While the journal has the attempt, so that no restart forgets which agents it has reached.
+    this.#ports.catchUp.dropOvertaken();
+    const record = this.#recordOf(entry);
+    if (record === undefined) return;
+    this.markBegun(record);
+    if (record.options.catchUp !== true) return;
+    const skipped = skips.map(({ agent }) => agent);
+    this.#ports.catchUp.note(record, [], this.#unnoted(entry, skipped));
+  }
+
+  onEnding(entry: OperationEntry, outcome: Outcome): void {
+    const { store, line, catchUp, schedules, isLeading, reopen } = this.#ports;
+    line.release(entry);
+    const { aborted } = entry.controller.signal;
+    const error = "error" in outcome ? outcome.error : undefined;
+    // The next start continues with it.
+    if (!isLeading() || (error instanceof MeshStoppedError && !aborted)) return;
+    const record = this.#recordOf(entry) ?? this.#rememberUnrecorded(entry);
+    if (record === undefined || (entry.phase === "catching-up" && !aborted)) return;
+    if (this.mayWaitAgain(entry, error)) {
+      reopen(this.putBack(entry, record));
+      return;
+    }
+    const isOutdated = this.#outdated.delete(keyOf(record));
+    const hasActs = entry.ready > 0 || record.request.dateMs <= this.#nowMs;
+    if (aborted) catchUp.drop(record);
+    else if ("result" in outcome)
+      catchUp.noteCounts(record, {
+        selected: outcome.result.selected,
+        acted: outcome.result.ready,
+      });
+    const ended = {
+      ...(store.recordOf(record.request) as AgendaRecord),
+      ...(aborted && { missing: undefined }),
+    };
+    const isNeeded =
+      record.isRemembered || record.schedule !== undefined || ended.missing !== undefined;
+    // A signal may be that of the program's shutdown, so only `cancel` keeps a plan from issuing the event again.
+    const isFree = aborted && !hasActs && (isOutdated || !entry.isWithdrawn);
+    if (!isNeeded || isFree) store.remove(record);
+    else store.put({ ...ended, phase: entry.isWithdrawn ? "cancelled" : "begun" });
+    if (record.schedule !== undefined && aborted) schedules.reconsider();
+    if (entry.phase === "waiting" && "error" in outcome) this.#ports.onNeverSent({ entry, record });
+    if (entry.isJoinable && !isOutdated) this.#report(entry, record, outcome);
+  }
+
+  /** An operation that was stored without a record may be issued again too. */
+  #rememberUnrecorded(entry: OperationEntry): AgendaRecord | undefined {
+    const { payload, verb, request } = entry.asked;
+    const { id, dateMs } = request ?? {};
+    if (!entry.isResumed || !request || id === undefined || dateMs === undefined) return undefined;
+    if (request.options !== undefined) return undefined;
+    const record: AgendaRecord = {
+      request: { ...request, id, dateMs },
+      messageId: id,
+      windowMs: 0,
+      calledMs: dateMs,
+      operation: { payload, verb },
+      options: {},
+      isDelay: false,
+      isRemembered: true,
+      phase: "begun",
+    };
+    return this.#ports.store.put(record) ? record : undefined;
+  }
+
+  #report(
+    entry: OperationEntry,
+    { request: { id, dateMs }, schedule }: AgendaRecord,
+    outcome: Outcome,
+  ): void {
+    const { onEnded, raise } = this.#ports;
+    const hasNoCaller = entry.isResumed && !entry.controller.signal.aborted;
+    if ("error" in outcome && hasNoCaller)
+      raise(`the operation ${id} has failed: ${outcome.error.message}`);
+    onEnded({ id, arrivalMs: dateMs, ...defined({ schedule }), ...outcome });
+  }
+
+  written(): Promise<void> | undefined {
+    return this.#ports.store.keeper?.written();
+  }
+
+  onEnded(entry: OperationEntry): void {
+    if (!entry.isRecorded || !this.#ports.isLeading()) return;
+    // At once, so that the list has the missing agents when the caller gets the result.
+    this.review();
+    this.#ports.wake();
+  }
+
+  /** See {@link CatchUp.review}. */
+  review(): number {
+    return this.#ports.catchUp.review((record) => this.isOpen(record));
+  }
+
+  /** Withdraws those of the begun records that `isMeant` accepts whose acts are still ahead. They wait again if no agent has acted. */
+  recall(isMeant: (record: AgendaRecord) => boolean = () => true): void {
+    const { gathers, open, thread } = this.#ports;
+    const nowMs = thread.refreshClock();
+    const isAhead = ({ plan }: Gather): boolean => plan.arrivalMs - aheadMsOf(plan.flags) > nowMs;
+    for (const entry of open.entries) {
+      const record = entry.phase === "running" ? this.#recordOf(entry) : undefined;
+      if (record !== undefined && isMeant(record) && entry.gathers.every(isAhead))
+        for (const gather of entry.gathers) gathers.withdraw(gather, RECALLED);
+    }
+  }
+
+  /** Whether an operation that has failed with `error` was only halted or frozen, and has made no agent act. */
+  mayWaitAgain(entry: OperationEntry, error: unknown): boolean {
+    const { isLeading, isPaused } = this.#ports;
+    if (entry.controller.signal.aborted || !isLeading() || entry.ready > 0) return false;
+    const isFrozen = (error as MeshError | undefined)?.code === "MESH_FROZEN" && isPaused();
+    return error === RECALLED || (isFrozen && entry.gathers.length === 0);
+  }
+
+  /** Makes a record wait again whose operation has made no agent act. */
+  putBack(entry: OperationEntry, record: AgendaRecord): AgendaRecord {
+    const { store, line, catchUp, thread } = this.#ports;
+    line.release(entry);
+    catchUp.drop(record);
+    entry.gathers.length = 0;
+    entry.missing = undefined;
+    this.#noted.delete(entry);
+    // Devices and nodes have seen the earlier message withdrawn.
+    const messageId = newMessageId(thread);
+    const waiting: AgendaRecord = {
+      ...record,
+      messageId,
+      phase: "waiting",
+      missing: undefined,
+      hasEarlyCatchUp: undefined,
+    };
+    store.put(waiting);
+    return waiting;
+  }
+
+  /** Cancels an occurrence that its schedule no longer makes. The schedule may then issue another with its date. */
+  withdraw(record: AgendaRecord): void {
+    const { open, thread } = this.#ports;
+    const { id } = record.request;
+    if (!this.isOpen(record)) return;
+    this.#outdated.add(keyOf(record));
+    open
+      .cancel(id)
+      .catch(
+        logFailure(
+          thread.ports.log,
+          "error",
+          "could not cancel an occurrence of a changed schedule",
+          { operation: id },
+        ),
+      );
+  }
+
+  /** Removes the records that are no longer needed at `nowMs`, ms since the epoch. */
+  prune(nowMs: number): void {
+    const { store, schedules, catchUp } = this.#ports;
+    for (const record of store.records) {
+      if (record.phase === "waiting" || expiryOf(record) > nowMs || this.isOpen(record)) continue;
+      schedules.retire(record);
+      catchUp.drop(record);
+      store.remove(record);
+    }
+  }
+
+  get #nowMs(): number {
+    return wallNowMs(this.#ports.thread.ports.clock);
+  }
+}

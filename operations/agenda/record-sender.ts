@@ -1,0 +1,111 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Clock } from "../../api/actor/ports.ts";
+import type { GatherResult, Operation } from "../../api/mesh/operation-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
+import type { OperationEntry, OperationResult } from "../orchestrator/operation-entry.ts";
+import {
+  MAX_WINDOW_MS,
+  type RecordedStart,
+  type ScatterOptions,
+} from "../orchestrator/operation-plan.ts";
+import type { Orchestrator } from "../orchestrator/orchestrator.ts";
+import { RowSelection } from "../orchestrator/selection.ts";
+import { type AgendaRecord, type AllCall, windowEndOf } from "./agenda-record.ts";
+
+/** Sends a call of `mesh.all` to the agents that it has selected. */
+export type SendAll = (operation: Operation, options: ScatterOptions) => Promise<GatherResult>;
+
+/** Carries out a call of `mesh.all` whose turn has come. `call.options` has its `signal` and `onProgress` again. */
+export type RunAll = (call: AllCall, args: readonly unknown[], send: SendAll) => Promise<unknown>;
+
+/** An operation whose turn has come. */
+export interface Turn {
+  readonly entry: OperationEntry;
+  readonly record: AgendaRecord;
+  /** T, ms since the epoch. */
+  readonly dateMs: number;
+  readonly start: Omit<RecordedStart, "overdueMs">;
+  readonly onProgress?: ScatterOptions["onProgress"];
+}
+
+/** Turns records into calls of the orchestrator. One whose T has passed is sent at once, for the rest of its window. */
+export class RecordSender {
+  /** Set in a mesh with named agents. */
+  runAll: RunAll | undefined;
+  readonly #orchestrator: Orchestrator;
+  readonly #clock: Clock;
+
+  constructor(orchestrator: Orchestrator, clock: Clock) {
+    this.#orchestrator = orchestrator;
+    this.#clock = clock;
+  }
+
+  /** Sends an operation for the first time. */
+  async send(turn: Turn): Promise<OperationResult> {
+    const { record, entry, onProgress } = turn;
+    const { all, operation, request } = record;
+    if (all === undefined) {
+      const [timed, options] = this.#timed(turn, operation, {
+        ...record.options,
+        ...defined({ onProgress }),
+      });
+      const { strategy } = request;
+      return strategy === undefined
+        ? this.#orchestrator.scatterGather(timed, options)
+        : this.#orchestrator.cascade(timed, { ...options, strategy });
+    }
+    if (this.runAll === undefined)
+      throw new MeshError(
+        "MESH_NOBODY",
+        `all: expected the kind ${all.kind}, but the mesh has no kinds`,
+      );
+    const options = { ...all.options, signal: entry.controller.signal, ...defined({ onProgress }) };
+    const send: SendAll = (...args) =>
+      this.#orchestrator.scatterGather(...this.#timed(turn, ...args));
+    return this.runAll(
+      { ...all, options },
+      operation.payload as unknown[],
+      send,
+    ) as Promise<OperationResult>;
+  }
+
+  /** Sends an operation whose T has passed to agents that have missed it. */
+  sendAgain(entry: OperationEntry, record: AgendaRecord, rows: Int32Array): Promise<GatherResult> {
+    const { id, dateMs } = record.request;
+    const turn = { entry, record, dateMs, start: { hasGate: false, mayRepeat: entry.isResumed } };
+    const options = { select: new RowSelection(id, rows), quorum: 0 };
+    return this.#orchestrator.scatterGather(...this.#timed(turn, record.operation, options));
+  }
+
+  /** The call's arguments, with T and what is left of its limits. */
+  #timed(
+    { entry, record, dateMs, start }: Turn,
+    { aheadMs, ttlMs, ...operation }: Operation,
+    given: ScatterOptions,
+  ): [Operation, ScatterOptions] {
+    const nowMs = wallNowMs(this.#clock);
+    const options = { ...given, entry, signal: entry.controller.signal };
+    const leftUntil = (endMs: number): number => Math.max(1, Math.floor(endMs - nowMs));
+    // A delay's limits move with it when the wall clock is set.
+    const stepMs = dateMs - record.request.dateMs;
+    if (dateMs <= nowMs) {
+      const overdueMs = dateMs - wallOffsetMs(this.#clock);
+      const timeoutMs = Math.min(MAX_WINDOW_MS, leftUntil(windowEndOf(record) + stepMs));
+      return [
+        // Without a time to live, each class of a priority-first cascade would have the whole rest of the window.
+        { ...operation, at: "now", hold: operation.hold ?? true, ttlMs: timeoutMs },
+        { ...options, timeoutMs, recorded: { ...start, overdueMs } },
+      ];
+    }
+    const leftOf = (limitMs: number | undefined): number | undefined =>
+      limitMs && leftUntil(record.calledMs + stepMs + limitMs);
+    const isPerClass = record.request.strategy === "priority-first";
+    const timeoutMs = isPerClass ? given.timeoutMs : leftOf(given.timeoutMs);
+    const at = entry.known.arrivalMs === 0 ? dateMs : `in ${(dateMs - nowMs).toFixed(3)}ms`;
+    return [
+      { ...operation, at, ...defined({ aheadMs, ttlMs: leftOf(ttlMs) }) },
+      { ...options, ...defined({ timeoutMs }), recorded: start },
+    ];
+  }
+}

@@ -1,0 +1,65 @@
+import type { Log } from "../../api/actor/ports.ts";
+import { logFailure } from "../../platform/log-failure.ts";
+import { type MeshRoutes, routeKeyOf } from "./mesh-routes.ts";
+import type { OperationJournal, Unfinished } from "./operation-journal.ts";
+import { recordOfRoutes } from "./operation-record.ts";
+
+/** Dependencies of {@link StoredRoutes}. */
+export interface StoredRoutesPorts {
+  readonly routes: MeshRoutes;
+  readonly journal: OperationJournal;
+  readonly log: Log;
+  /** A number that no record of the journal has. */
+  nextNumber(): number;
+}
+
+/** Keeps each avoided place in its own record of the journal, until it is allowed. Names have their own file. */
+export class StoredRoutes {
+  readonly #ports: StoredRoutesPorts;
+  /** By the key of a route: the number of its record, and the reason in that. */
+  readonly #stored = new Map<string, { number: number; reason: string | undefined }>();
+  #isStale = false;
+
+  constructor(ports: StoredRoutesPorts) {
+    this.#ports = ports;
+    ports.routes.listeners.add(() => this.#writeSoon());
+  }
+
+  /** Applies the previous process's routes, and stores them together with those of a mesh snapshot. */
+  restore(records: Unfinished["routes"]): void {
+    const { routes, journal } = this.#ports;
+    routes.adopt([...records.values()].flat());
+    this.#write();
+    // Only now, so that no crash finds the journal without them.
+    for (const number of records.keys()) journal.forget(number);
+  }
+
+  /** A loop of changes is compared once. No timer, because a stop would not wait for it. */
+  #writeSoon(): void {
+    if (this.#isStale) return;
+    this.#isStale = true;
+    queueMicrotask(() => this.#isStale && this.#write());
+  }
+
+  #write(): void {
+    const { routes, journal, log, nextNumber } = this.#ports;
+    this.#isStale = false;
+    const allowed = new Map(this.#stored);
+    // The conflict log restores the routes of conflicts.
+    for (const route of routes.places().filter(({ conflictId }) => conflictId === undefined)) {
+      const key = routeKeyOf(route);
+      const known = allowed.get(key);
+      allowed.delete(key);
+      if (known !== undefined && known.reason === route.reason) continue;
+      const number = known?.number ?? nextNumber();
+      this.#stored.set(key, { number, reason: route.reason });
+      journal.keep(number, recordOfRoutes([route]));
+    }
+    for (const [key, { number }] of allowed) {
+      this.#stored.delete(key);
+      journal.forget(number);
+    }
+    if (this.#stored.size + allowed.size > 0)
+      journal.written().catch(logFailure(log, "error", "could not store the routes"));
+  }
+}

@@ -1,0 +1,135 @@
+import { setMaxListeners } from "node:events";
+import { resolve } from "../../actors/cell/resolve.ts";
+import type { AskSender } from "../../actors/messaging/ask-sender.ts";
+import { addressIn } from "../../actors/thread/addresses.ts";
+import type { AskOptions } from "../../api/actor/context.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { ActorRef, Target } from "../../api/actor/ref.ts";
+import { isRefusal } from "../../api/actor/refusal.ts";
+import type { Answer } from "../../api/actor/result.ts";
+import type { AgentSelection, AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
+import { writeMeaning } from "../../coordination/conflicts/written-value.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import { tagOf } from "../../coordination/registry/child-ref.ts";
+import { contradicting } from "../../coordination/safeguards/disagreement.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
+
+/** Default sample size. */
+export const SAMPLE = 100;
+/** Addresses listed per group of answers. */
+const NAMED = 10;
+/** The answer of a sampled agent, or why there is none. */
+type Outcome<V> = Answer<V> | { readonly error: string };
+
+/** The dependencies of {@link OutsideAsks}. */
+export interface OutsideAskPorts extends OperationPorts {
+  readonly askSender: AskSender;
+}
+
+/** Asks one agent, or a sample of agents, for the program that runs the mesh. */
+export class OutsideAsks {
+  readonly #ports: OutsideAskPorts;
+
+  constructor(ports: OutsideAskPorts) {
+    this.#ports = ports;
+  }
+
+  /** Resolves with the answer, or with state 0 at the timeout. Rejects if the message cannot be sent. */
+  ask<A>(target: Target<unknown, A>, message: unknown, options?: AskOptions): Promise<Answer<A>> {
+    const { thread, spans, askSender } = this.#ports;
+    try {
+      nowOf(this.#ports);
+      const index = resolve(thread, target as ActorRef | string);
+      const { orchestrator } = thread.view.topology;
+      const tag = tagOf(thread.view.topology, target);
+      const answer =
+        spans.telemetry === undefined
+          ? askSender.open(orchestrator, index, message, options, undefined, tag)
+          : this.#askInSpan(index, message, options, tag);
+      return answer as Promise<Answer<A>>;
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  #askInSpan(agent: number, message: unknown, options?: AskOptions, tag?: number): Promise<Answer> {
+    const { thread, spans, askSender } = this.#ports;
+    const { orchestrator } = thread.view.topology;
+    return spans.asking(agent, () =>
+      askSender.open(orchestrator, agent, message, options, undefined, tag),
+    );
+  }
+
+  /** Asks a sample of a selection, and groups the answers by value, the largest group first. */
+  async askMany<V>(
+    selection: AskSelection<AgentSelection>,
+    message: unknown,
+    options: AskOptions = {},
+  ): Promise<AskGroups<V>> {
+    const { sample = SAMPLE, capability, select } = selection;
+    if (!Number.isSafeInteger(sample) || sample < 1)
+      throw new InvalidOptionError("sample", sample, "a whole number from 1 up");
+    const needs = capability === undefined ? [] : [capability];
+    const asked = this.#draw(this.#ports.selector.split(select, needs).agents, sample);
+    const { clock } = this.#ports.thread.ports;
+    const startedMs = clock.nowMs();
+    // A derived signal, which may have a listener for each ask without a leak warning.
+    const signal = options.signal && AbortSignal.any([options.signal]);
+    if (signal !== undefined) setMaxListeners(asked.length + 1, signal);
+    const each: AskOptions = { ...options, ...defined({ signal }) };
+    const groups = new Map<string, { outcome: Outcome<V>; agents: string[]; count: number }>();
+    let responses = 0;
+    const answers: (readonly [agent: number, answer: string | undefined])[] = [];
+    await Promise.all(
+      asked.map(async (agent) => {
+        const outcome = await this.ask<V>(agent as ActorRef<unknown, V>, message, each).catch(
+          (error: Error) => {
+            if (options.signal?.aborted === true) throw error;
+            return { error: error.message, ...(isRefusal(error) && { code: error.code }) };
+          },
+        );
+        if ("state" in outcome && outcome.state !== 0) responses++;
+        if ("state" in outcome && outcome.state === 1)
+          answers.push([agent, writeMeaning(outcome.value)]);
+        // An answer that cannot be compared forms its own group.
+        const key = keyOf(outcome) ?? `agent ${agent}`;
+        const group = groups.get(key) ?? { outcome, agents: [], count: 0 };
+        groups.set(key, group);
+        group.count++;
+        if (group.agents.length < NAMED)
+          group.agents.push(addressOf(this.#ports.thread.view.topology, agent));
+      }),
+    );
+    const ready = answers.length;
+    const counts = { addressed: asked.length, ready, conflict: responses - ready };
+    this.#ports.scoreAnswers("ask", counts, clock.nowMs() - startedMs);
+    const dissenters = selection.oneTruth === true ? contradicting(answers) : [];
+    const quarantined = dissenters.map(([agent]) => addressIn(this.#ports.thread.view, agent));
+    if (dissenters.length > 0) this.#ports.contradicted(dissenters);
+    return {
+      asked: asked.length,
+      ...this.#ports.selector.leftOut(select, needs),
+      ...(quarantined.length > 0 && { quarantined }),
+      responses,
+      groups: [...groups.values()].sort((a, b) => b.count - a.count),
+    };
+  }
+
+  /** A random sample without replacement. */
+  #draw(agents: Int32Array, count: number): readonly number[] {
+    const left = Int32Array.from(agents);
+    const drawn: number[] = [];
+    for (let size = left.length; size > 0 && drawn.length < count; size--) {
+      const place = Math.floor(this.#ports.random.next() * size);
+      drawn.push(left[place]);
+      left[place] = left[size - 1];
+    }
+    return drawn;
+  }
+}
+
+/** A grouping key that is equal for equivalent answers; undefined for an answer that cannot be compared. */
+function keyOf(outcome: Outcome<unknown>): string | undefined {
+  return "waitedMs" in outcome ? "no answer" : writeMeaning(outcome);
+}

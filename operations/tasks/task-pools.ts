@@ -1,0 +1,77 @@
+/** What the queue of tasks reads from the registry, the routes and the predictor. */
+
+import { HEADER_VERB } from "../../actors/thread/names.ts";
+import { actionOf, isCall } from "../../api/named/call.ts";
+import { ACTIVE } from "../../coordination/registry/agent-state.ts";
+import { ABSENT, PRESENT } from "../../coordination/registry/presence.ts";
+import { isPerson } from "../../coordination/registry/timing-class.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
+import type { OperationPorts } from "../orchestrator/operation-ports.ts";
+import { ANY_AGENT } from "../orchestrator/selection.ts";
+import { outstandingWork } from "../sector/lead-times.ts";
+import type { AgentFacts, Pool, TaskRequest } from "./task.ts";
+
+/** The pool of the agents in the selection `name` that have these capabilities. Its `members` throws InvalidOptionError. */
+export function poolOf(
+  { selector, thread }: OperationPorts,
+  task: unknown,
+  name: string,
+  capabilities: readonly string[],
+): Pool {
+  const { state, presence } = thread.view.registry;
+  const selection = name === ANY_AGENT ? undefined : name;
+  const needs = selector.bitsFor(selection, capabilities);
+  const type = typeOf(task) || capabilities.join();
+  return {
+    key: JSON.stringify([selection, capabilities, type]),
+    name,
+    type,
+    needs,
+    members: () => selector.forTask(selection, capabilities),
+    statusOf(agent) {
+      if (state[agent] !== ACTIVE || presence[agent] === ABSENT) return "down";
+      if (!selector.isRoutable(agent, needs)) return "down";
+      return presence[agent] === PRESENT ? "up" : "unconfirmed";
+    },
+    // If a node does not answer, its agents stay as they were last listed.
+    refresh: () => void selector.refresh(selection)?.catch(() => {}),
+  };
+}
+
+/** The action of a task that is a call; otherwise empty. */
+function typeOf(task: unknown): string {
+  if (!isCall(task)) return "";
+  const action = actionOf(task) === HEADER_VERB ? task[3] : actionOf(task);
+  return typeof action === "string" ? action : "";
+}
+
+/** The facts about agents, from their registry rows. */
+export function agentFacts({ thread, forecasts }: OperationPorts): AgentFacts {
+  const { registry, topology } = thread.view;
+  return {
+    // A fixed agent keeps its history when it restarts, because a crash is a failure.
+    generationOf: (agent) => (isNamedRow(topology, agent) ? registry.generation[agent] : 0),
+    isPerson: (agent) => isPerson(registry, agent),
+    messagesOf: (agent) => outstandingWork(registry, agent),
+    messageMs: (agent) => registry.processingMs[agent],
+    turnSinceMs: (agent) => registry.currentSinceMs[agent],
+    measuredMs: (agent) => forecasts.measuredMs(agent),
+  };
+}
+
+/** The predictions for one task. */
+export function predictionsOf(
+  { thread, forecasts }: OperationPorts,
+  task: unknown,
+): Pick<TaskRequest, "predictMs" | "weightAt"> {
+  const { registry, topology } = thread.view;
+  const weightAt = (agent: number): number => forecasts.weightFor(agent, task) || 1;
+  return {
+    weightAt,
+    predictMs(agent, q) {
+      // The time of a named agent's other actions says nothing about this one.
+      if (isNamedRow(topology, agent) && !isPerson(registry, agent)) return undefined;
+      return forecasts.leadMs(agent, q, weightAt(agent), thread.nowMs);
+    },
+  };
+}
