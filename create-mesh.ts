@@ -1,4 +1,5 @@
-import type { Mesh, MeshOptions, MeshWithKinds, MeshWithTree } from "./api/mesh/mesh-api.ts";
+import type { Mesh, MeshWithKinds, MeshWithTree } from "./api/mesh/mesh-api.ts";
+import type { MeshOptions } from "./api/mesh/mesh-options.ts";
 import type { Tree, WithTree } from "./api/mesh/tree.ts";
 import type { Devices } from "./api/named/device-access.ts";
 import type { UntypedKinds } from "./api/named/handle.ts";

@@ -83,6 +83,7 @@ export type {
   BackupSchedule,
   BackupStatus,
 } from "./api/mesh/backup-api.ts";
+export type * from "./api/mesh/broadcast-api.ts";
 export type {
   Cut,
   CutGather,
@@ -92,9 +93,13 @@ export type {
   CutSnapshot,
 } from "./api/mesh/cut.ts";
 export { CutError } from "./api/mesh/cut.ts";
+export type * from "./api/mesh/dead-letter-api.ts";
+export type * from "./api/mesh/inspection-api.ts";
 export { LlmError } from "./api/mesh/llm-api.ts";
 export type * from "./api/mesh/mesh-api.ts";
 export type { MeshWithKinds } from "./api/mesh/mesh-api.ts";
+export type * from "./api/mesh/mesh-events.ts";
+export type * from "./api/mesh/mesh-options.ts";
 export type {
   FrameTransport,
   FrameWay,
@@ -107,6 +112,7 @@ export type {
 } from "./api/mesh/node-api.ts";
 export type * from "./api/mesh/operation-api.ts";
 export type { CascadeSchedule } from "./api/mesh/schedule-api.ts";
+export type * from "./api/mesh/status-api.ts";
 export type * from "./api/mesh/supervision.ts";
 export type * from "./api/mesh/task-api.ts";
 export type * from "./api/mesh/tree.ts";

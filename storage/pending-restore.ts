@@ -8,7 +8,7 @@
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { MeshError } from "../api/actor/errors.ts";
-import type { MeshOptions } from "../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../api/mesh/mesh-options.ts";
 import { readIfPresent, replaceFile, syncDirectory } from "../platform/files/atomic-write.ts";
 import { JOURNAL_LOCK, RESTORE_PART } from "../platform/files/data-paths.ts";
 import { trackImport } from "../platform/lazy-imports.ts";

@@ -1,6 +1,6 @@
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { MeshError } from "../api/actor/errors.ts";
-import type { MeshStatus } from "../api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../api/mesh/status-api.ts";
 import type { Incident } from "../api/services/incident-api.ts";
 import { isUnrestored, STOPPED } from "../coordination/registry/agent-state.ts";
 import { addressOf } from "../coordination/topology/address.ts";

@@ -2,7 +2,7 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import { knownOptions } from "../api/actor/known-options.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
-import type { MeshOptions } from "../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../api/mesh/mesh-options.ts";
 import type { Tree } from "../api/mesh/tree.ts";
 import { isKind } from "../api/named/kind.ts";
 import { checkOptions } from "../client/options.ts";

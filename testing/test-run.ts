@@ -3,7 +3,8 @@ import { InvalidOptionError, MeshError, MeshStoppedError } from "../api/actor/er
 import { knownOptions } from "../api/actor/known-options.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
 import type { Cut } from "../api/mesh/cut.ts";
-import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";
+import type { Mesh } from "../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../api/mesh/mesh-events.ts";
 import type { ClientPort } from "../api/named/client-port.ts";
 import type { WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
 import { isOccupiedAtStart } from "../coordination/topology/topology.ts";

@@ -1,6 +1,6 @@
 import type { CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
+import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/dead-letter-api.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
-import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/mesh-api.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { refWithTag } from "../../coordination/registry/child-ref.ts";
 import { withTreeName } from "../../coordination/topology/address.ts";

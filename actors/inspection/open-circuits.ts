@@ -1,4 +1,4 @@
-import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../api/mesh/status-api.ts";
 import type { Circuits } from "../../api/services/circuit-api.ts";
 
 /** Adds to a status the counts of circuit breakers that are not CLOSED, if there are any. */

@@ -1,5 +1,5 @@
 import type { CutDeadLetter } from "../../api/mesh/cut.ts";
-import type { DeadLetter } from "../../api/mesh/mesh-api.ts";
+import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
 
 /** Non-durable letters kept for listing and replay; older ones are only counted. */
 export const KEPT_LETTERS = 10_000;

@@ -1,6 +1,6 @@
 /** What the console shows of restarts and spawned children. */
 
-import type { ListedAgent } from "../../api/mesh/mesh-api.ts";
+import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
 import type { Children, ChildSummary } from "../../api/mesh/supervision.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { operationalState } from "../../coordination/registry/agent-state.ts";

@@ -4,10 +4,9 @@ import type {
   AgentListFilter,
   Inspection,
   ListedAgent,
-  MeshStatus,
-  WorkerStatus,
-} from "../../api/mesh/mesh-api.ts";
+} from "../../api/mesh/inspection-api.ts";
 import type { Peers } from "../../api/mesh/peers.ts";
+import type { MeshStatus, WorkerStatus } from "../../api/mesh/status-api.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import {

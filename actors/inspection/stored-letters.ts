@@ -1,5 +1,5 @@
 import type { CutDeadLetter } from "../../api/mesh/cut.ts";
-import type { DeadLetter } from "../../api/mesh/mesh-api.ts";
+import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
 
 /** Limits on stored dead letters and on their payload bytes. Beyond either, the oldest is deleted. */
 export const MAX_STORED_LETTERS = 100_000;

@@ -9,7 +9,7 @@ import type { DelegationResult } from "../../api/actor/delegation.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
+import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
 import { tagOf } from "../../coordination/registry/child-ref.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { toUserRef } from "../../coordination/topology/tree-refs.ts";

@@ -1,5 +1,5 @@
 import { PayloadTooLargeError, TurnLimitError } from "../../api/actor/errors.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
+import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
 import type { WordMemory } from "../../mailbox/copy.ts";
 import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
 import { endOfHold, NO_HOLD } from "../../mailbox/hold.ts";

@@ -14,7 +14,7 @@ import {
   type OptionTable,
   type TableOf,
 } from "../../api/actor/known-options.ts";
-import type { BroadcastOptions } from "../../api/mesh/mesh-api.ts";
+import type { BroadcastOptions } from "../../api/mesh/broadcast-api.ts";
 import type {
   AskSelection,
   CascadeOptions,

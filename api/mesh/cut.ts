@@ -13,7 +13,7 @@ import type { OriginId } from "../../mailbox/origin-id.ts";
 import type { Shape } from "../../mailbox/values/shapes.ts";
 import { MeshError } from "../actor/errors.ts";
 import type { Threat } from "../services/threat-api.ts";
-import type { DeadLetterReason } from "./mesh-api.ts";
+import type { DeadLetterReason } from "./dead-letter-api.ts";
 import type { AvoidedRoute } from "./operation-api.ts";
 
 /**

@@ -1,4 +1,4 @@
-import type { DeadLetterReason } from "./mesh-api.ts";
+import type { DeadLetterReason } from "./dead-letter-api.ts";
 
 /** Reasons as they travel in a frame; journals store these positions, so new ones go at the end. */
 export const DEAD_LETTER_REASONS: readonly DeadLetterReason[] = [

@@ -1,5 +1,5 @@
 import { Listeners, throwUncaught } from "./listeners.ts";
-import type { EmittedEvent, MeshEvents } from "./mesh-api.ts";
+import type { EmittedEvent, MeshEvents } from "./mesh-events.ts";
 
 /** Maximum encoded bytes of the events that are kept for the first listener. */
 const MAX_UNHEARD_BYTES = 16 * 1024 * 1024;

@@ -1,8 +1,9 @@
 import type { AskOptions } from "../actor/context.ts";
 import type { Target } from "../actor/ref.ts";
 import type { Answer } from "../actor/result.ts";
-import type { Mesh, MeshStatus } from "./mesh-api.ts";
+import type { Mesh } from "./mesh-api.ts";
 import type { AgentSelection, AskGroups, AskSelection } from "./operation-api.ts";
+import type { MeshStatus } from "./status-api.ts";
 
 /** Freezes, thaws and snapshots a mesh. */
 export interface MeshFreezer extends Pick<Mesh, "freeze" | "thaw" | "cut" | "liveCut"> {

@@ -5,9 +5,9 @@ import type { Frozen } from "../services/freeze-api.ts";
 import type { Threat } from "../services/threat-api.ts";
 import type { KeyOrder } from "../services/trust-types.ts";
 import type { BackupRecord } from "./backup-api.ts";
-import type { MeshStatus, WorkerStatus } from "./mesh-api.ts";
 import type { OpenOperation } from "./open-operations-api.ts";
 import type { AvoidedRoute } from "./operation-api.ts";
+import type { MeshStatus, WorkerStatus } from "./status-api.ts";
 import type { ToldTasks } from "./task-api.ts";
 
 /**

@@ -1,7 +1,8 @@
 /** Commands about agents: inspect, agents, restart, kill. */
 
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import type { AgentListFilter, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { AgentListFilter } from "../../api/mesh/inspection-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import {

@@ -1,7 +1,7 @@
 /** Commands that send untimed messages: tell, broadcast. */
 
 import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
-import type { BroadcastResult } from "../../api/mesh/mesh-api.ts";
+import type { BroadcastResult } from "../../api/mesh/broadcast-api.ts";
 import type { AllProgress } from "../../api/named/all.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { withinMs } from "../../platform/promises.ts";

@@ -1,7 +1,8 @@
 /** What a command would affect, shown by `--dry-run` and before a confirmation. */
 import type { ActorRef } from "../../api/actor/ref.ts";
-import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { NodesStatus } from "../../api/mesh/node-api.ts";
+import type { WorkerStatus } from "../../api/mesh/status-api.ts";
 import type { AgentOperations } from "../../api/services/live-api.ts";
 import { isRecord } from "../../coordination/primitives/values.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";

@@ -6,7 +6,7 @@
 import type { AgentKind, AgentsByClass } from "../../api/mesh/agent-api.ts";
 import type { BackupSchedule } from "../../api/mesh/backup-api.ts";
 import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
-import type { OverflowPolicy } from "../../api/mesh/mesh-api.ts";
+import type { OverflowPolicy } from "../../api/mesh/mesh-options.ts";
 import {
   DEFAULT_LEASE_MS,
   FRAME_TRANSPORTS,

@@ -1,6 +1,7 @@
 /** The dashboard's event stream: what the mesh reports, as short lines, with repeats merged. */
 
-import type { Mesh, MeshEvents } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
 import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { type FeedEvent, KEPT_PER_KIND } from "../dashboard/wire.ts";

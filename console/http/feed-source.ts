@@ -3,7 +3,8 @@
  * Without viewers no timer runs and nothing is sampled; only events are recorded.
  */
 
-import type { Mesh, MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../api/mesh/status-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import {
   CELL_COLUMNS,

@@ -1,5 +1,5 @@
 /** The lines of `health` about agents that are up, but keep crashing or fall behind. */
-import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../api/mesh/status-api.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";

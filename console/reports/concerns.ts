@@ -1,7 +1,8 @@
 /** The named agents, devices and services that need an operator's attention, and what to do about them. */
 
 import type { TaskRefusal } from "../../api/actor/delegation.ts";
-import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import {
   type AgentHealth,
   describeRestartEnd,

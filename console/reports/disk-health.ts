@@ -1,4 +1,4 @@
-import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../api/mesh/status-api.ts";
 import { SLOW_SYNC_MS } from "../../api/services/journal-api.ts";
 import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import { formatBytes, formatMs } from "../terminal/format.ts";

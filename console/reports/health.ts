@@ -3,7 +3,9 @@
  * the workers' counters, the conflict log and the data directory, and never queries an agent.
  */
 
-import type { ListedAgent, Mesh, MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../api/mesh/status-api.ts";
 import type { KindActivity } from "../../api/named/named-agents.ts";
 import type { RecordedConflict } from "../../api/services/conflict-api.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";

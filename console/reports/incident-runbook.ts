@@ -8,7 +8,8 @@
  * A deliberately frozen sector is not a failure, so the runbook reports the freeze and ends.
  */
 
-import type { Inspection, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Inspection } from "../../api/mesh/inspection-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { CircuitStatus } from "../../api/services/circuit-api.ts";
 import type { Frozen } from "../../api/services/freeze-api.ts";
 import type { Why } from "../../api/services/why-api.ts";

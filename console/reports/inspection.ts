@@ -1,7 +1,7 @@
 /** What `inspect` shows of one address. */
 
 import { formatError } from "../../api/actor/error-details.ts";
-import type { Inspection } from "../../api/mesh/mesh-api.ts";
+import type { Inspection } from "../../api/mesh/inspection-api.ts";
 import type { Children, SupervisionPolicy } from "../../api/mesh/supervision.ts";
 import type { Frozen } from "../../api/services/freeze-api.ts";
 import type { Incident } from "../../api/services/incident-api.ts";

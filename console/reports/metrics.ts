@@ -1,7 +1,8 @@
 /** Prometheus metrics of a mesh. The finest labels are the sector, the action and the service, so cardinality does not grow with the agents. */
 
-import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { NodesStatus } from "../../api/mesh/node-api.ts";
+import type { WorkerStatus } from "../../api/mesh/status-api.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { Kpi } from "../../coordination/kpis/kpi.ts";
 import { splitCamelCase } from "../../coordination/primitives/values.ts";

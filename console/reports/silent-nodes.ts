@@ -1,4 +1,5 @@
-import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { NodeOutage, NodesStatus } from "../../api/mesh/node-api.ts";
 import { formatDuration, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";

@@ -1,6 +1,6 @@
 /** The current status of a mesh, as a text box and as a JSON document. */
 
-import type { MeshStatus, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import type { MeshStatus, WorkerStatus } from "../../api/mesh/status-api.ts";
 import { modeOf, type OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
 import { box } from "../terminal/box.ts";
 import {

@@ -1,7 +1,8 @@
 /** One frame of `top`: mesh and worker activity, and the top rows by a column. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { WorkerStatus } from "../../api/mesh/status-api.ts";
 import type { RankedAgent } from "../../api/named/named-agents.ts";
 import { SHORTEST_RATE_MS } from "../../coordination/primitives/count-rates.ts";
 import { defined } from "../../coordination/primitives/values.ts";

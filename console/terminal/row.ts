@@ -1,6 +1,7 @@
 /** Renders rows of the agent registry. */
 
-import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { totalDelayMs } from "../../coordination/registry/agent-impedance.ts";
 import { formatMoment, formatMs, formatNumber, formatRatio } from "./format.ts";
 import { shownAddress } from "./names.ts";

@@ -7,7 +7,7 @@ import { checkKey, sectorOfName } from "../../actors/thread/names.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import type { Inspection } from "../../api/mesh/mesh-api.ts";
+import type { Inspection } from "../../api/mesh/inspection-api.ts";
 import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
 import { agentOf, type Call, resultOf } from "../../api/named/call.ts";
 import type { DeviceClock } from "../../api/named/devices.ts";

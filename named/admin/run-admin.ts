@@ -2,7 +2,7 @@ import { printed } from "../../actors/inspection/printed.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { knownOptions } from "../../api/actor/known-options.ts";
-import type { DeadLetters } from "../../api/mesh/mesh-api.ts";
+import type { DeadLetters } from "../../api/mesh/dead-letter-api.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type { AgentDetails } from "../../api/named/named-agents.ts";
 import type { RunDetails, RunEntry, RunQuery, RunSummary, Runs } from "../../api/named/runs.ts";

@@ -6,7 +6,8 @@ import type {
 } from "../../actors/inspection/service-watch.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { ListedAgent, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { ListedAgent } from "../../api/mesh/inspection-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { RemoteKind } from "../../api/named/devices.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type {

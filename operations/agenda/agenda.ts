@@ -1,6 +1,6 @@
 import type { OperationRequestFacts } from "../../actors/sending/shared-payloads.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import type { MeshEvents } from "../../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
 import type { Peers } from "../../api/mesh/peers.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";

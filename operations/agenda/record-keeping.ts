@@ -1,6 +1,6 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import type { MeshEvents } from "../../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { aheadMsOf } from "../../mailbox/operation-frame.ts";
 import { wallNowMs } from "../../platform/clock.ts";

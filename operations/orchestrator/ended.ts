@@ -1,5 +1,5 @@
 import type { MeshError } from "../../api/actor/errors.ts";
-import type { MeshEvents } from "../../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
 import type { GatherResult, ResumeOptions } from "../../api/mesh/operation-api.ts";
 import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
 import type { Gather, GatherEnd } from "./gather.ts";

@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { operationIdOf } from "../../actors/sending/shared-payloads.ts";
 import { slowdownOf, workerTimeMs } from "../../actors/thread/worker-time.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import type { BroadcastOptions, BroadcastResult } from "../../api/mesh/broadcast-api.ts";
 import type { CutClasses, CutGather } from "../../api/mesh/cut.ts";
-import type { BroadcastOptions, BroadcastResult } from "../../api/mesh/mesh-api.ts";
 import type {
   AgentSelection,
   CascadeOptions,

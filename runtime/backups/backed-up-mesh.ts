@@ -1,5 +1,6 @@
 import type { BackupOptions, BackupResult } from "../../api/mesh/backup-api.ts";
-import type { MeshOptions, MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
+import type { MeshStatus } from "../../api/mesh/status-api.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { endLoadingRestore } from "../../storage/pending-restore.ts";
 import type { Settings } from "../config/options.ts";

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { AgentSource, AgentsByClass } from "../../api/mesh/agent-api.ts";
 import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import {
   IMPEDANCE_CLASSES,

@@ -1,6 +1,6 @@
 /** Reads the `alerts` option. */
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { isRecord } from "../../coordination/primitives/values.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import { refuseVariables, variableHint } from "../../platform/variable-hint.ts";

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { type CronTimes, firstCronMs } from "../../named/schedules/cron.ts";
 import { systemClock, wallNowMs } from "../../platform/clock.ts";
 import { backupsOf } from "../../platform/files/data-paths.ts";

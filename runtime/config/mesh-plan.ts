@@ -7,7 +7,7 @@ import {
 } from "../../actors/thread/memory.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { createRegistry } from "../../coordination/registry/registry.ts";
 import { smallOverflow } from "../../mailbox/overflow-memory.ts";

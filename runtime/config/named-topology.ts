@@ -1,5 +1,5 @@
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { withSpareRows } from "../../coordination/topology/spare-rows.ts";
 import {
   createTopology,

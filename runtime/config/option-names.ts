@@ -1,7 +1,7 @@
 /** The names of the options of `createMesh`, at every depth that has no reader of its own. */
 
 import { knownOptions, type OptionTable, type TableOf } from "../../api/actor/known-options.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { POLICY_OPTIONS } from "../../supervisors/policies.ts";
 
 const NAMES: TableOf<MeshOptions> = {

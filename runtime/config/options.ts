@@ -3,7 +3,7 @@ import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
 import { knownOptions } from "../../api/actor/known-options.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import type { ReloadOptions } from "../../api/services/reload-api.ts";
 import { TRUST_LEVELS } from "../../api/services/trust-api.ts";
 import { PREDICTOR_KINDS } from "../../coordination/prediction/prediction.ts";

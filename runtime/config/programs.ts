@@ -1,4 +1,4 @@
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
 import { PEOPLE } from "../../coordination/topology/impedance-class.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";

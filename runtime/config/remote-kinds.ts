@@ -3,7 +3,7 @@
 import { isKindName, MAX_KIND_BYTES } from "../../actors/thread/names.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { knownOptions } from "../../api/actor/known-options.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { hasMembers, type RemoteKind, type RemoteKindOptions } from "../../api/named/devices.ts";
 import { isRecord } from "../../coordination/primitives/values.ts";
 import {

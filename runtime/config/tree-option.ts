@@ -1,7 +1,7 @@
 /** Checks the option `tree`, and resolves it into a topology. */
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
 import { knownOptions } from "../../api/actor/known-options.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import type { Tree, TreeChanges, TreeGroup, TreeRole } from "../../api/mesh/tree.ts";
 import { defined, isRecord } from "../../coordination/primitives/values.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";

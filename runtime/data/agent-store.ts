@@ -2,7 +2,7 @@
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { restoreDump } from "../../named/stores/dump.ts";
 import { openSqliteStore } from "../../named/stores/sqlite-store.ts";
 import type { AgentStore } from "../../named/stores/store.ts";

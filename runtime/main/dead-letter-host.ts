@@ -7,7 +7,7 @@ import { HEADER_VERB, MESSAGE_VERB } from "../../actors/thread/names.ts";
 import type { Priority } from "../../api/actor/context.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
 import type { CutDeadLetter } from "../../api/mesh/cut.ts";
-import type { DeadLetter } from "../../api/mesh/mesh-api.ts";
+import type { DeadLetter } from "../../api/mesh/dead-letter-api.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
 import { kindOfName } from "../../api/named/name.ts";

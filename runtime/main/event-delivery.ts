@@ -2,7 +2,7 @@ import type { Hooks } from "../../actors/hooks.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { HeldEffects } from "../../actors/thread/held-effects.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
+import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";

@@ -12,17 +12,16 @@ import type { Receipt } from "../../api/actor/receipt.ts";
 import type { ActorRef, Target } from "../../api/actor/ref.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { BackupResult } from "../../api/mesh/backup-api.ts";
+import type { BroadcastOptions, BroadcastResult } from "../../api/mesh/broadcast-api.ts";
 import type { Cut, LiveCut } from "../../api/mesh/cut.ts";
 import type {
   AgentFilter,
   AgentListFilter,
-  BroadcastOptions,
-  BroadcastResult,
   Inspection,
   ListedAgent,
-  Mesh,
-  MeshEvents,
-} from "../../api/mesh/mesh-api.ts";
+} from "../../api/mesh/inspection-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
 import type { MeshServices } from "../../api/mesh/mesh-services.ts";
 import type {
   AgentSelection,

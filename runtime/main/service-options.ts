@@ -7,7 +7,8 @@ import {
   type TableOf,
   unknownName,
 } from "../../api/actor/known-options.ts";
-import type { Mesh, MeshEvents } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
 import type { ConflictEvents, InboxEvents } from "../../api/services/conflict-api.ts";
 import { nearest } from "../../coordination/nearest.ts";
 

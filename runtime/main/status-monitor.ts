@@ -8,7 +8,7 @@ import type { DeadLetterStore } from "../../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../../actors/inspection/incidents.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../api/mesh/status-api.ts";
 import type { GlobalStats } from "../../coordination/registry/summary.ts";
 import type { NodeEndpoint } from "../../network/nodes/node-layer.ts";
 import type { KpiRecorder } from "../../operations/orchestrator/kpi-recorder.ts";

@@ -1,7 +1,7 @@
 /** Main's side of named agents. Loaded only by a mesh with `kinds` or `remoteKinds`. */
 
 import type { Log } from "../../api/actor/ports.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { NamedClient } from "../../named/client.ts";
 import { attendOnDemand } from "../../named/llm/on-demand-service.ts";
 import { mainServer } from "../../named/main-requests.ts";

@@ -1,7 +1,9 @@
 /** Main's side of devices. Loaded only by a mesh with `remoteKinds`. */
 
 import type { Log } from "../../api/actor/ports.ts";
-import type { Mesh, MeshEvents, MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import type { Devices } from "../../api/named/device-access.ts";
 import { type DeviceHub, hasMembers } from "../../api/named/devices.ts";
 import { keyOfName } from "../../api/named/name.ts";

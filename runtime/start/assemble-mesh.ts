@@ -1,7 +1,7 @@
 /** The second step of a start, loaded while the workers load their own code. */
 
 import type { Behavior } from "../../api/actor/behavior.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { createCapabilityTable } from "../../coordination/registry/capability.ts";
 import { placeRefs } from "../../coordination/topology/tree-refs.ts";
 import { systemClock } from "../../platform/clock.ts";

@@ -2,7 +2,8 @@
 
 import { join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Mesh, MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
 import { isSameSize } from "../../coordination/topology/spawn-capacity.ts";
 import { type TopologySize, topologySize } from "../../coordination/topology/topology.ts";

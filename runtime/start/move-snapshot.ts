@@ -1,7 +1,7 @@
 /** The steps of a change of the tree that need no files, and that a test mesh takes too. */
 
 import type { Cut } from "../../api/mesh/cut.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { readHead } from "../../named/state/record.ts";
 import { StateCodec } from "../../named/state/state-codec.ts";

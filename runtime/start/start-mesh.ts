@@ -1,7 +1,8 @@
 import { existsSync } from "node:fs";
 import { workerData } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Mesh, MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import {
   saveCompileCache,

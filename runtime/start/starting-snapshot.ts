@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { MeshError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
 import { canMove } from "../../coordination/topology/tree-move.ts";
 import { hasSameAgents } from "../../network/nodes/replication/other-shape.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { NOT_STARTED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import { listAgents, numericAddressOf } from "../../coordination/topology/address.ts";

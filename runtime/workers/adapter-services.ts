@@ -1,6 +1,7 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { AdapterService } from "../../api/mesh/agent-api.ts";
-import type { Mesh, MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../api/mesh/status-api.ts";
 import type { LimitService } from "../../llm/limit/limit-service.ts";
 import { type Scheduler, systemLater } from "../../platform/scheduler.ts";
 import type { MainModule } from "../modules/behavior-modules.ts";

@@ -1,4 +1,4 @@
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import type { TopologyOptions } from "../../coordination/topology/topology.ts";
 
 /** The topology from the options, or else from the cut that the mesh starts from. */

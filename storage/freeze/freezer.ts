@@ -5,8 +5,8 @@ import { addressIn, isName } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { type Cut, checkCut, type LiveCut } from "../../api/mesh/cut.ts";
-import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
+import type { MeshStatus } from "../../api/mesh/status-api.ts";
 import {
   describeLateWorkers,
   type FreezeOptions,

@@ -19,7 +19,7 @@ import type { Behavior } from "../../api/actor/behavior.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { Cut, CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
 import type { Journal, JournalRestored, JournalStatus } from "../../api/services/journal-api.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";

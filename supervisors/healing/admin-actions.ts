@@ -3,7 +3,7 @@ import type { StatusReader } from "../../actors/inspection/status.ts";
 import { REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import type { InspectReply } from "../../actors/thread/control-requests.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import type { Inspection } from "../../api/mesh/mesh-api.ts";
+import type { Inspection } from "../../api/mesh/inspection-api.ts";
 import type { BrowsedPage, BrowseQuery } from "../../api/named/browse.ts";
 import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
 import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";

@@ -8,17 +8,12 @@ import {
 } from "../../api/actor/errors.ts";
 import { ACCEPTED } from "../../api/actor/receipt.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import type {
-  BroadcastResult,
-  DeadLetter,
-  DeadLetterReason,
-  Inspection,
-  Mesh,
-  MeshEvents,
-  MeshOptions,
-  MeshStatus,
-  WorkerStatus,
-} from "../../api/mesh/mesh-api.ts";
+import type { BroadcastResult } from "../../api/mesh/broadcast-api.ts";
+import type { DeadLetter, DeadLetterReason } from "../../api/mesh/dead-letter-api.ts";
+import type { Inspection } from "../../api/mesh/inspection-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../api/mesh/mesh-events.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-options.ts";
 import type {
   AskGroups,
   AskSelection,
@@ -33,6 +28,7 @@ import type {
   PipelineResult,
   Routes,
 } from "../../api/mesh/operation-api.ts";
+import type { MeshStatus, WorkerStatus } from "../../api/mesh/status-api.ts";
 import type { Tasks } from "../../api/mesh/task-api.ts";
 import type { Circuits } from "../../api/services/circuit-api.ts";
 import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";

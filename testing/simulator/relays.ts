@@ -4,7 +4,7 @@ import type { ActorContext } from "../../api/actor/context.ts";
 import { later } from "../../api/actor/later.ts";
 import type { ActorRef } from "../../api/actor/ref.ts";
 import { type Result, ready } from "../../api/actor/result.ts";
-import type { EmittedEvent } from "../../api/mesh/mesh-api.ts";
+import type { EmittedEvent } from "../../api/mesh/mesh-events.ts";
 import type { Oracle } from "./oracle.ts";
 
 /** A question whose answer is its number. Each bookkeeper of `via` passes it on, after a turn of `takesMs`. */

@@ -1,7 +1,7 @@
 import type { MeshPlan } from "../../actors/thread/memory.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { Log } from "../../api/actor/ports.ts";
-import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { MeshStatus } from "../../api/mesh/status-api.ts";
 import type { ConflictLog } from "../../api/services/conflict-log.ts";
 import type { Kpis } from "../../coordination/kpis/kpis.ts";
 import { createCapabilityTable } from "../../coordination/registry/capability.ts";

@@ -1,7 +1,7 @@
 /** `dead-letters`: lists, counts and replays undeliverable messages. */
 
+import type { DeadLetter, DeadLetters } from "../../../api/mesh/dead-letter-api.ts";
 import { DEAD_LETTER_REASONS } from "../../../api/mesh/dead-letter-reasons.ts";
-import type { DeadLetter, DeadLetters } from "../../../api/mesh/mesh-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { briefly, type MeshCommand, meshCommand } from "../../command/command.ts";
 import {

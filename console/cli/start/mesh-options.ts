@@ -2,7 +2,8 @@
 
 import { pathToFileURL } from "node:url";
 import type { Cut } from "../../../api/mesh/cut.ts";
-import type { MeshEvents, MeshOptions } from "../../../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../../api/mesh/mesh-events.ts";
+import type { MeshOptions } from "../../../api/mesh/mesh-options.ts";
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { codeUrl } from "../../../platform/package-files.ts";

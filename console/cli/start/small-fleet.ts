@@ -1,6 +1,6 @@
 /** Settings of V8 for a process that only watches a few services, usually on the machine that also runs them. */
 import { setFlagsFromString } from "node:v8";
-import type { MeshOptions } from "../../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../../api/mesh/mesh-options.ts";
 import { shrinkHeap } from "../../../platform/heap.ts";
 
 /** With more services, one call to all of them outgrows a small young generation. */

@@ -1,5 +1,5 @@
 /** Finds the questions that expired in a person's mailbox, behind the turn of an operation, and so have no inbox item. */
-import type { DeadLetter } from "../../../api/mesh/mesh-api.ts";
+import type { DeadLetter } from "../../../api/mesh/dead-letter-api.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 
 /** The most recent questions that are remembered. An older one without an `id` may get a second item. */

@@ -13,7 +13,8 @@ import type {
   AgentHost,
   HumanAgentOptions,
 } from "../../../api/mesh/agent-api.ts";
-import type { DeadLetter, Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { DeadLetter } from "../../../api/mesh/dead-letter-api.ts";
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { InboxItem } from "../../../api/services/conflict-api.ts";
 import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";

@@ -14,7 +14,7 @@ import type { ActorRef } from "../../../api/actor/ref.ts";
 import { dataOf, isRefusal, RefusalError, type RefusalReason } from "../../../api/actor/refusal.ts";
 import { conflict, type Result, ready } from "../../../api/actor/result.ts";
 import type { AgentHost, IsolatedAgentOptions } from "../../../api/mesh/agent-api.ts";
-import type { MeshOptions } from "../../../api/mesh/mesh-api.ts";
+import type { MeshOptions } from "../../../api/mesh/mesh-options.ts";
 import { KindOptions } from "../../../platform/kind-options.ts";
 import { isolatedCommand } from "./isolated-command.ts";
 import type { ChildMessage, Order, Step } from "./isolated-messages.ts";

@@ -1,6 +1,6 @@
 import { operationIdOf } from "../../../actors/sending/shared-payloads.ts";
 import type { ThreadPorts } from "../../../actors/thread/context.ts";
-import type { MeshEvents } from "../../../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../../api/mesh/mesh-events.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import type { KindSelections } from "../../../named/groups/kind-selections.ts";
 import type { Gather, GatherEnd } from "../../../operations/orchestrator/gather.ts";

@@ -1,7 +1,8 @@
 import type { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../../../actors/inspection/incidents.ts";
-import type { DeadLetter, DeadLetters, MeshStatus } from "../../../api/mesh/mesh-api.ts";
+import type { DeadLetter, DeadLetters } from "../../../api/mesh/dead-letter-api.ts";
 import type { NodeCounts } from "../../../api/mesh/node-api.ts";
+import type { MeshStatus } from "../../../api/mesh/status-api.ts";
 import type { CircuitStatus } from "../../../api/services/circuit-api.ts";
 import type { Incident } from "../../../api/services/incident-api.ts";
 import { type KpiChanges, KpiShares } from "../../../coordination/kpis/kpi-shares.ts";

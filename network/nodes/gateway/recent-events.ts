@@ -1,4 +1,4 @@
-import type { MeshEvents } from "../../../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../../api/mesh/mesh-events.ts";
 
 /** Maximum events kept for other nodes. A node that is further behind misses some. */
 const KEPT = 200;

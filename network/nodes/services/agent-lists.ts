@@ -1,6 +1,7 @@
 import { hasCrashed } from "../../../actors/inspection/restarts.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
-import type { AgentListFilter, ListedAgent, Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { AgentListFilter, ListedAgent } from "../../../api/mesh/inspection-api.ts";
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { severityOf } from "../../../coordination/registry/agent-health.ts";
 import { totalDelayMs } from "../../../coordination/registry/agent-impedance.ts";
 import { wallNowMs } from "../../../platform/clock.ts";

@@ -11,7 +11,7 @@ import {
 } from "../../../actors/inspection/replay-all.ts";
 import { isSelected } from "../../../actors/thread/addresses.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
-import type { DeadLetters } from "../../../api/mesh/mesh-api.ts";
+import type { DeadLetters } from "../../../api/mesh/dead-letter-api.ts";
 import type { NamedClient } from "../../../named/client.ts";
 import { realPause } from "../../../platform/scheduler.ts";
 import { type Gossip, sumCounts } from "../gateway/gossip.ts";

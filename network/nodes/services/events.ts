@@ -1,4 +1,4 @@
-import type { MeshEvents } from "../../../api/mesh/mesh-api.ts";
+import type { MeshEvents } from "../../../api/mesh/mesh-events.ts";
 import { MeshListeners } from "../../../api/mesh/mesh-listeners.ts";
 import { type ForwardedEvent, RecentNodeEvents } from "../gateway/recent-events.ts";
 

@@ -2,9 +2,10 @@ import type { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts
 import type { Incidents } from "../../../actors/inspection/incidents.ts";
 import type { MessageTraces } from "../../../actors/inspection/message-traces.ts";
 import type { Cut } from "../../../api/mesh/cut.ts";
-import type { AgentListFilter, ListedAgent, MeshStatus } from "../../../api/mesh/mesh-api.ts";
+import type { AgentListFilter, ListedAgent } from "../../../api/mesh/inspection-api.ts";
 import type { MeshListeners } from "../../../api/mesh/mesh-listeners.ts";
 import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
+import type { MeshStatus } from "../../../api/mesh/status-api.ts";
 import type { ReloadOptions, ReloadResult } from "../../../api/services/reload-api.ts";
 import type { Agenda } from "../../../operations/agenda/agenda.ts";
 import type { PastOperations } from "../../../operations/history/past-operations.ts";

@@ -1,0 +1,86 @@
+export type DeadLetterReason =
+  | "mailbox-full"
+  | "dropped-oldest"
+  | "expired"
+  | "stopped"
+  | "quarantined"
+  | "poison"
+  | "unknown-actor"
+  | "undecodable"
+  | "mesh-stopping"
+  | "capability"
+  | "circuit-open"
+  /** A `volatile` message whose worker died. */
+  | "volatile"
+  /** The message's sender is revoked, or does not run on the thread that sent it (see {@link MeshOptions.trust}). */
+  | "untrusted"
+  /** The message was for an agent whose keys are revoked. */
+  | "revoked"
+  /** The receiving agent called `refuse`, and no caller was waiting for an answer. */
+  | "refused"
+  /** A one-way call was sent to a service, and its answer was lost. It may have run, so a replay may run it twice. */
+  | "uncertain"
+  /** Its turn threw or was cut short by a restart, a stop or a `kill`. A stored state has none of its changes. */
+  | "failed";
+
+export interface DeadLetter {
+  readonly id: number;
+  /** Name of the node that holds the letter; ids are per node. Absent in a single-process mesh. */
+  readonly node?: string;
+  readonly atMs: number;
+  readonly reason: DeadLetterReason;
+  readonly target: string;
+  readonly sender: string | undefined;
+  readonly sequence: number;
+  readonly priority: number;
+  /** The decoded message, if it is still stored and can be decoded. */
+  readonly message: unknown;
+  /** Present when the message was durable: the letter is stored, and is listed again after a restart, with a new id. */
+  readonly durable?: true;
+  /** Present when the caller was told that this call timed out or was aborted, and so may have repeated it. */
+  readonly callerGaveUp?: true;
+  /** If a workflow failed: the id of its run, which a replay of this letter continues. */
+  readonly run?: string;
+  /** For a signal that its run has not received: the id of that run, which alone a replay of this letter can reach. */
+  readonly signalRun?: string;
+  /** Present when the call's arguments are in the store instead of `message`. A replay reads them from there. */
+  readonly hasLargeArguments?: true;
+}
+
+export interface DeadLetters {
+  /** Lists the dead letters, newest first. */
+  list(options?: {
+    readonly reason?: DeadLetterReason;
+    readonly target?: string;
+    readonly limit?: number;
+  }): readonly DeadLetter[];
+  /** Counts by reason, since the start and in the current window. With `node`, for this node only. */
+  summary(of?: "mesh" | "node"): {
+    readonly total: Readonly<Record<DeadLetterReason, number>>;
+    readonly window: Readonly<Record<DeadLetterReason, number>>;
+    readonly windowMs: number;
+  };
+  /**
+   * Resends a dead letter to its target. True if it was accepted, which removes it from the list. For another node's
+   * letter pass that node's name; MESH_NODE_SILENT if it does not answer. A durable letter is sent durably and at most
+   * once, even across a crash. If the journal cannot be written (MESH_JOURNAL_DISK), the letter stays.
+   * On several nodes, a replay that is not confirmed within a minute rejects with MESH_CALL_UNCERTAIN, and continues.
+   *
+   * A durable letter is sent from outside the mesh, with its priority and without a TTL. If it is refused at once, for
+   * example by an open breaker, the result is false and the letter stays; if it dies later, it becomes a new letter. A
+   * letter that cannot be decoded, or was for a spawned child of an earlier run, cannot be replayed.
+   */
+  replay(id: number, node?: string): Promise<boolean>;
+  /**
+   * Replays the dead letters that match a filter, oldest first, and at most `limit` (default: all). Unless the filter
+   * has a `reason`, it leaves out the calls whose caller was told that they timed out or were aborted, and `leftOut`
+   * counts them. `remaining` counts the other letters that stay in the list. Rejects with InvalidOptionError, or as `replay` does.
+   */
+  replayAll(filter?: {
+    readonly reason?: DeadLetterReason;
+    /** An address, or `lamp:*` for a kind. */
+    readonly target?: string;
+    readonly node?: string;
+    readonly limit?: number;
+  }): Promise<{ readonly replayed: number; readonly remaining: number; readonly leftOut?: number }>;
+}
