@@ -1,15 +1,22 @@
-// Named agents that pay each other through the same journal as the accounts of `ledger-agents.mjs`.
-import { defineKind } from "../../dist/index.js";
+// A kind that uses every part of the store: states of any size, table rows and an index.
+import { defineKind, table } from "../../dist/index.js";
 
-export const wallet = defineKind({
-  state: () => ({ money: 0, paid: 0 }),
+export const ledger = defineKind({
+  state: () => ({ count: 0, group: "none", text: "" }),
+  tables: { lines: table() },
+  index: ({ group }) => ({ group }),
   actions: {
-    pay(ctx, to) {
-      ctx.state.money--;
-      ctx.state.paid++;
-      ctx.get("wallet", to, { oneWay: true }).credit();
+    /** Assigns `fields`, and sets each of `rows`, or deletes it if its value is null. */
+    change(ctx, fields, rows = []) {
+      Object.assign(ctx.state, fields);
+      for (const [key, value] of rows)
+        if (value === null) ctx.tables.lines.delete(key);
+        else ctx.tables.lines.set(key, value);
+      return ++ctx.state.count;
     },
-    credit: (ctx) => void ctx.state.money++,
-    report: (ctx) => ({ ...ctx.state }),
+    close: (ctx) => ctx.destroy(),
+    view: { read: (ctx) => ctx.state },
+    line: { read: (ctx, key) => ctx.tables.lines.get(key) },
+    lines: { read: (ctx) => ctx.tables.lines.list() },
   },
 });

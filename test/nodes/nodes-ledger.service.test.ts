@@ -16,7 +16,7 @@ const test = testWith("postgresql");
 const PROGRAM = fileURLToPath(new URL("../support/ledger-process.mjs", import.meta.url));
 const CODE = {
   agent: new URL("../agents/ledger-agents.mjs", import.meta.url),
-  kinds: new URL("../agents/ledger-kinds.mjs", import.meta.url),
+  kinds: new URL("../agents/wallet-kinds.mjs", import.meta.url),
 };
 const tree = treeOf(4);
 const PATIENCE_MS = 120_000;

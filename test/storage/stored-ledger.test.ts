@@ -5,7 +5,7 @@ import { withoutOperations } from "../../runtime/backups/dropped-operations.ts";
 import { readTestOptions } from "../../testing/options.ts";
 import { TestRun } from "../../testing/test-run.ts";
 import * as agent from "../agents/ledger-agents.mjs";
-import * as kinds from "../agents/ledger-kinds.mjs";
+import * as kinds from "../agents/wallet-kinds.mjs";
 import { randomOf } from "../support/mesh.ts";
 import { sizeOf } from "../support/release-check.ts";
 import { Auditor, Teller, treeOf, WAYS } from "../support/stored-ledger.mjs";

@@ -8,7 +8,7 @@ const { options, tree, onlyServes, ...plan } = JSON.parse(process.argv[2]);
 const say = (...line) => writeSync(1, `${JSON.stringify(line)}\n`);
 const mesh = await createMesh({
   agent: new URL("../agents/ledger-agents.mjs", import.meta.url),
-  kinds: new URL("../agents/ledger-kinds.mjs", import.meta.url),
+  kinds: new URL("../agents/wallet-kinds.mjs", import.meta.url),
   ...{ tree, workers: 2, checkpointMs: 100, watchdogMs: 60_000, log: "silent" },
   // The kills are not the fault of any message.
   maxDeliveries: 100,
